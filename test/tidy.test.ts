@@ -285,7 +285,7 @@ describe('the documentation', () => {
   });
 
   test('has a glossary that can be remembered', () => {
-    const rows = textOf('docs/words.md').match(/^\| (?!word|-)/gm) ?? [];
+    const rows = textOf('docs/reference/glossary.md').match(/^\| (?!word|-)/gm) ?? [];
     expect(rows.length).toBeLessThanOrEqual(25);
   });
 });

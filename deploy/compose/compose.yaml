@@ -9,7 +9,7 @@
 # On this machine alone: Grafana http://127.0.0.1:3000, Prometheus :9090, HTTP of orderer i on 8080 + i, its operations on
 # 9100 + i, NATS on 4222. Keys and the users of NATS are made by the service `init`, once; the service `founding` founds the
 # channels when all orderers run for the first time, and finds them there later.
-# All of one machine share one volume of keys here; across machines give each orderer its own (docs/deploy.md).
+# All of one machine share one volume of keys here; across machines give each orderer its own (docs/operations/deploy.md).
 # Images have exact versions, which get security fixes until the days in deploy/release/supported.json. To pin one by digest, append what `docker buildx imagetools inspect` prints.
 
 x-hardened: &hardened
@@ -64,7 +64,7 @@ x-orderer: &orderer
     retries: 3
   networks: [cairn]
 
-# Go's collector: a server that only passes messages on spends half as much (docs/reasons.md).
+# Go's collector: a server that only passes messages on spends half as much (docs/internals/design-decisions.md).
 x-gogc: &gogc "1000"
 
 x-nats: &nats

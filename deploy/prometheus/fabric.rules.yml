@@ -1,6 +1,6 @@
 # The names that Hyperledger Fabric's orderer gives to the same things, so that queries, dashboards and alerts written for it
-# run here unchanged. Only what means the same has a name here; docs/watch.md says what differs and what has none.
-# Where Fabric's peers order through fronts (docs/fabric.md), the fronts count transactions and blocks under these names
+# run here unchanged. Only what means the same has a name here; docs/operations/monitoring.md says what differs and what has none.
+# Where Fabric's peers order through fronts (docs/guides/fabric.md), the fronts count transactions and blocks under these names
 # themselves. Each of them has front_channel_is_serving, and its channels are left out here, so that nothing counts twice.
 # Its label `ledger` tells them from channels of the same name in other clusters. Fronts of 0.4 do not have it.
 groups:

@@ -13,7 +13,7 @@ global:
 rule_files:
   - "*.rules.yml"
 
-# Where alerts are sent: docs/watch.md has an example of such a file.
+# Where alerts are sent: docs/operations/monitoring.md has an example of such a file.
 alerting:
   alertmanagers:
     - file_sd_configs:

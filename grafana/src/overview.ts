@@ -234,7 +234,7 @@ const trouble: Section = {
     table({
       title: 'Alerts',
       description:
-        'Pending and firing alerts, also your own, critical ones first. docs/alerts.md explains ours.',
+        'Pending and firing alerts, also your own, critical ones first. docs/operations/alerts.md explains ours.',
       width: 24,
       unit: 'short',
       sortedBy: 'Severity',

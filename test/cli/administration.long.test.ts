@@ -485,9 +485,12 @@ test('an orderer gets another key while its channels order, and keeps its blocks
 }, 90_000);
 
 test('every command of the manual that changes a channel was run here', () => {
-  const pages = ['maintain.md', 'start.md', 'deploy.md', 'reference/cli.md'].map((page) =>
-    readFileSync(join(checkout, 'docs', page), 'utf8'),
-  );
+  const pages = [
+    'operations/maintain.md',
+    'getting-started.md',
+    'operations/deploy.md',
+    'reference/cli.md',
+  ].map((page) => readFileSync(join(checkout, 'docs', page), 'utf8'));
   const table = pages[0]?.match(/^\| [^|]+ \| `cairn [^`]+`/gm) ?? [];
   expect(table.length).toBeGreaterThan(10);
   const examples = pages

@@ -1,5 +1,5 @@
 /**
- * The sequences of `docs/recover.md`, each played to its end from a state in which little is left.
+ * The sequences of `docs/operations/recover.md`, each played to its end from a state in which little is left.
  */
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

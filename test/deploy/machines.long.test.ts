@@ -25,18 +25,18 @@ function commandsAfter(page: string, text: string): string[] {
 }
 
 const [keys, addresses, start, channels = '', destroySeeds, user, prometheus] = commandsAfter(
-  'deploy.md',
+  'operations/deploy.md',
   '## Machines',
 );
 const [upgrade, upgradeNats] = commandsAfter(
-  'maintain.md',
+  'operations/maintain.md',
   'On [machines](deploy.md#machines), from',
 );
-const [, rotateKey] = commandsAfter('maintain.md', '## Replace a signing key');
-const [replaceDisk] = commandsAfter('recover.md', 'A dead disk');
-const [moveData] = commandsAfter('maintain.md', '## Move an orderer');
+const [, rotateKey] = commandsAfter('operations/maintain.md', '## Replace a signing key');
+const [replaceDisk] = commandsAfter('operations/recover.md', 'A dead disk');
+const [moveData] = commandsAfter('operations/maintain.md', '## Move an orderer');
 const [fetchCopy, putBack] = commandsAfter(
-  'recover.md',
+  'operations/recover.md',
   'On [machines](deploy.md#machines), fetch',
 );
 /** The administrator stays in one shell; here each block has its own. */

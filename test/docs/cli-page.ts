@@ -4,7 +4,7 @@ import { code, generatedNote, sentence, table } from './markdown.ts';
 
 const introduction = `# The command \`cairn\`
 
-In a clone, first put the command [on the PATH](../start.md#install). \`cairn COMMAND --help\` prints examples, too.
+In a clone, first put the command [on the PATH](../getting-started.md#install). \`cairn COMMAND --help\` prints examples, too.
 \`cairn completion\` prints a script that completes commands and channel names in bash or zsh.
 
 An option overrides its variable. \`--json\` prints only JSON on standard output, one object per line if there are several.

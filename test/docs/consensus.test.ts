@@ -4,16 +4,16 @@ import { expect, test } from 'vitest';
 import { checkout } from './checkout.ts';
 import { withExcerpts } from './excerpts.ts';
 
-const path = join(checkout, 'docs/consensus.md');
+const path = join(checkout, 'docs/internals/consensus.md');
 
-test('the pictures of docs/consensus.md are pieces of the stories', () => {
+test('the pictures of docs/internals/consensus.md are pieces of the stories', () => {
   const page = readFileSync(path, 'utf8');
   const now = withExcerpts(page, (story) => readFileSync(join(checkout, story), 'utf8'));
   if (process.env.CAIRN_UPDATE === '1') writeFileSync(path, now);
   else expect(now).toBe(page);
 });
 
-test('docs/consensus.md shows at least one trace per chapter', () => {
+test('docs/internals/consensus.md shows at least one trace per chapter', () => {
   const [, ...chapters] = readFileSync(path, 'utf8').split('\n## ');
   expect(chapters.length).toBeGreaterThanOrEqual(4);
   expect(chapters.filter((text) => !text.includes('<!-- test/stories'))).toEqual([]);

@@ -6,18 +6,18 @@ import { checkout } from './checkout.ts';
 const textOf = (path: string): string => readFileSync(join(checkout, path), 'utf8');
 
 const linked = Array.from(
-  textOf('docs/first-day.md').matchAll(/\]\(\.\.\/([^)#]+)\)/g),
+  textOf('docs/internals/code-tour.md').matchAll(/\]\(\.\.\/\.\.\/([^)#]+)\)/g),
   ([, path = '']) => path,
 );
 
-test('docs/first-day.md has 16 files to read, with fewer than 4,000 lines together', () => {
+test('docs/internals/code-tour.md has 16 files to read, with fewer than 4,000 lines together', () => {
   const files = new Set(linked.filter((path) => path.endsWith('.ts')));
   expect(files.size).toBe(16);
   const lines = Array.from(files, (path) => textOf(path).split('\n').length - 1);
   expect(lines.reduce((sum, each) => sum + each)).toBeLessThan(4_000);
 });
 
-test('docs/first-day.md says of every other package and folder of the orderer why it can wait', () => {
+test('docs/internals/code-tour.md says of every other package and folder of the orderer why it can wait', () => {
   const foldersIn = (folder: string): string[] =>
     readdirSync(join(checkout, folder), { withFileTypes: true })
       .filter((entry) => entry.isDirectory())

@@ -35,7 +35,7 @@ function ofPostgres(): string {
     ({ name, help }) => `| \`${name}\` | gauge | \`channel\` | ${help} |\n`,
   );
   const introduction =
-    'Not from orderers: [`cairn postgres`](../postgres.md#rights-and-operation) serves them with `--operations-port`.';
+    'Not from orderers: [`cairn postgres`](../guides/postgres.md#rights-and-operation) serves them with `--operations-port`.';
   return `\n## Tables in PostgreSQL\n\n${introduction}\n\n${head}${rows.join('')}`;
 }
 

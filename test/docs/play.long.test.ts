@@ -13,7 +13,7 @@ import { play } from './played.ts';
 import { shellCommandsIn } from './shell-commands.ts';
 import { wordsOf } from './transcript.ts';
 
-const page = readFileSync(join(checkout, 'docs', 'operate.md'), 'utf8');
+const page = readFileSync(join(checkout, 'docs', 'operations/operate.md'), 'utf8');
 const traced = shellCommandsIn(page).filter((command) => command.includes('traceparent'));
 const steps = [...traced, ...play.split('\n').filter((line) => line !== '')];
 

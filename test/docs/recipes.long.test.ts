@@ -61,10 +61,11 @@ async function programsOf(page: string): Promise<string[]> {
 }
 
 const hasAge = spawnSync('age', ['--version']).status === 0 && spawnSync('jq', ['-V']).status === 0;
-if (!hasAge) process.stderr.write('SKIPPED: the commands of docs/secrets.md need age and jq\n');
+if (!hasAge)
+  process.stderr.write('SKIPPED: the commands of docs/guides/secrets.md need age and jq\n');
 
-describe('docs/secrets.md', () => {
-  const page = pageAt('secrets.md');
+describe('docs/guides/secrets.md', () => {
+  const page = pageAt('guides/secrets.md');
 
   test.skipIf(!hasAge)('decrypts with its commands what they have submitted', async () => {
     const [commands = ''] = fencesIn(page, 'sh');
@@ -84,7 +85,7 @@ const genesis = '.cairn/channels/mychannel.genesis';
 test.each([
   ['over HTTP', () => ['--from', cluster.clusterJson().orderers[0]!.http]],
   ['with a login for NATS that cannot submit', () => ['--user', 'auditor']],
-])('docs/audit.md adds the signature of a witness that reads %s', async (_, connection) => {
+])('docs/guides/audit.md adds the signature of a witness that reads %s', async (_, connection) => {
   const access = connection();
   if (access.includes('auditor')) await run('cairn', 'user', 'add', 'auditor', '--read-only');
   const outputFile = join(project, `witness${access[0]}.log`);
@@ -130,8 +131,8 @@ test('every program in the README of the client library runs as it is printed', 
 }, 60_000);
 
 /** Last: from here on the channel takes only what its writers sign. */
-describe('docs/writers.md', () => {
-  const page = pageAt('writers.md');
+describe('docs/guides/writers.md', () => {
+  const page = pageAt('guides/writers.md');
   const steps = transcriptIn(page);
   const comparable = (text: string): string =>
     withoutWhatChanges(text)

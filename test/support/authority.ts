@@ -1,4 +1,4 @@
-/** A certificate authority of a test, made with the commands of docs/deploy.md. */
+/** A certificate authority of a test, made with the commands of docs/operations/deploy.md. */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 

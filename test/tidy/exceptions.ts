@@ -45,7 +45,7 @@ export const startedByName: Exceptions = {
   'deploy/health.js': 'the health check of the image',
   'deploy/local/build.js': 'npm run build',
   'packages/cli/bundle.js': 'npm run build',
-  'deploy/local/go-back.js': 'run by people: docs/upgrade.md',
+  'deploy/local/go-back.js': 'run by people: docs/operations/upgrade.md',
   'deploy/local/check.js': 'npm run check',
   'deploy/local/run.js': 'npm run, for scripts in TypeScript',
   'deploy/release/prepare.js': 'npm, while it installs this repository into another project',
@@ -76,18 +76,18 @@ export const startedByName: Exceptions = {
 
 /** Strings that look like variables of ours and are none of the settings. */
 export const otherVariables: Exceptions = {
-  CAIRN_SEED: 'a seed of the random messages (docs/testing.md)',
+  CAIRN_SEED: 'a seed of the random messages (docs/internals/testing.md)',
 };
 
 /** Names in the documentation that look like those of our code. */
 export const foreignNames: Exceptions = {
-  ListenAddress: 'a setting of Fabric (docs/migrate-from-fabric.md)',
-  LocalMSPDir: 'a setting of Fabric (docs/migrate-from-fabric.md)',
-  Location: 'a setting of Fabric (docs/migrate-from-fabric.md)',
-  WALDir: 'a setting of Fabric (docs/migrate-from-fabric.md)',
-  SnapDir: 'a setting of Fabric (docs/migrate-from-fabric.md)',
-  Provider: 'a setting of Fabric (docs/migrate-from-fabric.md)',
-  MaxMessageCount: 'a setting of Fabric (docs/migrate-from-fabric.md)',
-  PreferredMaxBytes: 'a setting of Fabric (docs/migrate-from-fabric.md)',
-  AbsoluteMaxBytes: 'a setting of Fabric (docs/migrate-from-fabric.md)',
+  ListenAddress: 'a setting of Fabric (docs/guides/migrate-from-fabric.md)',
+  LocalMSPDir: 'a setting of Fabric (docs/guides/migrate-from-fabric.md)',
+  Location: 'a setting of Fabric (docs/guides/migrate-from-fabric.md)',
+  WALDir: 'a setting of Fabric (docs/guides/migrate-from-fabric.md)',
+  SnapDir: 'a setting of Fabric (docs/guides/migrate-from-fabric.md)',
+  Provider: 'a setting of Fabric (docs/guides/migrate-from-fabric.md)',
+  MaxMessageCount: 'a setting of Fabric (docs/guides/migrate-from-fabric.md)',
+  PreferredMaxBytes: 'a setting of Fabric (docs/guides/migrate-from-fabric.md)',
+  AbsoluteMaxBytes: 'a setting of Fabric (docs/guides/migrate-from-fabric.md)',
 };

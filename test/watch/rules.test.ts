@@ -55,15 +55,15 @@ describe('every rule has a test', () => {
   });
 });
 
-const page = readFileSync(join(checkout, 'docs', 'alerts.md'), 'utf8');
+const page = readFileSync(join(checkout, 'docs', 'operations/alerts.md'), 'utf8');
 
-test('docs/alerts.md has a section for every alert, and for no other', () => {
+test('docs/operations/alerts.md has a section for every alert, and for no other', () => {
   const [, ...sections] = page.split('\n## ');
   const titles = sections.map((text) => text.slice(0, text.indexOf('\n')));
   expect(titles.toSorted()).toEqual(alerts.toSorted());
 });
 
-test('docs/alerts.md names only panels that the dashboards have', () => {
+test('docs/operations/alerts.md names only panels that the dashboards have', () => {
   const titles = dashboards.flatMap(panelsOf).map(({ title }) => title);
   const named = [...page.matchAll(/(?<!\*)\*([A-Z][^*]+)\*(?!\*)/g)].map(([, name = '']) => name);
   expect(named.length).toBeGreaterThan(5);
@@ -76,7 +76,7 @@ test('every alert says how grave it is, what happened and to whom', () => {
     expect(labels?.severity, alert).toMatch(/^(critical|warning)$/);
     expect(annotations?.summary, alert).toMatch(/\$labels\.(channel|instance|peer)/);
     expect(annotations?.description, alert).toMatch(/.{40,}/);
-    expect(annotations?.runbook_url).toBe(`docs/alerts.md#${alert.toLowerCase()}`);
+    expect(annotations?.runbook_url).toBe(`docs/operations/alerts.md#${alert.toLowerCase()}`);
   }
 });
 

@@ -64,7 +64,7 @@ spec:
           env:
             - name: NATS_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            # Go's collector lets garbage pile up (docs/reasons.md), and stops doing so well below the limit of memory.
+            # Go's collector lets garbage pile up (docs/internals/design-decisions.md), and stops doing so well below the limit of memory.
             - { name: GOGC, value: "1000" }
             - { name: GOMEMLIMIT, value: 400MiB }
           ports:

@@ -38,7 +38,7 @@ spec:
           annotations:
             summary: "{{ $labels.channel }} has no leader"
             description: No orderer has reported a leader of {{ $labels.channel }} for a minute. Unless only Prometheus has lost them, the channel orders nothing and refuses submissions with NO_LEADER.
-            runbook_url: docs/alerts.md#cairnnoleader
+            runbook_url: docs/operations/alerts.md#cairnnoleader
         - alert: CairnSeveralLeaders
           expr: sum by (job, namespace, cluster, channel, ledger) (cairn_raft_is_leader * ignoring (ledger) group_left (ledger) cairn:member) > 1
           for: 30s
@@ -47,7 +47,7 @@ spec:
           annotations:
             summary: "{{ $labels.channel }} has {{ $value }} leaders"
             description: "{{ $value }} orderers report that they lead {{ $labels.channel }}. This is normal for a moment, while a disconnected leader has not stepped down yet."
-            runbook_url: docs/alerts.md#cairnseveralleaders
+            runbook_url: docs/operations/alerts.md#cairnseveralleaders
         - alert: CairnMembersDown
           expr: |
             max by (job, namespace, cluster, channel, ledger) (
@@ -60,7 +60,7 @@ spec:
           annotations:
             summary: "Members of {{ $labels.channel }} are down: {{ $value }}"
             description: The leader of {{ $labels.channel }} has received nothing from {{ $value }} of its voters for a minute.
-            runbook_url: docs/alerts.md#cairnmembersdown
+            runbook_url: docs/operations/alerts.md#cairnmembersdown
         - alert: CairnOneFailureFromStopping
           expr: |
             max by (job, namespace, cluster, channel, ledger) (
@@ -79,7 +79,7 @@ spec:
           annotations:
             summary: One more failure stops {{ $labels.channel }}
             description: Exactly a majority of the voters of {{ $labels.channel }} is up ({{ $value }}). Ordering stops if one of them fails.
-            runbook_url: docs/alerts.md#cairnonefailurefromstopping
+            runbook_url: docs/operations/alerts.md#cairnonefailurefromstopping
         - alert: CairnManyLeaderChanges
           expr: |
             changes(
@@ -100,7 +100,7 @@ spec:
           annotations:
             summary: "{{ $labels.channel }} has changed its leader often"
             description: The leader of {{ $labels.channel }} has changed {{ $value | humanize }} times in 15 minutes without handing over. Each change stops ordering for a second or two.
-            runbook_url: docs/alerts.md#cairnmanyleaderchanges
+            runbook_url: docs/operations/alerts.md#cairnmanyleaderchanges
         - alert: CairnFollowerLags
           expr: |
             max by (job, namespace, cluster, channel, ledger, peer) (
@@ -112,7 +112,7 @@ spec:
           annotations:
             summary: "{{ $labels.peer }} is behind on {{ $labels.channel }}"
             description: "{{ $labels.peer }} lacks {{ $value }} committed blocks of {{ $labels.channel }} and has not caught up for 5 minutes."
-            runbook_url: docs/alerts.md#cairnfollowerlags
+            runbook_url: docs/operations/alerts.md#cairnfollowerlags
         - alert: CairnReleasesApart
           expr: max without (channel) (cairn_raft_unread_peer_version) > 0
           for: 1m
@@ -121,7 +121,7 @@ spec:
           annotations:
             summary: "{{ $labels.instance }} cannot read what {{ $labels.peer }} sends"
             description: "{{ $labels.peer }} sends frames of version {{ $value }}, which {{ $labels.instance }} does not know. Their releases are too far apart to order together."
-            runbook_url: docs/alerts.md#cairnreleasesapart
+            runbook_url: docs/operations/alerts.md#cairnreleasesapart
     - name: cairn-blocks
       rules:
         - alert: CairnSubmissionsStuck
@@ -142,7 +142,7 @@ spec:
           annotations:
             summary: Submissions to {{ $labels.channel }} are stuck
             description: Transactions are queued in {{ $labels.channel }}, but no block has been committed for a minute.
-            runbook_url: docs/alerts.md#cairnsubmissionsstuck
+            runbook_url: docs/operations/alerts.md#cairnsubmissionsstuck
         - alert: CairnOverloaded
           expr: |
             sum by (job, namespace, cluster, channel, ledger) (
@@ -154,7 +154,7 @@ spec:
           annotations:
             summary: "{{ $labels.channel }} gets more submissions than it can order"
             description: The leader of {{ $labels.channel }} refuses {{ $value | humanize }} transactions a second with OVERLOADED.
-            runbook_url: docs/alerts.md#cairnoverloaded
+            runbook_url: docs/operations/alerts.md#cairnoverloaded
         - alert: CairnBlocksRefused
           expr: increase(cairn_ledger_verify_failures_total[10m]) > 0
           labels:
@@ -162,7 +162,7 @@ spec:
           annotations:
             summary: "{{ $labels.instance }} refuses blocks of {{ $labels.channel }}"
             description: "{{ $labels.instance }} received blocks of {{ $labels.channel }} that failed verification: {{ $labels.reason }}."
-            runbook_url: docs/alerts.md#cairnblocksrefused
+            runbook_url: docs/operations/alerts.md#cairnblocksrefused
         - alert: CairnChannelFailed
           expr: |
             cairn_channel_status == 3 unless cairn_channel_forked == 1
@@ -171,7 +171,7 @@ spec:
           annotations:
             summary: "{{ $labels.channel }} has failed on {{ $labels.instance }}"
             description: "{{ $labels.instance }} has stopped {{ $labels.channel }} because of a violated rule or damaged data. It no longer votes or acknowledges there."
-            runbook_url: docs/alerts.md#cairnchannelfailed
+            runbook_url: docs/operations/alerts.md#cairnchannelfailed
         - alert: CairnChannelForked
           expr: cairn_channel_forked == 1
           labels:
@@ -179,7 +179,7 @@ spec:
           annotations:
             summary: "{{ $labels.channel }} has forked on {{ $labels.instance }}"
             description: "{{ $labels.instance }} has committed blocks of {{ $labels.channel }} that the majority does not have. The channel has stopped on it, and receipts for these blocks are invalid."
-            runbook_url: docs/alerts.md#cairnchannelforked
+            runbook_url: docs/operations/alerts.md#cairnchannelforked
         - alert: CairnContradiction
           expr: increase(cairn_ledger_evidence_total[10m]) > 0
           labels:
@@ -187,7 +187,7 @@ spec:
           annotations:
             summary: Voters of {{ $labels.channel }} contradict each other
             description: "{{ $labels.instance }} has evidence that voters of {{ $labels.channel }} have signed contradictory blocks."
-            runbook_url: docs/alerts.md#cairncontradiction
+            runbook_url: docs/operations/alerts.md#cairncontradiction
         - alert: CairnNotCertified
           expr: min by (job, namespace, cluster, channel, ledger) (cairn_ledger_uncertified_seconds * ignoring (ledger) group_left (ledger) cairn:member) > 60
           for: 1m
@@ -196,7 +196,7 @@ spec:
           annotations:
             summary: "{{ $labels.channel }} is not certified"
             description: "A majority of the voters of {{ $labels.channel }} orders blocks but has signed no checkpoint for {{ $value | humanizeDuration }}: new transactions cannot be proved, and voters cannot be exchanged."
-            runbook_url: docs/alerts.md#cairnnotcertified
+            runbook_url: docs/operations/alerts.md#cairnnotcertified
         - alert: CairnDataDamaged
           expr: cairn_store_damaged_records > 0
           for: 2m
@@ -205,7 +205,7 @@ spec:
           annotations:
             summary: Data of {{ $labels.channel }} is damaged on {{ $labels.instance }}
             description: "{{ $value }} records of {{ $labels.channel }} on the disk of {{ $labels.instance }} do not match their checksums, and are not repaired. Other orderers serve them."
-            runbook_url: docs/alerts.md#cairndatadamaged
+            runbook_url: docs/operations/alerts.md#cairndatadamaged
         - alert: CairnClocksApart
           expr: |
             max without (channel) (abs(cairn_ledger_clock_offset_seconds)) > 10
@@ -219,7 +219,7 @@ spec:
           annotations:
             summary: "{{ $labels.instance }} reports a clock that is over 10 s off"
             description: The clock of {{ $labels.instance }} or the newest block is over 10 s from the median of the voters' clocks, or received blocks are over 10 s from its clock. Ordering continues, but a clock is or was wrong.
-            runbook_url: docs/alerts.md#cairnclocksapart
+            runbook_url: docs/operations/alerts.md#cairnclocksapart
     - name: cairn-orderers
       rules:
         - alert: CairnOrdererDown
@@ -235,7 +235,7 @@ spec:
           annotations:
             summary: "{{ $labels.instance }} does not answer"
             description: Prometheus has not been able to read the metrics of {{ $labels.instance }} for a minute.
-            runbook_url: docs/alerts.md#cairnordererdown
+            runbook_url: docs/operations/alerts.md#cairnordererdown
         - alert: CairnNatsDisconnected
           expr: cairn_transport_connected == 0
           for: 30s
@@ -244,7 +244,7 @@ spec:
           annotations:
             summary: "{{ $labels.instance }} is not connected to NATS"
             description: "{{ $labels.instance }} is running but disconnected: it neither votes nor serves requests until NATS is back."
-            runbook_url: docs/alerts.md#cairnnatsdisconnected
+            runbook_url: docs/operations/alerts.md#cairnnatsdisconnected
         - alert: CairnMessagesDropped
           expr: rate(cairn_transport_dropped_total[2m]) > 1
           for: 5m
@@ -253,7 +253,7 @@ spec:
           annotations:
             summary: "{{ $labels.instance }} drops messages: {{ $labels.reason }}"
             description: "{{ $labels.instance }} drops {{ $value | humanize }} messages a second: {{ $labels.reason }}."
-            runbook_url: docs/alerts.md#cairnmessagesdropped
+            runbook_url: docs/operations/alerts.md#cairnmessagesdropped
         - alert: CairnForgedMessages
           expr: sum without (reason) (increase(cairn_transport_dropped_total{reason=~"badCode|repeated"}[10m])) > 100
           labels:
@@ -261,7 +261,7 @@ spec:
           annotations:
             summary: "{{ $labels.instance }} receives forged messages"
             description: "{{ $labels.instance }} has refused {{ $value | humanize }} messages in ten minutes that came in the name of an orderer, without its signing key."
-            runbook_url: docs/alerts.md#cairnforgedmessages
+            runbook_url: docs/operations/alerts.md#cairnforgedmessages
         - alert: CairnEventLoopLag
           expr: (nodejs_eventloop_lag_p99_seconds and ignoring (version) cairn_build_info) > 0.2
           for: 5m
@@ -270,7 +270,7 @@ spec:
           annotations:
             summary: The event loop of {{ $labels.instance }} lags
             description: One in a hundred tasks on the event loop of {{ $labels.instance }} starts {{ $value | humanizeDuration }} late. Late heartbeats cause elections.
-            runbook_url: docs/alerts.md#cairneventlooplag
+            runbook_url: docs/operations/alerts.md#cairneventlooplag
         - alert: CairnCredentialsExpire
           expr: cairn_transport_credentials_expire_timestamp_seconds - time() < 14 * 86400
           labels:
@@ -278,7 +278,7 @@ spec:
           annotations:
             summary: The NATS credentials of {{ $labels.instance }} {{ if gt $value 0.0 }}expire in {{ $value | humanizeDuration }}{{ else }}have expired{{ end }}
             description: NATS disconnects {{ $labels.instance }} at the expiry and refuses its login.
-            runbook_url: docs/alerts.md#cairncredentialsexpire
+            runbook_url: docs/operations/alerts.md#cairncredentialsexpire
         - alert: CairnCertificateExpires
           expr: cairn_transport_certificate_expire_timestamp_seconds - time() < 14 * 86400
           labels:
@@ -286,7 +286,7 @@ spec:
           annotations:
             summary: The {{ $labels.certificate }} certificate between {{ $labels.instance }} and NATS {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}
             description: "After the expiry {{ $labels.instance }} keeps its connection to NATS, and gets no new one: the next restart of either ends its part in all channels."
-            runbook_url: docs/alerts.md#cairncertificateexpires
+            runbook_url: docs/operations/alerts.md#cairncertificateexpires
     - name: cairn-disks
       rules:
         - alert: CairnSlowDisk
@@ -297,7 +297,7 @@ spec:
           annotations:
             summary: The disk of {{ $labels.instance }} is slow
             description: One in a hundred disk transactions of {{ $labels.instance }} takes longer than {{ $value | humanizeDuration }}. Every commit waits for the disk.
-            runbook_url: docs/alerts.md#cairnslowdisk
+            runbook_url: docs/operations/alerts.md#cairnslowdisk
         - alert: CairnDiskFilling
           expr: |
             cairn_store_disk_left_days < 14
@@ -313,7 +313,7 @@ spec:
           annotations:
             summary: The disk of {{ $labels.instance }} is filling
             description: At the growth of the last week the disk of {{ $labels.instance }} lasts less than 14 days, or at the rate of the last 6 hours it is full within a day.
-            runbook_url: docs/alerts.md#cairndiskfilling
+            runbook_url: docs/operations/alerts.md#cairndiskfilling
         - alert: CairnDiskAlmostFull
           expr: |
             cairn_store_disk_free_bytes < 512 * 1024 * 1024
@@ -325,7 +325,7 @@ spec:
           annotations:
             summary: The disk of {{ $labels.instance }} is almost full
             description: "{{ $value | humanize1024 }}B are free. Below limits.diskReserveBytes (64 MiB by default) the orderer leads no channel; below half of it, it takes part in nothing until space is free."
-            runbook_url: docs/alerts.md#cairndiskalmostfull
+            runbook_url: docs/operations/alerts.md#cairndiskalmostfull
         - alert: CairnArchiveFaulty
           expr: cairn_archive_faulty == 1
           labels:
@@ -333,7 +333,7 @@ spec:
           annotations:
             summary: An archive has lost blocks of {{ $labels.channel }}
             description: "{{ $labels.file }} lacks a block that {{ $labels.instance }} has looked for, or has other bytes in its place. Until it is whole, {{ $labels.instance }} deletes no blocks of {{ $labels.channel }}."
-            runbook_url: docs/alerts.md#cairnarchivefaulty
+            runbook_url: docs/operations/alerts.md#cairnarchivefaulty
         - alert: CairnOldBlocksStay
           expr: cairn_archive_staying_seconds > 6 * 3600
           labels:
@@ -341,7 +341,7 @@ spec:
           annotations:
             summary: Old blocks of {{ $labels.channel }} stay on the disk of {{ $labels.instance }}
             description: "For {{ $value | humanizeDuration }} an archive has kept them from leaving{{ with $labels.cause }}: {{ . }}{{ end }}. cairn status names it."
-            runbook_url: docs/alerts.md#cairnoldblocksstay
+            runbook_url: docs/operations/alerts.md#cairnoldblocksstay
     - name: cairn-postgres
       rules:
         - alert: CairnTablesBehind
@@ -357,7 +357,7 @@ spec:
           annotations:
             summary: The tables of {{ $labels.channel }} in PostgreSQL are behind
             description: For 5 minutes, {{ $labels.instance }} has seen rows that wait for over a minute, over 64 blocks that are not in the tables, or no "cairn postgres" that works.
-            runbook_url: docs/alerts.md#cairntablesbehind
+            runbook_url: docs/operations/alerts.md#cairntablesbehind
         - alert: CairnRowsRefused
           expr: cairn_postgres_refused_rows > 0
           labels:
@@ -365,7 +365,7 @@ spec:
           annotations:
             summary: "{{ $labels.channel }} has refused rows of the outbox: {{ $value }}"
             description: "{{ $labels.instance }} has marked {{ $value }} rows of the outbox as refused. Their database transactions are committed, but the ledger will never have them."
-            runbook_url: docs/alerts.md#cairnrowsrefused
+            runbook_url: docs/operations/alerts.md#cairnrowsrefused
     - name: fabric-consensus
       rules:
         - record: consensus_etcdraft_is_leader

@@ -209,7 +209,7 @@ tests:
               severity: critical
             exp_annotations:
               summary: "mychannel has no leader"
-              runbook_url: docs/alerts.md#cairnnoleader
+              runbook_url: docs/operations/alerts.md#cairnnoleader
               description: "No orderer has reported a leader of mychannel for a minute. Unless only Prometheus has lost them, the channel orders nothing and refuses submissions with NO_LEADER."
   - name: "a channel whose members are all gone"
     interval: 15s
@@ -238,7 +238,7 @@ tests:
               severity: critical
             exp_annotations:
               summary: "mychannel has no leader"
-              runbook_url: docs/alerts.md#cairnnoleader
+              runbook_url: docs/operations/alerts.md#cairnnoleader
               description: "No orderer has reported a leader of mychannel for a minute. Unless only Prometheus has lost them, the channel orders nothing and refuses submissions with NO_LEADER."
   - name: "two that say they lead: for a moment it is normal, longer it is not"
     interval: 15s
@@ -267,7 +267,7 @@ tests:
               severity: critical
             exp_annotations:
               summary: "mychannel has 2 leaders"
-              runbook_url: docs/alerts.md#cairnseveralleaders
+              runbook_url: docs/operations/alerts.md#cairnseveralleaders
               description: "2 orderers report that they lead mychannel. This is normal for a moment, while a disconnected leader has not stepped down yet."
   - name: "one of three is gone"
     interval: 15s
@@ -302,7 +302,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "Members of mychannel are down: 1"
-              runbook_url: docs/alerts.md#cairnmembersdown
+              runbook_url: docs/operations/alerts.md#cairnmembersdown
               description: "The leader of mychannel has received nothing from 1 of its voters for a minute."
       - eval_time: 4m
         alertname: CairnOneFailureFromStopping
@@ -313,7 +313,7 @@ tests:
               severity: critical
             exp_annotations:
               summary: "One more failure stops mychannel"
-              runbook_url: docs/alerts.md#cairnonefailurefromstopping
+              runbook_url: docs/operations/alerts.md#cairnonefailurefromstopping
               description: "Exactly a majority of the voters of mychannel is up (2). Ordering stops if one of them fails."
       - eval_time: 4m
         alertname: CairnNoLeader
@@ -336,7 +336,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "Members of mychannel are down: 1"
-              runbook_url: docs/alerts.md#cairnmembersdown
+              runbook_url: docs/operations/alerts.md#cairnmembersdown
               description: "The leader of mychannel has received nothing from 1 of its voters for a minute."
       - eval_time: 4m
         alertname: CairnOneFailureFromStopping
@@ -366,7 +366,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "mychannel has changed its leader often"
-              runbook_url: docs/alerts.md#cairnmanyleaderchanges
+              runbook_url: docs/operations/alerts.md#cairnmanyleaderchanges
               description: "The leader of mychannel has changed 6 times in 15 minutes without handing over. Each change stops ordering for a second or two."
   - name: "three changes of leader, and an orderer that finds the leader again after each of its six restarts"
     interval: 15s
@@ -566,7 +566,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "orderer3 is behind on mychannel"
-              runbook_url: docs/alerts.md#cairnfollowerlags
+              runbook_url: docs/operations/alerts.md#cairnfollowerlags
               description: "orderer3 lacks 1560 committed blocks of mychannel and has not caught up for 5 minutes."
   - name: "releases that are too far apart"
     interval: 15s
@@ -588,7 +588,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "orderer1 cannot read what orderer3 sends"
-              runbook_url: docs/alerts.md#cairnreleasesapart
+              runbook_url: docs/operations/alerts.md#cairnreleasesapart
               description: "orderer3 sends frames of version 7, which orderer1 does not know. Their releases are too far apart to order together."
   - name: "transactions wait and nothing is committed"
     interval: 15s
@@ -634,7 +634,7 @@ tests:
               severity: critical
             exp_annotations:
               summary: "Submissions to mychannel are stuck"
-              runbook_url: docs/alerts.md#cairnsubmissionsstuck
+              runbook_url: docs/operations/alerts.md#cairnsubmissionsstuck
               description: "Transactions are queued in mychannel, but no block has been committed for a minute."
   - name: "the queue of the leader is full"
     interval: 15s
@@ -654,7 +654,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "mychannel gets more submissions than it can order"
-              runbook_url: docs/alerts.md#cairnoverloaded
+              runbook_url: docs/operations/alerts.md#cairnoverloaded
               description: "The leader of mychannel refuses 20 transactions a second with OVERLOADED."
   - name: "one block that did not verify is enough"
     interval: 15s
@@ -675,7 +675,7 @@ tests:
               severity: critical
             exp_annotations:
               summary: "orderer1 refuses blocks of mychannel"
-              runbook_url: docs/alerts.md#cairnblocksrefused
+              runbook_url: docs/operations/alerts.md#cairnblocksrefused
               description: "orderer1 received blocks of mychannel that failed verification: SIGNATURE."
   - name: "voters that have signed contradictory blocks"
     interval: 15s
@@ -695,7 +695,7 @@ tests:
               severity: critical
             exp_annotations:
               summary: "Voters of mychannel contradict each other"
-              runbook_url: docs/alerts.md#cairncontradiction
+              runbook_url: docs/operations/alerts.md#cairncontradiction
               description: "orderer1 has evidence that voters of mychannel have signed contradictory blocks."
   - name: "a channel whose voters do not sign"
     interval: 15s
@@ -730,7 +730,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "mychannel is not certified"
-              runbook_url: docs/alerts.md#cairnnotcertified
+              runbook_url: docs/operations/alerts.md#cairnnotcertified
               description: "A majority of the voters of mychannel orders blocks but has signed no checkpoint for 2m 45s: new transactions cannot be proved, and voters cannot be exchanged."
   - name: "a channel that has failed on one orderer"
     interval: 15s
@@ -750,7 +750,7 @@ tests:
               severity: critical
             exp_annotations:
               summary: "mychannel has failed on orderer1"
-              runbook_url: docs/alerts.md#cairnchannelfailed
+              runbook_url: docs/operations/alerts.md#cairnchannelfailed
               description: "orderer1 has stopped mychannel because of a violated rule or damaged data. It no longer votes or acknowledges there."
   - name: "a fork"
     interval: 15s
@@ -774,7 +774,7 @@ tests:
               severity: critical
             exp_annotations:
               summary: "mychannel has forked on orderer1"
-              runbook_url: docs/alerts.md#cairnchannelforked
+              runbook_url: docs/operations/alerts.md#cairnchannelforked
               description: "orderer1 has committed blocks of mychannel that the majority does not have. The channel has stopped on it, and receipts for these blocks are invalid."
   - name: "a damaged record on one disk"
     interval: 15s
@@ -796,7 +796,7 @@ tests:
               severity: critical
             exp_annotations:
               summary: "Data of mychannel is damaged on orderer1"
-              runbook_url: docs/alerts.md#cairndatadamaged
+              runbook_url: docs/operations/alerts.md#cairndatadamaged
               description: "2 records of mychannel on the disk of orderer1 do not match their checksums, and are not repaired. Other orderers serve them."
   - name: "a clock that is off while nothing is ordered, and blocks dated ahead"
     interval: 15s
@@ -817,7 +817,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "orderer1 reports a clock that is over 10 s off"
-              runbook_url: docs/alerts.md#cairnclocksapart
+              runbook_url: docs/operations/alerts.md#cairnclocksapart
               description: "The clock of orderer1 or the newest block is over 10 s from the median of the voters' clocks, or received blocks are over 10 s from its clock. Ordering continues, but a clock is or was wrong."
           - exp_labels:
               job: cairn
@@ -825,7 +825,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "orderer3 reports a clock that is over 10 s off"
-              runbook_url: docs/alerts.md#cairnclocksapart
+              runbook_url: docs/operations/alerts.md#cairnclocksapart
               description: "The clock of orderer3 or the newest block is over 10 s from the median of the voters' clocks, or received blocks are over 10 s from its clock. Ordering continues, but a clock is or was wrong."
   - name: "a clock that is wrong"
     interval: 15s
@@ -842,7 +842,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "orderer1 reports a clock that is over 10 s off"
-              runbook_url: docs/alerts.md#cairnclocksapart
+              runbook_url: docs/operations/alerts.md#cairnclocksapart
               description: "The clock of orderer1 or the newest block is over 10 s from the median of the voters' clocks, or received blocks are over 10 s from its clock. Ordering continues, but a clock is or was wrong."
   - name: "an orderer that does not answer"
     interval: 15s
@@ -863,7 +863,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "orderer1 does not answer"
-              runbook_url: docs/alerts.md#cairnordererdown
+              runbook_url: docs/operations/alerts.md#cairnordererdown
               description: "Prometheus has not been able to read the metrics of orderer1 for a minute."
   - name: "a cairn postgres that does not answer, in a job of any name"
     interval: 15s
@@ -882,7 +882,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "bridge does not answer"
-              runbook_url: docs/alerts.md#cairnordererdown
+              runbook_url: docs/operations/alerts.md#cairnordererdown
               description: "Prometheus has not been able to read the metrics of bridge for a minute."
   - name: "an orderer without NATS"
     interval: 15s
@@ -901,7 +901,7 @@ tests:
               severity: critical
             exp_annotations:
               summary: "orderer1 is not connected to NATS"
-              runbook_url: docs/alerts.md#cairnnatsdisconnected
+              runbook_url: docs/operations/alerts.md#cairnnatsdisconnected
               description: "orderer1 is running but disconnected: it neither votes nor serves requests until NATS is back."
   - name: "messages are dropped"
     interval: 15s
@@ -919,7 +919,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "orderer1 drops messages: notMember"
-              runbook_url: docs/alerts.md#cairnmessagesdropped
+              runbook_url: docs/operations/alerts.md#cairnmessagesdropped
               description: "orderer1 drops 4 messages a second: notMember."
   - name: "a thousand forged messages within a minute"
     interval: 15s
@@ -940,7 +940,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "orderer1 receives forged messages"
-              runbook_url: docs/alerts.md#cairnforgedmessages
+              runbook_url: docs/operations/alerts.md#cairnforgedmessages
               description: "orderer1 has refused 1k messages in ten minutes that came in the name of an orderer, without its signing key."
   - name: "two short bursts, three minutes apart, do not last five minutes"
     interval: 10s
@@ -990,7 +990,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "The server certificate between orderer1 and NATS expires in 5d 0h 0m 0s"
-              runbook_url: docs/alerts.md#cairncertificateexpires
+              runbook_url: docs/operations/alerts.md#cairncertificateexpires
               description: "After the expiry orderer1 keeps its connection to NATS, and gets no new one: the next restart of either ends its part in all channels."
       - eval_time: 2m
         alertname: CairnDiskAlmostFull
@@ -1001,7 +1001,7 @@ tests:
               severity: critical
             exp_annotations:
               summary: "The disk of orderer1 is almost full"
-              runbook_url: docs/alerts.md#cairndiskalmostfull
+              runbook_url: docs/operations/alerts.md#cairndiskalmostfull
               description: "1GiB are free. Below limits.diskReserveBytes (64 MiB by default) the orderer leads no channel; below half of it, it takes part in nothing until space is free."
   - name: "an event loop that comes late"
     interval: 15s
@@ -1022,7 +1022,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "The event loop of orderer1 lags"
-              runbook_url: docs/alerts.md#cairneventlooplag
+              runbook_url: docs/operations/alerts.md#cairneventlooplag
               description: "One in a hundred tasks on the event loop of orderer1 starts 500ms late. Late heartbeats cause elections."
   - name: "credentials that end in ten days, and some that have ended"
     interval: 15s
@@ -1041,7 +1041,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "The NATS credentials of orderer1 expire in 10d 0h 0m 0s"
-              runbook_url: docs/alerts.md#cairncredentialsexpire
+              runbook_url: docs/operations/alerts.md#cairncredentialsexpire
               description: "NATS disconnects orderer1 at the expiry and refuses its login."
           - exp_labels:
               job: cairn
@@ -1049,7 +1049,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "The NATS credentials of orderer2 have expired"
-              runbook_url: docs/alerts.md#cairncredentialsexpire
+              runbook_url: docs/operations/alerts.md#cairncredentialsexpire
               description: "NATS disconnects orderer2 at the expiry and refuses its login."
   - name: "a disk that takes its time"
     interval: 15s
@@ -1072,7 +1072,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "The disk of orderer1 is slow"
-              runbook_url: docs/alerts.md#cairnslowdisk
+              runbook_url: docs/operations/alerts.md#cairnslowdisk
               description: "One in a hundred disk transactions of orderer1 takes longer than 995ms. Every commit waits for the disk."
   - name: "a disk that will be full in half a day"
     interval: 15s
@@ -1093,7 +1093,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "The disk of orderer1 is filling"
-              runbook_url: docs/alerts.md#cairndiskfilling
+              runbook_url: docs/operations/alerts.md#cairndiskfilling
               description: "At the growth of the last week the disk of orderer1 lasts less than 14 days, or at the rate of the last 6 hours it is full within a day."
   - name: "a disk that lasts twelve days, and one that lasts twenty"
     interval: 15s
@@ -1112,7 +1112,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "The disk of orderer1 is filling"
-              runbook_url: docs/alerts.md#cairndiskfilling
+              runbook_url: docs/operations/alerts.md#cairndiskfilling
               description: "At the growth of the last week the disk of orderer1 lasts less than 14 days, or at the rate of the last 6 hours it is full within a day."
   - name: "a disk that is almost full"
     interval: 15s
@@ -1131,7 +1131,7 @@ tests:
               severity: critical
             exp_annotations:
               summary: "The disk of orderer1 is almost full"
-              runbook_url: docs/alerts.md#cairndiskalmostfull
+              runbook_url: docs/operations/alerts.md#cairndiskalmostfull
               description: "256MiB are free. Below limits.diskReserveBytes (64 MiB by default) the orderer leads no channel; below half of it, it takes part in nothing until space is free."
   - name: "an archive that has lost a file, and one that could not be read since the morning"
     interval: 5m
@@ -1154,7 +1154,7 @@ tests:
               severity: critical
             exp_annotations:
               summary: "An archive has lost blocks of mychannel"
-              runbook_url: docs/alerts.md#cairnarchivefaulty
+              runbook_url: docs/operations/alerts.md#cairnarchivefaulty
               description: "https://archive.example.com/cairn/ab/blocks/012 lacks a block that orderer1 has looked for, or has other bytes in its place. Until it is whole, orderer1 deletes no blocks of mychannel."
       - eval_time: 1h10m
         alertname: CairnArchiveFaulty
@@ -1171,7 +1171,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "Old blocks of mychannel stay on the disk of orderer1"
-              runbook_url: docs/alerts.md#cairnoldblocksstay
+              runbook_url: docs/operations/alerts.md#cairnoldblocksstay
               description: "For 6h 5m 0s an archive has kept them from leaving: its certificate is not trusted. cairn status names it."
   - name: "tables without a command, then with rows that wait, and others that miss blocks"
     interval: 15s
@@ -1199,7 +1199,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "The tables of mychannel in PostgreSQL are behind"
-              runbook_url: docs/alerts.md#cairntablesbehind
+              runbook_url: docs/operations/alerts.md#cairntablesbehind
               description: 'For 5 minutes, shop has seen rows that wait for over a minute, over 64 blocks that are not in the tables, or no "cairn postgres" that works.'
           - exp_labels:
               job: cairn
@@ -1208,7 +1208,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "The tables of mychannel in PostgreSQL are behind"
-              runbook_url: docs/alerts.md#cairntablesbehind
+              runbook_url: docs/operations/alerts.md#cairntablesbehind
               description: 'For 5 minutes, reports has seen rows that wait for over a minute, over 64 blocks that are not in the tables, or no "cairn postgres" that works.'
   - name: "two refused rows"
     interval: 15s
@@ -1228,7 +1228,7 @@ tests:
               severity: warning
             exp_annotations:
               summary: "mychannel has refused rows of the outbox: 2"
-              runbook_url: docs/alerts.md#cairnrowsrefused
+              runbook_url: docs/operations/alerts.md#cairnrowsrefused
               description: "shop has marked 2 rows of the outbox as refused. Their database transactions are committed, but the ledger will never have them."
   - name: "each orderer and channel has the ledger that the channel is there, if the orderer names it"
     interval: 15s

@@ -105,6 +105,6 @@ async function lostBlocks(channel: ChannelClient, database: Database): Promise<E
   }
   const message =
     `${channel.name} has no longer the blocks ${lost} to ${newest.number} of the tables, as after "cairn recover". ` +
-    'docs/postgres.md says how their rows get back into the outbox.';
+    'docs/guides/postgres.md says how their rows get back into the outbox.';
   return new PostgresError('BLOCKS_LOST', message);
 }

@@ -1,4 +1,4 @@
-/** The page docs/postgres.md, as its readers follow it: from an empty database to a proved row, and after a recovery. */
+/** The page docs/guides/postgres.md, as its readers follow it: from an empty database to a proved row, and after a recovery. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { until } from '../../../test/support/until.ts';
 import { Setting } from './support/setting.ts';
 
 const page = readFileSync(
-  fileURLToPath(new URL('../../../docs/postgres.md', import.meta.url)),
+  fileURLToPath(new URL('../../../docs/guides/postgres.md', import.meta.url)),
   'utf8',
 );
 const blocksOf = (language: string): string[] =>

@@ -39,7 +39,7 @@ export const initCommand = defineCommand({
     const text = [
       `${home.directory}: ${counted(cluster.orderers.length, 'orderer')}, ${keys}.`,
       `Next, on this machine: ${command}, which creates the channels`,
-      'For several machines: docs/deploy.md',
+      'For several machines: docs/operations/deploy.md',
     ];
     if (spareAdministrator !== null) {
       text.push(

@@ -136,7 +136,7 @@ export function judgeDisks(orderers: ClusterStatus['orderers']): Finding {
     const text = 'No data grows, or has been growing for less than an hour.';
     return finding('disk', 'orderers', 'ok', text);
   }
-  const remedy = 'Let old blocks leave it: see docs/archive.md. Or enlarge it.';
+  const remedy = 'Let old blocks leave it: see docs/operations/archive.md. Or enlarge it.';
   return judge(
     'disk',
     first.name,

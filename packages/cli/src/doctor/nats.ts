@@ -189,7 +189,7 @@ export async function examineLogin(
 /** `refused`: what to do about a login that the server refuses and that has not expired. */
 export function loginRemedy({ code, message }: CairnError, refused: string): string {
   if (/expired/.test(message)) {
-    return 'Renew it: see "expiry" above, and CairnCertificateExpires in docs/alerts.md.';
+    return 'Renew it: see "expiry" above, and CairnCertificateExpires in docs/operations/alerts.md.';
   }
   return code === 'NOT_AUTHENTICATED' ? refused : 'See the findings about the NATS servers.';
 }

@@ -168,7 +168,7 @@ export async function examineData(
     const remedy =
       code === 'STORE_TOO_NEW'
         ? 'Start the newer version of Cairn that wrote it.'
-        : 'Keep a copy of the directory, check the disk, and see "Troubleshooting" in docs/operate.md.';
+        : 'Keep a copy of the directory, check the disk, and see "Troubleshooting" in docs/operations/operate.md.';
     const isUsed = code === 'DATA_DIRECTORY_IN_USE';
     const fault = judge(
       'data',
@@ -210,7 +210,7 @@ export function judgeSpace(orderer: string, directory: string, freeBytes: number
       freeBytes < FREE_BYTES_WANTED,
       'warning',
       `Only ${free}.`,
-      'Free space before it runs out, or let old blocks leave the disk: see docs/archive.md.',
+      'Free space before it runs out, or let old blocks leave the disk: see docs/operations/archive.md.',
     ],
     [true, 'ok', `${free}.`],
   );
@@ -267,7 +267,8 @@ const remedies: Readonly<Record<ReadinessCode, string>> = {
   DISK_FULL: 'Free some space on its disk, or enlarge it: it goes on by itself.',
   NOT_OPEN: 'Wait a moment; if it persists, read the end of its log.',
   CHANNEL_FAILED: 'Keep its "evidence" directory and compare the members with "cairn verify".',
-  CHANNEL_FORKED: 'Keep its data directory, and read CairnChannelForked in docs/alerts.md.',
+  CHANNEL_FORKED:
+    'Keep its data directory, and read CairnChannelForked in docs/operations/alerts.md.',
   NO_LEADER: 'See the findings about the channel.',
   CATCHING_UP: 'Wait: it catches up by itself.',
 };

@@ -38,7 +38,7 @@ export function findNatsServer(environment: Environment, home: Home | null = nul
 
 /**
  * GOGC: a server that only forwards messages has almost no live heap, and would collect all the
- * time (docs/reasons.md). A value set by the user wins.
+ * time (docs/internals/design-decisions.md). A value set by the user wins.
  */
 const GARBAGE_PERCENT = '1000';
 

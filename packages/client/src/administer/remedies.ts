@@ -5,15 +5,15 @@ export const remedies = {
   NO_ANSWER: 'Start its orderers ("cairn up" starts a whole local cluster), or correct the name.',
   NO_LEADER: 'Start more members; if enough are running, check their logs and NATS.',
   NO_QUORUM: 'Start the members that are down; "cairn up" starts all of a local cluster.',
-  MAJORITY_LOST: 'Read docs/recover.md before you change anything.',
+  MAJORITY_LOST: 'Read docs/operations/recover.md before you change anything.',
   NO_SPARE: 'Start the others.',
   NO_VOTE: 'Wait while the channel has a leader.',
   NOT_FOUNDED: 'Create it with "cairn channel create", or mount the data directories.',
   DATA_LOST: 'Wait while the channel has a leader; otherwise mount or restore its data directory.',
   MEMBER_DOWN: 'Read the end of its log, and start it.',
   MEMBER_APART: 'Check its disk, the NATS permissions of its user, and the end of its log.',
-  RELEASES_APART: 'Read docs/upgrade.md.',
-  NOT_CERTIFIED: 'Read CairnNotCertified in docs/alerts.md.',
+  RELEASES_APART: 'Read docs/operations/upgrade.md.',
+  NOT_CERTIFIED: 'Read CairnNotCertified in docs/operations/alerts.md.',
   EXCHANGE_UNPROVED:
     'If their keys are lost, give auditors a state: "cairn channel info -c CHANNEL --state".',
   MEMBER_LAGS: 'Wait; if it does not catch up, check its disk.',
@@ -23,12 +23,12 @@ export const remedies = {
   CLOCK_OFF: 'Run a time service (chrony, systemd-timesyncd) on its machine.',
   CHANNEL_REMOVED: 'Start the members that are down, then repeat the removal.',
   CHANNEL_FORKED:
-    'Keep the directory of that orderer, and read CairnChannelForked in docs/alerts.md.',
-  CHANNEL_STOPPED: 'Read CairnChannelFailed in docs/alerts.md.',
+    'Keep the directory of that orderer, and read CairnChannelForked in docs/operations/alerts.md.',
+  CHANNEL_STOPPED: 'Read CairnChannelFailed in docs/operations/alerts.md.',
   DISK_FULL: 'Free some space on that disk, or enlarge it; the orderer resumes by itself.',
-  OLD_BLOCKS_STAY: 'Read "When something fails" in docs/archive.md.',
+  OLD_BLOCKS_STAY: 'Read "When something fails" in docs/operations/archive.md.',
   DATA_DAMAGED:
-    'It is repaired within seconds while other members are up; otherwise read CairnDataDamaged in docs/alerts.md.',
+    'It is repaired within seconds while other members are up; otherwise read CairnDataDamaged in docs/operations/alerts.md.',
 } as const;
 
 export type ProblemCode = keyof typeof remedies;

@@ -10,7 +10,7 @@
  *
  * `start` is the number that the sender's process drew, `count` numbers its frames. A receiver that
  * accepts a frame must verify the bodies of its blocks, which the covered headers contain the roots
- * of. docs/reasons.md says why. Nothing here throws for bytes that have arrived.
+ * of. docs/internals/design-decisions.md says why. Nothing here throws for bytes that have arrived.
  */
 import {
   BODY_OFFSET,
