@@ -12,6 +12,7 @@ import { describeFlags, UsageError } from './options.ts';
 import { peersBench } from './peers/peers.ts';
 import { postgresBench } from './postgres.ts';
 import { profileBench } from './profile/profile.ts';
+import { scaleBench } from './scale/scale.ts';
 import { signedBench } from './signed.ts';
 import { sizingBench } from './sizing/sizing.ts';
 import { startBench } from './start.ts';
@@ -23,6 +24,7 @@ const benches: readonly Bench[] = [
   distanceBench,
   startBench,
   sizingBench,
+  scaleBench,
   consoleBench,
   fabricBench,
   postgresBench,

@@ -21,7 +21,7 @@ const NAMES = ['orderer1', 'orderer2', 'orderer3'];
 const START_TIMEOUT_MS = 20_000;
 const STOP_PATIENCE_MS = 10_000;
 const POLL_MS = 50;
-const checkout = fileURLToPath(new URL('../../../..', import.meta.url));
+export const thisCheckout = fileURLToPath(new URL('../../../..', import.meta.url));
 
 export interface Cluster {
   readonly url: string;
@@ -66,7 +66,7 @@ export async function startCairn(options: CairnOptions): Promise<Cluster> {
     }
     const { batch = {}, policies = {}, idleChannels = [] } = options;
     for (const channel of [CHANNEL, ...idleChannels]) {
-      await found(broker.url, { channel, batch, policies });
+      await createChannel(broker.url, { channel, batch, policies });
     }
     const leader = await untilLed(broker.url, orderers);
     const processes = [
@@ -100,17 +100,18 @@ function writeConfigurations(folder: string, url: string): OrdererFile[] {
   });
 }
 
-/** Tried until all orderers run. */
-async function found(
+/** Creates a channel, retrying until all of its voters are running. */
+export async function createChannel(
   url: string,
   wish: Required<Pick<Wish, 'channel' | 'batch' | 'policies'>>,
+  voters: readonly string[] = NAMES,
 ): Promise<void> {
   const bus = await connectNatsBus({
     servers: [url],
     credentials: { kind: 'none' },
     name: 'bench',
   });
-  const members = NAMES.map((name) => ({ name, role: 'voter' as const }));
+  const members = voters.map((name) => ({ name, role: 'voter' as const }));
   const ports = {
     bus,
     subjects: subjectsOf(),
@@ -157,7 +158,7 @@ function configurationOf({ name, folder, url, seedFile }: ConfigurationInput): s
 
 function startOrderer(options: CairnOptions, { name, path }: OrdererFile): Promise<GuardedProcess> {
   const nodeOptions = options.nodeOptions?.(name) ?? [];
-  const cairn = join(options.checkout ?? checkout, 'packages/cli/bin/cairn.js');
+  const cairn = join(options.checkout ?? thisCheckout, 'packages/cli/bin/cairn.js');
   return startGuarded({
     name,
     words: [process.execPath, ...nodeOptions, cairn, 'orderer', '--config', path],

@@ -1,0 +1,38 @@
+/** Command-line options of the `scale` benchmark. */
+import { dataFolder, type Flags, UsageError, type Values } from '../options.ts';
+
+export const flags = {
+  parts: { value: 'ids,start,paired,reads', meaning: 'parts to run, separated by commas' },
+  against: { value: '', meaning: 'paired, reads: an older built checkout to compare with' },
+  size: { value: 256, meaning: 'payload size in bytes' },
+  'warm-up': { value: 200_000, meaning: 'ids, paired: unmeasured transactions before round 1' },
+  ids: { value: 20_000_000, meaning: 'ids: ids that each channel holds at the end' },
+  kinds: {
+    value: 'ascending,uuid,customer',
+    meaning: 'ids: kinds of ids; "customer=4000000" overrides --ids for one kind',
+  },
+  steps: { value: 20, meaning: 'ids: steps in which the channels grow, taking turns' },
+  megabytes: { value: 10_000, meaning: 'start: minimum size of the data directory, in MB' },
+  starts: { value: 3, meaning: 'start: cold starts of each orderer' },
+  rounds: { value: 5, meaning: 'paired: rounds' },
+  transactions: { value: 300_000, meaning: 'paired: transactions of one throughput round' },
+  lone: { value: 300, meaning: 'paired: lone transactions of one round' },
+  idle: { value: 3, meaning: 'paired: idle seconds of one round' },
+  blocks: { value: 500_000, meaning: 'reads: one-transaction blocks in the channel' },
+  fetches: { value: 500, meaning: 'reads: random blocks fetched through each interface' },
+  'in-order': { value: 30_000, meaning: 'reads: blocks that are read in order' },
+  folder: dataFolder,
+} as const satisfies Flags;
+
+export type ScaleOptions = Values<typeof flags>;
+
+/** Returns `name` if it is one of `choices`, and otherwise throws a `UsageError`. */
+export function parseChoice<Choice extends string>(
+  flag: string,
+  name: string,
+  choices: readonly Choice[],
+): Choice {
+  const choice = choices.find((each) => each === name);
+  if (choice !== undefined) return choice;
+  throw new UsageError(`--${flag} does not accept "${name}". Choose from ${choices.join(', ')}.`);
+}

@@ -1,0 +1,117 @@
+/**
+ * Compares this checkout with another on ascending ids, lone transactions and idle CPU time. Both
+ * clusters stay up throughout and take turns under load, each driven by its own client library.
+ */
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ChannelClient } from '@cairn/client';
+import { say } from '../bench.ts';
+import { CHANNEL } from '../peers/cairn-cluster.ts';
+import { payloadOf } from '../peers/payload.ts';
+import { formatSpread, spreadOf } from '../support/statistics.ts';
+import { ScaleCluster } from './cluster.ts';
+import type { ScaleOptions } from './flags.ts';
+import { addChannel, alternate, format, submitAll, timeSeconds } from './load.ts';
+import { cpuSeconds, preciseCpuMs, sum, waitUntilQuiet } from './resources.ts';
+
+/** Orderers wake less often after five seconds without transactions. */
+const IDLE_AFTER_MS = 7_000;
+/** V8 needs this many rounds of lone transactions to optimize their code path. */
+const LONE_WARM_UP_ROUNDS = 4;
+
+interface Side {
+  readonly cluster: ScaleCluster;
+  readonly channel: ChannelClient;
+}
+
+/** The results of one round, by title. */
+type Figures = Record<string, number>;
+
+export async function measurePaired(folder: string, options: ScaleOptions): Promise<void> {
+  say(`\npaired: this checkout / ${options.against}`);
+  await ScaleCluster.run({ folder: join(folder, 'this') }, (own) =>
+    ScaleCluster.run({ folder: join(folder, 'other'), checkout: options.against }, (other) =>
+      compare([own, other], options),
+    ),
+  );
+}
+
+async function compare(clusters: readonly ScaleCluster[], options: ScaleOptions): Promise<void> {
+  await Promise.all(clusters.map((cluster) => addChannel(cluster, CHANNEL)));
+  const clients = await Promise.all(clusters.map((cluster) => cluster.connect()));
+  const sides = clusters.map((cluster, at) => ({
+    cluster,
+    channel: clients[at]!.channel(CHANNEL),
+  }));
+  const takeTurns = (measure: (side: Side) => Promise<Figures>) => async (round: number) => {
+    const figures = new Map<Side, Figures>();
+    for (const side of alternate(sides, round)) figures.set(side, await measure(side));
+    return sides.map((side) => figures.get(side)!);
+  };
+
+  const loneWarmUp = { ...options, lone: options.lone * LONE_WARM_UP_ROUNDS };
+  await Promise.all(sides.map((side) => measureLone(side, loneWarmUp)));
+  await runRounds(
+    options.rounds,
+    takeTurns((side) => measureLone(side, options)),
+  );
+  for (const { channel } of sides) await submitAll(channel, options['warm-up'], options.size);
+  await runRounds(
+    options.rounds,
+    takeTurns((side) => measureThroughput(side, options)),
+  );
+  await sleep(IDLE_AFTER_MS);
+  await runRounds(options.rounds, () =>
+    Promise.all(sides.map((side) => measureIdle(side, options))),
+  );
+  await Promise.all(clients.map((client) => client.close()));
+}
+
+async function runRounds(count: number, run: (round: number) => Promise<Figures[]>): Promise<void> {
+  const rounds: Figures[][] = [];
+  const digitsOf = (value: number) => (value < 1_000 ? 2 : 0);
+  for (let round = 1; round <= count; round++) {
+    const pair = await run(round);
+    rounds.push(pair);
+    const cells = Object.entries(pair[0]!).map(
+      ([title, own]) => `${title} ${pair.map((f) => format(f[title]!, digitsOf(own))).join(' / ')}`,
+    );
+    say(`  round ${round}: ${cells.join('; ')}`);
+  }
+  for (const [title, first] of Object.entries(rounds[0]?.[0] ?? {})) {
+    const [own, other] = [0, 1].map((side) =>
+      formatSpread(spreadOf(rounds.map((pair) => pair[side]![title]!)), digitsOf(first)),
+    );
+    const ratios = spreadOf(rounds.map((pair) => pair[0]![title]! / pair[1]![title]!));
+    say(`${title}: this ${own}, other ${other}, ratio ${formatSpread(ratios, 2)}`);
+  }
+}
+
+async function measureLone({ channel }: Side, { lone, size }: ScaleOptions): Promise<Figures> {
+  const payload = payloadOf(size);
+  const seconds: number[] = [];
+  while (seconds.length < lone) seconds.push(await timeSeconds(() => channel.submit(payload)));
+  return { 'lone tx p50 ms': spreadOf(seconds).median * 1_000 };
+}
+
+async function measureThroughput(
+  { cluster: { orderers }, channel }: Side,
+  { transactions, size }: ScaleOptions,
+): Promise<Figures> {
+  const cpuBefore = cpuSeconds(orderers);
+  const seconds = await timeSeconds(() => submitAll(channel, transactions, size));
+  await waitUntilQuiet(orderers);
+  const cpuUs = ((cpuSeconds(orderers) - cpuBefore) * 1e6) / orderers.length;
+  return {
+    'ascending tx/s': transactions / seconds,
+    'CPU µs/tx per orderer': cpuUs / transactions,
+  };
+}
+
+async function measureIdle({ cluster }: Side, { idle }: ScaleOptions): Promise<Figures> {
+  const cpuMs = () =>
+    sum([...cluster.orderers, cluster.broker].map(({ pid }) => preciseCpuMs(pid)));
+  const before = cpuMs();
+  await sleep(idle * 1_000);
+  return { 'CPU ms of an idle second, all servers': (cpuMs() - before) / idle };
+}
