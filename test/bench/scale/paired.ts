@@ -15,7 +15,7 @@ import { addChannel, alternate, format, submitAll, timeSeconds } from './load.ts
 import { cpuSeconds, preciseCpuMs, sum, waitUntilQuiet } from './resources.ts';
 
 /** Orderers wake less often after five seconds without transactions. */
-const IDLE_AFTER_MS = 7_000;
+const IDLE_AFTER_MS = 10_000;
 /** V8 needs this many rounds of lone transactions to optimize their code path. */
 const LONE_WARM_UP_ROUNDS = 4;
 
