@@ -57,7 +57,8 @@ async function keepRelease(version) {
   versions.sort((one, other) => one.localeCompare(other, 'en', { numeric: true }));
   const before = join(releases, versions.at(-1), 'programs');
   const programs = join(releases, version, 'programs');
-  cpSync(before, programs, { recursive: true });
+  // LICENSES.txt dates from releases whose saved library included its dependencies.
+  cpSync(before, programs, { recursive: true, filter: (path) => !path.endsWith('LICENSES.txt') });
   await keepLibrary(checkout, programs);
   const data = join(releases, version, 'data');
   run('node', join(releases, 'write-data.js'), '--from', checkout, '--to', data);

@@ -1,11 +1,1652 @@
-var e=class extends Error{name=`LedgerError`;code;constructor(e,t){super(t),this.code=e}};function t(t){if(t instanceof e)throw new e(t.code,t.message);return t}function n(t,n){if(!t)throw new e(`ASSERTION`,n)}const r=new TextEncoder,i=new TextDecoder(`utf-8`,{fatal:!0,ignoreBOM:!0});function a(e){return r.encode(e)}function o(e){try{return i.decode(e)}catch{return null}}function s(e,t,n){return i.decode(e.subarray(t,t+n))}function c(e,t){return(e[t]<<24|e[t+1]<<16|e[t+2]<<8|e[t+3])>>>0}function l(e,t,r){n(Number.isInteger(r)&&r>=0&&r<=4294967295,`a u32 must fit 32 bits`),e[t]=r>>>24,e[t+1]=r>>>16,e[t+2]=r>>>8,e[t+3]=r}const u=4294967296;function d(e,t,r){return n(t>=0&&t<=r&&r<=e.length,`a view lies within its bytes`),new Uint8Array(e.buffer,e.byteOffset+t,r-t)}function f(e,t){let n=c(e,t)*u+c(e,t+4);return Number.isSafeInteger(n)?n:NaN}function p(e,t,r){n(Number.isSafeInteger(r)&&r>=0,`a u64 must be a safe, non-negative integer`),l(e,t,Math.floor(r/u)),l(e,t+4,r%u)}function m(e,t){if(e.length!==t.length)return!1;for(let n=0;n<e.length;n++)if(e[n]!==t[n])return!1;return!0}function h(e,t,n,r,i,a){let o=Math.min(n,a);for(let n=0;n<o;n++){let a=e[t+n]-r[i+n];if(a!==0)return a}return n-a}function g(e){return e.every(e=>e===0)}function _(...e){let t=new Uint8Array(e.reduce((e,t)=>e+t.length,0)),n=0;for(let r of e)t.set(r,n),n+=r.length;return t}const v=Array.from({length:256},(e,t)=>t.toString(16).padStart(2,`0`));function y(e){let t=``;for(let n of e)t+=v[n];return t}function b(t){if(t.length%2!=0||!/^[0-9a-f]*$/.test(t))throw new e(`BAD_HEX`,`hex must be an even number of the characters 0-9a-f`);let n=new Uint8Array(t.length/2);for(let e=0;e<n.length;e++)n[e]=Number.parseInt(t.slice(2*e,2*e+2),16);return n}const x=`ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/`;r.encode(x),new Map([...x].map((e,t)=>[e,t]));function S(e){let t=Uint32Array.from({length:e.count},(e,t)=>t),n=ee(e),r=!0;return n||t.sort((t,n)=>{let i=C(e,t,n);return i===0&&(r=!1),i}),{positions:t,isAscending:n,isDistinct:r}}function ee(e){for(let t=1;t<e.count;t++)if(C(e,t-1,t)>=0)return!1;return!0}function C({bytes:e,idStarts:t,idLengths:n},r,i){return h(e,t[r],n[r],e,t[i],n[i])}const w=655360,T=5e3,te=655149,E=4294967295;n(!0,`a block must fit one NATS message`),n(!0,`a config document must fit one block`);const ne=[`submit`,`batch`,`fetch`,`deliver`,`transaction`,`info`,`events`,`state`,`watch`,`configure`,`raft`,`heartbeat`,`admin`,`members`,`any`],re=/^[a-z][a-z0-9-]{0,62}$/,ie=`config-`;function ae(e){return re.test(e)&&!ne.includes(e)}function oe(e){return`${ie}${e}`}function se(t){if(Number.isSafeInteger(t)&&t>=0)return t;throw new e(`BAD_BLOCK_NUMBER`,`a block number is a non-negative safe integer`)}function D(t){if(t.length===32)return t;throw new e(`BAD_HASH`,`a hash is 32 bytes, not ${t.length}`)}D(/* @__PURE__ */ new Uint8Array(32));const ce=a(`cairn-transaction-v1\0`);function le(e){let t=e.author===void 0?0:96;return 3+e.id.length+t+e.payload.length}function ue(e){let t=new Uint8Array(le(e));return de(e,t,0),t}function de(e,t,r){pe(e);let{id:i,author:a,signature:o,payload:s}=e;t[r]=1,t[r+1]=a===void 0?0:1,t[r+2]=i.length;let c=r+3;fe(t,c,i),c+=i.length,a!==void 0&&o!==void 0&&(t.set(a,c),t.set(o,c+32),c+=96),t.set(s,c),c+=s.length,n(c===r+le(e),`a transaction fills its bytes`)}function fe(e,t,n){for(let r=0;r<n.length;r++){let i=n.charCodeAt(r);if(i<33||i>126)throw ye();e[t+r]=i}}function pe(t){let{id:n,author:r,signature:i,payload:a}=t;if(n.length<1||n.length>64)throw ye();if(a.length===0)throw be();if(le(t)>655149)throw xe(te);let o=r===void 0||r.length===32,s=i===void 0||i.length===64;if(!o||!s||r===void 0!=(i===void 0))throw new e(`TX_SIGNATURE`,`author (32 bytes) and signature (64 bytes) are given together or not at all`)}const O={truncated:new e(`TX_TRUNCATED`,`the bytes end inside a transaction`),version:new e(`TX_VERSION`,`a transaction begins with version 0x01`),flags:new e(`TX_FLAGS`,`only bit 0 of a transaction's flags may be set`),badId:ye(),emptyPayload:be()};function me(e,t,n,r){if(n-t>r)return xe(r);if(n-t<3)return O.truncated;if(e[t]!==1)return O.version;let i=e[t+1];if(i&-2)return O.flags;let a=t+3,o=a+e[t+2];if(o>n)return O.truncated;if(o===a||o-a>64)return O.badId;for(let t=a;t<o;t++)if(e[t]<33||e[t]>126)return O.badId;let s=o+i*96;return s>n?O.truncated:s===n?O.emptyPayload:null}function he(e,t,n){let r=t+3,i=r+e[t+2],a=s(e,r,i-r);if(e[t+1]!==1)return{id:a,payload:e.subarray(i,n)};let o=i+32,c=o+64;return{id:a,author:e.subarray(i,o),signature:e.subarray(o,c),payload:e.subarray(c,n)}}function ge(e,t){if(e[t+1]!==1)return null;let n=t+3+e[t+2];return e.subarray(n,n+32)}function _e(e,t){return D(e.sha256(_(Uint8Array.of(0),t)))}function ve(e,t,r,i){n(r.length===32,`an author is a 32-byte public key`),n(t.length===32,`a channel id is a 32-byte hash`);let a=ue({id:i.id,payload:i.payload});return _(ce,t,r,_e(e,a))}function ye(){return new e(`TX_ID`,`a transaction id is 1 to 64 bytes of 0x21 to 0x7E`)}function be(){return new e(`TX_PAYLOAD_EMPTY`,`a payload has at least one byte`)}function xe(t){return new e(`TX_TOO_LARGE`,`an encoded transaction has at most ${t} bytes`)}const Se=a(ie),Ce={maxTransactions:T,maxTransactionBytes:te};function we(t,r,i,a,o=Ce){n(r>=0&&r<=i&&i<=t.length,`a body lies within its buffer`);let s=Ee(a,i-r,o);if(s!==null)return s;let l=De(t,a),u=r;for(let e=0;e<a;e++){let n=u+5;if(n>i)return Fe();let r=n+c(t,u),a=Te(t,n,r,i,o);if(a!==null)return a;l.starts[e]=n,l.ends[e]=r,l.idStarts[e]=n+3,l.idLengths[e]=t[n+2],u=r}return u===i?l:new e(`BODY_TRAILING_BYTES`,`bytes follow the last transaction`)}function Te(t,n,r,i,a){return r>i?Fe():t[n-1]===0?me(t,n,r,a.maxTransactionBytes):new e(`TX_PREFIX`,`a transaction in a body is preceded by 0x00`)}function Ee(t,n,r){return!Number.isInteger(t)||t<1||t>r.maxTransactions?new e(`BODY_COUNT`,`a body has ${`1 to ${r.maxTransactions}`} transactions, not ${t}`):n<t*10?Fe():null}function De(e,t){return{bytes:e,count:t,starts:new Uint32Array(t),ends:new Uint32Array(t),idStarts:new Uint32Array(t),idLengths:new Uint8Array(t),ids:void 0,idOrder:void 0}}function Oe(e,t){return n(t>=0&&t<e.count,`a transaction index lies within its body`),s(e.bytes,e.idStarts[t],e.idLengths[t])}function ke(e){return e.ids??=Array.from({length:e.count},(t,n)=>Oe(e,n)),e.ids}function Ae(e){return e.idOrder??=S(e),e.idOrder}function je(e,t){return n(t>=0&&t<e.count,`a transaction index lies within its body`),he(e.bytes,e.starts[t],e.ends[t])}function Me(e){for(let t=0;t<e.count;t++)if(Ne(e,t))return!0;return!1}function Ne({bytes:e,idStarts:t,idLengths:n},r){let{length:i}=Se;return n[r]<i?!1:h(e,t[r],i,Se,0,i)===0}function Pe(e){if(Ae(e).isDistinct)return null;let t=/* @__PURE__ */ new Set;for(let n of ke(e)){if(t.has(n))return n;t.add(n)}return null}function Fe(){return new e(`TX_TRUNCATED`,`the bytes end inside a transaction`)}const Ie=Uint8Array.of(2),Le=a(`cairn-block-v1\0`),k={version:0,kind:1,channelId:2,number:34,previousHash:42,transactionsRoot:74,transactionCount:106,bodyBytes:110,timestampMs:114,term:122,proposer:130,configNumber:134};n(k.configNumber+8===142,`the header layout fills the header`);function Re(t){if(t.length!==142)return new e(`HEADER_LENGTH`,`a header has 142 bytes`);if(t[k.version]!==1)return new e(`HEADER_VERSION`,`a header begins with version 0x01`);if(t[k.kind]>1)return new e(`HEADER_KIND`,`the kind of a block is 0 (data) or 1 (config)`);let n=ze(t);return Be(n)??Ve(n)??n}function ze(e){return{kind:e[k.kind]===1?`config`:`data`,channelId:He(e,k.channelId),number:f(e,k.number),previousHash:He(e,k.previousHash),transactionsRoot:He(e,k.transactionsRoot),transactionCount:c(e,k.transactionCount),bodyBytes:c(e,k.bodyBytes),timestampMs:f(e,k.timestampMs),term:f(e,k.term),proposer:c(e,k.proposer),configNumber:f(e,k.configNumber)}}function Be(t){let{number:n,term:r,configNumber:i,timestampMs:a}=t;return Number.isSafeInteger(n)&&Number.isSafeInteger(r)&&Number.isSafeInteger(i)&&a<=0xe677d21fdbff?null:new e(`HEADER_NUMBER_RANGE`,`number, term and configNumber lie below 2^53 and timestampMs before the year 10000`)}function Ve({kind:t,transactionCount:n}){return n<1?new e(`HEADER_COUNT`,`there are no empty blocks`):t===`data`||n===1?null:new e(`HEADER_CONFIG_COUNT`,`a config block holds exactly one transaction`)}function He(e,t){return D(d(e,t,t+32))}function Ue(e,t){return n(t.length===142,`a block hash is taken of exactly one header`),D(e.sha256(_(Ie,t)))}function We(e){let t=new Uint8Array(Le.length+32);return t.set(Le),t.set(e,Le.length),t}function Ge(e,t,n){let r=new Uint8Array(n.count*32);for(let i=0;i<n.count;i++){let a=t.subarray(n.starts[i]-1,n.ends[i]);e.sha256Into(a,r,i*32)}return r}function Ke(e,t,r){if(n(t.length===r*32,`leaves are 32 bytes each`),r===0)return D(e.sha256(t));if(r===1)return D(t.slice());let i=new Uint8Array(65+t.length);i[0]=1,i.set(t,65);let a=i.subarray(0,65);for(let t=r;t>1;t=t+1>>>1)qe(e,i,a,t);return D(i.slice(65,97))}function qe(e,t,n,r){let i=r>>>1;for(let r=0;r<i;r++){let i=65+r*64;t.copyWithin(1,i,i+64),e.sha256Into(n,t,65+r*32)}if(r%2==0)return;let a=65+(r-1)*32;t.copyWithin(65+i*32,a,a+32)}function Je(t,n){if(n.length>655360)return tt(n.length);if(n.length<206)return new e(`HEADER_LENGTH`,`a block has at least 206 bytes`);let r=d(n,0,142),i=Re(r);return i instanceof e?i:{header:i,hash:Ue(t,r),signature:et(n)}}function Ye(t,n,r=Ce){let{bodyBytes:i,transactionCount:a}=t.header;if(i!==n.length-206)return new e(`BLOCK_BODY_BYTES`,`the header says ${i} bytes of body, there are ${n.length-206}`);let o=we(n,206,n.length,a,r);if(o instanceof e)return o;let{header:s,hash:c,signature:l}=t;return{header:s,hash:c,signature:l,bytes:n,body:o,leaves:void 0}}function Xe(t,n,r=Ce){let i=Je(t,n);return i instanceof e?i:Ye(i,n,r)}function Ze(e,t){return t.leaves??=Ge(e,t.bytes,t.body),t.leaves}function Qe(e,t){return Ke(e,Ze(e,t),t.body.count)}function $e(e,t){return t.verify(We(e.hash),e.signature)}function et(e){return d(e,142,206)}function tt(t){return new e(`BLOCK_TOO_LARGE`,`a block has at most ${w} bytes, not ${t}`)}function A(e){return e===null||typeof e==`boolean`?String(e):typeof e==`number`?nt(e):typeof e==`string`?rt(e):it(e)?`[${e.map(A).join(`,`)}]`:`{${Object.keys(e).sort().map(t=>`${rt(t)}:${A(e[t])}`).join(`,`)}}`}function nt(t){if(Number.isSafeInteger(t))return String(t===0?0:t);throw new e(`CONFIG_FIELD`,`numbers are safe integers`)}function rt(t){if(!/\p{Surrogate}/u.test(t))return JSON.stringify(t);throw new e(`CONFIG_FIELD`,`strings are well-formed Unicode`)}function it(e){return Array.isArray(e)}const at=/* @__PURE__ */ BigInt(2**32-1),ot=/* @__PURE__ */ BigInt(32);function st(e,t=!1){return t?{h:Number(e&at),l:Number(e>>ot&at)}:{h:Number(e>>ot&at)|0,l:Number(e&at)|0}}function ct(e,t=!1){let n=e.length,r=new Uint32Array(n),i=new Uint32Array(n);for(let a=0;a<n;a++){let{h:n,l:o}=st(e[a],t);[r[a],i[a]]=[n,o]}return[r,i]}const lt=e=>e/2**32|0,ut=e=>e>>>0;function dt(e,t,n,r){let i=lt(n),a=ut(n);e.setUint32(t,r?a:i,r),e.setUint32(t+4,r?i:a,r)}const ft=(e,t,n)=>e>>>n,pt=(e,t,n)=>e<<32-n|t>>>n,mt=(e,t,n)=>e>>>n|t<<32-n,ht=(e,t,n)=>e<<32-n|t>>>n,gt=(e,t,n)=>e<<64-n|t>>>n-32,_t=(e,t,n)=>e>>>n-32|t<<64-n;function j(e,t,n,r){let i=(t>>>0)+(r>>>0);return{h:e+n+(i/2**32|0)|0,l:i|0}}const vt=(e,t,n)=>(e>>>0)+(t>>>0)+(n>>>0),yt=(e,t,n,r)=>t+n+r+(e/2**32|0)|0,bt=(e,t,n,r)=>(e>>>0)+(t>>>0)+(n>>>0)+(r>>>0),xt=(e,t,n,r,i)=>t+n+r+i+(e/2**32|0)|0,St=(e,t,n,r,i)=>(e>>>0)+(t>>>0)+(n>>>0)+(r>>>0)+(i>>>0),Ct=(e,t,n,r,i,a)=>t+n+r+i+a+(e/2**32|0)|0;function wt(e){return e instanceof Uint8Array||ArrayBuffer.isView(e)&&e.constructor.name===`Uint8Array`&&`BYTES_PER_ELEMENT`in e&&e.BYTES_PER_ELEMENT===1}const Tt=e=>e?`"${e}" `:``;function Et(e,t=``){if(typeof e!=`number`)throw TypeError(Tt(t)+`expected number, got `+typeof e);if(!Number.isSafeInteger(e)||e<0)throw RangeError(Tt(t)+`expected integer >= 0, got `+e);return e}function M(e,t,n=``){if(wt(e)&&(t===void 0||e.length===t))return e;t!==void 0&&Et(t,`length`);let r=wt(e),i=t===void 0?``:` of length ${t}`,a=r?`length=${e.length}`:`type=${typeof e}`,o=Tt(n)+`expected Uint8Array`+i+`, got `+a;throw r?RangeError(o):TypeError(o)}const Dt=(e,t)=>{if(typeof e!=`object`||!e||Array.isArray(e))throw TypeError((t===`object`?``:`"${t}" `)+`expected object, got type=`+typeof e)},Ot=(e,t)=>{Dt(e,t);let n=Object.getPrototypeOf(e);if(n!==Object.prototype&&n!==null)throw TypeError(`"${t}" expected plain object`);if(Object.hasOwn(e,`__proto__`))throw TypeError(`"${t}.__proto__" is not allowed`)};function kt(e,t=!0){if(e.destroyed)throw Error(`hash was destroyed`);if(t&&e.finished)throw Error(`digest() was already called`)}function At(e,t){M(e,void 0,`output`);let n=t.outputLen;if(!(e.length>=n))throw RangeError(`"output" expected length >= `+n)}function jt(...e){for(let t=0;t<e.length;t++)e[t].fill(0)}function Mt(e){return new DataView(e.buffer,e.byteOffset,e.byteLength)}const Nt=typeof Uint8Array.from([]).toHex==`function`&&typeof Uint8Array.fromHex==`function`,Pt=/* @__PURE__ */ Array.from({length:256},(e,t)=>t.toString(16).padStart(2,`0`));function Ft(e){if(M(e),Nt)return e.toHex();let t=``;for(let n=0;n<e.length;n++)t+=Pt[e[n]];return t}function It(e){return e>=48&&e<=57?e-48:e>=65&&e<=70?e-55:e>=97&&e<=102?e-87:void 0}function Lt(e){if(typeof e!=`string`)throw TypeError(`hex string expected, got `+typeof e);if(Nt)try{return Uint8Array.fromHex(e)}catch(e){throw e instanceof SyntaxError?RangeError(e.message):e}let t=e.length,n=t/2;if(t%2)throw RangeError(`hex string expected, got unpadded hex of length `+t);let r=new Uint8Array(n);for(let t=0,i=0;t<n;t++,i+=2){let n=It(e.charCodeAt(i)),a=It(e.charCodeAt(i+1));if(n===void 0||a===void 0){let t=e[i]+e[i+1];throw RangeError(`hex string expected, got non-hex character "`+t+`" at index `+i)}r[t]=n*16+a}return r}function Rt(...e){let t=0;for(let n=0;n<e.length;n++){let r=e[n];M(r),t+=r.length}let n=new Uint8Array(t);for(let t=0,r=0;t<e.length;t++){let i=e[t];n.set(i,r),r+=i.length}return n}function zt(e,t,n=`opts`){return Ot(e,`defaults`),t!==void 0&&Ot(t,n),Object.assign(Object.create(null),e,t)}function Bt(e,t={}){if(typeof e!=`function`)throw TypeError(`"hashCons" expected function, got type=`+typeof e);t=zt({},t,`info`);let n=(t,n)=>e(n).update(t).digest(),r=e(void 0);return n.outputLen=r.outputLen,n.blockLen=r.blockLen,n.canXOF=r.canXOF,n.create=t=>e(t),Object.assign(n,t),Object.freeze(n)}function Vt(e=32){Et(e,`bytesLength`);let t=typeof globalThis==`object`?globalThis.crypto:null;if(typeof t?.getRandomValues!=`function`)throw Error(`crypto.getRandomValues must be defined`);if(e>65536)throw RangeError(`"bytesLength" expected <= 65536, got ${e}`);return t.getRandomValues(new Uint8Array(e))}const Ht=e=>({oid:Uint8Array.from([6,9,96,134,72,1,101,3,4,2,e])});var Ut=class{blockLen;outputLen;canXOF=!1;padOffset;isLE;buffer;view;finished=!1;length=0;pos=0;destroyed=!1;constructor(e,t,n,r){this.blockLen=e,this.outputLen=t,this.padOffset=n,this.isLE=r,this.buffer=new Uint8Array(e),this.view=Mt(this.buffer)}update(e){kt(this),M(e);let{view:t,buffer:n,blockLen:r}=this,i=e.length,a=!1;for(let o=0;o<i;){let s=Math.min(r-this.pos,i-o);if(s===r){let t=Mt(e);for(;r<=i-o;o+=r)this.process(t,o);a=!0}else n.set(o===0&&s===i?e:e.subarray(o,o+s),this.pos),this.pos+=s,o+=s,this.pos===r&&(this.process(t,0),this.pos=0,a=!0)}return this.length+=e.length,a&&this.roundClean(),this}digestInto(e){kt(this),At(e,this),this.finished=!0;let{buffer:t,view:n,blockLen:r,isLE:i}=this,{pos:a}=this;t[a++]=128,t.fill(0,a),this.padOffset>r-a&&(this.process(n,0),t.fill(0)),dt(n,r-8,this.length*8,i),this.process(n,0),this.roundClean();let o=e===t?n:Mt(e),s=this.outputLen,c=s/4,l=this.get();if(s%4||c>l.length)throw Error(`invalid outputLen`);for(let e=0;e<c;e++)o.setUint32(4*e,l[e],i)}digest(){let{buffer:e,outputLen:t}=this;this.digestInto(e);let n=e.slice(0,t);return this.destroy(),n}_cloneIntoMeta(e){let{buffer:t,length:n,finished:r,destroyed:i,pos:a}=this;return e.destroyed=i,e.finished=r,e.length=n,e.pos=a,a&&e.buffer.set(t),e}clone(){return this._cloneInto()}};const Wt=/* @__PURE__ */ Uint32Array.from([1779033703,4089235720,3144134277,2227873595,1013904242,4271175723,2773480762,1595750129,1359893119,2917565137,2600822924,725511199,528734635,4215389547,1541459225,327033209]),Gt=/* @__PURE__ */ ct((/* @__PURE__ */ `0x428a2f98d728ae22.0x7137449123ef65cd.0xb5c0fbcfec4d3b2f.0xe9b5dba58189dbbc.0x3956c25bf348b538.0x59f111f1b605d019.0x923f82a4af194f9b.0xab1c5ed5da6d8118.0xd807aa98a3030242.0x12835b0145706fbe.0x243185be4ee4b28c.0x550c7dc3d5ffb4e2.0x72be5d74f27b896f.0x80deb1fe3b1696b1.0x9bdc06a725c71235.0xc19bf174cf692694.0xe49b69c19ef14ad2.0xefbe4786384f25e3.0x0fc19dc68b8cd5b5.0x240ca1cc77ac9c65.0x2de92c6f592b0275.0x4a7484aa6ea6e483.0x5cb0a9dcbd41fbd4.0x76f988da831153b5.0x983e5152ee66dfab.0xa831c66d2db43210.0xb00327c898fb213f.0xbf597fc7beef0ee4.0xc6e00bf33da88fc2.0xd5a79147930aa725.0x06ca6351e003826f.0x142929670a0e6e70.0x27b70a8546d22ffc.0x2e1b21385c26c926.0x4d2c6dfc5ac42aed.0x53380d139d95b3df.0x650a73548baf63de.0x766a0abb3c77b2a8.0x81c2c92e47edaee6.0x92722c851482353b.0xa2bfe8a14cf10364.0xa81a664bbc423001.0xc24b8b70d0f89791.0xc76c51a30654be30.0xd192e819d6ef5218.0xd69906245565a910.0xf40e35855771202a.0x106aa07032bbd1b8.0x19a4c116b8d2d0c8.0x1e376c085141ab53.0x2748774cdf8eeb99.0x34b0bcb5e19b48a8.0x391c0cb3c5c95a63.0x4ed8aa4ae3418acb.0x5b9cca4f7763e373.0x682e6ff3d6b2b8a3.0x748f82ee5defb2fc.0x78a5636f43172f60.0x84c87814a1f0ab72.0x8cc702081a6439ec.0x90befffa23631e28.0xa4506cebde82bde9.0xbef9a3f7b2c67915.0xc67178f2e372532b.0xca273eceea26619c.0xd186b8c721c0c207.0xeada7dd6cde0eb1e.0xf57d4f7fee6ed178.0x06f067aa72176fba.0x0a637dc5a2c898a6.0x113f9804bef90dae.0x1b710b35131c471b.0x28db77f523047d84.0x32caab7b40c72493.0x3c9ebe0a15c9bebc.0x431d67c49c100d4c.0x4cc5d4becb3e42b6.0x597f299cfc657e2a.0x5fcb6fab3ad6faec.0x6c44198c4a475817`.split(`.`)).map(e=>BigInt(e))),Kt=Gt[0],qt=Gt[1],N=/* @__PURE__ */ new Uint32Array(80),P=/* @__PURE__ */ new Uint32Array(80);var Jt=class extends Ut{Ah=0;Al=0;Bh=0;Bl=0;Ch=0;Cl=0;Dh=0;Dl=0;Eh=0;El=0;Fh=0;Fl=0;Gh=0;Gl=0;Hh=0;Hl=0;constructor(e,t){super(128,e,16,!1),this.Ah=t[0]|0,this.Al=t[1]|0,this.Bh=t[2]|0,this.Bl=t[3]|0,this.Ch=t[4]|0,this.Cl=t[5]|0,this.Dh=t[6]|0,this.Dl=t[7]|0,this.Eh=t[8]|0,this.El=t[9]|0,this.Fh=t[10]|0,this.Fl=t[11]|0,this.Gh=t[12]|0,this.Gl=t[13]|0,this.Hh=t[14]|0,this.Hl=t[15]|0}get(){let{Ah:e,Al:t,Bh:n,Bl:r,Ch:i,Cl:a,Dh:o,Dl:s,Eh:c,El:l,Fh:u,Fl:d,Gh:f,Gl:p,Hh:m,Hl:h}=this;return[e,t,n,r,i,a,o,s,c,l,u,d,f,p,m,h]}set(e,t,n,r,i,a,o,s,c,l,u,d,f,p,m,h){this.Ah=e|0,this.Al=t|0,this.Bh=n|0,this.Bl=r|0,this.Ch=i|0,this.Cl=a|0,this.Dh=o|0,this.Dl=s|0,this.Eh=c|0,this.El=l|0,this.Fh=u|0,this.Fl=d|0,this.Gh=f|0,this.Gl=p|0,this.Hh=m|0,this.Hl=h|0}_cloneInto(e){return(e||=new this.constructor).set(...this.get()),this._cloneIntoMeta(e)}process(e,t){for(let n=0;n<16;n++,t+=4)N[n]=e.getUint32(t),P[n]=e.getUint32(t+=4);for(let e=16;e<80;e++){let t=N[e-15]|0,n=P[e-15]|0,r=mt(t,n,1)^mt(t,n,8)^ft(t,n,7),i=ht(t,n,1)^ht(t,n,8)^pt(t,n,7),a=N[e-2]|0,o=P[e-2]|0,s=mt(a,o,19)^gt(a,o,61)^ft(a,o,6),c=ht(a,o,19)^_t(a,o,61)^pt(a,o,6),l=bt(i,c,P[e-7],P[e-16]),u=xt(l,r,s,N[e-7],N[e-16]);N[e]=u|0,P[e]=l|0}let{Ah:n,Al:r,Bh:i,Bl:a,Ch:o,Cl:s,Dh:c,Dl:l,Eh:u,El:d,Fh:f,Fl:p,Gh:m,Gl:h,Hh:g,Hl:_}=this;for(let e=0;e<80;e++){let t=mt(u,d,14)^mt(u,d,18)^gt(u,d,41),v=ht(u,d,14)^ht(u,d,18)^_t(u,d,41),y=u&f^~u&m,b=d&p^~d&h,x=St(_,v,b,qt[e],P[e]),S=Ct(x,g,t,y,Kt[e],N[e]),ee=x|0,C=mt(n,r,28)^gt(n,r,34)^gt(n,r,39),w=ht(n,r,28)^_t(n,r,34)^_t(n,r,39),T=n&i^n&o^i&o,te=r&a^r&s^a&s;g=m|0,_=h|0,m=f|0,h=p|0,f=u|0,p=d|0,{h:u,l:d}=j(c|0,l|0,S|0,ee|0),c=o|0,l=s|0,o=i|0,s=a|0,i=n|0,a=r|0;let E=vt(ee,w,te);n=yt(E,S,C,T),r=E|0}({h:n,l:r}=j(this.Ah|0,this.Al|0,n|0,r|0)),{h:i,l:a}=j(this.Bh|0,this.Bl|0,i|0,a|0),{h:o,l:s}=j(this.Ch|0,this.Cl|0,o|0,s|0),{h:c,l}=j(this.Dh|0,this.Dl|0,c|0,l|0),{h:u,l:d}=j(this.Eh|0,this.El|0,u|0,d|0),{h:f,l:p}=j(this.Fh|0,this.Fl|0,f|0,p|0),{h:m,l:h}=j(this.Gh|0,this.Gl|0,m|0,h|0),{h:g,l:_}=j(this.Hh|0,this.Hl|0,g|0,_|0),this.set(n,r,i,a,o,s,c,l,u,d,f,p,m,h,g,_)}roundClean(){jt(N,P)}destroy(){this.destroyed=!0,jt(this.buffer),this.set(0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0)}},Yt=class extends Jt{constructor(){super(64,Wt)}};const Xt=/* @__PURE__ */ Bt(()=>new Yt,/* @__PURE__ */ Ht(3));
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-function Zt(e,t,n=()=>{}){if(!Array.isArray(e))throw TypeError(`"${t}" expected array, got type=${typeof e}`);for(let r=0;r<e.length;r++)n(e[r],`${t}[${r}]`);return e}const F=(e,t,n)=>M(e,t,n),Qt=Et;function I(e,t=`object`){if(typeof e!=`object`||!e||Array.isArray(e))throw TypeError(t===`object`?`expected valid options object`:`"${t}" expected object, got type=${typeof e}`);return e}function $t(e,t){if(typeof e!=`function`)throw TypeError(`"${t}" is invalid: expected function, got ${typeof e}`);return e}const en=Ft,tn=(...e)=>Rt(...e),nn=e=>Lt(e),rn=wt,an=e=>Vt(e),on=/* @__PURE__ */ BigInt(0),sn=/* @__PURE__ */ BigInt(1),cn=e=>e?`"${e}" `:``;function L(e,t=``){if(typeof e!=`boolean`)throw TypeError(cn(t)+`expected boolean, got type=`+typeof e);return e}function ln(e){if(typeof e==`bigint`){if(!R(e))throw RangeError(`positive bigint expected, got `+e)}else Qt(e);return e}function un(e,t=``){if(typeof e!=`number`){let n=t&&`"${t}" `;throw TypeError(n+`expected number, got type=`+typeof e)}if(!Number.isSafeInteger(e)){let n=t&&`"${t}" `;throw RangeError(n+`expected safe integer, got `+e)}}function dn(e){if(typeof e!=`string`)throw TypeError(`hex string expected, got `+typeof e);return e===``?on:BigInt(`0x`+e)}function fn(e){return dn(Ft(e))}function pn(e){return dn(Ft(gn(M(e)).reverse()))}function mn(e,t){if(Et(t),t===0)throw Error(`zero output length is invalid`);e=ln(e);let n=t*2,r=e.toString(16);if(r.length>n)throw RangeError(`number is too large`);return Lt(r.padStart(n,`0`))}function hn(e,t){return mn(e,t).reverse()}function gn(e){return Uint8Array.from(F(e))}function R(e){return typeof e==`bigint`&&on<=e}function _n(e,t,n){return R(e)&&R(t)&&R(n)&&t<=e&&e<n}function vn(e,t,n,r){if(!_n(t,n,r))throw RangeError(`expected valid `+e+`: `+n+` <= n < `+r+`, got `+t)}function yn(e){if(e<on)throw Error(`expected non-negative bigint, got `+e);return e===on?0:e.toString(2).length}const bn=e=>(un(e,`n`),(sn<<BigInt(e))-sn);function z(e,t={},n={},r=`object`){I(e,r),I(t,`fields`),I(n,`optFields`);function i(t,n,i){let a=r===`object`?`param "${String(t)}"`:`"${r}.${String(t)}"`,o=e[t];if(!Object.hasOwn(e,t)&&(i?o!==void 0:n!==`function`))throw TypeError(`${a} is invalid: expected own property`);if(i&&o===void 0)return;let s=typeof o;if(s!==n||o===null)throw TypeError(`${a} is invalid: expected ${n}, got ${s}`)}let a=(e,t)=>Object.entries(e).forEach(([e,n])=>i(e,n,t));a(t,!1),a(n,!0)}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const B=/* @__PURE__ */ BigInt(0),V=/* @__PURE__ */ BigInt(1),H=/* @__PURE__ */ BigInt(2),xn=/* @__PURE__ */ BigInt(3),Sn=/* @__PURE__ */ BigInt(4),Cn=/* @__PURE__ */ BigInt(5),wn=/* @__PURE__ */ BigInt(7),Tn=/* @__PURE__ */ BigInt(8),En=/* @__PURE__ */ BigInt(9),Dn=/* @__PURE__ */ BigInt(15),On=/* @__PURE__ */ BigInt(16),kn=/* @__PURE__ */ BigInt(`0x10000000000000000`);function U(e,t){if(t<=B)throw Error(`mod: expected positive modulus, got `+t);let n=e%t;return n>=B?n:t+n}function An(e,t,n){if(n<=V)throw Error(`pow: expected modulus > 1, got `+n);if(typeof t!=`bigint`)throw TypeError(`invalid exponent: expected bigint, got `+typeof t);if(t<B)throw Error(`invalid exponent, negatives unsupported`);if(t===B)return V;if(t===V)return e;let r=e%n;if(r<B&&(r+=n),t<kn){let e=V;for(;t>B;)t&V&&(e=e*r%n),r=r*r%n,t>>=V;return e}let i=[];for(;t>B;)i.push(Number(t&Dn)),t>>=Sn;let a=Array(16);a[0]=V,a[1]=r;for(let e=2;e<16;e++)a[e]=a[e-1]*r%n;let o=a[i[i.length-1]];for(let e=i.length-2;e>=0;e--){o=o*o%n,o=o*o%n,o=o*o%n,o=o*o%n;let t=i[e];t!==0&&(o=o*a[t]%n)}return o}function W(e,t,n){if(n<=V)throw Error(`pow2: expected modulus > 1, got `+n);if(t<B)throw Error(`pow2: expected non-negative exponent, got `+t);let r=e;for(;t-->B;)r*=r,r%=n;return r}function jn(e,t){if(e===B)throw Error(`invert: expected non-zero number`);if(t<=V)throw Error(`invert: expected modulus > 1, got `+t);let n=U(e,t),r=t,i=B,a=V;for(;n!==B;){let e=r/n,t=r-n*e,o=i-a*e;r=n,n=t,i=a,a=o}if(r!==V)throw Error(`invert: does not exist`);return U(i,t)}function Mn(e,t,n){let r=e;if(!r.eql(r.sqr(t),n))throw Error(`Cannot find square root`)}function Nn(e,t){if((e&V)===B)throw Error(t+`: expected odd modulus, got `+e)}function Pn(e,t){let n=e,r=(n.ORDER+V)/Sn,i=n.pow(t,r);return Mn(n,i,t),i}function Fn(e,t){let n=e,r=(n.ORDER-Cn)/Tn,i=n.mul(t,H),a=n.pow(i,r),o=n.mul(t,a),s=n.mul(n.mul(o,H),a),c=n.mul(o,n.sub(s,n.ONE));return Mn(n,c,t),c}function In(e){let t=qn(e),n=Ln(e),r=n(t,t.neg(t.ONE)),i=n(t,r),a=n(t,t.neg(r)),o=(e+wn)/On;return((e,t)=>{let n=e,s=n.pow(t,o),c=n.mul(s,r),l=n.mul(s,i),u=n.mul(s,a),d=n.eql(n.sqr(c),t),f=n.eql(n.sqr(l),t);s=n.cmov(s,c,d),c=n.cmov(u,l,f);let p=n.eql(n.sqr(c),t),m=n.cmov(s,c,p);return Mn(n,m,t),m})}function Ln(e){if(e<xn)throw Error(`sqrt is not defined for small field`);Nn(e,`tonelliShanks`);let t=e-V,n=0;for(;t%H===B;)t/=H,n++;let r=H,i=qn(e);for(;Un(i,r)===1;)if(r++>1e3)throw Error(`Cannot find square root: probably non-prime P`);if(n===1)return Pn;let a=i.pow(r,t),o=(t+V)/H;return function(e,r){let i=e;if(i.is0(r))return r;if(Un(i,r)!==1)throw Error(`Cannot find square root`);let s=n,c=i.mul(i.ONE,a),l=i.pow(r,t),u=i.pow(r,o);for(;!i.eql(l,i.ONE);){if(i.is0(l))throw Error(`Cannot find square root: probably non-prime P`);let e=1,t=i.sqr(l);for(;!i.eql(t,i.ONE);)if(e++,t=i.sqr(t),e===s)throw Error(`Cannot find square root`);let n=V<<BigInt(s-e-1),r=i.pow(c,n);s=e,c=i.sqr(r),l=i.mul(l,c),u=i.mul(u,r)}return u}}function Rn(e){return Nn(e,`Fp.sqrt`),e%Sn===xn?Pn:e%Tn===Cn?Fn:e%On===En?In(e):Ln(e)}const zn=(e,t)=>(U(e,t)&V)===V,Bn=[`create`,`isValid`,`is0`,`neg`,`inv`,`sqrt`,`sqr`,`eql`,`add`,`sub`,`mul`,`pow`,`div`,`addN`,`subN`,`mulN`,`sqrN`];function Vn(e){if(I(e,`field`),typeof e.ORDER!=`bigint`)throw TypeError(`param "ORDER" is invalid: expected bigint, got `+typeof e.ORDER);un(e.BYTES,`BYTES`),un(e.BITS,`BITS`);for(let t of Bn)$t(e[t],`field.`+t);if(e.BYTES<1||e.BITS<1)throw Error(`invalid field: expected BYTES/BITS > 0`);if(e.ORDER<=V)throw Error(`invalid field: expected ORDER > 1, got `+e.ORDER);return e}function Hn(e,t,n=!1){Vn(e),Zt(t,`nums`),L(n,`passZero`);let r=e,i=Array(t.length).fill(n?r.ZERO:void 0),a=t.reduce((e,t,n)=>r.is0(t)?e:(i[n]=e,r.mul(e,t)),r.ONE),o=r.inv(a);return t.reduceRight((e,t,n)=>r.is0(t)?e:(i[n]=r.mul(e,i[n]),r.mul(e,t)),o),i}function Un(e,t){Vn(e);let n=e;Nn(n.ORDER,`FpLegendre`);let r=(n.ORDER-V)/H,i=n.pow(t,r),a=n.eql(i,n.ONE),o=n.eql(i,n.ZERO),s=n.eql(i,n.neg(n.ONE));if(!a&&!o&&!s)throw Error(`invalid Legendre symbol result`);return a?1:o?0:-1}function Wn(e,t){if(t!==void 0&&Qt(t),e<=B)throw Error(`invalid n length: expected positive n, got `+e);if(t!==void 0&&t<1)throw Error(`invalid n length: expected positive bit length, got `+t);let n=yn(e);if(t!==void 0&&t<n)throw Error(`invalid n length: expected nBitLength (${t}) >= bitLen(n) (${n})`);let r=t===void 0?n:t;return{nBitLength:r,nByteLength:Math.ceil(r/8)}}const Gn=/* @__PURE__ */ new WeakMap;var Kn=class{ORDER;BITS;BYTES;isLE;ZERO=B;ONE=V;_lengths;_mod;constructor(e,t={}){if(e<=V)throw Error(`invalid field: expected ORDER > 1, got `+e);let n;this.isLE=!1,typeof t==`object`&&t&&(typeof t.BITS==`number`&&(n=t.BITS),typeof t.sqrt==`function`&&Object.defineProperty(this,"sqrt",{value:t.sqrt,enumerable:!0}),typeof t.isLE==`boolean`&&(this.isLE=t.isLE),t.allowedLengths&&(this._lengths=Object.freeze(t.allowedLengths.slice())),typeof t.modFromBytes==`boolean`&&(this._mod=t.modFromBytes));let{nBitLength:r,nByteLength:i}=Wn(e,n);if(i>2048)throw Error(`invalid field: expected ORDER of <= 2048 bytes`);this.ORDER=e,this.BITS=r,this.BYTES=i,Object.freeze(this)}create(e){return U(e,this.ORDER)}isValid(e){if(typeof e!=`bigint`)throw TypeError(`invalid field element: expected bigint, got `+typeof e);return B<=e&&e<this.ORDER}is0(e){return e===B}isValidNot0(e){return!this.is0(e)&&this.isValid(e)}isOdd(e){return(e&V)===V}neg(e){return U(-e,this.ORDER)}eql(e,t){return e===t}sqr(e){return U(e*e,this.ORDER)}add(e,t){return U(e+t,this.ORDER)}sub(e,t){return U(e-t,this.ORDER)}mul(e,t){return U(e*t,this.ORDER)}pow(e,t){return An(e,t,this.ORDER)}div(e,t){return U(e*jn(t,this.ORDER),this.ORDER)}sqrN(e){return e*e}addN(e,t){return e+t}subN(e,t){return e-t}mulN(e,t){return e*t}inv(e){return jn(e,this.ORDER)}sqrt(e){let t=Gn.get(this);return t||Gn.set(this,t=Rn(this.ORDER)),t(this,e)}toBytes(e){return this.isLE?hn(e,this.BYTES):mn(e,this.BYTES)}fromBytes(e,t=!1){F(e);let{_lengths:n,BYTES:r,isLE:i,ORDER:a,_mod:o}=this;if(n){if(e.length<1||!n.includes(e.length)||e.length>r)throw Error(`Field.fromBytes: expected `+n+` bytes, got `+e.length);let t=new Uint8Array(r);t.set(e,i?0:t.length-e.length),e=t}if(e.length!==r)throw Error(`Field.fromBytes: expected `+r+` bytes, got `+e.length);let s=i?pn(e):fn(e);if(o&&(s=U(s,a)),!t&&!this.isValid(s))throw Error(`invalid field element: outside of range 0..ORDER`);return s}invertBatch(e){return Hn(this,e,!0)}cmov(e,t,n){return L(n,`condition`),n?t:e}};function qn(e,t={}){return Object.freeze(Kn.prototype),new Kn(e,t)}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const Jn=/* @__PURE__ */ BigInt(0),Yn=/* @__PURE__ */ BigInt(1),Xn=/* @__PURE__ */ BigInt(4),Zn=2**31;function Qn(e){let t=e;if(typeof t!=`function`)throw TypeError(`"Point" expected constructor, got type=`+typeof e);$t(t.fromAffine,`Point.fromAffine`),$t(t.fromBytes,`Point.fromBytes`),$t(t.fromHex,`Point.fromHex`),I(t.BASE,`Point.BASE`),I(t.ZERO,`Point.ZERO`),Vn(t.Fp),Vn(t.Fn)}function $n(e,t){Qn(e),rr(t,e);let n=Hn(e.Fp,t.map(e=>e.Z));return t.map((t,r)=>e.fromAffine(t.toAffine(n[r])))}function er(e,t,n=1){if(!Number.isSafeInteger(e)||e<n||e>t)throw Error(`invalid window size, expected [`+n+`..`+t+`], got W=`+e)}function tr(e,t){let n=e*(4*t+128);if(n>Zn)throw Error(`invalid window size: table would need ~`+Math.ceil(n/2**20)+` MiB, max `+Zn/2**20+` MiB`)}function nr(e,t){if(e!==void 0){$t(e,`randomBytes`);try{let n=e(t);if(!rn(n)||n.length!==t)return}catch{return}return e}}function rr(e,t){Zt(e,`points`),e.forEach((e,n)=>{if(!(e instanceof t))throw Error(`invalid point at index `+n)})}function ir(e,t,n){if(!Array.isArray(e))throw Error(`array of scalars expected`);e.forEach((e,r)=>{if(!(n===void 0?t.isValid(e):R(e)&&e<n))throw Error(`invalid scalar at index `+r)})}const ar=/* @__PURE__ */ new WeakMap;function or(e){return ar.get(e)||1}function sr(e,t){let n=e.double(),r=[e];for(let e=1;e<t;e++)r.push(r[e-1].add(n));return r}function cr(e,t){let n=2**t,r=n/2,i=BigInt(n-1),a=[];for(;e>Jn;){let t=0;e&Yn&&(t=Number(e&i),t>=r&&(t-=n),e-=BigInt(t)),a.push(t),e>>=Yn}return a}function lr(e,t,n){let r=2**t,i=r/2,a=BigInt(r-1),o=BigInt(t),s=[];for(let t=0;t<n;t++){let t=Number(e&a);e>>=o,t>i&&(t-=r,e+=Yn),s.push(t)}if(e!==Jn)throw Error(`invalid wnaf`);return s}function ur(e,t,n){let r=0;for(let e of n)r=Math.max(r,e.length);let i=e;for(let e=r-1;e>=0;e--){e!==r-1&&(i=i.double());for(let r=0;r<n.length;r++){let a=n[r][e];if(a){let e=t[r][Math.abs(a)-1>>1];i=i.add(a<0?e.negate():e)}}}return i}var dr=class{Point;BASE;ZERO;randomBytes;wnafPrecomputes=/* @__PURE__ */ new WeakMap;baseCanBeBlinded;bits;constructor(e,t){Qn(e),this.randomBytes=nr(t,16),this.Point=e,this.BASE=e.BASE,this.ZERO=e.ZERO,this.bits=e.Fn.BITS}buildWnafTable(e,t,n){let r=Math.ceil(n/t)+1,i=2**(t-1),a=[],o=e;for(let e=0;e<r;e++){let e=o;for(let t=0;t<i;t++)a.push(e),e=e.add(o);o=a[a.length-1].double()}return{W:t,bits:n,windows:r,comp:a}}wnafCachedCT(e,t){let{W:n,windows:r,comp:i}=e,a=2**(n-1),o=lr(t,n,r),s=this.ZERO,c=this.BASE;for(let e=0;e<r;e++){let t=o[e],n=e*a,r=Math.abs(t)-1,l=i[n];for(let e=1;e<a;e++)l=e===r?i[n+e]:l;let u=l.negate();t===0?c=c.add(i[n]):s=s.add(t<0?u:l)}return{p:s,f:c}}getWnafPrecomputes(e,t,n,r){let i=this.wnafPrecomputes.get(t),a=i?.find(t=>t.W===e&&t.bits===n);return a||(a=this.buildWnafTable(t,e,n),typeof r==`function`&&(a={...a,comp:r(a.comp)}),i||(i=[],this.wnafPrecomputes.set(t,i)),i.push(a)),a}assertPoint(e){if(!(e instanceof this.Point))throw TypeError(`"point" expected Point instance, got type=`+typeof e)}validateMulInput(e,t){if(this.assertPoint(e),!_n(t,Yn,this.Point.Fn.ORDER))throw Error(`invalid scalar`)}runCT(e,t,n,r){let i=or(e);return i===1?this.fixedWindowCT(e,t,n):this.wnafCachedCT(this.getWnafPrecomputes(i,e,n,r),t)}mulCT(e,t,n){return this.validateMulInput(e,t),this.runCT(e,t,this.bits,n)}mulCTBlinded(e,t,n){if(this.validateMulInput(e,t),this.randomBytes===void 0)throw Error(`randomBytes is required for scalar blinding`);let r=this.Point.Fn.BITS+128,i=this.randomBytes(16);if(!rn(i)||i.length!==16)throw Error(`randomBytes returned invalid byte array`);i[0]=i[0]&63|128;let a=t+fn(i)*this.Point.Fn.ORDER;return this.runCT(e,a,r,n)}fixedWindowCT(e,t,n){let r=bn(5),i=Array(32);i[0]=this.ZERO;for(let t=1;t<32;t++)i[t]=i[t-1].add(e);let a=Math.ceil(n/5),o=this.ZERO;for(let e=a-1;e>=0;e--){if(e!==a-1)for(let e=0;e<5;e++)o=o.double();let n=Number(t>>BigInt(e*5)&r),s=i[0];for(let e=1;e<32;e++)s=e===n?i[e]:s;o=o.add(s)}return{p:o,f:o}}shouldBlind(e,t){return this.randomBytes===void 0?!1:t===Yn||e===this.BASE&&(this.baseCanBeBlinded===void 0&&(this.baseCanBeBlinded=this.mulUnsafe(this.BASE,this.Point.Fn.ORDER).is0()),this.baseCanBeBlinded)}mulSecret(e,t,n,r){return this.shouldBlind(e,n)?this.mulCTBlinded(e,t,r):this.mulCT(e,t,r)}mulUnsafe(e,t,n){if(this.assertPoint(e),!R(t))throw Error(`invalid scalar`);let r=or(e);if(r===1||t>=this.Point.Fn.ORDER)return fr(this.Point,[e],[t],!0);let i=this.getWnafPrecomputes(r,e,this.bits,n);return this.wnafCachedCT(i,t).p}setWindowSize(e,t){this.assertPoint(e),er(t,this.bits),tr((Math.ceil((this.bits+128)/t)+1)*2**(t-1),this.Point.Fp.BYTES),ar.set(e,t),this.wnafPrecomputes.delete(e)}hasWindowSize(e){return or(e)!==1}};function fr(e,t,n,r=!1){if(Qn(e),rr(t,e),L(r,`allowOversized`),ir(n,e.Fn,r?e.Fn.ORDER**Xn:void 0),t.length!==n.length)throw Error(`arrays of points and scalars must have equal length`);let i=t.map(e=>sr(e,4)),a=n.map(e=>cr(e,4));return ur(e.ZERO,i,a)}function pr(e,t,n){if(t){if(t.ORDER!==e)throw Error(`Field.ORDER must match order: Fp == p, Fn == n`);return Vn(t),t}return qn(e,{isLE:n})}function mr(e,t,n={},r){if(e!==`weierstrass`&&e!==`edwards`)throw Error(`expected curve type "weierstrass" or "edwards"`);if(r===void 0&&(r=e===`edwards`),!t||typeof t!=`object`)throw Error(`expected valid ${e} CURVE object`);z(n);for(let e of[`p`,`n`,`h`]){let n=t[e];if(!(R(n)&&n!==Jn))throw Error(`CURVE.${e} must be positive bigint`)}let i=pr(t.p,n.Fp,r),a=pr(t.n,n.Fn,r),o=[`Gx`,`Gy`,`a`,e===`weierstrass`?`b`:`d`];for(let e of o)if(!i.isValid(t[e]))throw Error(`CURVE.${e} must be valid field element of CURVE.Fp`);return t=Object.freeze(Object.assign({},t)),{CURVE:t,Fp:i,Fn:a}}function hr(e,t){return function(n){let r=e(n);return{secretKey:r,publicKey:t(r)}}}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const gr=/* @__PURE__ */ BigInt(0),_r=/* @__PURE__ */ BigInt(1),vr=/* @__PURE__ */ BigInt(2),yr=/* @__PURE__ */ BigInt(4),br=/* @__PURE__ */ BigInt(8);function xr(e,t,n,r){let i=e.sqr(n),a=e.sqr(r),o=e.add(e.mul(t.a,i),a),s=e.add(e.ONE,e.mul(t.d,e.mul(i,a)));return e.eql(o,s)}function Sr(e,t={}){z(t,{},{},`extraOpts`);let n=t,r=mr(`edwards`,e,n,n.FpFnLE),{Fp:i,Fn:a}=r,o=r.CURVE,{h:s}=o;if(Un(i,o.a)!==1)throw Error(`edwards: CURVE.a must be a square in Fp for complete addition formulas`);if(Un(i,o.d)!==-1)throw Error(`edwards: CURVE.d must be a non-square in Fp for complete addition formulas`);z(n,{},{uvRatio:`function`,randomBytes:`function`});let c=n.randomBytes===void 0?an:n.randomBytes,l=vr<<BigInt(i.BYTES*8)-_r;function u(e){if(!i.isOdd)throw Error(`Field does not have .isOdd()`);return i.isOdd(e)}let d=n.uvRatio===void 0?(e,t)=>{try{return{isValid:!0,value:i.sqrt(i.div(e,t))}}catch{return{isValid:!1,value:gr}}}:n.uvRatio;if(!xr(i,o,o.Gx,o.Gy))throw Error(`bad curve params: generator point`);let f=i.eql(o.a,i.neg(i.ONE))?e=>i.neg(e):i.eql(o.a,i.ONE)?e=>e:e=>i.mul(o.a,e);function p(e,t,n=!1){let r=n?_r:gr;return vn(`coordinate `+e,t,r,l),t}function m(e){if(!(e instanceof h))throw Error(`EdwardsPoint expected`)}class h{static BASE=new h(o.Gx,o.Gy,i.ONE,i.mul(o.Gx,o.Gy));static ZERO=new h(i.ZERO,i.ONE,i.ONE,i.ZERO);static Fp=i;static Fn=a;X;Y;Z;T;constructor(e,t,n,r){this.X=p(`x`,e),this.Y=p(`y`,t),this.Z=p(`z`,n,!0),this.T=p(`t`,r),Object.freeze(this)}static CURVE(){return o}static fromAffine(e){if(e instanceof h)throw Error(`extended point not allowed`);let{x:t,y:n}=e||{};return p(`x`,t),p(`y`,n),new h(t,n,i.ONE,i.mul(t,n))}static fromBytes(e,t=!1){let n=i.BYTES,{a:r,d:a}=o;e=gn(F(e,n,`point`)),L(t,`zip215`);let s=gn(e),c=e[n-1];s[n-1]=c&-129;let f=pn(s),p=t?l:i.ORDER;vn(`point.y`,f,gr,p);let m=i.sqr(f),g=i.sub(m,i.ONE),_=i.sub(i.mulN(a,m),r),{isValid:v,value:y}=d(g,_);if(!v)throw Error(`bad point: invalid y coordinate`);let b=u(y),x=!!(c&128);if(!t&&i.is0(y)&&x)throw Error(`bad point: x=0 and x_0=1`);return x!==b&&(y=i.neg(y)),h.fromAffine({x:y,y:f})}static fromHex(e,t=!1){return h.fromBytes(nn(e),t)}get x(){return this.toAffine().x}get y(){return this.toAffine().y}precompute(e=6,t=!0){return _.setWindowSize(this,e),t||this.multiply(vr),this}assertValidity(){let e=this,{a:t,d:n}=o;if(e.is0())throw Error(`bad point: ZERO`);let{X:r,Y:a,Z:s,T:c}=e,l=i.sqr(r),u=i.sqr(a),d=i.sqr(s),f=i.sqr(d),p=i.mul(l,t),m=i.mul(i.add(p,u),d),h=i.add(f,i.mul(n,i.mul(l,u)));if(!i.eql(m,h))throw Error(`bad point: equation left != right (1)`);let g=i.mul(r,a),_=i.mul(s,c);if(!i.eql(g,_))throw Error(`bad point: equation left != right (2)`)}equals(e){m(e);let{X:t,Y:n,Z:r}=this,{X:a,Y:o,Z:s}=e,c=i.mul(t,s),l=i.mul(a,r),u=i.mul(n,s),d=i.mul(o,r);return i.eql(c,l)&&i.eql(u,d)}is0(){return this.equals(h.ZERO)}negate(){return new h(i.neg(this.X),this.Y,this.Z,i.neg(this.T))}double(){let{X:e,Y:t,Z:n}=this,r=i.sqr(e),a=i.sqr(t),o=i.mul(i.sqr(n),vr),s=f(r),c=i.addN(e,t),l=i.sub(i.subN(i.sqr(c),r),a),u=i.addN(s,a),d=i.subN(u,o),p=i.subN(s,a),m=i.mul(l,d),g=i.mul(u,p),_=i.mul(l,p),v=i.mul(d,u);return new h(m,g,v,_)}add(e){m(e);let{d:t}=o,{X:n,Y:r,Z:a,T:s}=this,{X:c,Y:l,Z:u,T:d}=e,p=i.mul(n,c),g=i.mul(r,l),_=i.mul(i.mulN(s,t),d),v=i.mul(a,u),y=i.sub(i.subN(i.mulN(i.addN(n,r),i.addN(c,l)),p),g),b=i.subN(v,_),x=i.addN(v,_),S=i.sub(g,f(p)),ee=i.mul(y,b),C=i.mul(x,S),w=i.mul(y,S),T=i.mul(b,x);return new h(ee,C,T,w)}subtract(e){return m(e),this.add(e.negate())}multiply(e){if(!a.isValidNot0(e))throw RangeError(`invalid scalar: expected 1 <= sc < curve.n`);let{p:t,f:n}=_.mulSecret(this,e,s,g);return g([t,n])[0]}multiplyUnsafe(e){if(!a.isValid(e))throw RangeError(`invalid scalar: expected 0 <= sc < curve.n`);return e===gr?h.ZERO:this.is0()||e===_r?this:_.mulUnsafe(this,e,g)}isSmallOrder(){return this.clearCofactor().is0()}isTorsionFree(){return _.mulUnsafe(this,o.n).is0()}toAffine(e){let t=this,n=e;if(n!=null&&typeof n!=`bigint`)throw TypeError(`"invertedZ" expected bigint, got type=`+typeof n);let{X:r,Y:a,Z:o}=t,s=t.is0();n??=s?i.create(br):i.inv(o);let c=i.mul(r,n),l=i.mul(a,n),u=i.mul(o,n);if(s)return{x:i.ZERO,y:i.ONE};if(!i.eql(u,i.ONE))throw Error(`invZ was invalid`);return{x:c,y:l}}clearCofactor(){return s===_r?this:s===vr?this.double():s===yr?this.double().double():s===br?this.double().double().double():this.multiplyUnsafe(s)}toBytes(){let{x:e,y:t}=this.toAffine(),n=i.toBytes(t);return n[n.length-1]|=u(e)?128:0,n}toHex(){return en(this.toBytes())}toString(){return`<Point ${this.is0()?`ZERO`:this.toHex()}>`}}let g=e=>$n(h,e),_=new dr(h,c);return _.bits>=6&&h.BASE.precompute(6),Object.freeze(h.prototype),Object.freeze(h),h}function Cr(e,t,n={}){if(Qn(e),typeof t!=`function`)throw Error(`"hash" function param is required`);let r=t,i=n;z(i,{},{adjustScalarBytes:`function`,randomBytes:`function`,domain:`function`,prehash:`function`,zip215:`boolean`,mapToCurve:`function`,toMontgomery:`function`,toMontgomerySecret:`function`});let{prehash:a}=i,{BASE:o,Fp:s,Fn:c}=e,l=r.outputLen,u=2*s.BYTES;if(l!==void 0&&(un(l,`hash.outputLen`),l!==u))throw Error(`hash.outputLen must be ${u}, got ${l}`);let d=i.randomBytes===void 0?an:i.randomBytes,f=i.toMontgomery,p=i.toMontgomerySecret,m=i.adjustScalarBytes===void 0?e=>e:i.adjustScalarBytes,h=i.domain===void 0?(e,t,n)=>{if(L(n,`phflag`),t.length||n)throw Error(`Contexts/pre-hash are not supported`);return e}:i.domain;function g(e){return c.create(pn(e))}function _(e){let t=w.secretKey;F(e,w.secretKey,`secretKey`);let n=F(r(e),2*t,`hashedSecretKey`),i=m(n.slice(0,t));return{head:i,prefix:n.slice(t,2*t),scalar:g(i)}}function v(e){let{head:t,prefix:n,scalar:r}=_(e),i=o.multiply(r);return{head:t,prefix:n,scalar:r,point:i,pointBytes:i.toBytes()}}function y(e){return v(e).pointBytes}function b(e=Uint8Array.of(),...t){let n=tn(...t);return g(r(h(n,F(e,void 0,`context`),!!a)))}function x(e,t,n={}){z(n,{},{},`options`),e=gn(F(e,void 0,`message`)),a&&(e=a(e));let{prefix:r,scalar:i,pointBytes:s}=v(t),l=b(n.context,r,e),u=o.multiply(l).toBytes(),d=b(n.context,u,s,e),f=c.create(l+d*i);if(!c.isValid(f))throw Error(`sign failed: invalid s`);let p=tn(u,c.toBytes(f));return F(p,w.signature,`result`)}let S={zip215:i.zip215};function ee(t,n,r,i=S){z(i);let{context:s}=i,c=i.zip215===void 0?!!S.zip215:i.zip215,l=w.signature;t=F(t,l,`signature`),n=F(n,void 0,`message`),r=F(r,w.publicKey,`publicKey`),c!==void 0&&L(c,`zip215`),a&&(n=a(n));let u=l/2,d=t.subarray(0,u),f=pn(t.subarray(u,l)),p,m,h;try{p=e.fromBytes(r,c),m=e.fromBytes(d,c),h=o.multiplyUnsafe(f)}catch{return!1}if(!c&&p.isSmallOrder())return!1;let g=b(s,d,r,n);return m.add(p.multiplyUnsafe(g)).subtract(h).clearCofactor().is0()}let C=s.BYTES,w={secretKey:C,publicKey:C,signature:2*C,seed:C};function T(e){return e=e===void 0?d(w.seed):e,F(e,w.seed,`seed`)}function te(e){return rn(e)&&e.length===w.secretKey}function E(t,n){try{return!!e.fromBytes(t,n===void 0?S.zip215:n)}catch{return!1}}let ne={getExtendedPublicKey:v,randomSecretKey:T,isValidSecretKey:te,isValidPublicKey:E,toMontgomery(t){if(f===void 0)throw Error(`Montgomery conversion is not supported for this curve`);return f(e.fromBytes(t))},toMontgomerySecret(e){if(p===void 0)throw Error(`Montgomery conversion is not supported for this curve`);return p(e)}};return Object.freeze(w),Object.freeze(ne),Object.freeze({keygen:hr(T,y),getPublicKey:y,sign:x,verify:ee,utils:ne,Point:e,lengths:w})}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const wr=/* @__PURE__ */ BigInt(1),Tr=/* @__PURE__ */ BigInt(2),Er=/* @__PURE__ */ BigInt(5),Dr=/* @__PURE__ */ BigInt(8),Or=/* @__PURE__ */ BigInt(`0x7fffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffed`),kr={p:Or,n:BigInt(`0x1000000000000000000000000000000014def9dea2f79cd65812631a5cf5d3ed`),h:Dr,a:BigInt(`0x7fffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffec`),d:BigInt(`0x52036cee2b6ffe738cc740797779e89800700a4d4141d8ab75eb4dca135978a3`),Gx:BigInt(`0x216936d3cd6e53fec0a4e231fdd6dc5c692cc7609525a7b2c9562d608f25d51a`),Gy:BigInt(`0x6666666666666666666666666666666666666666666666666666666666666658`)};function Ar(e){let t=BigInt(10),n=BigInt(20),r=BigInt(40),i=BigInt(80),a=Or,o=e*e%a*e%a,s=W(W(o,Tr,a)*o%a,wr,a)*e%a,c=W(s,Er,a)*s%a,l=W(c,t,a)*c%a,u=W(l,n,a)*l%a,d=W(u,r,a)*u%a;return{pow_p_5_8:W(W(W(W(d,i,a)*d%a,i,a)*d%a,t,a)*c%a,Tr,a)*e%a,b2:o}}function jr(e){return e[0]&=248,e[31]&=127,e[31]|=64,e}const Mr=/* @__PURE__ */ BigInt(`19681161376707505956807079304988542015446066515923890162744021073123829784752`);function Nr(e,t){let n=Or,r=U(t*t*t,n),i=Ar(e*U(r*r*t,n)).pow_p_5_8,a=U(e*r*i,n),o=U(t*a*a,n),s=a,c=U(a*Mr,n),l=o===e,u=o===U(-e,n),d=o===U(-e*Mr,n);return l&&(a=s),(u||d)&&(a=c),zn(a,n)&&(a=U(-a,n)),{isValid:l||u,value:a}}const Pr=/* @__PURE__ */ Sr(kr,{uvRatio:Nr}),Fr=Pr.Fp;function Ir(e){let{y:t}=e;return Fr.toBytes(Fr.div(wr+t,wr-t))}function Lr(e){let t=Pr.Fp.BYTES;return M(e,t),jr(Xt(e.subarray(0,t))).subarray(0,t)}function Rr(e){return Cr(Pr,Xt,Object.assign({adjustScalarBytes:jr,toMontgomery:Ir,toMontgomerySecret:Lr,zip215:!0},e))}const zr=/* @__PURE__ */ Rr({}),Br=/* @__PURE__ */ new Set;function Vr(e){if(e.length!==32)return Wr(`has ${e.length} bytes, not 32`);let t=y(e);if(Br.has(t))return null;let n=Hr(e);return n===null?(Br.size>=1e4&&Br.clear(),Br.add(t),null):n}function Hr(e){let t=Ur(e);return t===null?Wr(`is not the canonical encoding of a point`):t.isSmallOrder()?Wr(`is of small order`):t.isTorsionFree()?null:Wr(`has a torsion component`)}Uint8Array.from([237,211,245,92,26,99,18,88,214,156,247,162,222,249,222,20,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,16]),Uint8Array.from([237,...Array(30).fill(255),127]);function Ur(e){try{return zr.Point.fromBytes(e,!1)}catch{return null}}function Wr(t){return new e(`BAD_KEY`,`this Ed25519 public key ${t}`)}function G(t){let n=Gr(t,33);return n!==null&&n[0]===160?n.subarray(1):new e(`BAD_KEY`,`not a user nkey: expected U and 55 base32 characters`)}function Gr(e,t){let n=Kr(e,t+2);if(n===null)return null;let r=n.subarray(0,t);return qr(r)===(n[t]|n[t+1]<<8)?r:null}function Kr(e,t){if(e.length!==Math.ceil(t*8/5))return null;let n=new Uint8Array(t),r=0,i=0,a=0;for(let t of e){let e=`ABCDEFGHIJKLMNOPQRSTUVWXYZ234567`.indexOf(t);if(e<0)return null;r=(r<<5|e)&65535,i+=5,i<8||(i-=8,n[a++]=r>>>i)}return r&(1<<i)-1?null:n}function qr(e){let t=0;for(let n of e){t^=n<<8;for(let e=0;e<8;e++)t=t&32768?(t<<1^4129)&65535:t<<1}return t}const Jr=[`batch`,`channel`,`createdMs`,`members`,`nextMemberId`,`outgoing`,`policies`,`raft`,`version`],Yr=[`state`,`watch`,`configure`,`any`],Xr=e=>ae(e)||Yr.includes(e),Zr=e=>typeof e==`object`&&!!e&&e.version===1;function Qr(e){let t=Object.keys(e);if(t.length!==Jr.length||!Jr.every(e=>t.includes(e)))throw ri(`a configuration of version 1 has the fields ${Jr.join(`, `)}`);let{batch:n,channel:r,createdMs:i,members:a,nextMemberId:o,outgoing:s,policies:c,raft:l}=e;if(!Array.isArray(a))throw ri(`members is a list`);if(Object.keys(Object(c)).length>0)throw ri(`policies of version 1 are empty`);let u=a.map($r);return{version:2,channel:r,createdMs:i,frozen:!1,batch:n,raft:ti(l),policies:c,members:a.map(({name:e,key:t,role:n})=>({name:e,key:t,role:n})).sort((e,t)=>String(e.name)<String(t.name)?-1:1),nodes:u,nextNodeId:o,outgoing:s}}function $r(e){let{id:t,name:n,key:r,role:i,...a}=Object(e);if(Object.keys(a).length>0||typeof r!=`string`)throw ri(`a member of version 1 has the fields id, key, name, role`);return{id:t,name:n,key:r,directory:ei(r),votes:i===`voter`}}function ei(e){let n=t(G(e)),r=new DataView(n.buffer,n.byteOffset,n.length);return r.getUint32(0)%2**21*2**32+r.getUint32(4)||1}function ti(e){let{tickMs:t,electionTicks:n,heartbeatTicks:r,...i}=Object(e);if(![t,n,r].every(e=>Number.isSafeInteger(e)&&e>0)||r>=n)return e;let a=ni(10,t,5e3),o=Math.max(2,Math.ceil(100/a)),s=ni(o,n,Math.floor(6e4/a)),c=Math.min(r,s-1);return{...i,tickMs:a,electionTicks:s,heartbeatTicks:c}}const ni=(e,t,n)=>Math.min(Math.max(t,e),n),ri=t=>new e(`CONFIG_FIELD`,t),ii=2**31-1,ai=6e4;function oi(e){return Math.max(e.preferredBytes,e.maxTransactionBytes+5)}function si(e){let{version:t,channel:n,createdMs:r,frozen:i,removed:a,members:o,batch:s,raft:c,policies:l}=e,u={version:t,channel:n,createdMs:r,frozen:i,members:o,batch:s,raft:c,policies:l};return a===void 0?u:{...u,removed:a}}function ci(e){return A(si(e))}const li=(e,t)=>ci(e)===ci(t),ui=(e,t)=>A(e)===A(t);function di(t){if(t.length>65536)return new e(`CONFIG_NOT_JSON`,`a configuration has at most 65536 bytes`);let n=o(t),r=n===null?void 0:pi(n);if(n===null||r===void 0)return new e(`CONFIG_NOT_JSON`,`a configuration is one JSON document in UTF-8`);let i=Zr(r),s=fi(()=>i?_i(r):gi(r));return s instanceof e||m(a(A(i?r:s)),t)?s:new e(`CONFIG_NOT_CANONICAL`,`a configuration is canonical JSON (RFC 8785)`)}function fi(t){try{return t()}catch(t){if(t instanceof e)return t;throw t}}function pi(e){try{return JSON.parse(e)}catch{return}}const mi=[`version`,`channel`,`createdMs`,`frozen`,`members`,`batch`,`raft`,`policies`],hi=[`removed`];function gi(e){let t=J(e,`document`,[`approvals`,`config`],[`recovered`]);return{approvals:yi(t.approvals),config:Si(t.config),...t.recovered!==void 0&&{recovered:zi(t.recovered,`recovered`)}}}function _i(e){let t=Qr(e),n=Si({...t,outgoing:[]},Xr),r=vi(t.outgoing);return K(q(r)&&r.every(e=>e<n.nextNodeId),`outgoing is sorted, each id once, below nextMemberId`),{approvals:[],config:{...n,outgoing:r},isFirstVersion:!0}}const vi=e=>Li(e,`outgoing`).map(e=>Y(e,`outgoing id`,1,E));function yi(t){let n=Li(t,`approvals`).map(bi),r=n.map(({key:e})=>e),i=Fi(r);if(i!==void 0)throw new e(`CONFIG_FIELD`,`${i} has approved the change twice`);if(q(r))return n;throw new e(`CONFIG_FIELD`,`approvals are sorted by key, each key once`)}function bi(t){let{key:n,signature:r}=J(t,`approval`,[`key`,`signature`]);if(typeof r==`string`&&(/* @__PURE__ */ RegExp(`^[0-9a-f]{128}$`)).test(r))return{key:Vi(n),signature:r};throw new e(`CONFIG_FIELD`,`a signature is 64 bytes in hex`)}const xi=({signature:e})=>b(e);function Si(e,t=ae){let n=J(e,`configuration`,[...mi,`nodes`,`nextNodeId`,`outgoing`],hi),r={...Ci(n,t),nodes:Li(n.nodes,`nodes`).map(e=>Ti(e,t)),nextNodeId:Y(n.nextNodeId,`nextNodeId`,2,E),outgoing:vi(n.outgoing)};return Pi(r),r}function Ci(e,t=ae){let n={version:Y(e.version,`version`,2,2),channel:Bi(e.channel,`channel`,t),createdMs:Y(e.createdMs,`createdMs`,0,0xe677d21fdbff),frozen:Ri(e.frozen,`frozen`),...e.removed!==void 0&&{removed:zi(e.removed,`removed`)},members:Li(e.members,`members`).map(e=>wi(e,t)),batch:Ei(e.batch),raft:Di(e.raft),policies:Oi(e.policies)};return Ni(n.members),Mi(n.batch),n}function wi(t,n){let r=J(t,`member`,[`name`,`key`,`role`]),{role:i}=r;if(i!==`voter`&&i!==`learner`)throw new e(`CONFIG_FIELD`,`the role of a member is "voter" or "learner"`);return{name:Bi(r.name,`member name`,n),key:Vi(r.key),role:i}}function Ti(e,t){let n=J(e,`node`,[`id`,`name`,`key`,`directory`,`votes`]);return{id:Y(n.id,`node id`,1,E),name:Bi(n.name,`node name`,t),key:Vi(n.key),directory:Y(n.directory,`directory`,1,2**53-1),votes:Ri(n.votes,`votes`)}}function Ei(e){let t=J(e,`batch`,[`maxTransactions`,`preferredBytes`,`maxTransactionBytes`,`timeoutMs`]);return{maxTransactions:Y(t.maxTransactions,`maxTransactions`,1,T),preferredBytes:Y(t.preferredBytes,`preferredBytes`,1,w),maxTransactionBytes:Y(t.maxTransactionBytes,`maxTransactionBytes`,5,w),timeoutMs:Y(t.timeoutMs,`timeoutMs`,1,ii)}}function Di(t){let n=J(t,`raft`,[`tickMs`,`electionTicks`,`heartbeatTicks`]),r=Y(n.heartbeatTicks,`heartbeatTicks`,1,5999),i=Y(n.tickMs,`tickMs`,10,5e3),a=Y(n.electionTicks,`electionTicks`,r+1,6e3),o=i*a;if(o>=100&&o<=ai)return{tickMs:i,electionTicks:a,heartbeatTicks:r};throw new e(`CONFIG_FIELD`,`the election timeout, tickMs times electionTicks, is ${`from 100 to ${ai} ms`}, not ${o} ms`)}function Oi(e){let{admins:t,writers:n}=J(e,`policies`,[],[`admins`,`writers`]);return{...t!==void 0&&{admins:ki(t)},...n!==void 0&&{writers:Ai(n)}}}function ki(e){let t=J(e,`policy "admins"`,[`keys`,`required`]),n=Li(t.keys,`keys of administrators`).map(Vi);ji(n,`administrator`);let r=Y(t.required,`required`,1,Math.max(1,n.length));return K(r<=n.length,`at least one administrator has a key`),{keys:n,required:r}}function Ai(e){let t=Li(J(e,`policy "writers"`,[`keys`]).keys,`keys of writers`).map(Hi);return ji(t,`writer`),K(t.length>0,`at least one writer has a key; "frozen" ends all writing`),{keys:t}}function ji(e,t){let n=Fi(e);K(n===void 0,`the ${t}'s key ${n} is there twice`),K(q(e),`keys of ${t}s are sorted`)}function Mi(t){let n=206+oi(t);if(!(n<=655360))throw new e(`CONFIG_LIMITS`,`the largest block could have ${n} bytes; at most ${w} are allowed`)}function Ni(e){let t=e.map(e=>e.name),n=Fi(t);K(n===void 0,`the member ${n} is there twice`),K(q(t),`members are sorted by name`);let r=Fi(e.map(e=>e.key)),i=e.filter(e=>e.key===r).map(({name:e})=>e);K(r===void 0,`${i.join(` and `)} have the same key`),K(e.some(e=>e.role===`voter`),`at least one member is a voter`)}function Pi({members:e,nodes:t,outgoing:n,nextNodeId:r}){let i=t.map(e=>e.id);K(q(i),`nodes are sorted by id, each id once`),K(q(n),`outgoing is sorted, each id once`),K(i.every(e=>e<r),`ids lie below nextNodeId`),K(n.every(e=>i.includes(e)),`outgoing voters are nodes`),K(t.some(e=>e.votes),`at least one node votes`),K(Ii(t.map(e=>e.directory)),`each node has a directory of its own`);let a=new Map(e.map(e=>[e.name,e.key]));for(let e of t){let t=a.get(e.name)??e.key;K(t===e.key,`the key of ${e.name} cannot be changed: remove this member first, and add it again with its new key and an empty data directory`),a.set(e.name,t)}K(Ii([...a.values()]),`no two orderers have the same key`)}function K(t,n){if(!t)throw new e(`CONFIG_MEMBERS`,n)}function q(e){return e.every((t,n)=>n===0||e[n-1]<t)}function Fi(e){let t=/* @__PURE__ */ new Set;return e.find(e=>t.size===t.add(e).size)}function Ii(e){return new Set(e).size===e.length}function J(t,n,r,i=[]){if(typeof t!=`object`||!t||Array.isArray(t))throw new e(`CONFIG_FIELD`,`${n} is an object`);let a=Object.keys(t),o=a.find(e=>!r.includes(e)&&!i.includes(e));if(o!==void 0)throw new e(`CONFIG_FIELD`,`${n} has an unknown field ${JSON.stringify(o.slice(0,64))}`);let s=r.find(e=>!a.includes(e));if(s===void 0)return t;throw new e(`CONFIG_FIELD`,`${n} lacks the field ${s}`)}function Li(t,n){if(Array.isArray(t))return t;throw new e(`CONFIG_FIELD`,`${n} is a list`)}function Y(t,n,r,i){if(typeof t==`number`&&Number.isInteger(t)&&t>=r&&t<=i)return t;throw new e(`CONFIG_FIELD`,`${n} is ${r===i?`${r}`:`an integer from ${r} to ${i}`}`)}function Ri(t,n){if(typeof t==`boolean`)return t;throw new e(`CONFIG_FIELD`,`${n} is true or false`)}function zi(t,n){if(t===!0)return t;throw new e(`CONFIG_FIELD`,`${n} is true, or left out`)}function Bi(t,n,r){if(typeof t==`string`&&r(t))return t;throw new e(`CONFIG_FIELD`,`${n} is not a valid name`)}function Vi(e){let n=Hi(e),r=Vr(t(G(n)));if(r!==null)throw r;return n}function Hi(n){if(typeof n!=`string`)throw new e(`BAD_KEY`,`a key is a text`);return t(G(n)),n}const X=({nodes:e})=>e.filter(e=>e.votes);function Ui({nodes:e,outgoing:t}){return e.filter(e=>e.votes||t.includes(e.id))}function Wi({nodes:e},t){return e.find(e=>e.id===t)?.name??null}function Gi({nodes:e},t){return e.findLast(e=>e.name===t)}function Ki(e,t){return Gi(e,t.name)===t&&e.members.some(({name:e})=>e===t.name)}const qi=e=>e.map(e=>e.id);function Ji(e,{name:t,directory:n}){let r=Ui(e).find(e=>e.name===t)??e.nodes.find(e=>e.name===t);if(r===void 0)throw Z(`its newest configuration has no node of ${t}`);if(e.outgoing.length>0)throw Z(`an exchange of voters is finished first`);let i={id:e.nextNodeId,name:r.name,key:r.key,directory:n,votes:!0};return{...e,nodes:[...e.nodes.map(e=>({...e,votes:!1})),i],nextNodeId:i.id+1,outgoing:qi(X(e))}}function Yi(t,n){let[r]=X(n);if(r===void 0)return Z(`one node votes after a recovery`);try{if(ui(Ji(t,r),n))return null}catch(t){if(t instanceof e)return t;throw t}return Z(`a recovery changes nothing but the voters`)}function Xi(e){let t=e.nodes.filter(t=>t.votes||Ki(e,t));return{...e,nodes:t,outgoing:[]}}const Zi=({members:e})=>e.filter(({role:e})=>e===`voter`).map(({name:e})=>e);function Qi(e,t){if(t.channel!==e.channel||t.createdMs!==e.createdMs)return Z(`channel and createdMs never change`);if(ui(t,e))return Z(`the configuration is the one already in force`);if(e.outgoing.length>0)return ui(t,Xi(e))?null:Z(`while voters are exchanged, the exchange is finished first`);if(!li(e,t)){if(e.removed===!0&&!$i(e,t))return Z(`a channel that was removed stays removed: its members can only leave it`);let{nodes:n,nextNodeId:r,outgoing:i}=e;return ui({...t,nodes:n,nextNodeId:r,outgoing:i},t)?null:Z(`a change of settings leaves the nodes as they are`)}return ea(e,t)??ta(e,t)}function $i(e,t){let n=e.members.filter(({name:e})=>t.members.some(t=>t.name===e));return li({...e,members:n},t)}function ea(e,t){let n=t.nodes.filter(({id:t})=>t>=e.nextNodeId);if(t.nextNodeId!==e.nextNodeId+n.length)return Z(`ids are given one after the other`);for(let r of t.nodes){let i=e.nodes.find(({id:e})=>e===r.id);if(i===void 0&&!n.includes(r))return Z(`node id ${r.id} was used before; ids are never reused`);if(!(i===void 0||i.name===r.name&&i.directory===r.directory))return Z(`node ${r.id} is that of ${i.name} and its data directory`);if(i===void 0&&(r.votes||!Ki(t,r)))return Z(`node ${r.id} is new: it fills a member and has no vote yet`)}return e.nodes.filter(({id:e})=>!t.nodes.some(t=>t.id===e)).every(e=>!e.votes&&!Ki(t,e))?null:Z(`a node is dropped only without a vote and without a member`)}function ta(e,t){let[n,r]=[qi(X(e)),qi(X(t))];if(t.outgoing.length===0)return na(n,r)?null:Z("a change of voters names the previous ones in `outgoing`");if(!na(n,t.outgoing))return Z("`outgoing` names exactly the previous voters");if(!na(qi(e.nodes),qi(t.nodes)))return Z(`no node comes or goes while voters change`);let i=Math.min(n.length,Zi(t).length);return r.length>=i?null:Z(`at least ${i} nodes vote`)}const na=(e,t)=>e.length===t.length&&e.every((e,n)=>e===t[n]);function Z(t){return new e(`CONFIG_CHANGE`,t)}function ra(e,t){let n=t.outgoing.filter(e=>!t.nodes.some(t=>t.id===e)),r=e.nodes.filter(({id:e})=>n.includes(e));if(r.length===0)return t;let i=[...t.nodes,...r.map(e=>ia(t,e))];return{...t,nodes:i.sort((e,t)=>e.id-t.id)}}function ia({nodes:e},t){let n=e.some(({directory:e})=>e===t.directory);return{...t,votes:!1,directory:n?t.directory+t.id:t.directory}}function aa(e,t){if(t.channel!==e.channel||t.createdMs!==e.createdMs)return Q(`channel and createdMs never change`);if(t.nextNodeId<e.nextNodeId)return Q(`nextMemberId never decreases`);for(let n of t.nodes){let t=e.nodes.find(({id:e})=>e===n.id);if(t===void 0&&n.id<e.nextNodeId)return Q(`member id ${n.id} was given before; ids are never reused`);if(t!==void 0&&t.name!==n.name)return Q(`member ${n.id} is named ${t.name}; a new name needs a new id`)}if(t.outgoing.length>0){let n=X(e).map(({id:e})=>e);return e.outgoing.length===0&&n.join()===t.outgoing.join()?null:Q("`outgoing` names exactly the previous voters")}return e.outgoing.length>0&&!li(e,t)?Q("during a change of members only `outgoing` is dropped"):oa(e,t)?null:Q("a change of members names the previous voters in `outgoing`")}function oa(e,t){let n=e=>JSON.stringify([e.nextNodeId,e.nodes.filter(t=>e.members.some(({name:e})=>e===t.name)).filter(t=>Gi(e,t.name)===t).map(({id:e,key:t,votes:n})=>[e,t,n])]);return n(e)===n(t)}const Q=t=>new e(`CONFIG_CHANGE`,t),sa=se(0);function ca(t){let n=la(t);return n instanceof e?n:n.config}function la(t){if(t.header.kind!==`config`)return new e(`CONFIG_FIELD`,`a data block holds no configuration`);let{id:n,author:r,payload:i}=je(t.body,0),a=oe(t.header.number);return n!==a||r!==void 0?new e(`CONFIG_FIELD`,`its transaction has id ${a} and no author`):di(i)}function ua(t,n){let r=la(n);if(r instanceof e)return r;let{config:i}=r,a=da(t,n,r);return a===null?i:new e(`BAD_GENESIS`,`this is no valid block 0, which ${a}`)}function da(e,t,{config:n,approvals:r,recovered:i}){let{header:a,signature:o}=t;return a.number===sa?a.configNumber===sa?a.term===1?a.proposer===0?g(a.channelId)?g(a.previousHash)?g(o)?a.timestampMs===n.createdMs?r.length>0?`has no approvals`:i?`recovers nothing`:n.outgoing.length>0?`has no outgoing voters`:n.removed?`does not remove its channel`:fa(n)?m(a.transactionsRoot,Qe(e,t))?null:`has the root of its own transactions`:`has one node for each member, numbered 1 to n`:`has createdMs as its time`:`has a signature of zeros`:`has a previous hash of zeros`:`has a channel id of zeros`:`has proposer 0`:`has term 1`:`has configNumber 0`:`has number 0`}function fa({members:e,nodes:t,nextNodeId:n}){return t.every(({id:e},t)=>e===t+1)&&n===t.length+1&&t.length===e.length&&e.every(({name:e,role:n})=>t.find(t=>t.name===e)?.votes===(n===`voter`))}const pa=a(`cairn-config-v1\0`),ma=a(`cairn-lost-v1\0`),ha=a(`cairn-recover-v1\0`);function ga(e,{channelId:t,settledBy:n},r){let i=e.sha256(a(ci(r)));return _(pa,t,n,i)}function _a(e,{replaced:t,directory:n}){let r=/* @__PURE__ */ new Uint8Array(12);return l(r,0,t),p(r,4,n),_(ma,e,r)}function va(e){let{channelId:t,previousHash:n,orderer:r}=e;return _(ha,t,n,a(r))}function ya(e,{policies:t},n,r){let{admins:i}=t,a=r.find(({key:e})=>i?.keys.includes(e)!==!0);if(a!==void 0)return Ta(`${a.key} signed the recovery and is not an administrator's key`);let o=i===void 0?null:Sa({...i,isNew:!1},r);return o===null?wa(e,r,()=>va(n)):Ta(o)}function ba(e,t,n,{config:r,approvals:i}){if(!li(n.config,r)){let a=xa(n.config,r),o=ga(e,{channelId:t,settledBy:n.settledBy},r),s=i.find(({key:e})=>!a.some(({keys:t})=>t.includes(e)));if(s!==void 0)return Ta(`${s.key} signed the change and is not an administrator's key`);let c=a.map(e=>Sa(e,i)).find(e=>e!==null);return c===void 0?wa(e,i,()=>o):Ta(c)}let a=r.nodes.filter(({id:e})=>e>=n.config.nextNodeId);return i.length===a.length&&a.every(e=>i.some(({key:t})=>t===e.key))?wa(e,i,({key:e})=>{let r=a.find(t=>t.key===e);return _a(t,{replaced:Ca(n,r),directory:r.directory})}):Ta(`each new node is approved by its own orderer, and nothing else`)}function xa({policies:{admins:e}},{policies:{admins:t}}){let n=e?.required===t?.required&&e?.keys.join()===t?.keys.join();return[...e===void 0?[]:[{...e,isNew:!1}],...t===void 0||n?[]:[{...t,isNew:!0}]]}function Sa({keys:e,required:t,isNew:n},r){let i=e.filter(e=>!r.some(t=>t.key===e)),a=e.length-i.length;if(a>=t)return null;let o=i.length-5,s=i.slice(0,5).join(`, `),c=o>0?`${s} and ${o} others`:s;return`${n?`the new policy takes effect only if its own administrators sign the change`:`administrators have to sign the change`}: ${a} of ${t} signatures are there, missing are those of ${c}`}const Ca=({config:e},{name:t})=>Gi(e,t)?.id??0;function wa(e,n,r){for(let i of n)if(!e.createVerifier(t(G(i.key))).verify(r(i),xi(i)))return Ta(`the signature of ${i.key} is not one of this change`);return null}function Ta(t){return new e(`CONFIG_APPROVAL`,t)}var Ea=class{#e;#t=/* @__PURE__ */ new Map;constructor(e){this.#e=e}isSigned(e,t){let{author:n,signature:r}=e;if(n===void 0||r===void 0)return!1;let i=ve(this.#e,t,n,e);return this.verify({author:n,message:i,signature:r})}verify({author:e,message:t,signature:n}){return this.#n(e)?.verify(t,n)??!1}#n(e){let t=y(e),n=this.#t.get(t);if(n!==void 0)return n;let r=this.#r(e);return this.#t.size>=1e3&&this.#t.clear(),this.#t.set(t,r),r}#r(t){try{return this.#e.createVerifier(t)}catch(t){if(t instanceof e)return null;throw t}}};const Da=/* @__PURE__ */ new WeakMap;function Oa(e){let t=Da.get(e)??new Ea(e);return Da.set(e,t),t}const ka={isClosed:!0,code:`CHANNEL_REMOVED`,fault:`REMOVED`,message:`a channel that was removed takes no transactions`},Aa={isClosed:!0,code:`FROZEN`,fault:`FROZEN`,message:`a frozen channel takes no transactions`},ja={isClosed:!1,code:`NOT_SIGNED`,fault:`AUTHOR`,message:`a transaction is not signed, although the channel names its writers`},Ma={isClosed:!1,code:`NOT_SIGNED`,details:{message:`The signature is not the author's for this channel, id and payload. Sign the transaction anew.`},fault:`AUTHOR`,message:`the signature of a transaction is not that of its author`},Na={isClosed:!1,code:`NOT_A_WRITER`,fault:`AUTHOR`,message:`the author of a transaction is not among the writers of the channel`};function Pa({batch:e,frozen:t,removed:n,policies:{writers:r}},i,a,o,s){if(n)return ka;if(t)return Aa;if(o-a>e.maxTransactionBytes)return Ra(e.maxTransactionBytes);if(r===void 0)return null;let c=ge(i,a);return c===null?ja:Ia(r,c)?s(i,a,o)?null:Ma:Na}const Fa=/* @__PURE__ */ new WeakMap;function Ia(e,t){return(Fa.get(e)??La(e)).get(c(t,0))?.some(e=>m(e,t))??!1}function La(e){let n=/* @__PURE__ */ new Map;for(let r of e.keys){let e=t(G(r)),i=c(e,0);n.set(i,[...n.get(i)??[],e])}return Fa.set(e,n),n}function Ra(e){return{isClosed:!1,code:`TRANSACTION_TOO_LARGE`,details:{message:`An encoded transaction has at most ${e} bytes. Submit a smaller payload, or the hash of data that is stored elsewhere.`},fault:`LIMITS`,message:`a transaction has over ${e} bytes`}}const za={ok:!0};function Ba(e,t){let n=Va(e,t.verifierOf);return n.ok?Ha(e,t):n}function Va(e,t){let{proposer:n,kind:r}=e.header,i=t(n,r);return i===void 0?$(`PROPOSER`,`node ${n} may not propose here`):$e(e,i)?za:$(`SIGNATURE`,`the signature is not that of node ${n}`)}function Ha(e,t){return Ua(e,t)??Wa(e,t)??Ga(e,t.config.config)??Ka(e,t)??za}function Ua({header:e},t){if(e.number!==t.number)return $(`NUMBER`,`number ${e.number} instead of ${t.number}`);if(!m(e.channelId,t.channelId))return $(`CHANNEL_ID`,`the block belongs to another channel`);if(!m(e.previousHash,t.previousHash))return $(`PREVIOUS_HASH`,`the block does not contain the hash of the previous block`);let n=e.kind===`config`?e.number:t.config.number;return e.configNumber===n?null:$(`CONFIG_NUMBER`,`configNumber ${e.configNumber}, not ${n}`)}function Wa({header:e},t){let{entryTerm:n,previousTerm:r,previousTimestampMs:i}=t;return n!==void 0&&e.term!==n?$(`TERM`,`term ${e.term} in an entry of term ${n}`):e.term<r?$(`TERM`,`term ${e.term} after term ${r}`):e.timestampMs>=i?null:$(`TIME`,`time ${e.timestampMs} after ${i}`)}function Ga(e,t){let{batch:n}=t,{kind:r,bodyBytes:i}=e.header;return i===e.bytes.length-206?r===`config`?null:e.body.count>n.maxTransactions||e.body.count>5e3?$(`LIMITS`,`${e.body.count} transactions, at most ${n.maxTransactions}`):i>oi(n)?$(`LIMITS`,`${i} bytes of body, at most ${oi(n)}`):null:$(`BODY_BYTES`,`bodyBytes ${i} is not the size of the body`)}function Ka(e,t){return m(e.header.transactionsRoot,Qe(t.crypto,e))?e.header.kind===`config`?Ya(e,t):qa(e)??Ja(e,t):$(`ROOT`,`the transactions do not hash to transactionsRoot`)}function qa({body:e}){let t=Pe(e);return t===null?Me(e)?$(`RESERVED_ID`,`a config- id in a data block`):null:$(`DUPLICATE_ID`,`id ${t} occurs in the block twice`)}function Ja({body:e},t){let{crypto:n,channelId:r,config:i}=t,a=t.isAuthentic??((e,t,i)=>Oa(n).isSigned(he(e,t,i),r));for(let t=0;t<e.count;t++){let[n,r]=[e.starts[t],e.ends[t]],o=Pa(i.config,e.bytes,n,r,a);if(o!==null)return $(o.fault,o.message)}return null}function Ya(t,n){let{crypto:r,channelId:i,config:a}=n,o=la(t);if(o instanceof e)return $(`CONFIG_SHAPE`,o.message);let{proposer:s}=t.header,c=Ui(a.config).some(({id:e})=>e===s),l=o.recovered&&X(o.config)[0]?.name===Wi(a.config,s);if(!c&&!l)return $(`PROPOSER`,`node ${s} has no vote: it may only go on alone`);if(o.recovered)return Xa(o,n);if(o.isFirstVersion&&!a.isFirstVersion)return $(`CONFIG_CHANGE`,`a configuration of version 1 follows only one of version 1`);let u=o.isFirstVersion?aa(a.config,o.config):Qi(a.config,o.config);if(u!==null)return $(`CONFIG_CHANGE`,u.message);if(o.isFirstVersion)return null;let d=ba(r,i,a,o);return d===null?null:$(`CONFIG_APPROVAL`,d.message)}function Xa({config:e,approvals:t},{crypto:n,channelId:r,previousHash:i,config:a}){let o=Yi(a.config,e);if(o!==null)return $(`CONFIG_CHANGE`,o.message);let s={channelId:r,previousHash:i,orderer:X(e)[0].name},c=ya(n,a.config,s,t);return c===null?null:$(`CONFIG_APPROVAL`,c.message)}function $(e,t){return{ok:!1,reason:e,message:t}}function Za(t,n){let r=ua(t,n);return r instanceof e?r:$a(t,n,{channelId:n.hash,config:ao(null,n,r),verifiers:/* @__PURE__ */ new Map})}function Qa(e,t,n,r){return $a(e,n,{channelId:t,config:r,verifiers:/* @__PURE__ */ new Map})}function $a(e,{header:t,hash:n},r){return{channelId:r.channelId,number:t.number,hash:n,timestampMs:t.timestampMs,term:t.term,config:r.config,verifiers:eo(e,r.config,r.verifiers)}}function eo(e,n,r=/* @__PURE__ */ new Map){let i=Ui(n.config).map(({id:n,key:i})=>{let a=t(G(i)),o=r.get(n);return[n,(o?.publicKey.every((e,t)=>e===a[t])??!1)&&o?o:e.createVerifier(a)]});return new Map(i)}function to(e,{config:n},r){let i=n.nodes.find(({id:e})=>e===r);return i===void 0?void 0:e.createVerifier(t(G(i.key)))}function no(e,t,n){return{crypto:e,channelId:t.channelId,number:se(t.number+1),previousHash:t.hash,previousTimestampMs:t.timestampMs,previousTerm:t.term,config:t.config,verifierOf:(n,r)=>t.verifiers.get(n)??(r===`config`?to(e,t.config,n):void 0),entryTerm:n}}function ro(e,t,n){let r=Ba(n,no(e,t));return r.ok?{ok:!0,state:io(e,t,n)}:{ok:!1,number:se(t.number+1),reason:r.reason,message:r.message}}function io(e,n,r){if(r.header.kind===`data`){let{channelId:e,config:t,verifiers:i}=n,{number:a,timestampMs:o,term:s}=r.header;return{channelId:e,number:a,hash:r.hash,timestampMs:o,term:s,config:t,verifiers:i}}return $a(e,r,{channelId:n.channelId,config:ao(n.config,r,t(ca(r))),verifiers:n.verifiers})}function ao(e,n,r){let{number:i}=n.header,a=e!==null&&li(e.config,r)?e.settledBy:n.hash,o=(e?.isFirstVersion??!0)&&t(la(n)).isFirstVersion;return o?{number:i,config:e===null?r:ra(e.config,r),settledBy:a,isFirstVersion:o}:{number:i,config:r,settledBy:a}}function oo(e,t,n=null){let r=n;for(let n of t){let t=so(e,r,n);if(!t.ok)return t;r=t.state}return r===null?{ok:!1,number:sa,reason:`GENESIS`,message:`there is no block 0`}:{ok:!0,state:r}}function so(t,n,r){let i=n===null?sa:se(n.number+1),a=Xe(t,r);if(a instanceof e)return{ok:!1,number:i,reason:`MALFORMED`,message:a.message};if(n!==null)return ro(t,n,a);let o=Za(t,a);return o instanceof e?{ok:!1,number:i,reason:`GENESIS`,message:o.message}:{ok:!0,state:o}}export{ro as advanceChain,ao as configAfter,no as expectationsOf,eo as proposerVerifiers,Qa as resumeChain,Za as startChain,io as stepOver,oo as verifyChain,so as verifyNext};
+// Cairn, Apache-2.0. Generated by deploy/release/keep-library.js. Do not edit.
+// Requires @noble/curves 2.4.0
+// Requires @noble/hashes 2.4.0
+import { ed25519 } from "@noble/curves/ed25519.js";
+import "@noble/hashes/sha2.js";
+// packages/ledger/src/errors.ts
+var LedgerError = class extends Error {
+	name = "LedgerError";
+	code;
+	constructor(code, message) {
+		super(message);
+		this.code = code;
+	}
+};
+function orThrow(result) {
+	if (result instanceof LedgerError) throw new LedgerError(result.code, result.message);
+	return result;
+}
+function assert(condition, sentence) {
+	if (!condition) throw new LedgerError("ASSERTION", sentence);
+}
+// packages/ledger/src/bytes.ts
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", {
+	fatal: true,
+	ignoreBOM: true
+});
+function utf8(text) {
+	return encoder.encode(text);
+}
+function utf8Decode(bytes) {
+	try {
+		return decoder.decode(bytes);
+	} catch {
+		return null;
+	}
+}
+function readAscii(bytes, start, length) {
+	return decoder.decode(bytes.subarray(start, start + length));
+}
+function readU32(bytes, offset) {
+	return (bytes[offset] << 24 | bytes[offset + 1] << 16 | bytes[offset + 2] << 8 | bytes[offset + 3]) >>> 0;
+}
+function writeU32(target, offset, value) {
+	assert(Number.isInteger(value) && value >= 0 && value <= 4294967295, "a u32 must fit 32 bits");
+	target[offset] = value >>> 24;
+	target[offset + 1] = value >>> 16;
+	target[offset + 2] = value >>> 8;
+	target[offset + 3] = value;
+}
+const TWO_POW_32 = 4294967296;
+function viewOf(bytes, start, end) {
+	assert(start >= 0 && start <= end && end <= bytes.length, "a view lies within its bytes");
+	return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
+}
+function readU64(bytes, offset) {
+	const value = readU32(bytes, offset) * TWO_POW_32 + readU32(bytes, offset + 4);
+	return Number.isSafeInteger(value) ? value : NaN;
+}
+function writeU64(target, offset, value) {
+	assert(Number.isSafeInteger(value) && value >= 0, "a u64 must be a safe, non-negative integer");
+	writeU32(target, offset, Math.floor(value / TWO_POW_32));
+	writeU32(target, offset + 4, value % TWO_POW_32);
+}
+function equalBytes(left, right) {
+	if (left.length !== right.length) return false;
+	for (let i = 0; i < left.length; i++) if (left[i] !== right[i]) return false;
+	return true;
+}
+function compareSlices(left, leftStart, leftLength, right, rightStart, rightLength) {
+	const length = Math.min(leftLength, rightLength);
+	for (let i = 0; i < length; i++) {
+		const difference = left[leftStart + i] - right[rightStart + i];
+		if (difference !== 0) return difference;
+	}
+	return leftLength - rightLength;
+}
+function isZero(bytes) {
+	return bytes.every((byte) => byte === 0);
+}
+function concatBytes(...parts) {
+	const joined = new Uint8Array(parts.reduce((total, part) => total + part.length, 0));
+	let offset = 0;
+	for (const part of parts) {
+		joined.set(part, offset);
+		offset += part.length;
+	}
+	return joined;
+}
+const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
+function toHex(bytes) {
+	let text = "";
+	for (const byte of bytes) text += HEX[byte];
+	return text;
+}
+function fromHex(text) {
+	if (text.length % 2 !== 0 || !/^[0-9a-f]*$/.test(text)) throw new LedgerError("BAD_HEX", "hex must be an even number of the characters 0-9a-f");
+	const bytes = new Uint8Array(text.length / 2);
+	for (let i = 0; i < bytes.length; i++) bytes[i] = Number.parseInt(text.slice(2 * i, 2 * i + 2), 16);
+	return bytes;
+}
+const BASE64 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+encoder.encode(BASE64);
+new Map([...BASE64].map((character, value) => [character, value]));
+// packages/ledger/src/id-order.ts
+function orderIds(ids) {
+	const positions = Uint32Array.from({ length: ids.count }, (_, position) => position);
+	const isAscending = ascends(ids);
+	let isDistinct = true;
+	if (!isAscending) positions.sort((one, other) => {
+		const order = compareAt(ids, one, other);
+		if (order === 0) isDistinct = false;
+		return order;
+	});
+	return {
+		positions,
+		isAscending,
+		isDistinct
+	};
+}
+function ascends(ids) {
+	for (let i = 1; i < ids.count; i++) if (compareAt(ids, i - 1, i) >= 0) return false;
+	return true;
+}
+function compareAt({ bytes, idStarts, idLengths }, one, other) {
+	return compareSlices(bytes, idStarts[one], idLengths[one], bytes, idStarts[other], idLengths[other]);
+}
+// packages/ledger/src/limits.ts
+const BLOCK_BYTES_MAX = 655360;
+const TRANSACTIONS_MAX = 5e3;
+const TRANSACTION_BYTES_MAX = 655149;
+const CONFIG_BYTES_MAX = 65536;
+const TIMESTAMP_MS_MAX = 0xe677d21fdbff;
+const U32_MAX = 4294967295;
+assert(true, "a block must fit one NATS message");
+assert(true, "a config document must fit one block");
+// packages/ledger/src/names.ts
+const RESERVED_NAMES = [
+	"submit",
+	"batch",
+	"fetch",
+	"deliver",
+	"transaction",
+	"info",
+	"events",
+	"state",
+	"watch",
+	"configure",
+	"raft",
+	"heartbeat",
+	"admin",
+	"members",
+	"any"
+];
+const NAME_PATTERN = /^[a-z][a-z0-9-]{0,62}$/;
+const CONFIG_ID_PREFIX = "config-";
+function isName(text) {
+	return NAME_PATTERN.test(text) && !RESERVED_NAMES.includes(text);
+}
+function configTxId(number) {
+	return `${CONFIG_ID_PREFIX}${number}`;
+}
+function parseBlockNumber(value) {
+	if (Number.isSafeInteger(value) && value >= 0) return value;
+	throw new LedgerError("BAD_BLOCK_NUMBER", "a block number is a non-negative safe integer");
+}
+function asHash(bytes) {
+	if (bytes.length === 32) return bytes;
+	throw new LedgerError("BAD_HASH", `a hash is 32 bytes, not ${bytes.length}`);
+}
+asHash(new Uint8Array(32));
+const AUTHORSHIP_BYTES = 96;
+const SIGNING_DOMAIN$1 = utf8("cairn-transaction-v1\0");
+function encodedTransactionBytes(transaction) {
+	const authorship = transaction.author === void 0 ? 0 : AUTHORSHIP_BYTES;
+	return 3 + transaction.id.length + authorship + transaction.payload.length;
+}
+function encodeTransaction(transaction) {
+	const bytes = new Uint8Array(encodedTransactionBytes(transaction));
+	writeTransaction(transaction, bytes, 0);
+	return bytes;
+}
+function writeTransaction(transaction, target, start) {
+	checkEncodable(transaction);
+	const { id, author, signature, payload } = transaction;
+	target[start] = 1;
+	target[start + 1] = author === void 0 ? 0 : 1;
+	target[start + 2] = id.length;
+	let offset = start + 3;
+	writeId(target, offset, id);
+	offset += id.length;
+	if (author !== void 0 && signature !== void 0) {
+		target.set(author, offset);
+		target.set(signature, offset + 32);
+		offset += AUTHORSHIP_BYTES;
+	}
+	target.set(payload, offset);
+	offset += payload.length;
+	assert(offset === start + encodedTransactionBytes(transaction), "a transaction fills its bytes");
+}
+function writeId(target, start, id) {
+	for (let i = 0; i < id.length; i++) {
+		const code = id.charCodeAt(i);
+		if (code < 33 || code > 126) throw badId();
+		target[start + i] = code;
+	}
+}
+function checkEncodable(transaction) {
+	const { id, author, signature, payload } = transaction;
+	if (id.length < 1 || id.length > 64) throw badId();
+	if (payload.length === 0) throw emptyPayload();
+	if (encodedTransactionBytes(transaction) > 655149) throw tooLarge$2(TRANSACTION_BYTES_MAX);
+	const authorOk = author === void 0 || author.length === 32;
+	const signatureOk = signature === void 0 || signature.length === 64;
+	if (!authorOk || !signatureOk || author === void 0 !== (signature === void 0)) throw new LedgerError("TX_SIGNATURE", "author (32 bytes) and signature (64 bytes) are given together or not at all");
+}
+const faults = {
+	truncated: new LedgerError("TX_TRUNCATED", "the bytes end inside a transaction"),
+	version: new LedgerError("TX_VERSION", "a transaction begins with version 0x01"),
+	flags: new LedgerError("TX_FLAGS", "only bit 0 of a transaction's flags may be set"),
+	badId: badId(),
+	emptyPayload: emptyPayload()
+};
+function checkTransaction(bytes, start, end, bytesMax) {
+	if (end - start > bytesMax) return tooLarge$2(bytesMax);
+	if (end - start < 3) return faults.truncated;
+	if (bytes[start] !== 1) return faults.version;
+	const flags = bytes[start + 1];
+	if ((flags & -2) !== 0) return faults.flags;
+	const idStart = start + 3;
+	const idEnd = idStart + bytes[start + 2];
+	if (idEnd > end) return faults.truncated;
+	if (idEnd === idStart || idEnd - idStart > 64) return faults.badId;
+	for (let i = idStart; i < idEnd; i++) if (bytes[i] < 33 || bytes[i] > 126) return faults.badId;
+	const payloadStart = idEnd + flags * AUTHORSHIP_BYTES;
+	if (payloadStart > end) return faults.truncated;
+	return payloadStart === end ? faults.emptyPayload : null;
+}
+function readTransaction(bytes, start, end) {
+	const idStart = start + 3;
+	const idEnd = idStart + bytes[start + 2];
+	const id = readAscii(bytes, idStart, idEnd - idStart);
+	if (bytes[start + 1] !== 1) return {
+		id,
+		payload: bytes.subarray(idEnd, end)
+	};
+	const authorEnd = idEnd + 32;
+	const signatureEnd = authorEnd + 64;
+	return {
+		id,
+		author: bytes.subarray(idEnd, authorEnd),
+		signature: bytes.subarray(authorEnd, signatureEnd),
+		payload: bytes.subarray(signatureEnd, end)
+	};
+}
+function authorAt(bytes, start) {
+	if (bytes[start + 1] !== 1) return null;
+	const authorStart = start + 3 + bytes[start + 2];
+	return bytes.subarray(authorStart, authorStart + 32);
+}
+function leafHash(crypto, transactionBytes) {
+	return asHash(crypto.sha256(concatBytes(Uint8Array.of(0), transactionBytes)));
+}
+function transactionSigningBytes(crypto, channelId, author, content) {
+	assert(author.length === 32, "an author is a 32-byte public key");
+	assert(channelId.length === 32, "a channel id is a 32-byte hash");
+	const unsigned = encodeTransaction({
+		id: content.id,
+		payload: content.payload
+	});
+	return concatBytes(SIGNING_DOMAIN$1, channelId, author, leafHash(crypto, unsigned));
+}
+function badId() {
+	return new LedgerError("TX_ID", "a transaction id is 1 to 64 bytes of 0x21 to 0x7E");
+}
+function emptyPayload() {
+	return new LedgerError("TX_PAYLOAD_EMPTY", "a payload has at least one byte");
+}
+function tooLarge$2(bytesMax) {
+	return new LedgerError("TX_TOO_LARGE", `an encoded transaction has at most ${bytesMax} bytes`);
+}
+// packages/ledger/src/body.ts
+const RESERVED_START = utf8(CONFIG_ID_PREFIX);
+const formatLimits = {
+	maxTransactions: TRANSACTIONS_MAX,
+	maxTransactionBytes: TRANSACTION_BYTES_MAX
+};
+function scanBody(bytes, offset, end, count, limits = formatLimits) {
+	assert(offset >= 0 && offset <= end && end <= bytes.length, "a body lies within its buffer");
+	const refusal = checkCount$1(count, end - offset, limits);
+	if (refusal !== null) return refusal;
+	const body = emptyIndex(bytes, count);
+	let position = offset;
+	for (let i = 0; i < count; i++) {
+		const start = position + 5;
+		if (start > end) return truncated();
+		const transactionEnd = start + readU32(bytes, position);
+		const problem = checkAt(bytes, start, transactionEnd, end, limits);
+		if (problem !== null) return problem;
+		body.starts[i] = start;
+		body.ends[i] = transactionEnd;
+		body.idStarts[i] = start + 3;
+		body.idLengths[i] = bytes[start + 2];
+		position = transactionEnd;
+	}
+	if (position === end) return body;
+	return new LedgerError("BODY_TRAILING_BYTES", "bytes follow the last transaction");
+}
+function checkAt(bytes, start, transactionEnd, end, limits) {
+	if (transactionEnd > end) return truncated();
+	if (bytes[start - 1] !== 0) return new LedgerError("TX_PREFIX", "a transaction in a body is preceded by 0x00");
+	return checkTransaction(bytes, start, transactionEnd, limits.maxTransactionBytes);
+}
+function checkCount$1(count, bodyBytes, limits) {
+	if (!Number.isInteger(count) || count < 1 || count > limits.maxTransactions) return new LedgerError("BODY_COUNT", `a body has ${`1 to ${limits.maxTransactions}`} transactions, not ${count}`);
+	return bodyBytes < count * 10 ? truncated() : null;
+}
+function emptyIndex(bytes, count) {
+	return {
+		bytes,
+		count,
+		starts: new Uint32Array(count),
+		ends: new Uint32Array(count),
+		idStarts: new Uint32Array(count),
+		idLengths: new Uint8Array(count),
+		ids: void 0,
+		idOrder: void 0
+	};
+}
+function idAt(body, index) {
+	assert(index >= 0 && index < body.count, "a transaction index lies within its body");
+	return readAscii(body.bytes, body.idStarts[index], body.idLengths[index]);
+}
+function idsOf$1(body) {
+	body.ids ??= Array.from({ length: body.count }, (_, index) => idAt(body, index));
+	return body.ids;
+}
+function idOrderOf(body) {
+	body.idOrder ??= orderIds(body);
+	return body.idOrder;
+}
+function transactionAt(body, index) {
+	assert(index >= 0 && index < body.count, "a transaction index lies within its body");
+	return readTransaction(body.bytes, body.starts[index], body.ends[index]);
+}
+function hasReservedId(body) {
+	for (let i = 0; i < body.count; i++) if (isReservedAt(body, i)) return true;
+	return false;
+}
+function isReservedAt({ bytes, idStarts, idLengths }, index) {
+	const { length } = RESERVED_START;
+	if (idLengths[index] < length) return false;
+	return compareSlices(bytes, idStarts[index], length, RESERVED_START, 0, length) === 0;
+}
+function duplicateId(body) {
+	if (idOrderOf(body).isDistinct) return null;
+	const seen = new Set();
+	for (const id of idsOf$1(body)) {
+		if (seen.has(id)) return id;
+		seen.add(id);
+	}
+	return null;
+}
+function truncated() {
+	return new LedgerError("TX_TRUNCATED", "the bytes end inside a transaction");
+}
+const BLOCK_HASH_PREFIX = Uint8Array.of(2);
+const SIGNING_DOMAIN = utf8("cairn-block-v1\0");
+const OFFSET = {
+	version: 0,
+	kind: 1,
+	channelId: 2,
+	number: 34,
+	previousHash: 42,
+	transactionsRoot: 74,
+	transactionCount: 106,
+	bodyBytes: 110,
+	timestampMs: 114,
+	term: 122,
+	proposer: 130,
+	configNumber: 134
+};
+assert(OFFSET.configNumber + 8 === 142, "the header layout fills the header");
+function decodeHeader(bytes) {
+	if (bytes.length !== 142) return new LedgerError("HEADER_LENGTH", `a header has 142 bytes`);
+	if (bytes[OFFSET.version] !== 1) return new LedgerError("HEADER_VERSION", "a header begins with version 0x01");
+	if (bytes[OFFSET.kind] > 1) return new LedgerError("HEADER_KIND", "the kind of a block is 0 (data) or 1 (config)");
+	const header = readFields(bytes);
+	return checkNumbers(header) ?? checkCount(header) ?? header;
+}
+function readFields(bytes) {
+	return {
+		kind: bytes[OFFSET.kind] === 1 ? "config" : "data",
+		channelId: readHash(bytes, OFFSET.channelId),
+		number: readU64(bytes, OFFSET.number),
+		previousHash: readHash(bytes, OFFSET.previousHash),
+		transactionsRoot: readHash(bytes, OFFSET.transactionsRoot),
+		transactionCount: readU32(bytes, OFFSET.transactionCount),
+		bodyBytes: readU32(bytes, OFFSET.bodyBytes),
+		timestampMs: readU64(bytes, OFFSET.timestampMs),
+		term: readU64(bytes, OFFSET.term),
+		proposer: readU32(bytes, OFFSET.proposer),
+		configNumber: readU64(bytes, OFFSET.configNumber)
+	};
+}
+function checkNumbers(header) {
+	const { number, term, configNumber, timestampMs } = header;
+	if (Number.isSafeInteger(number) && Number.isSafeInteger(term) && Number.isSafeInteger(configNumber) && timestampMs <= 0xe677d21fdbff) return null;
+	return new LedgerError("HEADER_NUMBER_RANGE", "number, term and configNumber lie below 2^53 and timestampMs before the year 10000");
+}
+function checkCount({ kind, transactionCount }) {
+	if (transactionCount < 1) return new LedgerError("HEADER_COUNT", "there are no empty blocks");
+	if (kind === "data" || transactionCount === 1) return null;
+	return new LedgerError("HEADER_CONFIG_COUNT", "a config block holds exactly one transaction");
+}
+function readHash(bytes, offset) {
+	return asHash(viewOf(bytes, offset, offset + 32));
+}
+function blockHash(crypto, headerBytes) {
+	assert(headerBytes.length === 142, "a block hash is taken of exactly one header");
+	return asHash(crypto.sha256(concatBytes(BLOCK_HASH_PREFIX, headerBytes)));
+}
+function signingBytes(hash) {
+	const bytes = new Uint8Array(SIGNING_DOMAIN.length + 32);
+	bytes.set(SIGNING_DOMAIN);
+	bytes.set(hash, SIGNING_DOMAIN.length);
+	return bytes;
+}
+// packages/ledger/src/merkle.ts
+const NODE_PREFIX = 1;
+const PAIR_BYTES = 64;
+const NODE_INPUT_BYTES = 65;
+function merkleLeaves(crypto, bytes, body) {
+	const leaves = new Uint8Array(body.count * 32);
+	for (let i = 0; i < body.count; i++) {
+		const slice = bytes.subarray(body.starts[i] - 1, body.ends[i]);
+		crypto.sha256Into(slice, leaves, i * 32);
+	}
+	return leaves;
+}
+function merkleRoot(crypto, leaves, count) {
+	assert(leaves.length === count * 32, "leaves are 32 bytes each");
+	if (count === 0) return asHash(crypto.sha256(leaves));
+	if (count === 1) return asHash(leaves.slice());
+	const buffer = new Uint8Array(NODE_INPUT_BYTES + leaves.length);
+	buffer[0] = NODE_PREFIX;
+	buffer.set(leaves, NODE_INPUT_BYTES);
+	const input = buffer.subarray(0, NODE_INPUT_BYTES);
+	for (let width = count; width > 1; width = width + 1 >>> 1) halve(crypto, buffer, input, width);
+	return asHash(buffer.slice(NODE_INPUT_BYTES, 97));
+}
+function halve(crypto, buffer, input, width) {
+	const pairs = width >>> 1;
+	for (let i = 0; i < pairs; i++) {
+		const left = NODE_INPUT_BYTES + i * PAIR_BYTES;
+		buffer.copyWithin(1, left, left + PAIR_BYTES);
+		crypto.sha256Into(input, buffer, NODE_INPUT_BYTES + i * 32);
+	}
+	if (width % 2 === 0) return;
+	const last = NODE_INPUT_BYTES + (width - 1) * 32;
+	buffer.copyWithin(NODE_INPUT_BYTES + pairs * 32, last, last + 32);
+}
+// packages/ledger/src/block.ts
+function decodeBlockHead(crypto, bytes) {
+	if (bytes.length > 655360) return tooLarge$1(bytes.length);
+	if (bytes.length < 206) return new LedgerError("HEADER_LENGTH", `a block has at least 206 bytes`);
+	const headerBytes = viewOf(bytes, 0, 142);
+	const header = decodeHeader(headerBytes);
+	if (header instanceof LedgerError) return header;
+	return {
+		header,
+		hash: blockHash(crypto, headerBytes),
+		signature: signatureOf$1(bytes)
+	};
+}
+function decodeBlockBody(head, bytes, limits = formatLimits) {
+	const { bodyBytes, transactionCount } = head.header;
+	if (bodyBytes !== bytes.length - 206) return new LedgerError("BLOCK_BODY_BYTES", `the header says ${bodyBytes} bytes of body, there are ${bytes.length - 206}`);
+	const body = scanBody(bytes, 206, bytes.length, transactionCount, limits);
+	if (body instanceof LedgerError) return body;
+	const { header, hash, signature } = head;
+	return {
+		header,
+		hash,
+		signature,
+		bytes,
+		body,
+		leaves: void 0
+	};
+}
+function decodeBlock(crypto, bytes, limits = formatLimits) {
+	const head = decodeBlockHead(crypto, bytes);
+	return head instanceof LedgerError ? head : decodeBlockBody(head, bytes, limits);
+}
+function leavesOf(crypto, block) {
+	block.leaves ??= merkleLeaves(crypto, block.bytes, block.body);
+	return block.leaves;
+}
+function rootOf(crypto, block) {
+	return merkleRoot(crypto, leavesOf(crypto, block), block.body.count);
+}
+function verifySignature(head, verifier) {
+	return verifier.verify(signingBytes(head.hash), head.signature);
+}
+function signatureOf$1(bytes) {
+	return viewOf(bytes, 142, 206);
+}
+function tooLarge$1(length) {
+	return new LedgerError("BLOCK_TOO_LARGE", `a block has at most ${BLOCK_BYTES_MAX} bytes, not ${length}`);
+}
+// packages/ledger/src/canonical-json.ts
+function canonicalJson(value) {
+	if (value === null || typeof value === "boolean") return String(value);
+	if (typeof value === "number") return canonicalInteger(value);
+	if (typeof value === "string") return canonicalString(value);
+	if (isArray(value)) return `[${value.map(canonicalJson).join(",")}]`;
+	return `{${Object.keys(value).sort().map((key) => `${canonicalString(key)}:${canonicalJson(value[key])}`).join(",")}}`;
+}
+function canonicalInteger(value) {
+	if (Number.isSafeInteger(value)) return String(value === 0 ? 0 : value);
+	throw new LedgerError("CONFIG_FIELD", "numbers are safe integers");
+}
+function canonicalString(value) {
+	if (!/\p{Surrogate}/u.test(value)) return JSON.stringify(value);
+	throw new LedgerError("CONFIG_FIELD", "strings are well-formed Unicode");
+}
+function isArray(value) {
+	return Array.isArray(value);
+}
+// packages/ledger/src/crypto.ts
+const soundKeys = new Set();
+const SOUND_KEYS_MAX = 1e4;
+function checkPublicKey(publicKey) {
+	if (publicKey.length !== 32) return badKey(`has ${publicKey.length} bytes, not 32`);
+	const text = toHex(publicKey);
+	if (soundKeys.has(text)) return null;
+	const problem = problemOfPoint(publicKey);
+	if (problem !== null) return problem;
+	if (soundKeys.size >= SOUND_KEYS_MAX) soundKeys.clear();
+	soundKeys.add(text);
+	return null;
+}
+function problemOfPoint(publicKey) {
+	const point = decodePoint(publicKey);
+	if (point === null) return badKey("is not the canonical encoding of a point");
+	if (point.isSmallOrder()) return badKey("is of small order");
+	if (!point.isTorsionFree()) return badKey("has a torsion component");
+	return null;
+}
+Uint8Array.from([
+	237,
+	211,
+	245,
+	92,
+	26,
+	99,
+	18,
+	88,
+	214,
+	156,
+	247,
+	162,
+	222,
+	249,
+	222,
+	20,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	16
+]);
+Uint8Array.from([
+	237,
+	...new Array(30).fill(255),
+	127
+]);
+function decodePoint(bytes) {
+	try {
+		return ed25519.Point.fromBytes(bytes, false);
+	} catch {
+		return null;
+	}
+}
+function badKey(why) {
+	return new LedgerError("BAD_KEY", `this Ed25519 public key ${why}`);
+}
+// packages/ledger/src/nkey.ts
+const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
+const PREFIX_USER = 160;
+function decodeKey(text) {
+	const body = decodeChecked(text, 33);
+	if (body !== null && body[0] === PREFIX_USER) return body.subarray(1);
+	return new LedgerError("BAD_KEY", "not a user nkey: expected U and 55 base32 characters");
+}
+function decodeChecked(text, bodyLength) {
+	const bytes = decodeBase32(text, bodyLength + 2);
+	if (bytes === null) return null;
+	const body = bytes.subarray(0, bodyLength);
+	return crc16(body) === (bytes[bodyLength] | bytes[bodyLength + 1] << 8) ? body : null;
+}
+function decodeBase32(text, length) {
+	if (text.length !== Math.ceil(length * 8 / 5)) return null;
+	const bytes = new Uint8Array(length);
+	let buffered = 0;
+	let bits = 0;
+	let offset = 0;
+	for (const character of text) {
+		const value = ALPHABET.indexOf(character);
+		if (value < 0) return null;
+		buffered = (buffered << 5 | value) & 65535;
+		bits += 5;
+		if (bits < 8) continue;
+		bits -= 8;
+		bytes[offset++] = buffered >>> bits;
+	}
+	return (buffered & (1 << bits) - 1) === 0 ? bytes : null;
+}
+function crc16(bytes) {
+	let checksum = 0;
+	for (const byte of bytes) {
+		checksum ^= byte << 8;
+		for (let bit = 0; bit < 8; bit++) checksum = checksum & 32768 ? (checksum << 1 ^ 4129) & 65535 : checksum << 1;
+	}
+	return checksum;
+}
+// packages/ledger/src/first-config.ts
+const FIELDS = [
+	"batch",
+	"channel",
+	"createdMs",
+	"members",
+	"nextMemberId",
+	"outgoing",
+	"policies",
+	"raft",
+	"version"
+];
+const RESERVED_LATER = [
+	"state",
+	"watch",
+	"configure",
+	"any"
+];
+const isFirstName = (text) => isName(text) || RESERVED_LATER.includes(text);
+const isFirstDocument = (value) => typeof value === "object" && value !== null && value.version === 1;
+function withTodaysFields(document) {
+	const found = Object.keys(document);
+	if (found.length !== FIELDS.length || !FIELDS.every((field) => found.includes(field))) throw refuse$3(`a configuration of version 1 has the fields ${FIELDS.join(", ")}`);
+	const { batch, channel, createdMs, members, nextMemberId, outgoing, policies, raft } = document;
+	if (!Array.isArray(members)) throw refuse$3("members is a list");
+	if (Object.keys(Object(policies)).length > 0) throw refuse$3("policies of version 1 are empty");
+	const nodes = members.map(nodeFrom);
+	return {
+		version: 2,
+		channel,
+		createdMs,
+		frozen: false,
+		batch,
+		raft: withinLimits(raft),
+		policies,
+		members: members.map(({ name, key, role }) => ({
+			name,
+			key,
+			role
+		})).sort((left, right) => String(left.name) < String(right.name) ? -1 : 1),
+		nodes,
+		nextNodeId: nextMemberId,
+		outgoing
+	};
+}
+function nodeFrom(member) {
+	const { id, name, key, role, ...others } = Object(member);
+	if (Object.keys(others).length > 0 || typeof key !== "string") throw refuse$3("a member of version 1 has the fields id, key, name, role");
+	return {
+		id,
+		name,
+		key,
+		directory: directoryOfKey(key),
+		votes: role === "voter"
+	};
+}
+function directoryOfKey(key) {
+	const bytes = orThrow(decodeKey(key));
+	const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+	return view.getUint32(0) % 2 ** 21 * 2 ** 32 + view.getUint32(4) || 1;
+}
+function withinLimits(raft) {
+	const { tickMs, electionTicks, heartbeatTicks, ...others } = Object(raft);
+	if (![
+		tickMs,
+		electionTicks,
+		heartbeatTicks
+	].every((value) => Number.isSafeInteger(value) && value > 0) || heartbeatTicks >= electionTicks) return raft;
+	const tick = between(10, tickMs, 5e3);
+	const fewest = Math.max(2, Math.ceil(100 / tick));
+	const ticks = between(fewest, electionTicks, Math.floor(6e4 / tick));
+	const heartbeat = Math.min(heartbeatTicks, ticks - 1);
+	return {
+		...others,
+		tickMs: tick,
+		electionTicks: ticks,
+		heartbeatTicks: heartbeat
+	};
+}
+const between = (least, value, most) => Math.min(Math.max(value, least), most);
+const refuse$3 = (rule) => new LedgerError("CONFIG_FIELD", rule);
+// packages/ledger/src/config.ts
+const TIMER_MS_MAX = 2 ** 31 - 1;
+const TICK_MS_MIN = 10;
+const TICK_MS_MAX = 5e3;
+const ELECTION_MS_MIN = 100;
+const ELECTION_MS_MAX = 6e4;
+function bodyBytesMax(batch) {
+	return Math.max(batch.preferredBytes, batch.maxTransactionBytes + 5);
+}
+function settingsOf(config) {
+	const { version, channel, createdMs, frozen, removed, members, batch, raft, policies } = config;
+	const settings = {
+		version,
+		channel,
+		createdMs,
+		frozen,
+		members,
+		batch,
+		raft,
+		policies
+	};
+	return removed === void 0 ? settings : {
+		...settings,
+		removed
+	};
+}
+function settingsText(config) {
+	return canonicalJson(settingsOf(config));
+}
+const sameSettings = (left, right) => settingsText(left) === settingsText(right);
+const sameConfig = (left, right) => canonicalJson(left) === canonicalJson(right);
+function parseConfig(bytes) {
+	if (bytes.length > 65536) return new LedgerError("CONFIG_NOT_JSON", `a configuration has at most ${CONFIG_BYTES_MAX} bytes`);
+	const text = utf8Decode(bytes);
+	const value = text === null ? void 0 : parseJson(text);
+	if (text === null || value === void 0) return new LedgerError("CONFIG_NOT_JSON", "a configuration is one JSON document in UTF-8");
+	const isFirst = isFirstDocument(value);
+	const document = checked(() => isFirst ? readFirstDocument(value) : readDocument(value));
+	if (document instanceof LedgerError) return document;
+	if (equalBytes(utf8(canonicalJson(isFirst ? value : document)), bytes)) return document;
+	return new LedgerError("CONFIG_NOT_CANONICAL", "a configuration is canonical JSON (RFC 8785)");
+}
+function checked(read) {
+	try {
+		return read();
+	} catch (error) {
+		if (error instanceof LedgerError) return error;
+		throw error;
+	}
+}
+function parseJson(text) {
+	try {
+		return JSON.parse(text);
+	} catch {
+		return;
+	}
+}
+const SETTINGS = [
+	"version",
+	"channel",
+	"createdMs",
+	"frozen",
+	"members",
+	"batch",
+	"raft",
+	"policies"
+];
+const OPTIONAL = ["removed"];
+function readDocument(value) {
+	const fields = object(value, "document", ["approvals", "config"], ["recovered"]);
+	return {
+		approvals: approvalsIn(fields.approvals),
+		config: readConfig(fields.config),
+		...fields.recovered !== void 0 && { recovered: onlyTrue(fields.recovered, "recovered") }
+	};
+}
+function readFirstDocument(value) {
+	const fields = withTodaysFields(value);
+	const config = readConfig({
+		...fields,
+		outgoing: []
+	}, isFirstName);
+	const outgoing = outgoingIn(fields.outgoing);
+	mustHold(isAscending(outgoing) && outgoing.every((id) => id < config.nextNodeId), "outgoing is sorted, each id once, below nextMemberId");
+	return {
+		approvals: [],
+		config: {
+			...config,
+			outgoing
+		},
+		isFirstVersion: true
+	};
+}
+const outgoingIn = (value) => list(value, "outgoing").map((id) => integer(id, "outgoing id", 1, U32_MAX));
+function approvalsIn(value) {
+	const approvals = list(value, "approvals").map(readApproval);
+	const keys = approvals.map(({ key }) => key);
+	const twice = repeatedIn(keys);
+	if (twice !== void 0) throw new LedgerError("CONFIG_FIELD", `${twice} has approved the change twice`);
+	if (isAscending(keys)) return approvals;
+	throw new LedgerError("CONFIG_FIELD", "approvals are sorted by key, each key once");
+}
+function readApproval(value) {
+	const { key, signature } = object(value, "approval", ["key", "signature"]);
+	if (typeof signature === "string" && new RegExp(`^[0-9a-f]{128}$`).test(signature)) return {
+		key: publicKey(key),
+		signature
+	};
+	throw new LedgerError("CONFIG_FIELD", `a signature is 64 bytes in hex`);
+}
+const signatureOf = ({ signature }) => fromHex(signature);
+function readConfig(value, isAllowed = isName) {
+	const fields = object(value, "configuration", [
+		...SETTINGS,
+		"nodes",
+		"nextNodeId",
+		"outgoing"
+	], OPTIONAL);
+	const config = {
+		...settingsIn(fields, isAllowed),
+		nodes: list(fields.nodes, "nodes").map((node) => readNode(node, isAllowed)),
+		nextNodeId: integer(fields.nextNodeId, "nextNodeId", 2, U32_MAX),
+		outgoing: outgoingIn(fields.outgoing)
+	};
+	checkNodes(config);
+	return config;
+}
+function settingsIn(fields, isAllowed = isName) {
+	const settings = {
+		version: integer(fields.version, "version", 2, 2),
+		channel: name(fields.channel, "channel", isAllowed),
+		createdMs: integer(fields.createdMs, "createdMs", 0, TIMESTAMP_MS_MAX),
+		frozen: truth(fields.frozen, "frozen"),
+		...fields.removed !== void 0 && { removed: onlyTrue(fields.removed, "removed") },
+		members: list(fields.members, "members").map((member) => readMember(member, isAllowed)),
+		batch: readBatch(fields.batch),
+		raft: readRaft(fields.raft),
+		policies: readPolicies(fields.policies)
+	};
+	checkMembers(settings.members);
+	checkBatch(settings.batch);
+	return settings;
+}
+function readMember(value, isAllowed) {
+	const fields = object(value, "member", [
+		"name",
+		"key",
+		"role"
+	]);
+	const { role } = fields;
+	if (role !== "voter" && role !== "learner") throw new LedgerError("CONFIG_FIELD", "the role of a member is \"voter\" or \"learner\"");
+	return {
+		name: name(fields.name, "member name", isAllowed),
+		key: publicKey(fields.key),
+		role
+	};
+}
+function readNode(value, isAllowed) {
+	const fields = object(value, "node", [
+		"id",
+		"name",
+		"key",
+		"directory",
+		"votes"
+	]);
+	return {
+		id: integer(fields.id, "node id", 1, U32_MAX),
+		name: name(fields.name, "node name", isAllowed),
+		key: publicKey(fields.key),
+		directory: integer(fields.directory, "directory", 1, Number.MAX_SAFE_INTEGER),
+		votes: truth(fields.votes, "votes")
+	};
+}
+function readBatch(value) {
+	const fields = object(value, "batch", [
+		"maxTransactions",
+		"preferredBytes",
+		"maxTransactionBytes",
+		"timeoutMs"
+	]);
+	return {
+		maxTransactions: integer(fields.maxTransactions, "maxTransactions", 1, TRANSACTIONS_MAX),
+		preferredBytes: integer(fields.preferredBytes, "preferredBytes", 1, BLOCK_BYTES_MAX),
+		maxTransactionBytes: integer(fields.maxTransactionBytes, "maxTransactionBytes", 5, BLOCK_BYTES_MAX),
+		timeoutMs: integer(fields.timeoutMs, "timeoutMs", 1, TIMER_MS_MAX)
+	};
+}
+function readRaft(value) {
+	const fields = object(value, "raft", [
+		"tickMs",
+		"electionTicks",
+		"heartbeatTicks"
+	]);
+	const ticksMax = ELECTION_MS_MAX / TICK_MS_MIN;
+	const heartbeatTicks = integer(fields.heartbeatTicks, "heartbeatTicks", 1, 5999);
+	const tickMs = integer(fields.tickMs, "tickMs", TICK_MS_MIN, TICK_MS_MAX);
+	const electionTicks = integer(fields.electionTicks, "electionTicks", heartbeatTicks + 1, ticksMax);
+	const electionMs = tickMs * electionTicks;
+	if (electionMs >= ELECTION_MS_MIN && electionMs <= ELECTION_MS_MAX) return {
+		tickMs,
+		electionTicks,
+		heartbeatTicks
+	};
+	throw new LedgerError("CONFIG_FIELD", `the election timeout, tickMs times electionTicks, is ${`from ${ELECTION_MS_MIN} to ${ELECTION_MS_MAX} ms`}, not ${electionMs} ms`);
+}
+function readPolicies(value) {
+	const { admins, writers } = object(value, "policies", [], ["admins", "writers"]);
+	return {
+		...admins !== void 0 && { admins: readAdmins(admins) },
+		...writers !== void 0 && { writers: readWriters(writers) }
+	};
+}
+function readAdmins(value) {
+	const fields = object(value, "policy \"admins\"", ["keys", "required"]);
+	const keys = list(fields.keys, "keys of administrators").map(publicKey);
+	checkKeys(keys, "administrator");
+	const required = integer(fields.required, "required", 1, Math.max(1, keys.length));
+	mustHold(required <= keys.length, "at least one administrator has a key");
+	return {
+		keys,
+		required
+	};
+}
+function readWriters(value) {
+	const keys = list(object(value, "policy \"writers\"", ["keys"]).keys, "keys of writers").map(spelledKey);
+	checkKeys(keys, "writer");
+	mustHold(keys.length > 0, "at least one writer has a key; \"frozen\" ends all writing");
+	return { keys };
+}
+function checkKeys(keys, whose) {
+	const twice = repeatedIn(keys);
+	mustHold(twice === void 0, `the ${whose}'s key ${twice} is there twice`);
+	mustHold(isAscending(keys), `keys of ${whose}s are sorted`);
+}
+function checkBatch(batch) {
+	const largest = 206 + bodyBytesMax(batch);
+	if (largest <= 655360) return;
+	throw new LedgerError("CONFIG_LIMITS", `the largest block could have ${largest} bytes; at most ${BLOCK_BYTES_MAX} are allowed`);
+}
+function checkMembers(members) {
+	const names = members.map((member) => member.name);
+	const twice = repeatedIn(names);
+	mustHold(twice === void 0, `the member ${twice} is there twice`);
+	mustHold(isAscending(names), "members are sorted by name");
+	const key = repeatedIn(members.map((member) => member.key));
+	const sharing = members.filter((member) => member.key === key).map(({ name }) => name);
+	mustHold(key === void 0, `${sharing.join(" and ")} have the same key`);
+	mustHold(members.some((member) => member.role === "voter"), "at least one member is a voter");
+}
+function checkNodes({ members, nodes, outgoing, nextNodeId }) {
+	const ids = nodes.map((node) => node.id);
+	mustHold(isAscending(ids), "nodes are sorted by id, each id once");
+	mustHold(isAscending(outgoing), "outgoing is sorted, each id once");
+	mustHold(ids.every((id) => id < nextNodeId), "ids lie below nextNodeId");
+	mustHold(outgoing.every((id) => ids.includes(id)), "outgoing voters are nodes");
+	mustHold(nodes.some((node) => node.votes), "at least one node votes");
+	mustHold(isUnique(nodes.map((node) => node.directory)), "each node has a directory of its own");
+	const keys = new Map(members.map((member) => [member.name, member.key]));
+	for (const node of nodes) {
+		const key = keys.get(node.name) ?? node.key;
+		mustHold(key === node.key, `the key of ${node.name} cannot be changed: remove this member first, and add it again with its new key and an empty data directory`);
+		keys.set(node.name, key);
+	}
+	mustHold(isUnique([...keys.values()]), "no two orderers have the same key");
+}
+function mustHold(condition, rule) {
+	if (!condition) throw new LedgerError("CONFIG_MEMBERS", rule);
+}
+function isAscending(values) {
+	return values.every((value, i) => i === 0 || values[i - 1] < value);
+}
+function repeatedIn(values) {
+	const seen = new Set();
+	return values.find((value) => seen.size === seen.add(value).size);
+}
+function isUnique(values) {
+	return new Set(values).size === values.length;
+}
+function object(value, what, keys, optional = []) {
+	if (typeof value !== "object" || value === null || Array.isArray(value)) throw new LedgerError("CONFIG_FIELD", `${what} is an object`);
+	const found = Object.keys(value);
+	const unknownKey = found.find((key) => !keys.includes(key) && !optional.includes(key));
+	if (unknownKey !== void 0) throw new LedgerError("CONFIG_FIELD", `${what} has an unknown field ${JSON.stringify(unknownKey.slice(0, 64))}`);
+	const missing = keys.find((key) => !found.includes(key));
+	if (missing === void 0) return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} lacks the field ${missing}`);
+}
+function list(value, what) {
+	if (Array.isArray(value)) return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} is a list`);
+}
+function integer(value, what, min, max) {
+	if (typeof value === "number" && Number.isInteger(value) && value >= min && value <= max) return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} is ${min === max ? `${min}` : `an integer from ${min} to ${max}`}`);
+}
+function truth(value, what) {
+	if (typeof value === "boolean") return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} is true or false`);
+}
+function onlyTrue(value, what) {
+	if (value === true) return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} is true, or left out`);
+}
+function name(value, what, isAllowed) {
+	if (typeof value === "string" && isAllowed(value)) return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} is not a valid name`);
+}
+function publicKey(value) {
+	const key = spelledKey(value);
+	const refusal = checkPublicKey(orThrow(decodeKey(key)));
+	if (refusal !== null) throw refusal;
+	return key;
+}
+function spelledKey(value) {
+	if (typeof value !== "string") throw new LedgerError("BAD_KEY", "a key is a text");
+	orThrow(decodeKey(value));
+	return value;
+}
+// packages/ledger/src/membership.ts
+const votersOf = ({ nodes }) => nodes.filter((node) => node.votes);
+function proposersOf({ nodes, outgoing }) {
+	return nodes.filter((node) => node.votes || outgoing.includes(node.id));
+}
+function nodeNameOf({ nodes }, id) {
+	return nodes.find((node) => node.id === id)?.name ?? null;
+}
+function nodeOf({ nodes }, name) {
+	return nodes.findLast((node) => node.name === name);
+}
+function isWanted(config, node) {
+	return nodeOf(config, node.name) === node && config.members.some(({ name }) => name === node.name);
+}
+const idsOf = (nodes) => nodes.map((node) => node.id);
+function recoveredConfig(config, { name, directory }) {
+	const before = proposersOf(config).find((node) => node.name === name) ?? config.nodes.find((node) => node.name === name);
+	if (before === void 0) throw refuse$2(`its newest configuration has no node of ${name}`);
+	if (config.outgoing.length > 0) throw refuse$2("an exchange of voters is finished first");
+	const node = {
+		id: config.nextNodeId,
+		name: before.name,
+		key: before.key,
+		directory,
+		votes: true
+	};
+	return {
+		...config,
+		nodes: [...config.nodes.map((each) => ({
+			...each,
+			votes: false
+		})), node],
+		nextNodeId: node.id + 1,
+		outgoing: idsOf(votersOf(config))
+	};
+}
+function checkRecovery(previous, next) {
+	const [voter] = votersOf(next);
+	if (voter === void 0) return refuse$2("one node votes after a recovery");
+	try {
+		if (sameConfig(recoveredConfig(previous, voter), next)) return null;
+	} catch (error) {
+		if (error instanceof LedgerError) return error;
+		throw error;
+	}
+	return refuse$2("a recovery changes nothing but the voters");
+}
+function finishExchange(config) {
+	const nodes = config.nodes.filter((node) => node.votes || isWanted(config, node));
+	return {
+		...config,
+		nodes,
+		outgoing: []
+	};
+}
+const voterNamesOf = ({ members }) => members.filter(({ role }) => role === "voter").map(({ name }) => name);
+function checkSuccession(previous, next) {
+	if (next.channel !== previous.channel || next.createdMs !== previous.createdMs) return refuse$2("channel and createdMs never change");
+	if (sameConfig(next, previous)) return refuse$2("the configuration is the one already in force");
+	if (previous.outgoing.length > 0) return sameConfig(next, finishExchange(previous)) ? null : refuse$2("while voters are exchanged, the exchange is finished first");
+	if (!sameSettings(previous, next)) {
+		if (previous.removed === true && !hasFewerMembers(previous, next)) return refuse$2("a channel that was removed stays removed: its members can only leave it");
+		const { nodes, nextNodeId, outgoing } = previous;
+		return sameConfig({
+			...next,
+			nodes,
+			nextNodeId,
+			outgoing
+		}, next) ? null : refuse$2("a change of settings leaves the nodes as they are");
+	}
+	return checkIds(previous, next) ?? checkVotes(previous, next);
+}
+function hasFewerMembers(previous, next) {
+	const kept = previous.members.filter(({ name }) => next.members.some((member) => member.name === name));
+	return sameSettings({
+		...previous,
+		members: kept
+	}, next);
+}
+function checkIds(previous, next) {
+	const added = next.nodes.filter(({ id }) => id >= previous.nextNodeId);
+	if (next.nextNodeId !== previous.nextNodeId + added.length) return refuse$2("ids are given one after the other");
+	for (const node of next.nodes) {
+		const known = previous.nodes.find(({ id }) => id === node.id);
+		if (known === void 0 && !added.includes(node)) return refuse$2(`node id ${node.id} was used before; ids are never reused`);
+		if (!(known === void 0 || known.name === node.name && known.directory === node.directory)) return refuse$2(`node ${node.id} is that of ${known.name} and its data directory`);
+		if (known === void 0 && (node.votes || !isWanted(next, node))) return refuse$2(`node ${node.id} is new: it fills a member and has no vote yet`);
+	}
+	return previous.nodes.filter(({ id }) => !next.nodes.some((node) => node.id === id)).every((node) => !node.votes && !isWanted(next, node)) ? null : refuse$2("a node is dropped only without a vote and without a member");
+}
+function checkVotes(previous, next) {
+	const [before, after] = [idsOf(votersOf(previous)), idsOf(votersOf(next))];
+	if (next.outgoing.length === 0) return sameIds(before, after) ? null : refuse$2("a change of voters names the previous ones in `outgoing`");
+	if (!sameIds(before, next.outgoing)) return refuse$2("`outgoing` names exactly the previous voters");
+	if (!sameIds(idsOf(previous.nodes), idsOf(next.nodes))) return refuse$2("no node comes or goes while voters change");
+	const fewest = Math.min(before.length, voterNamesOf(next).length);
+	return after.length >= fewest ? null : refuse$2(`at least ${fewest} nodes vote`);
+}
+const sameIds = (left, right) => left.length === right.length && left.every((id, at) => id === right[at]);
+function refuse$2(rule) {
+	return new LedgerError("CONFIG_CHANGE", rule);
+}
+// packages/ledger/src/first-changes.ts
+function withOutgoingNodes(before, config) {
+	const missing = config.outgoing.filter((id) => !config.nodes.some((node) => node.id === id));
+	const leaving = before.nodes.filter(({ id }) => missing.includes(id));
+	if (leaving.length === 0) return config;
+	const nodes = [...config.nodes, ...leaving.map((node) => leavingNode(config, node))];
+	return {
+		...config,
+		nodes: nodes.sort((left, right) => left.id - right.id)
+	};
+}
+function leavingNode({ nodes }, node) {
+	const isTaken = nodes.some(({ directory }) => directory === node.directory);
+	return {
+		...node,
+		votes: false,
+		directory: isTaken ? node.directory + node.id : node.directory
+	};
+}
+function checkFirstSuccession(previous, next) {
+	if (next.channel !== previous.channel || next.createdMs !== previous.createdMs) return refuse$1("channel and createdMs never change");
+	if (next.nextNodeId < previous.nextNodeId) return refuse$1("nextMemberId never decreases");
+	for (const node of next.nodes) {
+		const known = previous.nodes.find(({ id }) => id === node.id);
+		if (known === void 0 && node.id < previous.nextNodeId) return refuse$1(`member id ${node.id} was given before; ids are never reused`);
+		if (known !== void 0 && known.name !== node.name) return refuse$1(`member ${node.id} is named ${known.name}; a new name needs a new id`);
+	}
+	if (next.outgoing.length > 0) {
+		const voters = votersOf(previous).map(({ id }) => id);
+		return previous.outgoing.length === 0 && voters.join() === next.outgoing.join() ? null : refuse$1("`outgoing` names exactly the previous voters");
+	}
+	if (previous.outgoing.length > 0 && !sameSettings(previous, next)) return refuse$1("during a change of members only `outgoing` is dropped");
+	return sameMembers(previous, next) ? null : refuse$1("a change of members names the previous voters in `outgoing`");
+}
+function sameMembers(previous, next) {
+	const textOf = (config) => JSON.stringify([config.nextNodeId, config.nodes.filter((node) => config.members.some(({ name }) => name === node.name)).filter((node) => nodeOf(config, node.name) === node).map(({ id, key, votes }) => [
+		id,
+		key,
+		votes
+	])]);
+	return textOf(previous) === textOf(next);
+}
+const refuse$1 = (rule) => new LedgerError("CONFIG_CHANGE", rule);
+// packages/ledger/src/genesis.ts
+const GENESIS_NUMBER = parseBlockNumber(0);
+function configOf(block) {
+	const document = documentOf(block);
+	return document instanceof LedgerError ? document : document.config;
+}
+function documentOf(block) {
+	if (block.header.kind !== "config") return new LedgerError("CONFIG_FIELD", "a data block holds no configuration");
+	const { id, author, payload } = transactionAt(block.body, 0);
+	const expected = configTxId(block.header.number);
+	if (id !== expected || author !== void 0) return new LedgerError("CONFIG_FIELD", `its transaction has id ${expected} and no author`);
+	return parseConfig(payload);
+}
+function checkGenesis(crypto, block) {
+	const document = documentOf(block);
+	if (document instanceof LedgerError) return document;
+	const { config } = document;
+	const broken = brokenGenesisRule(crypto, block, document);
+	return broken === null ? config : new LedgerError("BAD_GENESIS", `this is no valid block 0, which ${broken}`);
+}
+function brokenGenesisRule(crypto, block, { config, approvals, recovered }) {
+	const { header, signature } = block;
+	if (header.number !== GENESIS_NUMBER) return "has number 0";
+	if (header.configNumber !== GENESIS_NUMBER) return "has configNumber 0";
+	if (header.term !== 1) return "has term 1";
+	if (header.proposer !== 0) return "has proposer 0";
+	if (!isZero(header.channelId)) return "has a channel id of zeros";
+	if (!isZero(header.previousHash)) return "has a previous hash of zeros";
+	if (!isZero(signature)) return "has a signature of zeros";
+	if (header.timestampMs !== config.createdMs) return "has createdMs as its time";
+	if (approvals.length > 0) return "has no approvals";
+	if (recovered) return "recovers nothing";
+	if (config.outgoing.length > 0) return "has no outgoing voters";
+	if (config.removed) return "does not remove its channel";
+	if (!hasFirstNodes(config)) return "has one node for each member, numbered 1 to n";
+	return equalBytes(header.transactionsRoot, rootOf(crypto, block)) ? null : "has the root of its own transactions";
+}
+function hasFirstNodes({ members, nodes, nextNodeId }) {
+	return nodes.every(({ id }, at) => id === at + 1) && nextNodeId === nodes.length + 1 && nodes.length === members.length && members.every(({ name, role }) => {
+		return nodes.find((each) => each.name === name)?.votes === (role === "voter");
+	});
+}
+// packages/ledger/src/approvals.ts
+const SETTINGS_DOMAIN = utf8("cairn-config-v1\0");
+const NODE_DOMAIN = utf8("cairn-lost-v1\0");
+const RECOVERY_DOMAIN = utf8("cairn-recover-v1\0");
+function settingsSigningBytes(crypto, { channelId, settledBy }, settings) {
+	const hash = crypto.sha256(utf8(settingsText(settings)));
+	return concatBytes(SETTINGS_DOMAIN, channelId, settledBy, hash);
+}
+function nodeSigningBytes(channelId, { replaced, directory }) {
+	const numbers = new Uint8Array(12);
+	writeU32(numbers, 0, replaced);
+	writeU64(numbers, 4, directory);
+	return concatBytes(NODE_DOMAIN, channelId, numbers);
+}
+function recoverySigningBytes(place) {
+	const { channelId, previousHash, orderer } = place;
+	return concatBytes(RECOVERY_DOMAIN, channelId, previousHash, utf8(orderer));
+}
+function checkRecoveryApprovals(crypto, { policies }, place, approvals) {
+	const { admins } = policies;
+	const stranger = approvals.find(({ key }) => admins?.keys.includes(key) !== true);
+	if (stranger !== void 0) return refuse(`${stranger.key} signed the recovery and is not an administrator's key`);
+	const lacking = admins === void 0 ? null : lackingIn({
+		...admins,
+		isNew: false
+	}, approvals);
+	if (lacking !== null) return refuse(lacking);
+	return firstFalse(crypto, approvals, () => recoverySigningBytes(place));
+}
+function checkApprovals(crypto, channelId, before, { config, approvals }) {
+	if (!sameSettings(before.config, config)) {
+		const policies = policiesFor(before.config, config);
+		const message = settingsSigningBytes(crypto, {
+			channelId,
+			settledBy: before.settledBy
+		}, config);
+		const stranger = approvals.find(({ key }) => !policies.some(({ keys }) => keys.includes(key)));
+		if (stranger !== void 0) return refuse(`${stranger.key} signed the change and is not an administrator's key`);
+		const refusal = policies.map((policy) => lackingIn(policy, approvals)).find((sentence) => sentence !== null);
+		return refusal === void 0 ? firstFalse(crypto, approvals, () => message) : refuse(refusal);
+	}
+	const added = config.nodes.filter(({ id }) => id >= before.config.nextNodeId);
+	if (!(approvals.length === added.length && added.every((node) => approvals.some(({ key }) => key === node.key)))) return refuse("each new node is approved by its own orderer, and nothing else");
+	return firstFalse(crypto, approvals, ({ key }) => {
+		const node = added.find((each) => each.key === key);
+		return nodeSigningBytes(channelId, {
+			replaced: replacedBy(before, node),
+			directory: node.directory
+		});
+	});
+}
+function policiesFor({ policies: { admins: before } }, { policies: { admins: after } }) {
+	const isSame = before?.required === after?.required && before?.keys.join() === after?.keys.join();
+	return [...before === void 0 ? [] : [{
+		...before,
+		isNew: false
+	}], ...after === void 0 || isSame ? [] : [{
+		...after,
+		isNew: true
+	}]];
+}
+const KEYS_NAMED_MAX = 5;
+function lackingIn({ keys, required, isNew }, approvals) {
+	const unsigned = keys.filter((key) => !approvals.some((approval) => approval.key === key));
+	const signed = keys.length - unsigned.length;
+	if (signed >= required) return null;
+	const others = unsigned.length - KEYS_NAMED_MAX;
+	const named = unsigned.slice(0, KEYS_NAMED_MAX).join(", ");
+	const missing = others > 0 ? `${named} and ${others} others` : named;
+	return `${isNew ? "the new policy takes effect only if its own administrators sign the change" : "administrators have to sign the change"}: ${signed} of ${required} signatures are there, missing are those of ${missing}`;
+}
+const replacedBy = ({ config }, { name }) => nodeOf(config, name)?.id ?? 0;
+function firstFalse(crypto, approvals, messageFor) {
+	for (const approval of approvals) {
+		if (crypto.createVerifier(orThrow(decodeKey(approval.key))).verify(messageFor(approval), signatureOf(approval))) continue;
+		return refuse(`the signature of ${approval.key} is not one of this change`);
+	}
+	return null;
+}
+function refuse(rule) {
+	return new LedgerError("CONFIG_APPROVAL", rule);
+}
+// packages/ledger/src/authors.ts
+const VERIFIERS_MAX = 1e3;
+var AuthorVerifier = class {
+	#crypto;
+	#verifiers = new Map();
+	constructor(crypto) {
+		this.#crypto = crypto;
+	}
+	isSigned(transaction, channelId) {
+		const { author, signature } = transaction;
+		if (author === void 0 || signature === void 0) return false;
+		const message = transactionSigningBytes(this.#crypto, channelId, author, transaction);
+		return this.verify({
+			author,
+			message,
+			signature
+		});
+	}
+	verify({ author, message, signature }) {
+		return this.#verifierOf(author)?.verify(message, signature) ?? false;
+	}
+	#verifierOf(author) {
+		const key = toHex(author);
+		const known = this.#verifiers.get(key);
+		if (known !== void 0) return known;
+		const made = this.#make(author);
+		if (this.#verifiers.size >= VERIFIERS_MAX) this.#verifiers.clear();
+		this.#verifiers.set(key, made);
+		return made;
+	}
+	#make(author) {
+		try {
+			return this.#crypto.createVerifier(author);
+		} catch (error) {
+			if (error instanceof LedgerError) return null;
+			throw error;
+		}
+	}
+};
+const known = new WeakMap();
+function authorsOf(crypto) {
+	const found = known.get(crypto) ?? new AuthorVerifier(crypto);
+	known.set(crypto, found);
+	return found;
+}
+// packages/ledger/src/write-rules.ts
+const REMOVED = {
+	isClosed: true,
+	code: "CHANNEL_REMOVED",
+	fault: "REMOVED",
+	message: "a channel that was removed takes no transactions"
+};
+const FROZEN = {
+	isClosed: true,
+	code: "FROZEN",
+	fault: "FROZEN",
+	message: "a frozen channel takes no transactions"
+};
+const NOT_SIGNED = {
+	isClosed: false,
+	code: "NOT_SIGNED",
+	fault: "AUTHOR",
+	message: "a transaction is not signed, although the channel names its writers"
+};
+const FALSE_SIGNATURE = {
+	isClosed: false,
+	code: "NOT_SIGNED",
+	details: { message: "The signature is not the author's for this channel, id and payload. Sign the transaction anew." },
+	fault: "AUTHOR",
+	message: "the signature of a transaction is not that of its author"
+};
+const NOT_A_WRITER = {
+	isClosed: false,
+	code: "NOT_A_WRITER",
+	fault: "AUTHOR",
+	message: "the author of a transaction is not among the writers of the channel"
+};
+function brokenWriteRule({ batch, frozen, removed, policies: { writers } }, bytes, start, end, isAuthentic) {
+	if (removed) return REMOVED;
+	if (frozen) return FROZEN;
+	if (end - start > batch.maxTransactionBytes) return tooLarge(batch.maxTransactionBytes);
+	if (writers === void 0) return null;
+	const author = authorAt(bytes, start);
+	if (author === null) return NOT_SIGNED;
+	if (!mayWrite(writers, author)) return NOT_A_WRITER;
+	return isAuthentic(bytes, start, end) ? null : FALSE_SIGNATURE;
+}
+const decoded = new WeakMap();
+function mayWrite(writers, author) {
+	return (decoded.get(writers) ?? decodeKeys(writers)).get(readU32(author, 0))?.some((key) => equalBytes(key, author)) ?? false;
+}
+function decodeKeys(writers) {
+	const keys = new Map();
+	for (const text of writers.keys) {
+		const key = orThrow(decodeKey(text));
+		const start = readU32(key, 0);
+		keys.set(start, [...keys.get(start) ?? [], key]);
+	}
+	decoded.set(writers, keys);
+	return keys;
+}
+function tooLarge(bytesMax) {
+	return {
+		isClosed: false,
+		code: "TRANSACTION_TOO_LARGE",
+		details: { message: `An encoded transaction has at most ${bytesMax} bytes. Submit a smaller payload, or the hash of data that is stored elsewhere.` },
+		fault: "LIMITS",
+		message: `a transaction has over ${bytesMax} bytes`
+	};
+}
+// packages/ledger/src/verify.ts
+const OK = { ok: true };
+function verifyBlock(block, expectations) {
+	const signed = verifyProposer(block, expectations.verifierOf);
+	return signed.ok ? verifyBlockRules(block, expectations) : signed;
+}
+function verifyProposer(head, verifierOf) {
+	const { proposer, kind } = head.header;
+	const verifier = verifierOf(proposer, kind);
+	if (verifier === void 0) return fault("PROPOSER", `node ${proposer} may not propose here`);
+	if (verifySignature(head, verifier)) return OK;
+	return fault("SIGNATURE", `the signature is not that of node ${proposer}`);
+}
+function verifyBlockRules(block, expectations) {
+	return brokenLink(block, expectations) ?? brokenOrder(block, expectations) ?? brokenLimit(block, expectations.config.config) ?? brokenContent(block, expectations) ?? OK;
+}
+function brokenLink({ header }, expected) {
+	if (header.number !== expected.number) return fault("NUMBER", `number ${header.number} instead of ${expected.number}`);
+	if (!equalBytes(header.channelId, expected.channelId)) return fault("CHANNEL_ID", "the block belongs to another channel");
+	if (!equalBytes(header.previousHash, expected.previousHash)) return fault("PREVIOUS_HASH", "the block does not contain the hash of the previous block");
+	const configNumber = header.kind === "config" ? header.number : expected.config.number;
+	if (header.configNumber === configNumber) return null;
+	return fault("CONFIG_NUMBER", `configNumber ${header.configNumber}, not ${configNumber}`);
+}
+function brokenOrder({ header }, expected) {
+	const { entryTerm, previousTerm, previousTimestampMs } = expected;
+	if (entryTerm !== void 0 && header.term !== entryTerm) return fault("TERM", `term ${header.term} in an entry of term ${entryTerm}`);
+	if (header.term < previousTerm) return fault("TERM", `term ${header.term} after term ${previousTerm}`);
+	if (header.timestampMs >= previousTimestampMs) return null;
+	return fault("TIME", `time ${header.timestampMs} after ${previousTimestampMs}`);
+}
+function brokenLimit(block, config) {
+	const { batch } = config;
+	const { kind, bodyBytes } = block.header;
+	if (bodyBytes !== block.bytes.length - 206) return fault("BODY_BYTES", `bodyBytes ${bodyBytes} is not the size of the body`);
+	if (kind === "config") return null;
+	if (block.body.count > batch.maxTransactions || block.body.count > 5e3) return fault("LIMITS", `${block.body.count} transactions, at most ${batch.maxTransactions}`);
+	if (bodyBytes > bodyBytesMax(batch)) return fault("LIMITS", `${bodyBytes} bytes of body, at most ${bodyBytesMax(batch)}`);
+	return null;
+}
+function brokenContent(block, expected) {
+	if (!equalBytes(block.header.transactionsRoot, rootOf(expected.crypto, block))) return fault("ROOT", "the transactions do not hash to transactionsRoot");
+	if (block.header.kind === "config") return brokenConfig(block, expected);
+	return brokenIds(block) ?? brokenWrite(block, expected);
+}
+function brokenIds({ body }) {
+	const twice = duplicateId(body);
+	if (twice !== null) return fault("DUPLICATE_ID", `id ${twice} occurs in the block twice`);
+	return hasReservedId(body) ? fault("RESERVED_ID", "a config- id in a data block") : null;
+}
+function brokenWrite({ body }, expected) {
+	const { crypto, channelId, config } = expected;
+	const isAuthentic = expected.isAuthentic ?? ((bytes, start, end) => authorsOf(crypto).isSigned(readTransaction(bytes, start, end), channelId));
+	for (let i = 0; i < body.count; i++) {
+		const [start, end] = [body.starts[i], body.ends[i]];
+		const broken = brokenWriteRule(config.config, body.bytes, start, end, isAuthentic);
+		if (broken !== null) return fault(broken.fault, broken.message);
+	}
+	return null;
+}
+function brokenConfig(block, expected) {
+	const { crypto, channelId, config: inForce } = expected;
+	const next = documentOf(block);
+	if (next instanceof LedgerError) return fault("CONFIG_SHAPE", next.message);
+	const { proposer } = block.header;
+	const hasVote = proposersOf(inForce.config).some(({ id }) => id === proposer);
+	const isOwnRecovery = next.recovered && votersOf(next.config)[0]?.name === nodeNameOf(inForce.config, proposer);
+	if (!hasVote && !isOwnRecovery) return fault("PROPOSER", `node ${proposer} has no vote: it may only go on alone`);
+	if (next.recovered) return brokenRecovery(next, expected);
+	if (next.isFirstVersion && !inForce.isFirstVersion) return fault("CONFIG_CHANGE", "a configuration of version 1 follows only one of version 1");
+	const refusal = next.isFirstVersion ? checkFirstSuccession(inForce.config, next.config) : checkSuccession(inForce.config, next.config);
+	if (refusal !== null) return fault("CONFIG_CHANGE", refusal.message);
+	if (next.isFirstVersion) return null;
+	const unapproved = checkApprovals(crypto, channelId, inForce, next);
+	return unapproved === null ? null : fault("CONFIG_APPROVAL", unapproved.message);
+}
+function brokenRecovery({ config, approvals }, { crypto, channelId, previousHash, config: inForce }) {
+	const refusal = checkRecovery(inForce.config, config);
+	if (refusal !== null) return fault("CONFIG_CHANGE", refusal.message);
+	const place = {
+		channelId,
+		previousHash,
+		orderer: votersOf(config)[0].name
+	};
+	const unapproved = checkRecoveryApprovals(crypto, inForce.config, place, approvals);
+	return unapproved === null ? null : fault("CONFIG_APPROVAL", unapproved.message);
+}
+function fault(reason, message) {
+	return {
+		ok: false,
+		reason,
+		message
+	};
+}
+// packages/ledger/src/chain.ts
+function startChain(crypto, genesis) {
+	const config = checkGenesis(crypto, genesis);
+	if (config instanceof LedgerError) return config;
+	return stateAfter(crypto, genesis, {
+		channelId: genesis.hash,
+		config: configAfter(null, genesis, config),
+		verifiers: new Map()
+	});
+}
+function resumeChain(crypto, channelId, trusted, config) {
+	return stateAfter(crypto, trusted, {
+		channelId,
+		config,
+		verifiers: new Map()
+	});
+}
+function stateAfter(crypto, { header, hash }, known) {
+	return {
+		channelId: known.channelId,
+		number: header.number,
+		hash,
+		timestampMs: header.timestampMs,
+		term: header.term,
+		config: known.config,
+		verifiers: proposerVerifiers(crypto, known.config, known.verifiers)
+	};
+}
+function proposerVerifiers(crypto, config, known = new Map()) {
+	const entries = proposersOf(config.config).map(({ id, key }) => {
+		const publicKey = orThrow(decodeKey(key));
+		const before = known.get(id);
+		return [id, (before?.publicKey.every((byte, i) => byte === publicKey[i]) ?? false) && before ? before : crypto.createVerifier(publicKey)];
+	});
+	return new Map(entries);
+}
+function learnerVerifier(crypto, { config }, proposer) {
+	const node = config.nodes.find(({ id }) => id === proposer);
+	return node === void 0 ? void 0 : crypto.createVerifier(orThrow(decodeKey(node.key)));
+}
+function expectationsOf(crypto, state, entryTerm) {
+	return {
+		crypto,
+		channelId: state.channelId,
+		number: parseBlockNumber(state.number + 1),
+		previousHash: state.hash,
+		previousTimestampMs: state.timestampMs,
+		previousTerm: state.term,
+		config: state.config,
+		verifierOf: (proposer, kind) => state.verifiers.get(proposer) ?? (kind === "config" ? learnerVerifier(crypto, state.config, proposer) : void 0),
+		entryTerm
+	};
+}
+function advanceChain(crypto, state, block) {
+	const verdict = verifyBlock(block, expectationsOf(crypto, state));
+	if (!verdict.ok) return {
+		ok: false,
+		number: parseBlockNumber(state.number + 1),
+		reason: verdict.reason,
+		message: verdict.message
+	};
+	return {
+		ok: true,
+		state: stepOver(crypto, state, block)
+	};
+}
+function stepOver(crypto, state, block) {
+	if (block.header.kind === "data") {
+		const { channelId, config, verifiers } = state;
+		const { number, timestampMs, term } = block.header;
+		return {
+			channelId,
+			number,
+			hash: block.hash,
+			timestampMs,
+			term,
+			config,
+			verifiers
+		};
+	}
+	return stateAfter(crypto, block, {
+		channelId: state.channelId,
+		config: configAfter(state.config, block, orThrow(configOf(block))),
+		verifiers: state.verifiers
+	});
+}
+function configAfter(before, block, held) {
+	const { number } = block.header;
+	const settledBy = before !== null && sameSettings(before.config, held) ? before.settledBy : block.hash;
+	const isFirstVersion = (before?.isFirstVersion ?? true) && orThrow(documentOf(block)).isFirstVersion;
+	if (!isFirstVersion) return {
+		number,
+		config: held,
+		settledBy
+	};
+	return {
+		number,
+		config: before === null ? held : withOutgoingNodes(before.config, held),
+		settledBy,
+		isFirstVersion
+	};
+}
+function verifyChain(crypto, blocks, start = null) {
+	let state = start;
+	for (const bytes of blocks) {
+		const step = verifyNext(crypto, state, bytes);
+		if (!step.ok) return step;
+		state = step.state;
+	}
+	if (state !== null) return {
+		ok: true,
+		state
+	};
+	return {
+		ok: false,
+		number: GENESIS_NUMBER,
+		reason: "GENESIS",
+		message: "there is no block 0"
+	};
+}
+function verifyNext(crypto, state, bytes) {
+	const number = state === null ? GENESIS_NUMBER : parseBlockNumber(state.number + 1);
+	const block = decodeBlock(crypto, bytes);
+	if (block instanceof LedgerError) return {
+		ok: false,
+		number,
+		reason: "MALFORMED",
+		message: block.message
+	};
+	if (state !== null) return advanceChain(crypto, state, block);
+	const first = startChain(crypto, block);
+	if (!(first instanceof LedgerError)) return {
+		ok: true,
+		state: first
+	};
+	return {
+		ok: false,
+		number,
+		reason: "GENESIS",
+		message: first.message
+	};
+}
+export { advanceChain, configAfter, expectationsOf, proposerVerifiers, resumeChain, startChain, stepOver, verifyChain, verifyNext };

@@ -1,43 +1,9696 @@
-import{createRequire as e}from"node:module";import{Buffer as t,isUtf8 as n}from"node:buffer";import{existsSync as r,readFileSync as i,statSync as a}from"node:fs";import*as o from"node:crypto";import{X509Certificate as s,createHash as c,createPrivateKey as l,createPublicKey as u,diffieHellman as d,randomBytes as f,randomInt as p,sign as m,verify as h}from"node:crypto";import*as g from"node:zlib";import{setTimeout as _}from"node:timers/promises";import{setMaxListeners as v}from"node:events";import{isIP as y}from"node:net";import{checkServerIdentity as b}from"node:tls";import{dirname as x,join as S,relative as C,resolve as w}from"node:path";import{spawnSync as T}from"node:child_process";import{homedir as E}from"node:os";var D=(e,t)=>()=>(t||(e((t={exports:{}}).exports,t,t.exports),e=null),t.exports),O=/* @__PURE__ */ e(import.meta.url);const k=`20.19`,[A=0,j=0]=process.versions.node.split(`.`).map(Number),[M=0,N=0]=k.split(`.`).map(Number);if(A<M||A===M&&j<N)throw Error(`@cairn/client needs Node.js ${k} or newer; this is ${process.versions.node}.`);const P={MALFORMED_REQUEST:{status:400,refusesSubmissions:!0,meaning:`The request is malformed for this subject or route.`,whatToDo:`Compare the request with the reference page of that subject or route.`},MALFORMED_TRANSACTION:{status:400,refusesSubmissions:!0,meaning:`The bytes are not a transaction in canonical form.`,whatToDo:`Encode transactions with the client library, or send a bare payload to submit.`},EMPTY_TRANSACTION:{status:400,refusesSubmissions:!0,meaning:`A transaction needs at least one byte of payload.`,whatToDo:`Send a payload.`},BAD_ID:{status:400,refusesSubmissions:!0,meaning:`The transaction id is not 1 to 64 printable ASCII characters without spaces.`,whatToDo:"Choose another id, a UUID for example. `transactionIdOf` of the client library makes one of any text."},RESERVED_ID:{status:400,refusesSubmissions:!0,meaning:`The transaction id begins with a reserved prefix.`,whatToDo:`Choose another id.`},BAD_HEADER:{status:400,refusesSubmissions:!0,meaning:`A request header has an invalid value.`,whatToDo:`Correct the header that the message names.`},BAD_NUMBER:{status:400,meaning:`The block number is neither newest, oldest, config nor a whole number.`,whatToDo:`Request newest, oldest, config or a number from 0.`},NO_CHANGE:{status:400,meaning:`The channel has these settings already.`,whatToDo:`Nothing is to be done.`},CREDENTIALS_INVALID:{status:400,meaning:`A file with credentials or certificates cannot be used.`,whatToDo:`Mend the file or the option that the message names.`},NOT_AUTHENTICATED:{status:401,meaning:`The request is not authenticated.`,whatToDo:`Send valid credentials.`},NOT_SIGNED:{status:401,refusesSubmissions:!0,meaning:`The channel names its writers, and the transaction has no valid signature.`,whatToDo:"Sign it with the key of a writer: `cairn submit --author NAME`, or `author` in the client library."},NOT_ALLOWED:{status:403,meaning:`The sender has no permission for this request.`,whatToDo:`Ask a channel administrator for the permission.`},NOT_A_WRITER:{status:403,refusesSubmissions:!0,meaning:`The author of the transaction is not among the writers of the channel.`,whatToDo:"Ask an administrator to add the key with `cairn writer add`, or sign with the key of a writer."},NOT_APPROVED:{status:403,meaning:`Too few administrators of the channel have signed this change.`,whatToDo:"Collect signatures with `cairn channel config sign`."},CHANNEL_NOT_FOUND:{status:404,meaning:`No orderer serves a channel with this name.`,whatToDo:"Check the name with `cairn status`, which lists the channels, or create it with `cairn channel create`."},BLOCK_NOT_FOUND:{status:404,meaning:`The channel has no block with this number yet.`,whatToDo:`Retry when the height exceeds the number, or follow the channel.`},NOT_CERTIFIED:{status:503,retryAfterMs:200,meaning:`No majority of the voters has signed this part of the channel yet.`,whatToDo:"Retry; if it persists, see `cairn status`: a majority of the orderers has to run, with a release that signs checkpoints."},NOT_FOUND:{status:404,meaning:`No route matches this path.`,whatToDo:`See /openapi.json for the routes.`},METHOD_NOT_ALLOWED:{status:405,meaning:`The route does not have this HTTP method.`,whatToDo:`Use a method that the header Allow names.`},MAJORITY_ANSWERS:{status:409,meaning:`A majority of the voters answers, so the channel needs no recovery.`,whatToDo:"Wait a few seconds for a leader; `cairn doctor` says what keeps it from being elected."},BACKUP_FAILED:{status:503,meaning:`The data directory could not be copied.`,whatToDo:`Mend what the message names, mostly free space on the disk, and repeat the backup.`},NOT_FOUNDED:{status:503,meaning:`This orderer has no data for the channel and does not take part in it.`,whatToDo:"Wait a few seconds if the channel exists: its leader sends it to every member. Create a new channel with `cairn channel create`."},CHANNEL_EXISTS:{status:409,meaning:`The orderer already has a channel with this name and a different block 0.`,whatToDo:`Choose another name, or use the block 0 of the existing channel.`},DATA_LOST:{status:409,meaning:`The channel exists, but no majority of its voters has its data.`,whatToDo:`Mount or restore the data directories. With those of a majority, the other members receive the blocks by themselves. A channel is never created twice.`},CONFIG_STALE:{status:409,meaning:`The settings of the channel have changed since this change was made.`,whatToDo:`Read the settings again, repeat the change on them, and collect new signatures.`},CHANGE_IN_PROGRESS:{status:409,retryAfterMs:500,meaning:`Another change of this channel is not finished yet.`,whatToDo:`Repeat the same change: it is made once.`},QUORUM_AT_RISK:{status:409,meaning:`After this change no majority of the voters would be up.`,whatToDo:`Start the members that are down first, or remove those instead.`},ORDERER_TOO_OLD:{status:409,meaning:`The change uses a field that the release of a member does not know.`,whatToDo:`Upgrade all members of the channel, then repeat the change.`},NOT_A_VOTER:{status:409,meaning:`Only a voter of the channel can lead it, and this orderer is none.`,whatToDo:"Choose a voter: `cairn status` lists them."},ID_CONFLICT:{status:409,refusesSubmissions:!0,meaning:`The channel already has a transaction with this id and other bytes.`,whatToDo:`Use a new id for a new transaction. Repeat an id only with the same bytes.`},TRANSACTION_TOO_LARGE:{status:413,refusesSubmissions:!0,meaning:`The encoded transaction is larger than the channel's maxTransactionBytes.`,whatToDo:`Submit a smaller payload, or store the data elsewhere and submit its hash.`},BATCH_TOO_LARGE:{status:413,refusesSubmissions:!0,meaning:`The batch exceeds the transaction or byte limit of one frame.`,whatToDo:`Split the batch: at most 2,000 transactions and 512 KiB per frame.`},REPLY_TOO_LARGE:{status:413,meaning:`The JSON reply exceeds the maximum size of a NATS message.`,whatToDo:`Send the header Accept: application/octet-stream. A block in binary form always fits.`},UNSUPPORTED_MEDIA_TYPE:{status:415,meaning:`The body is compressed or a multipart form. Cairn orders the body as it is and decodes neither.`,whatToDo:`Send the payload itself, without Content-Encoding and not as a multipart form.`},HOST_NOT_ALLOWED:{status:421,meaning:`The Host header names a host that this HTTP listener does not accept.`,whatToDo:"Use the IP address, or add the name to the orderer setting `hosts`."},THROTTLED:{status:429,retryAfterMs:1e3,refusesSubmissions:!0,meaning:`This user has reached its share while other users are waiting.`,whatToDo:`Wait retryAfterMs, then retry; submit under the same id. Each user has its own share.`},NOT_LEADER:{status:503,retryAfterMs:200,refusesSubmissions:!0,meaning:`This orderer is not the leader of the channel.`,whatToDo:`Submit again under the same id. The field leader names the leader, if it is known.`},NO_LEADER:{status:503,retryAfterMs:500,meaning:`The channel has no leader.`,whatToDo:"Retry under the same id. If the error persists, run `cairn status`: a majority may be down."},OVERLOADED:{status:503,retryAfterMs:200,refusesSubmissions:!0,meaning:`The queue of the leader is full.`,whatToDo:`Wait retryAfterMs, then submit again under the same id, at a lower rate.`},STOPPING:{status:503,retryAfterMs:200,refusesSubmissions:!0,meaning:`This orderer is stopping.`,whatToDo:`Retry under the same id. Another orderer answers.`},DISK_FULL:{status:507,retryAfterMs:5e3,refusesSubmissions:!0,meaning:`A majority of the orderers is out of disk space. Blocks can be read, but no transactions are ordered.`,whatToDo:"Submit again under the same id when space is free. Operators: enlarge the disks that `cairn status` names."},FROZEN:{status:503,retryAfterMs:5e3,refusesSubmissions:!0,meaning:`The channel is frozen: it serves blocks but accepts no transactions.`,whatToDo:`Wait until an administrator unfreezes the channel.`},CHANNEL_REMOVED:{status:410,refusesSubmissions:!0,meaning:`The channel was removed: it never accepts a transaction again.`,whatToDo:`Use another channel. A transaction that has a receipt was ordered before.`},STILL_A_MEMBER:{status:409,meaning:`This orderer is a member of the channel, so it must keep the blocks.`,whatToDo:"Remove it from the channel first with `cairn member remove`, or the channel with `cairn channel remove`."},CHANNEL_FAILED:{status:503,retryAfterMs:1e3,refusesSubmissions:!0,meaning:`The channel has stopped on this orderer because a protocol rule was violated.`,whatToDo:"Retry under the same id: another orderer may answer. Operators: see `cairn status`."},CHANNEL_FORKED:{status:503,retryAfterMs:1e3,refusesSubmissions:!0,meaning:`This orderer committed another block than the majority committed. The channel has stopped here.`,whatToDo:`Retry under the same id: another orderer answers. Operators: see the alert CairnChannelForked.`},DATA_DAMAGED:{status:503,retryAfterMs:200,refusesSubmissions:!0,meaning:`The requested data is damaged on the disk of this orderer.`,whatToDo:`Retry: another orderer answers. Operators: see the alert CairnDataDamaged.`},ARCHIVE_UNREACHABLE:{status:503,retryAfterMs:1e3,meaning:`The block lies in an archive, and this orderer could not read it there in time.`,whatToDo:"Retry: newer blocks and submissions are not affected. Operators: `cairn status` names a file that the archive has lost, and `cairn doctor` an archive that does not answer."},DISCONNECTED:{status:503,retryAfterMs:200,meaning:`The connection to NATS is down.`,whatToDo:`Retry under the same id. The client reconnects by itself.`},NO_NATS:{status:503,retryAfterMs:1e3,meaning:`No NATS server answers at the given address.`,whatToDo:"Check the address (--server, CAIRN_NATS_URL) and that nats-server or `cairn up` is running."},NATS_NOT_TRUSTED:{status:503,meaning:`The TLS certificate of the NATS server cannot be verified.`,whatToDo:"Set the certificate authority: `tls.caFile` in the client library, `--tls-ca-file`, `nats.tls.caFile` of an orderer, or `ca` in a context of the nats tool."},NO_ANSWER:{status:503,retryAfterMs:200,meaning:`No orderer answered in time.`,whatToDo:"Retry. If the error persists, run `cairn status`."},OUTCOME_UNKNOWN:{status:504,retryAfterMs:200,refusesSubmissions:!0,meaning:`The transaction may or may not be in a block: no answer arrived in time, or an earlier request under its id may still be ordered.`,whatToDo:`Submit again under the same id, which is always safe, or look the transaction up.`},DEADLINE_PASSED:{status:504,retryAfterMs:200,refusesSubmissions:!0,meaning:`The timeout expired before the transaction was cut into a block: it will never be in one.`,whatToDo:`Submit again under the same id, with a longer timeout.`},BAD_REPLY:{status:500,meaning:`The reply is not a valid Cairn reply.`,whatToDo:`Check the subject prefix and the versions of client and orderers.`},VERIFICATION_FAILED:{status:500,meaning:`A hash, signature or channel id does not match: the received data is not what was ordered.`,whatToDo:"Keep the evidence, do not use the data, and compare members with `cairn verify`."},FALSE_RECEIPT:{status:500,meaning:`An orderer has sent a receipt that the voters of the channel contradict.`,whatToDo:"Submit the transaction again under its id, and compare the members with `cairn verify`."},FORKED:{status:500,meaning:`A majority of the voters signed two histories of the channel that differ.`,whatToDo:"Stop relying on the channel, keep the evidence, and judge it with `cairn verify --evidence`."},STALE:{status:503,retryAfterMs:1e3,meaning:`No majority of the voters has signed the newest blocks lately.`,whatToDo:"Retry; if it persists, see `cairn status`: a majority of the orderers has to run."},PIN_NEEDED:{status:409,meaning:`The voters of the channel changed in a way that the known ones did not certify.`,whatToDo:"After `cairn recover`, ask an administrator for the file that `cairn channel info -c CHANNEL --state` writes, and give it with `--state FILE`, or as `state` in a program."},CHANNEL_MISMATCH:{status:409,refusesSubmissions:!0,meaning:`The channel of this name is another one: its channel id is not the one that the request is for.`,whatToDo:`The old channel was removed, or another cluster has it. Use the new channel id and read from block 0, or check the server address.`},ARCHIVE_CONTRADICTS:{status:409,meaning:`The archive has valid blocks that are not those of the channel.`,whatToDo:"After `cairn recover`, move the files that the message names elsewhere, and run `cairn archive` again. Otherwise keep them, and compare the members with `cairn verify`."},CLIENT_CLOSED:{status:503,meaning:`The client was closed before the request was sent: the transaction will never be in a block.`,whatToDo:`Submit again under the same id with a new client.`},INTERNAL:{status:500,meaning:`Internal error: this is a bug.`,whatToDo:`Please report it with the surrounding log lines.`}};Object.keys(P);function F(e){return Object.hasOwn(P,e)}function I(e){let t=P[e];return{...t,retryable:t.retryAfterMs!==void 0}}function L(e,t={}){let{channel:n,channelId:r,id:i}=t,{status:a}=I(e);return{status:a,...R({channel:n,channelId:r,id:i}),error:B(e,t)}}const R=e=>Object.fromEntries(Object.entries(e).filter(([,e])=>e!==void 0)),z=/* @__PURE__ */ new Set([`CLIENT_CLOSED`,`CHANNEL_NOT_FOUND`]);function B(e,t){let n=I(e),{leader:r,height:i,cause:a}=t,o=n.retryable&&!z.has(a),s=o?t.retryAfterMs??n.retryAfterMs:void 0,c=t.proposed??(e!==`DEADLINE_PASSED`&&void 0);return{code:e,message:t.message??n.meaning,retryable:o,...R({retryAfterMs:s,leader:r,height:i,proposed:c,cause:a})}}function V({error:e},t,n){let r=e.cause??e.code,i=z.has(r)?`once this is mended, submit`:`submit`;return L(`OUTCOME_UNKNOWN`,{channel:t,id:n,cause:r,leader:e.leader,message:`${H(e)} An earlier submission of ${n} may still be in a block: ${i} it again under the same id, which is always safe.`})}const H=({message:e})=>e.replace(/: (?:it|the transaction) will never be in (?:one|a block)\..*$/s,`.`);function ee({code:e,message:t}){if(!F(e))return``;let{meaning:n,whatToDo:r}=I(e);return t===n?` ${r}`:``}var U=class extends Error{name=`CairnError`;code;#e;constructor(e,t){super(`${e.error.message}${ee(e.error)}`,t),this.code=e.error.code,this.#e=e}get refusal(){return this.#e}get status(){return this.refusal.status}get retryable(){return this.refusal.error.retryable}toJSON(){let{name:e,code:t,refusal:n}=this;return{name:e,code:t,refusal:n}}};function W(e,t={},n){return new U(L(e,t),n===void 0?void 0:{cause:n})}function G(e,t,n){return L(`CHANNEL_MISMATCH`,{channel:e,channelId:n,message:`Here, the channel ${e} has the id ${n}, not ${t}: the old channel was removed, or another cluster has it. Use the new id and read from block 0, or check the server address.`})}function te(e){return e instanceof Uint8Array||ArrayBuffer.isView(e)&&e.constructor.name===`Uint8Array`&&`BYTES_PER_ELEMENT`in e&&e.BYTES_PER_ELEMENT===1}const ne=e=>e?`"${e}" `:``;function re(e,t=``){if(typeof e!=`number`)throw TypeError(ne(t)+`expected number, got `+typeof e);if(!Number.isSafeInteger(e)||e<0)throw RangeError(ne(t)+`expected integer >= 0, got `+e);return e}function ie(e,t,n=``){if(te(e)&&(t===void 0||e.length===t))return e;t!==void 0&&re(t,`length`);let r=te(e),i=t===void 0?``:` of length ${t}`,a=r?`length=${e.length}`:`type=${typeof e}`,o=ne(n)+`expected Uint8Array`+i+`, got `+a;throw r?RangeError(o):TypeError(o)}const ae=(e,t)=>{if(typeof e!=`object`||!e||Array.isArray(e))throw TypeError((t===`object`?``:`"${t}" `)+`expected object, got type=`+typeof e)},oe=(e,t)=>{ae(e,t);let n=Object.getPrototypeOf(e);if(n!==Object.prototype&&n!==null)throw TypeError(`"${t}" expected plain object`);if(Object.hasOwn(e,`__proto__`))throw TypeError(`"${t}.__proto__" is not allowed`)};function se(e,t=!0){if(e.destroyed)throw Error(`hash was destroyed`);if(t&&e.finished)throw Error(`digest() was already called`)}function ce(e,t){ie(e,void 0,`output`);let n=t.outputLen;if(!(e.length>=n))throw RangeError(`"output" expected length >= `+n)}function le(...e){for(let t=0;t<e.length;t++)e[t].fill(0)}function ue(e){return new DataView(e.buffer,e.byteOffset,e.byteLength)}function de(e,t){return e<<32-t|e>>>t}const fe=typeof Uint8Array.from([]).toHex==`function`&&typeof Uint8Array.fromHex==`function`,pe=/* @__PURE__ */ Array.from({length:256},(e,t)=>t.toString(16).padStart(2,`0`));function K(e){if(ie(e),fe)return e.toHex();let t=``;for(let n=0;n<e.length;n++)t+=pe[e[n]];return t}function me(e){return e>=48&&e<=57?e-48:e>=65&&e<=70?e-55:e>=97&&e<=102?e-87:void 0}function he(e){if(typeof e!=`string`)throw TypeError(`hex string expected, got `+typeof e);if(fe)try{return Uint8Array.fromHex(e)}catch(e){throw e instanceof SyntaxError?RangeError(e.message):e}let t=e.length,n=t/2;if(t%2)throw RangeError(`hex string expected, got unpadded hex of length `+t);let r=new Uint8Array(n);for(let t=0,i=0;t<n;t++,i+=2){let n=me(e.charCodeAt(i)),a=me(e.charCodeAt(i+1));if(n===void 0||a===void 0){let t=e[i]+e[i+1];throw RangeError(`hex string expected, got non-hex character "`+t+`" at index `+i)}r[t]=n*16+a}return r}function ge(...e){let t=0;for(let n=0;n<e.length;n++){let r=e[n];ie(r),t+=r.length}let n=new Uint8Array(t);for(let t=0,r=0;t<e.length;t++){let i=e[t];n.set(i,r),r+=i.length}return n}function _e(e,t,n=`opts`){return oe(e,`defaults`),t!==void 0&&oe(t,n),Object.assign(Object.create(null),e,t)}function ve(e,t={}){if(typeof e!=`function`)throw TypeError(`"hashCons" expected function, got type=`+typeof e);t=_e({},t,`info`);let n=(t,n)=>e(n).update(t).digest(),r=e(void 0);return n.outputLen=r.outputLen,n.blockLen=r.blockLen,n.canXOF=r.canXOF,n.create=t=>e(t),Object.assign(n,t),Object.freeze(n)}function ye(e=32){re(e,`bytesLength`);let t=typeof globalThis==`object`?globalThis.crypto:null;if(typeof t?.getRandomValues!=`function`)throw Error(`crypto.getRandomValues must be defined`);if(e>65536)throw RangeError(`"bytesLength" expected <= 65536, got ${e}`);return t.getRandomValues(new Uint8Array(e))}const be=e=>({oid:Uint8Array.from([6,9,96,134,72,1,101,3,4,2,e])});var q=class extends Error{name=`LedgerError`;code;constructor(e,t){super(t),this.code=e}};const xe=(e,t=``)=>n=>new q(e,t+n);function J(e){if(e instanceof q)throw new q(e.code,e.message);return e}function Se(e){try{return e()}catch(e){if(e instanceof q)return e;throw e}}function Y(e,t){if(!e)throw new q(`ASSERTION`,t)}const Ce=new TextEncoder,we=new TextDecoder(`utf-8`,{fatal:!0,ignoreBOM:!0});function X(e){return Ce.encode(e)}function Te(e){try{return we.decode(e)}catch{return null}}function Ee(e,t,n){return we.decode(e.subarray(t,t+n))}function De(e,t){return(e[t]<<24|e[t+1]<<16|e[t+2]<<8|e[t+3])>>>0}function Oe(e,t,n){Y(Number.isInteger(n)&&n>=0&&n<=4294967295,`a u32 must fit 32 bits`),e[t]=n>>>24,e[t+1]=n>>>16,e[t+2]=n>>>8,e[t+3]=n}const ke=4294967296;function Ae(e,t,n){return Y(t>=0&&t<=n&&n<=e.length,`a view lies within its bytes`),new Uint8Array(e.buffer,e.byteOffset+t,n-t)}function je(e,t){let n=De(e,t)*ke+De(e,t+4);return Number.isSafeInteger(n)?n:NaN}function Me(e,t,n){Y(Number.isSafeInteger(n)&&n>=0,`a u64 must be a safe, non-negative integer`),Oe(e,t,Math.floor(n/ke)),Oe(e,t+4,n%ke)}function Z(e,t){if(e.length!==t.length)return!1;for(let n=0;n<e.length;n++)if(e[n]!==t[n])return!1;return!0}function Ne(e,t,n,r,i,a){let o=Math.min(n,a);for(let n=0;n<o;n++){let a=e[t+n]-r[i+n];if(a!==0)return a}return n-a}function Pe(e){return e.every(e=>e===0)}function Fe(e){if(e.length%2!=0||!/^[0-9a-f]*$/.test(e))throw new q(`BAD_HEX`,`hex must be an even number of the characters 0-9a-f`);let t=new Uint8Array(e.length/2);for(let n=0;n<t.length;n++)t[n]=Number.parseInt(e.slice(2*n,2*n+2),16);return t}function Ie(e,t){let n=X(e),r=n.length-1,i=new Map([...n].map((e,t)=>[e,t]));return{write(e){let i=new Uint8Array(Math.ceil(e.length*8/t)),a=0,o=0,s=0;for(let c=0;c<e.length;c++)for(a=a<<8|e[c],o+=8;o>=t;)o-=t,i[s++]=n[a>>>o&r];return o>0&&(i[s]=n[a<<t-o&r]),we.decode(i)},read(e){let n=new Uint8Array(Math.floor(e.length*t/8)),r=0,a=0,o=0;for(let s=0;s<e.length;s++){let c=i.get(e.charCodeAt(s));if(c===void 0)return null;r=(r<<t|c)&65535,a+=t,a<8||(a-=8,n[o++]=r>>>a)}return r&(1<<a)-1?null:n}}}const Le=Ie(`ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/`,6),Re=e=>Le.write(e).padEnd(4*Math.ceil(e.length/3),`=`);function ze(e){let t=e.length%4==0?Le.read(e.replace(/={1,2}$/,``)):null;if(t!==null)return t;throw new q(`BAD_BASE64`,`not canonical base64 (RFC 4648 section 4)`)}const Be=655360,Ve=5e3,He=655149,Ue=4294967295;Y(!0,`a block must fit one NATS message`),Y(!0,`a config document must fit one block`);const We=Ie(`ABCDEFGHIJKLMNOPQRSTUVWXYZ234567`,5);function Ge(e){if(e.length!==32)throw new q(`BAD_KEY`,`a key has 32 bytes`);return Ye([160],e)}function Ke(e){let t=Xe(e,33);return t!==null&&t[0]===160?t.subarray(1):new q(`BAD_KEY`,`not a user nkey: expected U and 55 base32 characters`)}function qe(e){let t=Xe(e,34),[n,r]=Je();return t!==null&&t[0]===n&&t[1]===r?t.subarray(2):new q(`BAD_SEED`,`not a user nkey seed: expected SU and 56 base32 characters`)}function Je(){return[149,0]}function Ye(e,t){let n=ge(Uint8Array.from(e),t),r=Ze(n);return We.write(ge(n,Uint8Array.of(r&255,r>>>8)))}function Xe(e,t){let n=e.length===Math.ceil((t+2)*8/5)?We.read(e):null;if(n===null)return null;let r=n.subarray(0,t);return Ze(r)===(n[t]|n[t+1]<<8)?r:null}function Ze(e){let t=0;for(let n of e){t^=n<<8;for(let e=0;e<8;e++)t=t&32768?(t<<1^4129)&65535:t<<1}return t}const Qe=[`submit`,`batch`,`fetch`,`deliver`,`transaction`,`info`,`events`,`state`,`watch`,`configure`,`raft`,`heartbeat`,`admin`,`members`,`any`],$e=/^[a-z][a-z0-9-]{0,62}$/,et=/^[\x21-\x7e]{1,64}$/,tt=`config-`;function nt(e){return $e.test(e)&&!Qe.includes(e)}const rt=(e,t)=>n=>nt(n)?n:new q(e,`${JSON.stringify(n.slice(0,64))} is not ${t} name: ${`it has up to 63 characters a-z, 0-9 and -, begins with a letter, and is none of ${Qe.join(`, `)}`}`),it=rt(`BAD_CHANNEL_NAME`,`a channel`),at=rt(`BAD_ORDERER_NAME`,`an orderer`),ot=e=>J(it(e)),st=e=>J(at(e));function ct(e){return et.test(e)?e:new q(`BAD_TX_ID`,`a transaction id has 1 to 64 printable ASCII characters and no spaces`)}function lt(e){let t=ct(e);return t instanceof q||!ut(t)?t:new q(`RESERVED_ID`,`ids beginning with ${tt} are reserved`)}function ut(e){return e.startsWith(tt)}function dt(e){return`${tt}${e}`}function ft(e){if(Number.isSafeInteger(e)&&e>=0)return e;throw new q(`BAD_BLOCK_NUMBER`,`a block number is a non-negative safe integer`)}const pt=e=>/^(0|[1-9][0-9]{0,15})$/.test(e)?Number(e):NaN;function mt(e){if(e.length===32)return e;throw new q(`BAD_HASH`,`a hash is 32 bytes, not ${e.length}`)}const ht=mt(/* @__PURE__ */ new Uint8Array(32)),gt=X(`cairn-transaction-v1\0`);function _t(e){let t=e.author===void 0?0:96;return 3+e.id.length+t+e.payload.length}function vt(e){let t=new Uint8Array(_t(e));return xt(e,t,0),t}function yt(e){let t=new Uint8Array(5+_t(e));return bt(e,t,0),t}function bt(e,t,n){let r=_t(e);return Oe(t,n,r),t[n+4]=0,xt(e,t,n+5),n+5+r}function xt(e,t,n){Ct(e);let{id:r,author:i,signature:a,payload:o}=e;t[n]=1,t[n+1]=i===void 0?0:1,t[n+2]=r.length;let s=n+3;St(t,s,r),s+=r.length,i!==void 0&&a!==void 0&&(t.set(i,s),t.set(a,s+32),s+=96),t.set(o,s),s+=o.length,Y(s===n+_t(e),`a transaction fills its bytes`)}function St(e,t,n){for(let r=0;r<n.length;r++){let i=n.charCodeAt(r);(i<33||i>126)&&J(Tt.badId),e[t+r]=i}}function Ct(e){let{id:t,author:n,signature:r,payload:i}=e;if((t.length<1||t.length>64)&&J(Tt.badId),i.length===0&&J(Tt.emptyPayload),_t(e)>655149)throw Mt(He);let a=n===void 0||n.length===32,o=r===void 0||r.length===64;if(!a||!o||n===void 0!=(r===void 0))throw new q(`TX_SIGNATURE`,`author (32 bytes) and signature (64 bytes) are given together or not at all`)}function wt(e){return Et(e,0,e.length)??Dt(e,0,e.length)}const Tt={truncated:new q(`TX_TRUNCATED`,`the bytes end inside a transaction`),version:new q(`TX_VERSION`,`a transaction begins with version 0x01`),flags:new q(`TX_FLAGS`,`only bit 0 of a transaction's flags may be set`),badId:new q(`TX_ID`,`a transaction id has 1 to 64 printable ASCII characters and no spaces`),emptyPayload:new q(`TX_PAYLOAD_EMPTY`,`a payload has at least one byte`)};function Et(e,t,n,r=He){if(n-t>r)return Mt(r);if(n-t<3)return Tt.truncated;if(e[t]!==1)return Tt.version;let i=e[t+1];if(i&-2)return Tt.flags;let a=t+3,o=a+e[t+2];if(o>n)return Tt.truncated;if(o===a||o-a>64)return Tt.badId;for(let t=a;t<o;t++)if(e[t]<33||e[t]>126)return Tt.badId;let s=o+i*96;return s>n?Tt.truncated:s===n?Tt.emptyPayload:null}function Dt(e,t,n){let r=t+3,i=r+e[t+2],a=Ee(e,r,i-r);if(e[t+1]!==1)return{id:a,payload:e.subarray(i,n)};let o=i+32,s=o+64;return{id:a,author:e.subarray(i,o),signature:e.subarray(o,s),payload:e.subarray(s,n)}}function Ot(e,t){if(e[t+1]!==1)return null;let n=t+3+e[t+2];return e.subarray(n,n+32)}function kt(e,t){return mt(e.sha256(ge(Uint8Array.of(0),t)))}function At(e,t,n,r){Y(n.length===32,`an author is a 32-byte public key`),Y(t.length===32,`a channel id is a 32-byte hash`);let i=vt({id:r.id,payload:r.payload});return ge(gt,t,n,kt(e,i))}function jt(e,t,n,r){let i=At(e,n,t.publicKey,r);return{...r,author:t.publicKey,signature:t.sign(i)}}function Mt(e){return new q(`TX_TOO_LARGE`,`an encoded transaction has at most ${e} bytes`)}var Nt=class{#e;#t=/* @__PURE__ */ new Map;ofOrderers=/* @__PURE__ */ new Map;constructor(e){this.#e=e}isSigned(e,t){let{author:n,signature:r}=e;if(n===void 0||r===void 0)return!1;let i=At(this.#e,t,n,e);return this.verify({author:n,message:i,signature:r})}verify({author:e,message:t,signature:n}){let r=this.verifierOf(e);return!(r instanceof q)&&r.verify(t,n)}verifierOf(e){let t=K(e),n=this.#t.get(t);if(n!==void 0)return n;let r=Se(()=>this.#e.createVerifier(e));return this.#t.size>=1e4&&(this.#t.clear(),this.ofOrderers.clear()),this.#t.set(t,r),r}};const Pt=/* @__PURE__ */ new WeakMap;function Ft(e){let t=Pt.get(e)??new Nt(e);return Pt.set(e,t),t}function It(e,t){let n=Ft(e),r=n.ofOrderers.get(t)??J(n.verifierOf(J(Ke(t))));return n.ofOrderers.set(t,r),r}const Lt=32768;let Rt=new Uint8Array(Lt),zt=0;function Bt(e){return e>Lt/8?new Uint8Array(e):(zt+e>Lt&&(Rt=new Uint8Array(Lt),zt=0),zt+=e,Ae(Rt,zt-e,zt))}var Vt=class{length=0;#e;constructor(e=256){this.#e=Bt(e)}reserve(e){let t=this.length+e;return t>this.#e.length&&this.#t(t),this}#t(e){let t=Bt(e);t.set(this.#e.subarray(0,this.length)),this.#e=t}#n(e){let t=this.length,n=t+e;return n>this.#e.length&&this.#t(2*n),this.length=n,t}u8(e){Y(Number.isInteger(e)&&e>=0&&e<=255,`a byte is from 0 to 255`);let t=this.#n(1);return this.#e[t]=e,this}u16(e){return this.u8(e>>>8).u8(e&255)}u32(e){let t=this.#n(4);return Oe(this.#e,t,e),this}u64(e){let t=this.#n(8);return Me(this.#e,t,e),this}put(e){let t=this.#n(e.length);return this.#e.set(e,t),this}ascii(e){let t=this.#n(e.length);for(let n=0;n<e.length;n++)this.#e[t+n]=e.charCodeAt(n);return this}finish(){return Ae(this.#e,0,this.length)}};function Ht(e){return e===null||typeof e==`boolean`?String(e):typeof e==`number`?Ut(e):typeof e==`string`?Wt(e):Gt(e)?`[${e.map(Ht).join(`,`)}]`:`{${Object.keys(e).sort().map(t=>`${Wt(t)}:${Ht(e[t])}`).join(`,`)}}`}function Ut(e){if(Number.isSafeInteger(e))return String(e===0?0:e);throw new q(`CONFIG_FIELD`,`numbers are safe integers`)}function Wt(e){if(!/\p{Surrogate}/u.test(e))return JSON.stringify(e);throw new q(`CONFIG_FIELD`,`strings are well-formed Unicode`)}function Gt(e){return Array.isArray(e)}const Kt=/* @__PURE__ */ BigInt(2**32-1),qt=/* @__PURE__ */ BigInt(32);function Jt(e,t=!1){return t?{h:Number(e&Kt),l:Number(e>>qt&Kt)}:{h:Number(e>>qt&Kt)|0,l:Number(e&Kt)|0}}function Yt(e,t=!1){let n=e.length,r=new Uint32Array(n),i=new Uint32Array(n);for(let a=0;a<n;a++){let{h:n,l:o}=Jt(e[a],t);[r[a],i[a]]=[n,o]}return[r,i]}const Xt=e=>e/2**32|0,Zt=e=>e>>>0;function Qt(e,t,n,r){let i=Xt(n),a=Zt(n);e.setUint32(t,r?a:i,r),e.setUint32(t+4,r?i:a,r)}const $t=(e,t,n)=>e>>>n,en=(e,t,n)=>e<<32-n|t>>>n,tn=(e,t,n)=>e>>>n|t<<32-n,nn=(e,t,n)=>e<<32-n|t>>>n,rn=(e,t,n)=>e<<64-n|t>>>n-32,an=(e,t,n)=>e>>>n-32|t<<64-n;function on(e,t,n,r){let i=(t>>>0)+(r>>>0);return{h:e+n+(i/2**32|0)|0,l:i|0}}const sn=(e,t,n)=>(e>>>0)+(t>>>0)+(n>>>0),cn=(e,t,n,r)=>t+n+r+(e/2**32|0)|0,ln=(e,t,n,r)=>(e>>>0)+(t>>>0)+(n>>>0)+(r>>>0),un=(e,t,n,r,i)=>t+n+r+i+(e/2**32|0)|0,dn=(e,t,n,r,i)=>(e>>>0)+(t>>>0)+(n>>>0)+(r>>>0)+(i>>>0),fn=(e,t,n,r,i,a)=>t+n+r+i+a+(e/2**32|0)|0;function pn(e,t,n){return e&t^~e&n}function mn(e,t,n){return e&t^e&n^t&n}var hn=class{blockLen;outputLen;canXOF=!1;padOffset;isLE;buffer;view;finished=!1;length=0;pos=0;destroyed=!1;constructor(e,t,n,r){this.blockLen=e,this.outputLen=t,this.padOffset=n,this.isLE=r,this.buffer=new Uint8Array(e),this.view=ue(this.buffer)}update(e){se(this),ie(e);let{view:t,buffer:n,blockLen:r}=this,i=e.length,a=!1;for(let o=0;o<i;){let s=Math.min(r-this.pos,i-o);if(s===r){let t=ue(e);for(;r<=i-o;o+=r)this.process(t,o);a=!0}else n.set(o===0&&s===i?e:e.subarray(o,o+s),this.pos),this.pos+=s,o+=s,this.pos===r&&(this.process(t,0),this.pos=0,a=!0)}return this.length+=e.length,a&&this.roundClean(),this}digestInto(e){se(this),ce(e,this),this.finished=!0;let{buffer:t,view:n,blockLen:r,isLE:i}=this,{pos:a}=this;t[a++]=128,t.fill(0,a),this.padOffset>r-a&&(this.process(n,0),t.fill(0)),Qt(n,r-8,this.length*8,i),this.process(n,0),this.roundClean();let o=e===t?n:ue(e),s=this.outputLen,c=s/4,l=this.get();if(s%4||c>l.length)throw Error(`invalid outputLen`);for(let e=0;e<c;e++)o.setUint32(4*e,l[e],i)}digest(){let{buffer:e,outputLen:t}=this;this.digestInto(e);let n=e.slice(0,t);return this.destroy(),n}_cloneIntoMeta(e){let{buffer:t,length:n,finished:r,destroyed:i,pos:a}=this;return e.destroyed=i,e.finished=r,e.length=n,e.pos=a,a&&e.buffer.set(t),e}clone(){return this._cloneInto()}};const gn=/* @__PURE__ */ Uint32Array.from([1779033703,3144134277,1013904242,2773480762,1359893119,2600822924,528734635,1541459225]),_n=/* @__PURE__ */ Uint32Array.from([1779033703,4089235720,3144134277,2227873595,1013904242,4271175723,2773480762,1595750129,1359893119,2917565137,2600822924,725511199,528734635,4215389547,1541459225,327033209]),vn=/* @__PURE__ */ Uint32Array.from([1116352408,1899447441,3049323471,3921009573,961987163,1508970993,2453635748,2870763221,3624381080,310598401,607225278,1426881987,1925078388,2162078206,2614888103,3248222580,3835390401,4022224774,264347078,604807628,770255983,1249150122,1555081692,1996064986,2554220882,2821834349,2952996808,3210313671,3336571891,3584528711,113926993,338241895,666307205,773529912,1294757372,1396182291,1695183700,1986661051,2177026350,2456956037,2730485921,2820302411,3259730800,3345764771,3516065817,3600352804,4094571909,275423344,430227734,506948616,659060556,883997877,958139571,1322822218,1537002063,1747873779,1955562222,2024104815,2227730452,2361852424,2428436474,2756734187,3204031479,3329325298]),yn=/* @__PURE__ */ new Uint32Array(64);var bn=class extends hn{A=0;B=0;C=0;D=0;E=0;F=0;G=0;H=0;constructor(e,t){super(64,e,8,!1),this.A=t[0]|0,this.B=t[1]|0,this.C=t[2]|0,this.D=t[3]|0,this.E=t[4]|0,this.F=t[5]|0,this.G=t[6]|0,this.H=t[7]|0}get(){let{A:e,B:t,C:n,D:r,E:i,F:a,G:o,H:s}=this;return[e,t,n,r,i,a,o,s]}set(e,t,n,r,i,a,o,s){this.A=e|0,this.B=t|0,this.C=n|0,this.D=r|0,this.E=i|0,this.F=a|0,this.G=o|0,this.H=s|0}_cloneInto(e){return(e||=new this.constructor).set(...this.get()),this._cloneIntoMeta(e)}process(e,t){for(let n=0;n<16;n++,t+=4)yn[n]=e.getUint32(t,!1);for(let e=16;e<64;e++){let t=yn[e-15],n=yn[e-2],r=de(t,7)^de(t,18)^t>>>3,i=de(n,17)^de(n,19)^n>>>10;yn[e]=i+yn[e-7]+r+yn[e-16]|0}let{A:n,B:r,C:i,D:a,E:o,F:s,G:c,H:l}=this;for(let e=0;e<64;e++){let t=de(o,6)^de(o,11)^de(o,25),u=l+t+pn(o,s,c)+vn[e]+yn[e]|0,d=(de(n,2)^de(n,13)^de(n,22))+mn(n,r,i)|0;l=c,c=s,s=o,o=a+u|0,a=i,i=r,r=n,n=u+d|0}n=n+this.A|0,r=r+this.B|0,i=i+this.C|0,a=a+this.D|0,o=o+this.E|0,s=s+this.F|0,c=c+this.G|0,l=l+this.H|0,this.set(n,r,i,a,o,s,c,l)}roundClean(){le(yn)}destroy(){this.destroyed=!0,this.set(0,0,0,0,0,0,0,0),le(this.buffer)}},xn=class extends bn{constructor(){super(32,gn)}};const Sn=/* @__PURE__ */ Yt((/* @__PURE__ */ `0x428a2f98d728ae22.0x7137449123ef65cd.0xb5c0fbcfec4d3b2f.0xe9b5dba58189dbbc.0x3956c25bf348b538.0x59f111f1b605d019.0x923f82a4af194f9b.0xab1c5ed5da6d8118.0xd807aa98a3030242.0x12835b0145706fbe.0x243185be4ee4b28c.0x550c7dc3d5ffb4e2.0x72be5d74f27b896f.0x80deb1fe3b1696b1.0x9bdc06a725c71235.0xc19bf174cf692694.0xe49b69c19ef14ad2.0xefbe4786384f25e3.0x0fc19dc68b8cd5b5.0x240ca1cc77ac9c65.0x2de92c6f592b0275.0x4a7484aa6ea6e483.0x5cb0a9dcbd41fbd4.0x76f988da831153b5.0x983e5152ee66dfab.0xa831c66d2db43210.0xb00327c898fb213f.0xbf597fc7beef0ee4.0xc6e00bf33da88fc2.0xd5a79147930aa725.0x06ca6351e003826f.0x142929670a0e6e70.0x27b70a8546d22ffc.0x2e1b21385c26c926.0x4d2c6dfc5ac42aed.0x53380d139d95b3df.0x650a73548baf63de.0x766a0abb3c77b2a8.0x81c2c92e47edaee6.0x92722c851482353b.0xa2bfe8a14cf10364.0xa81a664bbc423001.0xc24b8b70d0f89791.0xc76c51a30654be30.0xd192e819d6ef5218.0xd69906245565a910.0xf40e35855771202a.0x106aa07032bbd1b8.0x19a4c116b8d2d0c8.0x1e376c085141ab53.0x2748774cdf8eeb99.0x34b0bcb5e19b48a8.0x391c0cb3c5c95a63.0x4ed8aa4ae3418acb.0x5b9cca4f7763e373.0x682e6ff3d6b2b8a3.0x748f82ee5defb2fc.0x78a5636f43172f60.0x84c87814a1f0ab72.0x8cc702081a6439ec.0x90befffa23631e28.0xa4506cebde82bde9.0xbef9a3f7b2c67915.0xc67178f2e372532b.0xca273eceea26619c.0xd186b8c721c0c207.0xeada7dd6cde0eb1e.0xf57d4f7fee6ed178.0x06f067aa72176fba.0x0a637dc5a2c898a6.0x113f9804bef90dae.0x1b710b35131c471b.0x28db77f523047d84.0x32caab7b40c72493.0x3c9ebe0a15c9bebc.0x431d67c49c100d4c.0x4cc5d4becb3e42b6.0x597f299cfc657e2a.0x5fcb6fab3ad6faec.0x6c44198c4a475817`.split(`.`)).map(e=>BigInt(e))),Cn=Sn[0],wn=Sn[1],Tn=/* @__PURE__ */ new Uint32Array(80),En=/* @__PURE__ */ new Uint32Array(80);var Dn=class extends hn{Ah=0;Al=0;Bh=0;Bl=0;Ch=0;Cl=0;Dh=0;Dl=0;Eh=0;El=0;Fh=0;Fl=0;Gh=0;Gl=0;Hh=0;Hl=0;constructor(e,t){super(128,e,16,!1),this.Ah=t[0]|0,this.Al=t[1]|0,this.Bh=t[2]|0,this.Bl=t[3]|0,this.Ch=t[4]|0,this.Cl=t[5]|0,this.Dh=t[6]|0,this.Dl=t[7]|0,this.Eh=t[8]|0,this.El=t[9]|0,this.Fh=t[10]|0,this.Fl=t[11]|0,this.Gh=t[12]|0,this.Gl=t[13]|0,this.Hh=t[14]|0,this.Hl=t[15]|0}get(){let{Ah:e,Al:t,Bh:n,Bl:r,Ch:i,Cl:a,Dh:o,Dl:s,Eh:c,El:l,Fh:u,Fl:d,Gh:f,Gl:p,Hh:m,Hl:h}=this;return[e,t,n,r,i,a,o,s,c,l,u,d,f,p,m,h]}set(e,t,n,r,i,a,o,s,c,l,u,d,f,p,m,h){this.Ah=e|0,this.Al=t|0,this.Bh=n|0,this.Bl=r|0,this.Ch=i|0,this.Cl=a|0,this.Dh=o|0,this.Dl=s|0,this.Eh=c|0,this.El=l|0,this.Fh=u|0,this.Fl=d|0,this.Gh=f|0,this.Gl=p|0,this.Hh=m|0,this.Hl=h|0}_cloneInto(e){return(e||=new this.constructor).set(...this.get()),this._cloneIntoMeta(e)}process(e,t){for(let n=0;n<16;n++,t+=4)Tn[n]=e.getUint32(t),En[n]=e.getUint32(t+=4);for(let e=16;e<80;e++){let t=Tn[e-15]|0,n=En[e-15]|0,r=tn(t,n,1)^tn(t,n,8)^$t(t,n,7),i=nn(t,n,1)^nn(t,n,8)^en(t,n,7),a=Tn[e-2]|0,o=En[e-2]|0,s=tn(a,o,19)^rn(a,o,61)^$t(a,o,6),c=nn(a,o,19)^an(a,o,61)^en(a,o,6),l=ln(i,c,En[e-7],En[e-16]),u=un(l,r,s,Tn[e-7],Tn[e-16]);Tn[e]=u|0,En[e]=l|0}let{Ah:n,Al:r,Bh:i,Bl:a,Ch:o,Cl:s,Dh:c,Dl:l,Eh:u,El:d,Fh:f,Fl:p,Gh:m,Gl:h,Hh:g,Hl:_}=this;for(let e=0;e<80;e++){let t=tn(u,d,14)^tn(u,d,18)^rn(u,d,41),v=nn(u,d,14)^nn(u,d,18)^an(u,d,41),y=u&f^~u&m,b=d&p^~d&h,x=dn(_,v,b,wn[e],En[e]),S=fn(x,g,t,y,Cn[e],Tn[e]),C=x|0,w=tn(n,r,28)^rn(n,r,34)^rn(n,r,39),T=nn(n,r,28)^an(n,r,34)^an(n,r,39),E=n&i^n&o^i&o,D=r&a^r&s^a&s;g=m|0,_=h|0,m=f|0,h=p|0,f=u|0,p=d|0,{h:u,l:d}=on(c|0,l|0,S|0,C|0),c=o|0,l=s|0,o=i|0,s=a|0,i=n|0,a=r|0;let O=sn(C,T,D);n=cn(O,S,w,E),r=O|0}({h:n,l:r}=on(this.Ah|0,this.Al|0,n|0,r|0)),{h:i,l:a}=on(this.Bh|0,this.Bl|0,i|0,a|0),{h:o,l:s}=on(this.Ch|0,this.Cl|0,o|0,s|0),{h:c,l}=on(this.Dh|0,this.Dl|0,c|0,l|0),{h:u,l:d}=on(this.Eh|0,this.El|0,u|0,d|0),{h:f,l:p}=on(this.Fh|0,this.Fl|0,f|0,p|0),{h:m,l:h}=on(this.Gh|0,this.Gl|0,m|0,h|0),{h:g,l:_}=on(this.Hh|0,this.Hl|0,g|0,_|0),this.set(n,r,i,a,o,s,c,l,u,d,f,p,m,h,g,_)}roundClean(){le(Tn,En)}destroy(){this.destroyed=!0,le(this.buffer),this.set(0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0)}},On=class extends Dn{constructor(){super(64,_n)}};const kn=/* @__PURE__ */ ve(()=>new xn,/* @__PURE__ */ be(1)),An=/* @__PURE__ */ ve(()=>new On,/* @__PURE__ */ be(3));
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-function jn(e,t,n=()=>{}){if(!Array.isArray(e))throw TypeError(`"${t}" expected array, got type=${typeof e}`);for(let r=0;r<e.length;r++)n(e[r],`${t}[${r}]`);return e}const Mn=(e,t,n)=>ie(e,t,n),Nn=re;function Pn(e,t=`object`){if(typeof e!=`object`||!e||Array.isArray(e))throw TypeError(t===`object`?`expected valid options object`:`"${t}" expected object, got type=${typeof e}`);return e}function Fn(e,t){if(typeof e!=`function`)throw TypeError(`"${t}" is invalid: expected function, got ${typeof e}`);return e}const In=K,Ln=(...e)=>ge(...e),Rn=e=>he(e),zn=te,Bn=e=>ye(e),Vn=/* @__PURE__ */ BigInt(0),Hn=/* @__PURE__ */ BigInt(1),Un=e=>e?`"${e}" `:``;function Wn(e,t=``){if(typeof e!=`boolean`)throw TypeError(Un(t)+`expected boolean, got type=`+typeof e);return e}function Gn(e){if(typeof e==`bigint`){if(!$n(e))throw RangeError(`positive bigint expected, got `+e)}else Nn(e);return e}function Kn(e,t=``){if(typeof e!=`number`){let n=t&&`"${t}" `;throw TypeError(n+`expected number, got type=`+typeof e)}if(!Number.isSafeInteger(e)){let n=t&&`"${t}" `;throw RangeError(n+`expected safe integer, got `+e)}}function qn(e){if(typeof e!=`string`)throw TypeError(`hex string expected, got `+typeof e);return e===``?Vn:BigInt(`0x`+e)}function Jn(e){return qn(K(e))}function Yn(e){return qn(K(Qn(ie(e)).reverse()))}function Xn(e,t){if(re(t),t===0)throw Error(`zero output length is invalid`);e=Gn(e);let n=t*2,r=e.toString(16);if(r.length>n)throw RangeError(`number is too large`);return he(r.padStart(n,`0`))}function Zn(e,t){return Xn(e,t).reverse()}function Qn(e){return Uint8Array.from(Mn(e))}function $n(e){return typeof e==`bigint`&&Vn<=e}function er(e,t,n){return $n(e)&&$n(t)&&$n(n)&&t<=e&&e<n}function tr(e,t,n,r){if(!er(t,n,r))throw RangeError(`expected valid `+e+`: `+n+` <= n < `+r+`, got `+t)}function nr(e){if(e<Vn)throw Error(`expected non-negative bigint, got `+e);return e===Vn?0:e.toString(2).length}const rr=e=>(Kn(e,`n`),(Hn<<BigInt(e))-Hn);function ir(e,t={},n={},r=`object`){Pn(e,r),Pn(t,`fields`),Pn(n,`optFields`);function i(t,n,i){let a=r===`object`?`param "${String(t)}"`:`"${r}.${String(t)}"`,o=e[t];if(!Object.hasOwn(e,t)&&(i?o!==void 0:n!==`function`))throw TypeError(`${a} is invalid: expected own property`);if(i&&o===void 0)return;let s=typeof o;if(s!==n||o===null)throw TypeError(`${a} is invalid: expected ${n}, got ${s}`)}let a=(e,t)=>Object.entries(e).forEach(([e,n])=>i(e,n,t));a(t,!1),a(n,!0)}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const ar=/* @__PURE__ */ BigInt(0),or=/* @__PURE__ */ BigInt(1),sr=/* @__PURE__ */ BigInt(2),cr=/* @__PURE__ */ BigInt(3),lr=/* @__PURE__ */ BigInt(4),ur=/* @__PURE__ */ BigInt(5),dr=/* @__PURE__ */ BigInt(7),fr=/* @__PURE__ */ BigInt(8),pr=/* @__PURE__ */ BigInt(9),mr=/* @__PURE__ */ BigInt(15),hr=/* @__PURE__ */ BigInt(16),gr=/* @__PURE__ */ BigInt(`0x10000000000000000`);function _r(e,t){if(t<=ar)throw Error(`mod: expected positive modulus, got `+t);let n=e%t;return n>=ar?n:t+n}function vr(e,t,n){if(n<=or)throw Error(`pow: expected modulus > 1, got `+n);if(typeof t!=`bigint`)throw TypeError(`invalid exponent: expected bigint, got `+typeof t);if(t<ar)throw Error(`invalid exponent, negatives unsupported`);if(t===ar)return or;if(t===or)return e;let r=e%n;if(r<ar&&(r+=n),t<gr){let e=or;for(;t>ar;)t&or&&(e=e*r%n),r=r*r%n,t>>=or;return e}let i=[];for(;t>ar;)i.push(Number(t&mr)),t>>=lr;let a=Array(16);a[0]=or,a[1]=r;for(let e=2;e<16;e++)a[e]=a[e-1]*r%n;let o=a[i[i.length-1]];for(let e=i.length-2;e>=0;e--){o=o*o%n,o=o*o%n,o=o*o%n,o=o*o%n;let t=i[e];t!==0&&(o=o*a[t]%n)}return o}function yr(e,t,n){if(n<=or)throw Error(`pow2: expected modulus > 1, got `+n);if(t<ar)throw Error(`pow2: expected non-negative exponent, got `+t);let r=e;for(;t-->ar;)r*=r,r%=n;return r}function br(e,t){if(e===ar)throw Error(`invert: expected non-zero number`);if(t<=or)throw Error(`invert: expected modulus > 1, got `+t);let n=_r(e,t),r=t,i=ar,a=or;for(;n!==ar;){let e=r/n,t=r-n*e,o=i-a*e;r=n,n=t,i=a,a=o}if(r!==or)throw Error(`invert: does not exist`);return _r(i,t)}function xr(e,t,n){let r=e;if(!r.eql(r.sqr(t),n))throw Error(`Cannot find square root`)}function Sr(e,t){if((e&or)===ar)throw Error(t+`: expected odd modulus, got `+e)}function Cr(e,t){let n=e,r=(n.ORDER+or)/lr,i=n.pow(t,r);return xr(n,i,t),i}function wr(e,t){let n=e,r=(n.ORDER-ur)/fr,i=n.mul(t,sr),a=n.pow(i,r),o=n.mul(t,a),s=n.mul(n.mul(o,sr),a),c=n.mul(o,n.sub(s,n.ONE));return xr(n,c,t),c}function Tr(e){let t=Ir(e),n=Er(e),r=n(t,t.neg(t.ONE)),i=n(t,r),a=n(t,t.neg(r)),o=(e+dr)/hr;return((e,t)=>{let n=e,s=n.pow(t,o),c=n.mul(s,r),l=n.mul(s,i),u=n.mul(s,a),d=n.eql(n.sqr(c),t),f=n.eql(n.sqr(l),t);s=n.cmov(s,c,d),c=n.cmov(u,l,f);let p=n.eql(n.sqr(c),t),m=n.cmov(s,c,p);return xr(n,m,t),m})}function Er(e){if(e<cr)throw Error(`sqrt is not defined for small field`);Sr(e,`tonelliShanks`);let t=e-or,n=0;for(;t%sr===ar;)t/=sr,n++;let r=sr,i=Ir(e);for(;Mr(i,r)===1;)if(r++>1e3)throw Error(`Cannot find square root: probably non-prime P`);if(n===1)return Cr;let a=i.pow(r,t),o=(t+or)/sr;return function(e,r){let i=e;if(i.is0(r))return r;if(Mr(i,r)!==1)throw Error(`Cannot find square root`);let s=n,c=i.mul(i.ONE,a),l=i.pow(r,t),u=i.pow(r,o);for(;!i.eql(l,i.ONE);){if(i.is0(l))throw Error(`Cannot find square root: probably non-prime P`);let e=1,t=i.sqr(l);for(;!i.eql(t,i.ONE);)if(e++,t=i.sqr(t),e===s)throw Error(`Cannot find square root`);let n=or<<BigInt(s-e-1),r=i.pow(c,n);s=e,c=i.sqr(r),l=i.mul(l,c),u=i.mul(u,r)}return u}}function Dr(e){return Sr(e,`Fp.sqrt`),e%lr===cr?Cr:e%fr===ur?wr:e%hr===pr?Tr(e):Er(e)}const Or=(e,t)=>(_r(e,t)&or)===or,kr=[`create`,`isValid`,`is0`,`neg`,`inv`,`sqrt`,`sqr`,`eql`,`add`,`sub`,`mul`,`pow`,`div`,`addN`,`subN`,`mulN`,`sqrN`];function Ar(e){if(Pn(e,`field`),typeof e.ORDER!=`bigint`)throw TypeError(`param "ORDER" is invalid: expected bigint, got `+typeof e.ORDER);Kn(e.BYTES,`BYTES`),Kn(e.BITS,`BITS`);for(let t of kr)Fn(e[t],`field.`+t);if(e.BYTES<1||e.BITS<1)throw Error(`invalid field: expected BYTES/BITS > 0`);if(e.ORDER<=or)throw Error(`invalid field: expected ORDER > 1, got `+e.ORDER);return e}function jr(e,t,n=!1){Ar(e),jn(t,`nums`),Wn(n,`passZero`);let r=e,i=Array(t.length).fill(n?r.ZERO:void 0),a=t.reduce((e,t,n)=>r.is0(t)?e:(i[n]=e,r.mul(e,t)),r.ONE),o=r.inv(a);return t.reduceRight((e,t,n)=>r.is0(t)?e:(i[n]=r.mul(e,i[n]),r.mul(e,t)),o),i}function Mr(e,t){Ar(e);let n=e;Sr(n.ORDER,`FpLegendre`);let r=(n.ORDER-or)/sr,i=n.pow(t,r),a=n.eql(i,n.ONE),o=n.eql(i,n.ZERO),s=n.eql(i,n.neg(n.ONE));if(!a&&!o&&!s)throw Error(`invalid Legendre symbol result`);return a?1:o?0:-1}function Nr(e,t){if(t!==void 0&&Nn(t),e<=ar)throw Error(`invalid n length: expected positive n, got `+e);if(t!==void 0&&t<1)throw Error(`invalid n length: expected positive bit length, got `+t);let n=nr(e);if(t!==void 0&&t<n)throw Error(`invalid n length: expected nBitLength (${t}) >= bitLen(n) (${n})`);let r=t===void 0?n:t;return{nBitLength:r,nByteLength:Math.ceil(r/8)}}const Pr=/* @__PURE__ */ new WeakMap;var Fr=class{ORDER;BITS;BYTES;isLE;ZERO=ar;ONE=or;_lengths;_mod;constructor(e,t={}){if(e<=or)throw Error(`invalid field: expected ORDER > 1, got `+e);let n;this.isLE=!1,typeof t==`object`&&t&&(typeof t.BITS==`number`&&(n=t.BITS),typeof t.sqrt==`function`&&Object.defineProperty(this,"sqrt",{value:t.sqrt,enumerable:!0}),typeof t.isLE==`boolean`&&(this.isLE=t.isLE),t.allowedLengths&&(this._lengths=Object.freeze(t.allowedLengths.slice())),typeof t.modFromBytes==`boolean`&&(this._mod=t.modFromBytes));let{nBitLength:r,nByteLength:i}=Nr(e,n);if(i>2048)throw Error(`invalid field: expected ORDER of <= 2048 bytes`);this.ORDER=e,this.BITS=r,this.BYTES=i,Object.freeze(this)}create(e){return _r(e,this.ORDER)}isValid(e){if(typeof e!=`bigint`)throw TypeError(`invalid field element: expected bigint, got `+typeof e);return ar<=e&&e<this.ORDER}is0(e){return e===ar}isValidNot0(e){return!this.is0(e)&&this.isValid(e)}isOdd(e){return(e&or)===or}neg(e){return _r(-e,this.ORDER)}eql(e,t){return e===t}sqr(e){return _r(e*e,this.ORDER)}add(e,t){return _r(e+t,this.ORDER)}sub(e,t){return _r(e-t,this.ORDER)}mul(e,t){return _r(e*t,this.ORDER)}pow(e,t){return vr(e,t,this.ORDER)}div(e,t){return _r(e*br(t,this.ORDER),this.ORDER)}sqrN(e){return e*e}addN(e,t){return e+t}subN(e,t){return e-t}mulN(e,t){return e*t}inv(e){return br(e,this.ORDER)}sqrt(e){let t=Pr.get(this);return t||Pr.set(this,t=Dr(this.ORDER)),t(this,e)}toBytes(e){return this.isLE?Zn(e,this.BYTES):Xn(e,this.BYTES)}fromBytes(e,t=!1){Mn(e);let{_lengths:n,BYTES:r,isLE:i,ORDER:a,_mod:o}=this;if(n){if(e.length<1||!n.includes(e.length)||e.length>r)throw Error(`Field.fromBytes: expected `+n+` bytes, got `+e.length);let t=new Uint8Array(r);t.set(e,i?0:t.length-e.length),e=t}if(e.length!==r)throw Error(`Field.fromBytes: expected `+r+` bytes, got `+e.length);let s=i?Yn(e):Jn(e);if(o&&(s=_r(s,a)),!t&&!this.isValid(s))throw Error(`invalid field element: outside of range 0..ORDER`);return s}invertBatch(e){return jr(this,e,!0)}cmov(e,t,n){return Wn(n,`condition`),n?t:e}};function Ir(e,t={}){return Object.freeze(Fr.prototype),new Fr(e,t)}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const Lr=/* @__PURE__ */ BigInt(0),Rr=/* @__PURE__ */ BigInt(1),zr=/* @__PURE__ */ BigInt(4),Br=2**31;function Vr(e){let t=e;if(typeof t!=`function`)throw TypeError(`"Point" expected constructor, got type=`+typeof e);Fn(t.fromAffine,`Point.fromAffine`),Fn(t.fromBytes,`Point.fromBytes`),Fn(t.fromHex,`Point.fromHex`),Pn(t.BASE,`Point.BASE`),Pn(t.ZERO,`Point.ZERO`),Ar(t.Fp),Ar(t.Fn)}function Hr(e,t){Vr(e),Kr(t,e);let n=jr(e.Fp,t.map(e=>e.Z));return t.map((t,r)=>e.fromAffine(t.toAffine(n[r])))}function Ur(e,t,n=1){if(!Number.isSafeInteger(e)||e<n||e>t)throw Error(`invalid window size, expected [`+n+`..`+t+`], got W=`+e)}function Wr(e,t){let n=e*(4*t+128);if(n>Br)throw Error(`invalid window size: table would need ~`+Math.ceil(n/2**20)+` MiB, max `+Br/2**20+` MiB`)}function Gr(e,t){if(e!==void 0){Fn(e,`randomBytes`);try{let n=e(t);if(!zn(n)||n.length!==t)return}catch{return}return e}}function Kr(e,t){jn(e,`points`),e.forEach((e,n)=>{if(!(e instanceof t))throw Error(`invalid point at index `+n)})}function qr(e,t,n){if(!Array.isArray(e))throw Error(`array of scalars expected`);e.forEach((e,r)=>{if(!(n===void 0?t.isValid(e):$n(e)&&e<n))throw Error(`invalid scalar at index `+r)})}const Jr=/* @__PURE__ */ new WeakMap;function Yr(e){return Jr.get(e)||1}function Xr(e,t){let n=e.double(),r=[e];for(let e=1;e<t;e++)r.push(r[e-1].add(n));return r}function Zr(e,t){let n=2**t,r=n/2,i=BigInt(n-1),a=[];for(;e>Lr;){let t=0;e&Rr&&(t=Number(e&i),t>=r&&(t-=n),e-=BigInt(t)),a.push(t),e>>=Rr}return a}function Qr(e,t,n){let r=2**t,i=r/2,a=BigInt(r-1),o=BigInt(t),s=[];for(let t=0;t<n;t++){let t=Number(e&a);e>>=o,t>i&&(t-=r,e+=Rr),s.push(t)}if(e!==Lr)throw Error(`invalid wnaf`);return s}function $r(e,t,n){let r=0;for(let e of n)r=Math.max(r,e.length);let i=e;for(let e=r-1;e>=0;e--){e!==r-1&&(i=i.double());for(let r=0;r<n.length;r++){let a=n[r][e];if(a){let e=t[r][Math.abs(a)-1>>1];i=i.add(a<0?e.negate():e)}}}return i}var ei=class{Point;BASE;ZERO;randomBytes;wnafPrecomputes=/* @__PURE__ */ new WeakMap;baseCanBeBlinded;bits;constructor(e,t){Vr(e),this.randomBytes=Gr(t,16),this.Point=e,this.BASE=e.BASE,this.ZERO=e.ZERO,this.bits=e.Fn.BITS}buildWnafTable(e,t,n){let r=Math.ceil(n/t)+1,i=2**(t-1),a=[],o=e;for(let e=0;e<r;e++){let e=o;for(let t=0;t<i;t++)a.push(e),e=e.add(o);o=a[a.length-1].double()}return{W:t,bits:n,windows:r,comp:a}}wnafCachedCT(e,t){let{W:n,windows:r,comp:i}=e,a=2**(n-1),o=Qr(t,n,r),s=this.ZERO,c=this.BASE;for(let e=0;e<r;e++){let t=o[e],n=e*a,r=Math.abs(t)-1,l=i[n];for(let e=1;e<a;e++)l=e===r?i[n+e]:l;let u=l.negate();t===0?c=c.add(i[n]):s=s.add(t<0?u:l)}return{p:s,f:c}}getWnafPrecomputes(e,t,n,r){let i=this.wnafPrecomputes.get(t),a=i?.find(t=>t.W===e&&t.bits===n);return a||(a=this.buildWnafTable(t,e,n),typeof r==`function`&&(a={...a,comp:r(a.comp)}),i||(i=[],this.wnafPrecomputes.set(t,i)),i.push(a)),a}assertPoint(e){if(!(e instanceof this.Point))throw TypeError(`"point" expected Point instance, got type=`+typeof e)}validateMulInput(e,t){if(this.assertPoint(e),!er(t,Rr,this.Point.Fn.ORDER))throw Error(`invalid scalar`)}runCT(e,t,n,r){let i=Yr(e);return i===1?this.fixedWindowCT(e,t,n):this.wnafCachedCT(this.getWnafPrecomputes(i,e,n,r),t)}mulCT(e,t,n){return this.validateMulInput(e,t),this.runCT(e,t,this.bits,n)}mulCTBlinded(e,t,n){if(this.validateMulInput(e,t),this.randomBytes===void 0)throw Error(`randomBytes is required for scalar blinding`);let r=this.Point.Fn.BITS+128,i=this.randomBytes(16);if(!zn(i)||i.length!==16)throw Error(`randomBytes returned invalid byte array`);i[0]=i[0]&63|128;let a=t+Jn(i)*this.Point.Fn.ORDER;return this.runCT(e,a,r,n)}fixedWindowCT(e,t,n){let r=rr(5),i=Array(32);i[0]=this.ZERO;for(let t=1;t<32;t++)i[t]=i[t-1].add(e);let a=Math.ceil(n/5),o=this.ZERO;for(let e=a-1;e>=0;e--){if(e!==a-1)for(let e=0;e<5;e++)o=o.double();let n=Number(t>>BigInt(e*5)&r),s=i[0];for(let e=1;e<32;e++)s=e===n?i[e]:s;o=o.add(s)}return{p:o,f:o}}shouldBlind(e,t){return this.randomBytes===void 0?!1:t===Rr||e===this.BASE&&(this.baseCanBeBlinded===void 0&&(this.baseCanBeBlinded=this.mulUnsafe(this.BASE,this.Point.Fn.ORDER).is0()),this.baseCanBeBlinded)}mulSecret(e,t,n,r){return this.shouldBlind(e,n)?this.mulCTBlinded(e,t,r):this.mulCT(e,t,r)}mulUnsafe(e,t,n){if(this.assertPoint(e),!$n(t))throw Error(`invalid scalar`);let r=Yr(e);if(r===1||t>=this.Point.Fn.ORDER)return ti(this.Point,[e],[t],!0);let i=this.getWnafPrecomputes(r,e,this.bits,n);return this.wnafCachedCT(i,t).p}setWindowSize(e,t){this.assertPoint(e),Ur(t,this.bits),Wr((Math.ceil((this.bits+128)/t)+1)*2**(t-1),this.Point.Fp.BYTES),Jr.set(e,t),this.wnafPrecomputes.delete(e)}hasWindowSize(e){return Yr(e)!==1}};function ti(e,t,n,r=!1){if(Vr(e),Kr(t,e),Wn(r,`allowOversized`),qr(n,e.Fn,r?e.Fn.ORDER**zr:void 0),t.length!==n.length)throw Error(`arrays of points and scalars must have equal length`);let i=t.map(e=>Xr(e,4)),a=n.map(e=>Zr(e,4));return $r(e.ZERO,i,a)}function ni(e,t,n){if(t){if(t.ORDER!==e)throw Error(`Field.ORDER must match order: Fp == p, Fn == n`);return Ar(t),t}return Ir(e,{isLE:n})}function ri(e,t,n={},r){if(e!==`weierstrass`&&e!==`edwards`)throw Error(`expected curve type "weierstrass" or "edwards"`);if(r===void 0&&(r=e===`edwards`),!t||typeof t!=`object`)throw Error(`expected valid ${e} CURVE object`);ir(n);for(let e of[`p`,`n`,`h`]){let n=t[e];if(!($n(n)&&n!==Lr))throw Error(`CURVE.${e} must be positive bigint`)}let i=ni(t.p,n.Fp,r),a=ni(t.n,n.Fn,r),o=[`Gx`,`Gy`,`a`,e===`weierstrass`?`b`:`d`];for(let e of o)if(!i.isValid(t[e]))throw Error(`CURVE.${e} must be valid field element of CURVE.Fp`);return t=Object.freeze(Object.assign({},t)),{CURVE:t,Fp:i,Fn:a}}function ii(e,t){return function(n){let r=e(n);return{secretKey:r,publicKey:t(r)}}}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const ai=/* @__PURE__ */ BigInt(0),oi=/* @__PURE__ */ BigInt(1),si=/* @__PURE__ */ BigInt(2),ci=/* @__PURE__ */ BigInt(4),li=/* @__PURE__ */ BigInt(8);function ui(e,t,n,r){let i=e.sqr(n),a=e.sqr(r),o=e.add(e.mul(t.a,i),a),s=e.add(e.ONE,e.mul(t.d,e.mul(i,a)));return e.eql(o,s)}function di(e,t={}){ir(t,{},{},`extraOpts`);let n=t,r=ri(`edwards`,e,n,n.FpFnLE),{Fp:i,Fn:a}=r,o=r.CURVE,{h:s}=o;if(Mr(i,o.a)!==1)throw Error(`edwards: CURVE.a must be a square in Fp for complete addition formulas`);if(Mr(i,o.d)!==-1)throw Error(`edwards: CURVE.d must be a non-square in Fp for complete addition formulas`);ir(n,{},{uvRatio:`function`,randomBytes:`function`});let c=n.randomBytes===void 0?Bn:n.randomBytes,l=si<<BigInt(i.BYTES*8)-oi;function u(e){if(!i.isOdd)throw Error(`Field does not have .isOdd()`);return i.isOdd(e)}let d=n.uvRatio===void 0?(e,t)=>{try{return{isValid:!0,value:i.sqrt(i.div(e,t))}}catch{return{isValid:!1,value:ai}}}:n.uvRatio;if(!ui(i,o,o.Gx,o.Gy))throw Error(`bad curve params: generator point`);let f=i.eql(o.a,i.neg(i.ONE))?e=>i.neg(e):i.eql(o.a,i.ONE)?e=>e:e=>i.mul(o.a,e);function p(e,t,n=!1){let r=n?oi:ai;return tr(`coordinate `+e,t,r,l),t}function m(e){if(!(e instanceof h))throw Error(`EdwardsPoint expected`)}class h{static BASE=new h(o.Gx,o.Gy,i.ONE,i.mul(o.Gx,o.Gy));static ZERO=new h(i.ZERO,i.ONE,i.ONE,i.ZERO);static Fp=i;static Fn=a;X;Y;Z;T;constructor(e,t,n,r){this.X=p(`x`,e),this.Y=p(`y`,t),this.Z=p(`z`,n,!0),this.T=p(`t`,r),Object.freeze(this)}static CURVE(){return o}static fromAffine(e){if(e instanceof h)throw Error(`extended point not allowed`);let{x:t,y:n}=e||{};return p(`x`,t),p(`y`,n),new h(t,n,i.ONE,i.mul(t,n))}static fromBytes(e,t=!1){let n=i.BYTES,{a:r,d:a}=o;e=Qn(Mn(e,n,`point`)),Wn(t,`zip215`);let s=Qn(e),c=e[n-1];s[n-1]=c&-129;let f=Yn(s),p=t?l:i.ORDER;tr(`point.y`,f,ai,p);let m=i.sqr(f),g=i.sub(m,i.ONE),_=i.sub(i.mulN(a,m),r),{isValid:v,value:y}=d(g,_);if(!v)throw Error(`bad point: invalid y coordinate`);let b=u(y),x=!!(c&128);if(!t&&i.is0(y)&&x)throw Error(`bad point: x=0 and x_0=1`);return x!==b&&(y=i.neg(y)),h.fromAffine({x:y,y:f})}static fromHex(e,t=!1){return h.fromBytes(Rn(e),t)}get x(){return this.toAffine().x}get y(){return this.toAffine().y}precompute(e=6,t=!0){return _.setWindowSize(this,e),t||this.multiply(si),this}assertValidity(){let e=this,{a:t,d:n}=o;if(e.is0())throw Error(`bad point: ZERO`);let{X:r,Y:a,Z:s,T:c}=e,l=i.sqr(r),u=i.sqr(a),d=i.sqr(s),f=i.sqr(d),p=i.mul(l,t),m=i.mul(i.add(p,u),d),h=i.add(f,i.mul(n,i.mul(l,u)));if(!i.eql(m,h))throw Error(`bad point: equation left != right (1)`);let g=i.mul(r,a),_=i.mul(s,c);if(!i.eql(g,_))throw Error(`bad point: equation left != right (2)`)}equals(e){m(e);let{X:t,Y:n,Z:r}=this,{X:a,Y:o,Z:s}=e,c=i.mul(t,s),l=i.mul(a,r),u=i.mul(n,s),d=i.mul(o,r);return i.eql(c,l)&&i.eql(u,d)}is0(){return this.equals(h.ZERO)}negate(){return new h(i.neg(this.X),this.Y,this.Z,i.neg(this.T))}double(){let{X:e,Y:t,Z:n}=this,r=i.sqr(e),a=i.sqr(t),o=i.mul(i.sqr(n),si),s=f(r),c=i.addN(e,t),l=i.sub(i.subN(i.sqr(c),r),a),u=i.addN(s,a),d=i.subN(u,o),p=i.subN(s,a),m=i.mul(l,d),g=i.mul(u,p),_=i.mul(l,p),v=i.mul(d,u);return new h(m,g,v,_)}add(e){m(e);let{d:t}=o,{X:n,Y:r,Z:a,T:s}=this,{X:c,Y:l,Z:u,T:d}=e,p=i.mul(n,c),g=i.mul(r,l),_=i.mul(i.mulN(s,t),d),v=i.mul(a,u),y=i.sub(i.subN(i.mulN(i.addN(n,r),i.addN(c,l)),p),g),b=i.subN(v,_),x=i.addN(v,_),S=i.sub(g,f(p)),C=i.mul(y,b),w=i.mul(x,S),T=i.mul(y,S),E=i.mul(b,x);return new h(C,w,E,T)}subtract(e){return m(e),this.add(e.negate())}multiply(e){if(!a.isValidNot0(e))throw RangeError(`invalid scalar: expected 1 <= sc < curve.n`);let{p:t,f:n}=_.mulSecret(this,e,s,g);return g([t,n])[0]}multiplyUnsafe(e){if(!a.isValid(e))throw RangeError(`invalid scalar: expected 0 <= sc < curve.n`);return e===ai?h.ZERO:this.is0()||e===oi?this:_.mulUnsafe(this,e,g)}isSmallOrder(){return this.clearCofactor().is0()}isTorsionFree(){return _.mulUnsafe(this,o.n).is0()}toAffine(e){let t=this,n=e;if(n!=null&&typeof n!=`bigint`)throw TypeError(`"invertedZ" expected bigint, got type=`+typeof n);let{X:r,Y:a,Z:o}=t,s=t.is0();n??=s?i.create(li):i.inv(o);let c=i.mul(r,n),l=i.mul(a,n),u=i.mul(o,n);if(s)return{x:i.ZERO,y:i.ONE};if(!i.eql(u,i.ONE))throw Error(`invZ was invalid`);return{x:c,y:l}}clearCofactor(){return s===oi?this:s===si?this.double():s===ci?this.double().double():s===li?this.double().double().double():this.multiplyUnsafe(s)}toBytes(){let{x:e,y:t}=this.toAffine(),n=i.toBytes(t);return n[n.length-1]|=u(e)?128:0,n}toHex(){return In(this.toBytes())}toString(){return`<Point ${this.is0()?`ZERO`:this.toHex()}>`}}let g=e=>Hr(h,e),_=new ei(h,c);return _.bits>=6&&h.BASE.precompute(6),Object.freeze(h.prototype),Object.freeze(h),h}function fi(e,t,n={}){if(Vr(e),typeof t!=`function`)throw Error(`"hash" function param is required`);let r=t,i=n;ir(i,{},{adjustScalarBytes:`function`,randomBytes:`function`,domain:`function`,prehash:`function`,zip215:`boolean`,mapToCurve:`function`,toMontgomery:`function`,toMontgomerySecret:`function`});let{prehash:a}=i,{BASE:o,Fp:s,Fn:c}=e,l=r.outputLen,u=2*s.BYTES;if(l!==void 0&&(Kn(l,`hash.outputLen`),l!==u))throw Error(`hash.outputLen must be ${u}, got ${l}`);let d=i.randomBytes===void 0?Bn:i.randomBytes,f=i.toMontgomery,p=i.toMontgomerySecret,m=i.adjustScalarBytes===void 0?e=>e:i.adjustScalarBytes,h=i.domain===void 0?(e,t,n)=>{if(Wn(n,`phflag`),t.length||n)throw Error(`Contexts/pre-hash are not supported`);return e}:i.domain;function g(e){return c.create(Yn(e))}function _(e){let t=T.secretKey;Mn(e,T.secretKey,`secretKey`);let n=Mn(r(e),2*t,`hashedSecretKey`),i=m(n.slice(0,t));return{head:i,prefix:n.slice(t,2*t),scalar:g(i)}}function v(e){let{head:t,prefix:n,scalar:r}=_(e),i=o.multiply(r);return{head:t,prefix:n,scalar:r,point:i,pointBytes:i.toBytes()}}function y(e){return v(e).pointBytes}function b(e=Uint8Array.of(),...t){let n=Ln(...t);return g(r(h(n,Mn(e,void 0,`context`),!!a)))}function x(e,t,n={}){ir(n,{},{},`options`),e=Qn(Mn(e,void 0,`message`)),a&&(e=a(e));let{prefix:r,scalar:i,pointBytes:s}=v(t),l=b(n.context,r,e),u=o.multiply(l).toBytes(),d=b(n.context,u,s,e),f=c.create(l+d*i);if(!c.isValid(f))throw Error(`sign failed: invalid s`);let p=Ln(u,c.toBytes(f));return Mn(p,T.signature,`result`)}let S={zip215:i.zip215};function C(t,n,r,i=S){ir(i);let{context:s}=i,c=i.zip215===void 0?!!S.zip215:i.zip215,l=T.signature;t=Mn(t,l,`signature`),n=Mn(n,void 0,`message`),r=Mn(r,T.publicKey,`publicKey`),c!==void 0&&Wn(c,`zip215`),a&&(n=a(n));let u=l/2,d=t.subarray(0,u),f=Yn(t.subarray(u,l)),p,m,h;try{p=e.fromBytes(r,c),m=e.fromBytes(d,c),h=o.multiplyUnsafe(f)}catch{return!1}if(!c&&p.isSmallOrder())return!1;let g=b(s,d,r,n);return m.add(p.multiplyUnsafe(g)).subtract(h).clearCofactor().is0()}let w=s.BYTES,T={secretKey:w,publicKey:w,signature:2*w,seed:w};function E(e){return e=e===void 0?d(T.seed):e,Mn(e,T.seed,`seed`)}function D(e){return zn(e)&&e.length===T.secretKey}function O(t,n){try{return!!e.fromBytes(t,n===void 0?S.zip215:n)}catch{return!1}}let k={getExtendedPublicKey:v,randomSecretKey:E,isValidSecretKey:D,isValidPublicKey:O,toMontgomery(t){if(f===void 0)throw Error(`Montgomery conversion is not supported for this curve`);return f(e.fromBytes(t))},toMontgomerySecret(e){if(p===void 0)throw Error(`Montgomery conversion is not supported for this curve`);return p(e)}};return Object.freeze(T),Object.freeze(k),Object.freeze({keygen:ii(E,y),getPublicKey:y,sign:x,verify:C,utils:k,Point:e,lengths:T})}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const pi=/* @__PURE__ */ BigInt(0),mi=/* @__PURE__ */ BigInt(1),hi=/* @__PURE__ */ BigInt(2);function gi(e,t){return e+t-(t>>mi<<mi)}function _i(e){let t=BigInt(6)*e;return(n,r,i)=>{let a=r+i,o=((t+i-r)*n+r)%e;return{x_2:o,x_3:a-o}}}function vi(e){return ir(e,{P:`bigint`,type:`string`,adjustScalarBytes:`function`,powPminus2:`function`},{randomBytes:`function`,scalarMultBase:`function`}),Object.freeze({...e})}function yi(e){let t=vi(e),{P:n,type:r,adjustScalarBytes:i,powPminus2:a,randomBytes:o}=t,s=t.scalarMultBase,c=r===`x25519`;if(!c&&r!==`x448`)throw Error(`invalid type`);let l=o===void 0?Bn:o,u=c?255:448,d=_i(n),f=c?32:56,p=BigInt(c?9:5),m=BigInt(c?121665:39081),h=c?hi**BigInt(254):hi**BigInt(447),g=h+(c?BigInt(8)*(hi**BigInt(251)-mi):BigInt(4)*(hi**BigInt(445)-mi))+mi,_=e=>_r(e,n),v=y(p);function y(e){return Zn(_(e),f)}function b(e){let t=Qn(Mn(e,f,`uCoordinate`));return c&&(t[31]&=127),_(Yn(t))}function x(e){return Yn(i(Qn(Mn(e,f,`scalar`))))}let S=new Set(c?[pi,mi,n-mi,BigInt(`325606250916557431795983626356110631294008115727848805560023387167927233504`),BigInt(`39382357235489614581723060781553021112529911719440698176882885853963445705823`)]:[pi,mi,n-mi]);function C(e,t){let n=b(t);if(S.has(n))throw Error(`invalid private or public key received`);let r=D(n,x(e));if(r===pi)throw Error(`invalid private or public key received`);return y(r)}function w(e){if(s===void 0)return C(e,v);let t=x(e);tr(`scalar`,t,h,g);let n=_(s(t));if(n===pi)throw Error(`invalid private or public key received`);return y(n)}let T=w,E=C;function D(e,t){tr(`u`,e,pi,n),tr(`scalar`,t,h,g);let r=t,i=e,o=mi,s=pi,c=e,l=mi,f=r^r>>mi;for(let e=BigInt(u-1);e>=pi;e--){let t=gi(n,f>>e);({x_2:o,x_3:c}=d(t,o,c)),{x_2:s,x_3:l}=d(t,s,l);let r=o+s,a=_(r*r),u=o-s,p=_(u*u),h=a-p,g=c+l,v=c-l,y=_(v*r),b=_(g*u),x=y+b,S=y-b;c=_(x*x),l=_(i*_(S*S)),o=_(a*p),s=_(h*(a+_(m*h)))}let p=gi(n,r);({x_2:o,x_3:c}=d(p,o,c)),{x_2:s,x_3:l}=d(p,s,l);let v=a(s);return _(o*v)}let O={secretKey:f,publicKey:f,seed:f},k=e=>(e=e===void 0?l(f):e,Mn(e,O.seed,`seed`),e),A={randomSecretKey:k};return Object.freeze(O),Object.freeze(A),Object.freeze({keygen:ii(k,T),getSharedSecret:E,getPublicKey:T,scalarMult:C,scalarMultBase:w,utils:A,GuBytes:v.slice(),lengths:O})}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const bi=/* @__PURE__ */ BigInt(0),xi=/* @__PURE__ */ BigInt(1),Si=/* @__PURE__ */ BigInt(2),Ci=/* @__PURE__ */ BigInt(3),wi=/* @__PURE__ */ BigInt(5),Ti=/* @__PURE__ */ BigInt(8),Ei=/* @__PURE__ */ BigInt(`0x7fffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffed`),Di={p:Ei,n:BigInt(`0x1000000000000000000000000000000014def9dea2f79cd65812631a5cf5d3ed`),h:Ti,a:BigInt(`0x7fffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffec`),d:BigInt(`0x52036cee2b6ffe738cc740797779e89800700a4d4141d8ab75eb4dca135978a3`),Gx:BigInt(`0x216936d3cd6e53fec0a4e231fdd6dc5c692cc7609525a7b2c9562d608f25d51a`),Gy:BigInt(`0x6666666666666666666666666666666666666666666666666666666666666658`)};function Oi(e){let t=BigInt(10),n=BigInt(20),r=BigInt(40),i=BigInt(80),a=Ei,o=e*e%a*e%a,s=yr(yr(o,Si,a)*o%a,xi,a)*e%a,c=yr(s,wi,a)*s%a,l=yr(c,t,a)*c%a,u=yr(l,n,a)*l%a,d=yr(u,r,a)*u%a;return{pow_p_5_8:yr(yr(yr(yr(d,i,a)*d%a,i,a)*d%a,t,a)*c%a,Si,a)*e%a,b2:o}}function ki(e){return e[0]&=248,e[31]&=127,e[31]|=64,e}const Ai=/* @__PURE__ */ BigInt(`19681161376707505956807079304988542015446066515923890162744021073123829784752`);function ji(e,t){let n=Ei,r=_r(t*t*t,n),i=Oi(e*_r(r*r*t,n)).pow_p_5_8,a=_r(e*r*i,n),o=_r(t*a*a,n),s=a,c=_r(a*Ai,n),l=o===e,u=o===_r(-e,n),d=o===_r(-e*Ai,n);return l&&(a=s),(u||d)&&(a=c),Or(a,n)&&(a=_r(-a,n)),{isValid:l||u,value:a}}const Mi=/* @__PURE__ */ di(Di,{uvRatio:ji}),Ni=Mi.Fp;function Pi(e){let{y:t}=e;return Ni.toBytes(Ni.div(xi+t,xi-t))}function Fi(e){let t=Mi.Fp.BYTES;return ie(e,t),ki(An(e.subarray(0,t))).subarray(0,t)}function Ii(e){return fi(Mi,An,Object.assign({adjustScalarBytes:ki,toMontgomery:Pi,toMontgomerySecret:Fi,zip215:!0},e))}const Li=/* @__PURE__ */ Ii({}),Ri=/* @__PURE__ */ (()=>{let e=Ei,t=t=>{let{pow_p_5_8:n,b2:r}=Oi(t);return _r(yr(n,Ci,e)*r,e)};return yi({P:e,type:`x25519`,powPminus2:t,adjustScalarBytes:ki,scalarMultBase:n=>{let r=_r(n,Mi.Fn.ORDER);if(r===bi)return bi;let i=Mi.BASE.multiply(r);return _r((i.Z+i.Y)*t(_r(i.Z-i.Y,e)),e)}})})(),zi=/* @__PURE__ */ new Set;function Bi(e){if(e.length!==32)return Zi(`has ${e.length} bytes, not 32`);let t=K(e);if(zi.has(t))return null;let n=Vi(e);return n===null?(zi.size>=1e4&&zi.clear(),zi.add(t),null):n}function Vi(e){let t=Xi(e);return t===null?Zi(`is not the canonical encoding of a point`):t.isSmallOrder()?Zi(`is of small order`):t.isTorsionFree()?null:Zi(`has a torsion component`)}function Hi(e){let t=Bi(e);if(t!==null)throw t;return Li.utils.toMontgomery(e)}function Ui(e){return Xi(e.subarray(0,32))?.isTorsionFree()??!1}function Wi(e){return e.length===64&&qi(e,32,Gi,255)&&qi(e,0,Ki,127)&&!Ji(e)}const Gi=Uint8Array.from([237,211,245,92,26,99,18,88,214,156,247,162,222,249,222,20,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,16]),Ki=Uint8Array.from([237,...Array(30).fill(255),127]);function qi(e,t,n,r){for(let i=31;i>=0;i--){let a=e[t+i]&(i===31?r:255);if(a!==n[i])return a<n[i]}return!1}function Ji(e){return e[31]&128?Yi(e,1,0,0)||Yi(e,236,255,127):!1}function Yi(e,t,n,r){if(e[0]!==t||(e[31]&127)!==r)return!1;for(let t=1;t<31;t++)if(e[t]!==n)return!1;return!0}function Xi(e){try{return Li.Point.fromBytes(e,!1)}catch{return null}}function Zi(e){return new q(`BAD_KEY`,`this Ed25519 public key ${e}`)}const Qi={sha256:e=>kn(e),sha256Into:(e,t,n)=>t.set(kn(e),n),createSigner:$i,createVerifier:ea};function $i(e){if(e.length!==32)throw new q(`BAD_SEED`,`a seed has 32 bytes`);let t=Uint8Array.from(e);return{publicKey:Li.getPublicKey(t),sign:e=>Li.sign(e,t),agree:e=>Ri.getSharedSecret(Li.utils.toMontgomerySecret(t),Hi(e))}}function ea(e){let t=Bi(e);if(t!==null)throw t;let n=Uint8Array.from(e);return{publicKey:n,verify:(e,t)=>Wi(t)&&Li.verify(t,e,n,{zip215:!1})&&Ui(t)}}const ta=xe(`CONFIG_FIELD`);function na(e,...t){let n=Object.entries(e);return(r,i)=>{if(typeof r!=`object`||!r||Array.isArray(r))throw ta(`${i} is an object`);let a=Object.keys(r),o=a.find(t=>!Object.hasOwn(e,t));if(o!==void 0){let e=JSON.stringify(o.slice(0,64));throw ta(`${i} has an unknown field ${e}`)}let s=r,c=n.filter(([e])=>!t.includes(e)||s[e]!==void 0),l=c.find(([e])=>!a.includes(e));if(l!==void 0)throw ta(`${i} lacks the field ${l[0]}`);return Object.fromEntries(c.map(([e,t])=>[e,t(s[e],e)]))}}const ra=(e,t)=>(n,r)=>{let i=e(n,r);return t(i),i},ia=(e,t)=>(n,r)=>{if(!Array.isArray(n))throw ta(`${r} is a list`);return n.map(n=>e(n,t??r))},aa=(e,t)=>(n,r)=>{if(Number.isInteger(n)&&n>=e&&n<=t)return n;let i=e===t?`${e}`:`an integer from ${e} to ${t}`;throw ta(`${r} is ${i}`)},oa=(...e)=>(t,n)=>{let r=e.find(e=>e===t);if(r!==void 0)return r;throw ta(`${n} is ${e.map(e=>JSON.stringify(e)).join(` or `)}`)},sa=e=>e,ca=na({version:sa,channel:sa,createdMs:sa,batch:sa,raft:sa,policies:na({}),members:ia(na({id:sa,name:sa,key:(e,t)=>{if(typeof e==`string`)return e;throw ta(`${t} is a text`)},role:sa}),`member`),nextMemberId:sa,outgoing:sa}),la=[`state`,`watch`,`configure`,`any`],ua=e=>nt(e)||la.includes(e),da=e=>typeof e==`object`&&!!e&&e.version===1;function fa(e){let{version:t,members:n,nextMemberId:r,raft:i,...a}=ca(e,`configuration`);return{...a,version:2,frozen:!1,raft:ma(i),nextNodeId:r,members:n.map(({name:e,key:t,role:n})=>({name:e,key:t,role:n})).sort((e,t)=>String(e.name)<String(t.name)?-1:1),nodes:n.map(({id:e,name:t,key:n,role:r})=>({id:e,name:t,key:n,directory:pa(n),votes:r===`voter`}))}}function pa(e){let t=J(Ke(e)),n=new DataView(t.buffer,t.byteOffset,t.length);return n.getUint32(0)%2**21*2**32+n.getUint32(4)||1}function ma(e){let{tickMs:t,electionTicks:n,heartbeatTicks:r,...i}=Object(e);if(![t,n,r].every(e=>Number.isSafeInteger(e)&&e>0)||r>=n)return e;let a=ha(10,t,5e3),o=Math.max(2,Math.ceil(100/a)),s=ha(o,n,Math.floor(6e4/a)),c=Math.min(r,s-1);return{...i,tickMs:a,electionTicks:s,heartbeatTicks:c}}const ha=(e,t,n)=>Math.min(Math.max(t,e),n),ga=xe(`CONFIG_NOT_JSON`),_a={maxTransactions:2e3,preferredBytes:524288,maxTransactionBytes:262144,timeoutMs:100},va={tickMs:100,electionTicks:10,heartbeatTicks:2},ya=57344,ba=2**31-1,xa=6e4;function Sa(e){return Math.max(e.preferredBytes,e.maxTransactionBytes+5)}function Ca(e,t=[],n){let r=X(wa({approvals:t,config:e,...n&&{recovered:n}}));return J(ka(r)),r}const wa=e=>Ht(e);function Ta(e){let{version:t,channel:n,createdMs:r,frozen:i,removed:a,members:o,batch:s,raft:c,policies:l}=e,u={version:t,channel:n,createdMs:r,frozen:i,members:o,batch:s,raft:c,policies:l};return a===void 0?u:{...u,removed:a}}const Ea=e=>wa(Ta(e)),Da=(e,t)=>Ea(e)===Ea(t),Oa=(e,t)=>wa(e)===wa(t);function ka(e){if(e.length>65536)return ga(`a configuration has at most 65536 bytes`);let t;try{t=JSON.parse(Te(e)??``)}catch{return ga(`a configuration is one JSON document in UTF-8`)}let n=da(t),r=Se(()=>n?Ya(t):qa(t,`document`));return r instanceof q||Z(X(wa(n?t:r)),e)?r:new q(`CONFIG_NOT_CANONICAL`,`a configuration is canonical JSON (RFC 8785)`)}function Aa(e){return Se(()=>{let t=Va(ja(e),`configuration`),{length:n}=Ea(t);if(n<=ya)return t;throw new q(`CONFIG_LIMITS`,`the settings have ${n} bytes; at most ${ya} are allowed, enough for some 900 writers`)})}function ja(e){if(Array.isArray(e))return e.toSorted((e,t)=>Ma(e)<Ma(t)?-1:1);if(typeof e!=`object`||!e)return e;let t=Object.entries(e).map(([e,t])=>[e,ja(t)]);return Object.fromEntries(t)}function Ma(e){let{name:t,key:n=e}=Object(e),r=t??n;return typeof r==`string`?r:``}const Na=e=>(t,n)=>{if(typeof t==`string`&&e(t))return t;throw ta(`${n} is not a valid name`)},Pa=e=>{if(typeof e!=`string`)throw new q(`BAD_KEY`,`a key is a text`);return J(Ke(e)),e},Fa=(e,t)=>{let n=Pa(e,t),r=Bi(J(Ke(n)));if(r!==null)throw r;return n};function Ia({tickMs:e,electionTicks:t,heartbeatTicks:n}){if(t<=n)throw ta(`electionTicks is above heartbeatTicks, so that a heartbeat can arrive before`);let r=e*t;if(!(r>=100&&r<=xa))throw ta(`the election timeout, tickMs times electionTicks, is ${`from 100 to ${xa} ms`}, not ${r} ms`)}function La({keys:e,required:t}){Xa(e,`administrator`),$a(e.length>0,`at least one administrator has a key`),aa(1,e.length)(t,`required`)}function Ra({keys:e}){Xa(e,`writer`),$a(e.length>0,`at least one writer has a key; "frozen" ends all writing`)}const za=e=>({version:aa(2,2),channel:Na(e),createdMs:aa(0,0xe677d21fdbff),frozen:oa(!0,!1),removed:oa(!0),members:ia(na({name:Na(e),key:Fa,role:oa(`voter`,`learner`)}),`member`),batch:na({maxTransactions:aa(1,Ve),preferredBytes:aa(1,Be),maxTransactionBytes:aa(5,Be),timeoutMs:aa(1,ba)}),raft:ra(na({heartbeatTicks:aa(1,5999),tickMs:aa(10,5e3),electionTicks:aa(2,6e3)}),Ia),policies:na({admins:ra(na({keys:ia(Fa),required:aa(1,2**53-1)}),La),writers:ra(na({keys:ia(Pa)}),Ra)},`admins`,`writers`)});function Ba({members:e,batch:t}){Za(e);let n=206+Sa(t);if(!(n<=655360))throw new q(`CONFIG_LIMITS`,`the largest block could have ${n} bytes; at most ${Be} are allowed`)}const Va=ra(na(za(nt),`removed`),Ba),Ha=aa(1,Ue),Ua=e=>ra(na({...za(e),nodes:ia(na({id:Ha,name:Na(e),key:Fa,directory:aa(1,2**53-1),votes:oa(!0,!1)}),`node`),nextNodeId:aa(2,Ue),outgoing:ia(Ha)},`removed`),e=>{Ba(e),Qa(e)}),Wa=/* @__PURE__ */ RegExp(`^[0-9a-f]{128}$`),Ga=ra(ia(na({key:Fa,signature:e=>{if(typeof e==`string`&&Wa.test(e))return e;throw ta(`a signature is 64 bytes in hex`)}}),`approval`),e=>{let t=e.map(({key:e})=>e),n=to(t);if(n!==void 0)throw ta(`${n} has approved the change twice`);if(!eo(t))throw ta(`approvals are sorted by key, each key once`)}),Ka=({signature:e})=>Fe(e),qa=na({approvals:Ga,config:Ua(nt),recovered:oa(!0)},`recovered`),Ja=Ua(ua);function Ya(e){let t=fa(e),n=Ja({...t,outgoing:[]},`configuration`),r=ia(Ha)(t.outgoing,`outgoing`);return $a(eo(r)&&r.every(e=>e<n.nextNodeId),`outgoing is sorted, each id once, below nextMemberId`),{approvals:[],config:{...n,outgoing:r},isFirstVersion:!0}}function Xa(e,t){let n=to(e);$a(n===void 0,`the ${t}'s key ${n} is there twice`),$a(eo(e),`keys of ${t}s are sorted`)}function Za(e){let t=e.map(e=>e.name),n=to(t);$a(n===void 0,`the member ${n} is there twice`),$a(eo(t),`members are sorted by name`);let r=to(e.map(e=>e.key)),i=e.filter(e=>e.key===r).map(({name:e})=>e);$a(r===void 0,`${i.join(` and `)} have the same key`),$a(e.some(e=>e.role===`voter`),`at least one member is a voter`)}function Qa({members:e,nodes:t,outgoing:n,nextNodeId:r}){let i=t.map(e=>e.id);$a(eo(i),`nodes are sorted by id, each id once`),$a(eo(n),`outgoing is sorted, each id once`),$a(i.every(e=>e<r),`ids lie below nextNodeId`),$a(n.every(e=>i.includes(e)),`outgoing voters are nodes`),$a(t.some(e=>e.votes),`at least one node votes`),$a(no(t.map(e=>e.directory)),`each node has a directory of its own`);let a=new Map(e.map(e=>[e.name,e.key]));for(let e of t){let t=a.get(e.name)??e.key;$a(t===e.key,`the key of ${e.name} cannot be changed: remove this member first, and add it again with its new key and an empty data directory`),a.set(e.name,t)}$a(no([...a.values()]),`no two orderers have the same key`)}function $a(e,t){if(!e)throw new q(`CONFIG_MEMBERS`,t)}function eo(e){return e.every((t,n)=>n===0||e[n-1]<t)}function to(e){let t=/* @__PURE__ */ new Set;return e.find(e=>t.size===t.add(e).size)}function no(e){return new Set(e).size===e.length}const ro=xe(`CONFIG_CHANGE`),io=({nodes:e})=>e.filter(e=>e.votes);function ao({nodes:e,outgoing:t}){return e.filter(e=>e.votes||t.includes(e.id))}function oo({nodes:e},t){return e.find(e=>e.id===t)?.name??null}function so({nodes:e},t){return e.findLast(e=>e.name===t)}function co(e,t){return so(e,t.name)===t&&e.members.some(({name:e})=>e===t.name)}const lo=e=>e.map(e=>e.id);function uo(e,{name:t,directory:n}){let r=ao(e).find(e=>e.name===t)??e.nodes.find(e=>e.name===t);if(r===void 0)throw ro(`its newest configuration has no node of ${t}`);if(e.outgoing.length>0)throw ro(`an exchange of voters is finished first`);let i={id:e.nextNodeId,name:r.name,key:r.key,directory:n,votes:!0};return{...e,nodes:[...e.nodes.map(e=>({...e,votes:!1})),i],nextNodeId:i.id+1,outgoing:lo(io(e))}}function fo(e,t){let[n]=io(t);if(n===void 0)return ro(`one node votes after a recovery`);let r=Se(()=>uo(e,n));return r instanceof q?r:Oa(r,t)?null:ro(`a recovery changes nothing but the voters`)}function po(e){let t=e.nodes.filter(t=>t.votes||co(e,t));return{...e,nodes:t,outgoing:[]}}const mo=({members:e})=>e.filter(({role:e})=>e===`voter`).map(({name:e})=>e);function ho(e,t){if(t.channel!==e.channel||t.createdMs!==e.createdMs)return ro(`channel and createdMs never change`);if(Oa(t,e))return ro(`the configuration is the one already in force`);if(e.outgoing.length>0)return Oa(t,po(e))?null:ro(`while voters are exchanged, the exchange is finished first`);if(!Da(e,t)){if(e.removed===!0&&!go(e,t))return ro(`a channel that was removed stays removed: its members can only leave it`);let{nodes:n,nextNodeId:r,outgoing:i}=e;return Oa({...t,nodes:n,nextNodeId:r,outgoing:i},t)?null:ro(`a change of settings leaves the nodes as they are`)}return _o(e,t)??vo(e,t)}function go(e,t){let n=e.members.filter(({name:e})=>t.members.some(t=>t.name===e));return Da({...e,members:n},t)}function _o(e,t){let n=t.nodes.filter(({id:t})=>t>=e.nextNodeId);if(t.nextNodeId!==e.nextNodeId+n.length)return ro(`ids are given one after the other`);for(let r of t.nodes){let i=e.nodes.find(({id:e})=>e===r.id);if(i===void 0&&!n.includes(r))return ro(`node id ${r.id} was used before; ids are never reused`);if(!(i===void 0||i.name===r.name&&i.directory===r.directory))return ro(`node ${r.id} is that of ${i.name} and its data directory`);if(i===void 0&&(r.votes||!co(t,r)))return ro(`node ${r.id} is new: it fills a member and has no vote yet`)}return e.nodes.filter(({id:e})=>!t.nodes.some(t=>t.id===e)).every(e=>!e.votes&&!co(t,e))?null:ro(`a node is dropped only without a vote and without a member`)}function vo(e,t){let[n,r]=[lo(io(e)),lo(io(t))];if(t.outgoing.length===0)return yo(n,r)?null:ro("a change of voters names the previous ones in `outgoing`");if(!yo(n,t.outgoing))return ro("`outgoing` names exactly the previous voters");if(!yo(lo(e.nodes),lo(t.nodes)))return ro(`no node comes or goes while voters change`);let i=Math.min(n.length,mo(t).length);return r.length>=i?null:ro(`at least ${i} nodes vote`)}const yo=(e,t)=>e.length===t.length&&e.every((e,n)=>e===t[n]),bo=xe(`CONFIG_APPROVAL`),xo=X(`cairn-config-v1\0`),So=X(`cairn-lost-v1\0`),Co=X(`cairn-recover-v1\0`);function wo(e,{channelId:t,settledBy:n},r){let i=e.sha256(X(Ea(r)));return ge(xo,t,n,i)}function To(e,t,n,r){return Eo(t,wo(e,n,r))}const Eo=(e,t)=>({key:Ge(e.publicKey),signature:K(e.sign(t))});function Do(e,{replaced:t,directory:n}){return new Vt().put(So).put(e).u32(t).u64(n).finish()}function Oo(e){let{channelId:t,previousHash:n,orderer:r}=e;return ge(Co,t,n,X(r))}function ko(e,t,n,r){return jo(e,No(t,t),r,Oo(n))}function Ao(e,t,{config:n,settledBy:r},{settings:i,approvals:a}){let o=wo(e,{channelId:t,settledBy:r},i);return jo(e,No(n,i),a,o)}function jo(e,t,n,r){let i=n.find(({key:e})=>!t.some(({keys:t})=>t.includes(e)));if(i!==void 0)return bo(`${i.key} signed the change and is not an administrator's key`);let a=t.map(e=>Fo(e,n)).find(e=>e!==null);return a===void 0?Lo(e,n,()=>r):bo(a)}function Mo(e,t,n,{config:r,approvals:i}){if(!Da(n.config,r))return Ao(e,t,n,{settings:r,approvals:i});let a=r.nodes.filter(({id:e})=>e>=n.config.nextNodeId);return i.length===a.length&&a.every(e=>i.some(({key:t})=>t===e.key))?Lo(e,i,({key:e})=>{let r=a.find(t=>t.key===e);return Do(t,{replaced:Io(n,r),directory:r.directory})}):bo(`each new node is approved by its own orderer, and nothing else`)}function No({policies:{admins:e}},{policies:{admins:t}}){let n=e?.required===t?.required&&e?.keys.join()===t?.keys.join();return[...e===void 0?[]:[{...e,isNew:!1}],...t===void 0||n?[]:[{...t,isNew:!0}]]}function Po(e,t){return[...new Set(No(e,t).flatMap(({keys:e})=>e))]}function Fo({keys:e,required:t,isNew:n},r){let i=e.filter(e=>!r.some(t=>t.key===e)),a=e.length-i.length;if(a>=t)return null;let o=i.length-5,s=i.slice(0,5).join(`, `),c=o>0?`${s} and ${o} others`:s;return`${n?`the new policy takes effect only if its own administrators sign the change`:`administrators have to sign the change`}: ${a} of ${t} signatures are there, missing are those of ${c}`}const Io=({config:e},{name:t})=>so(e,t)?.id??0;function Lo(e,t,n){for(let r of t)if(!It(e,r.key).verify(n(r),Ka(r)))return bo(`the signature of ${r.key} is not one of this change`);return null}const Ro=X(tt);function zo(e,t,n,r){Y(t>=0&&t<=n&&n<=e.length,`a body lies within its buffer`);let i=Vo(r,n-t);if(i!==null)return i;let a={bytes:e,count:r,starts:new Uint32Array(r),ends:new Uint32Array(r),idStarts:new Uint32Array(r),idLengths:new Uint8Array(r),ids:void 0,idOrder:void 0},o=t;for(let t=0;t<r;t++){let r=o+5;if(r>n)return Xo();let i=r+De(e,o),s=Bo(e,r,i,n);if(s!==null)return s;a.starts[t]=r,a.ends[t]=i,a.idStarts[t]=r+3,a.idLengths[t]=e[r+2],o=i}return o===n?a:new q(`BODY_TRAILING_BYTES`,`bytes follow the last transaction`)}function Bo(e,t,n,r){return n>r?Xo():e[t-1]===0?Et(e,t,n):new q(`TX_PREFIX`,`a transaction in a body is preceded by 0x00`)}function Vo(e,t){return!Number.isInteger(e)||e<1||e>5e3?new q(`BODY_COUNT`,`a body has ${`1 to ${Ve}`} transactions, not ${e}`):t<e*10?Xo():null}function Ho(e,t,n,r){let i=0;for(let a=t;a<n&&i<=r;i++)a+=5,a<=n&&(a+=De(e,a-5));return i}function Uo(e,t){return Y(t>=0&&t<e.count,`a transaction index lies within its body`),Ee(e.bytes,e.idStarts[t],e.idLengths[t])}function Wo(e){return e.ids??=Array.from({length:e.count},(t,n)=>Uo(e,n)),e.ids}function Go(e){return e.idOrder??=Zo(e),e.idOrder}function Ko(e,t){return Y(t>=0&&t<e.count,`a transaction index lies within its body`),Dt(e.bytes,e.starts[t],e.ends[t])}function qo(e){for(let t=0;t<e.count;t++)if(Jo(e,t))return!0;return!1}function Jo({bytes:e,idStarts:t,idLengths:n},r){let{length:i}=Ro;return n[r]<i?!1:Ne(e,t[r],i,Ro,0,i)===0}function Yo(e){if(Go(e).isDistinct)return null;let t=/* @__PURE__ */ new Set;for(let n of Wo(e)){if(t.has(n))return n;t.add(n)}return null}function Xo(){return new q(`TX_TRUNCATED`,`the bytes end inside a transaction`)}function Zo(e){let t=Uint32Array.from({length:e.count},(e,t)=>t),n=Qo(e),r=!0;return n||t.sort((t,n)=>{let i=$o(e,t,n);return i===0&&(r=!1),i}),{positions:t,isAscending:n,isDistinct:r}}function Qo(e){for(let t=1;t<e.count;t++)if($o(e,t-1,t)>=0)return!1;return!0}function $o({bytes:e,idStarts:t,idLengths:n},r,i){return Ne(e,t[r],n[r],e,t[i],n[i])}function es(e,t,n){let r=new Uint8Array(n.count*32);for(let i=0;i<n.count;i++){let a=t.subarray(n.starts[i]-1,n.ends[i]);e.sha256Into(a,r,i*32)}return r}function ts(e,t,n){if(Y(t.length===n*32,`leaves are 32 bytes each`),n===0)return mt(e.sha256(t));if(n===1)return mt(t.slice());let r=new Uint8Array(65+t.length);r[0]=1,r.set(t,65);let i=r.subarray(0,65);for(let t=n;t>1;t=t+1>>>1)ns(e,r,i,t);return mt(r.slice(65,97))}function ns(e,t,n,r){let i=r>>>1;for(let r=0;r<i;r++){let i=65+r*64;t.copyWithin(1,i,i+64),e.sha256Into(n,t,65+r*32)}if(r%2==0)return;let a=65+(r-1)*32;t.copyWithin(65+i*32,a,a+32)}function rs(e,t,n){return Y(t.length===32&&n.length===32,`tree nodes are hashes`),mt(e.sha256(ge(Uint8Array.of(1),t,n)))}function is(e,t){if(!ms(e)||!ms(t)||e>=t)throw gs();return os(e,t,({start:e,end:t})=>t-e===1).beside}function as(e,t){if(!ms(e)||!ms(t)||e<1||e>t)throw gs();let{beside:n,rest:r}=os(e-1,t,({end:t})=>t===e);return r.start>0?[r,...n]:n}function os(e,t,n){let r=[],i={start:0,end:t};for(;!n(i);){let{start:t,end:n}=i,a=t+ps(n-t),o=e>=a,[s,c]=[{start:t,end:a},{start:a,end:n}];r.unshift({...o?s:c,isBefore:o}),i=o?c:s}return{beside:r,rest:i}}function ss(e,t){let{leaf:n,index:r,treeSize:i,proof:a,root:o}=t;if(!ms(r)||!ms(i)||r>=i||![n,o,...a].every(hs))return!1;let s=is(r,i);return s.length===a.length&&Z(ls(e,n,s,a)[1],o)}function cs(e,t){let{leaf:n,index:r,treeSize:i,proof:a}=t;return ls(e,n,is(r,i),a)[0]}function ls(e,t,n,r){let[i,a]=[t,t];for(let[t,o]of r.entries()){let{isBefore:r}=n[t];r&&(i=rs(e,o,i)),a=r?rs(e,o,a):rs(e,a,o)}return[i,a]}function us(e,t){let n=fs(e,t,t.oldRoot);return n!==null&&Z(n[0],t.oldRoot)&&Z(n[1],t.newRoot)}function ds(e,t){let{oldSize:n,newSize:r,newRoot:i}=t,a=fs(e,t,n===r?i:null);return a!==null&&Z(a[1],i)?a[0]:null}function fs(e,{oldSize:t,newSize:n,proof:r,newRoot:i},a){if(!ms(t)||!ms(n)||t>n||t===0&&n>0)return null;let{beside:o,rest:s}=os(t-1,n,({end:e})=>e===t),c=s.start>0?r:a&&[a,...r],[l,...u]=c??[],d=u.length===o.length&&[i,...c??[]].every(hs);return l!==void 0&&d?ls(e,l,o,u):null}function ps(e){let t=1;for(;t*2<e;)t*=2;return t}function ms(e){return Number.isSafeInteger(e)&&e>=0}function hs(e){return e.length===32}function gs(){return new q(`BAD_PROOF_RANGE`,`the index or size lies outside the tree`)}const _s=/* @__PURE__ */ new Uint8Array(206);function vs({crypto:e,signer:t,header:n,parts:r}){Y(t===null==(n.number===0),`exactly block 0 is unsigned`);let i=ge(_s,...r);if(i.length>655360)throw Es(i.length);let a=Ho(i,206,i.length,Ve),o=J(zo(i,206,i.length,a)),s=es(e,i,o),c=ts(e,s,a),l=i.length-206;i.set(As({...n,transactionsRoot:c,transactionCount:a,bodyBytes:l}));let u=Ae(i,0,142),d=J(js(u)),f=Is(e,u);return t!==null&&i.set(t.sign(Ls(f)),142),{header:d,hash:f,signature:Ts(i),bytes:i,body:o,leaves:s}}function ys(e,t){if(t.length>655360)return Es(t.length);if(t.length<206)return new q(`HEADER_LENGTH`,`a block has at least 206 bytes`);let n=Ae(t,0,142),r=js(n);return r instanceof q?r:{header:r,hash:Is(e,n),signature:Ts(t)}}function bs(e,t){let{bodyBytes:n,transactionCount:r}=e.header;if(n!==t.length-206)return new q(`BLOCK_BODY_BYTES`,`the header says ${n} bytes of body, there are ${t.length-206}`);let i=zo(t,206,t.length,r);return i instanceof q?i:{...e,bytes:t,body:i,leaves:void 0}}function xs(e,t){let n=ys(e,t);return n instanceof q?n:bs(n,t)}function Ss(e,t){return t.leaves??=es(e,t.bytes,t.body),t.leaves}function Cs(e,t){return ts(e,Ss(e,t),t.body.count)}function ws(e,t){return t.verify(Ls(e.hash),e.signature)}function Ts(e){return Ae(e,142,206)}function Es(e){return new q(`BLOCK_TOO_LARGE`,`a block has at most ${Be} bytes, not ${e}`)}const Ds=Uint8Array.of(2),Os=X(`cairn-block-v1\0`),ks={version:0,kind:1,channelId:2,number:34,previousHash:42,transactionsRoot:74,transactionCount:106,bodyBytes:110,timestampMs:114,term:122,proposer:130,configNumber:134};Y(ks.configNumber+8===142,`the header layout fills the header`);function As(e){let t=new Vt(142).u8(1).u8(+(e.kind===`config`)).put(e.channelId).u64(e.number).put(e.previousHash).put(e.transactionsRoot).u32(e.transactionCount).u32(e.bodyBytes).u64(e.timestampMs).u64(e.term).u32(e.proposer).u64(e.configNumber).finish();return Y(t.length===142,`a hash in a header has 32 bytes`),t}function js(e){if(e.length!==142)return new q(`HEADER_LENGTH`,`a header has 142 bytes`);if(e[ks.version]!==1)return new q(`HEADER_VERSION`,`a header begins with version 0x01`);if(e[ks.kind]>1)return new q(`HEADER_KIND`,`the kind of a block is 0 (data) or 1 (config)`);let t=Ms(e);return Ns(t)??Ps(t)??t}function Ms(e){return{kind:e[ks.kind]===1?`config`:`data`,channelId:Fs(e,ks.channelId),number:je(e,ks.number),previousHash:Fs(e,ks.previousHash),transactionsRoot:Fs(e,ks.transactionsRoot),transactionCount:De(e,ks.transactionCount),bodyBytes:De(e,ks.bodyBytes),timestampMs:je(e,ks.timestampMs),term:je(e,ks.term),proposer:De(e,ks.proposer),configNumber:je(e,ks.configNumber)}}function Ns(e){let{number:t,term:n,configNumber:r,timestampMs:i}=e;return Number.isSafeInteger(t)&&Number.isSafeInteger(n)&&Number.isSafeInteger(r)&&i<=0xe677d21fdbff?null:new q(`HEADER_NUMBER_RANGE`,`number, term and configNumber lie below 2^53 and timestampMs before the year 10000`)}function Ps({kind:e,transactionCount:t}){return t<1?new q(`HEADER_COUNT`,`there are no empty blocks`):e===`data`||t===1?null:new q(`HEADER_CONFIG_COUNT`,`a config block holds exactly one transaction`)}function Fs(e,t){return mt(Ae(e,t,t+32))}function Is(e,t){return Y(t.length===142,`a block hash is taken of exactly one header`),mt(e.sha256(ge(Ds,t)))}const Ls=e=>ge(Os,e),Rs=Uint8Array.of(0);function zs(e,t){return Y(t.length===32,`the entries of a tree are block hashes`),mt(e.sha256(ge(Rs,t)))}function Bs(e,t,n){return qs(e,Ws(e,t,{start:0,end:n}))}function Vs(e,t,n,r){return is(n,r).map(n=>Us(e,t,n))}function Hs(e,t,n,r){return n===0?[]:as(n,r).map(n=>Us(e,t,n))}function Us(e,t,n){return qs(e,Ws(e,t,n))}function Ws(e,t,n){let r=[],{start:i}=n;for(;i<n.end;){let a=Gs(n.end-i);r.push(Ks(e,t,i,a)),i+=2**a}return r}function Gs(e){let t=0;for(;2**(t+1)<=e;)t++;return t}function Ks(e,t,n,r){let i=Math.floor(r/8),a=2**(r%8),o=n/2**(i*8);return Y(Number.isInteger(o),`a complete subtree begins at a multiple of its size`),ts(e,t(i,o,a),a)}function qs(e,t){return t.length===0?mt(e.sha256(/* @__PURE__ */ new Uint8Array)):t.reduceRight((t,n)=>rs(e,n,t))}function Js({level:e,index:t,width:n}){let r=String(t),i=r.padStart(Math.ceil(r.length/3)*3,`0`).match(/\d{3}/g);return`tile/${e}/${i.map((e,t)=>t<i.length-1?`x${e}`:e).join(`/`)}${n===256?``:`.p/${n}`}`}function Ys(e,{level:t,index:n}){let r=Math.floor(e/256**(t===`entries`?0:t));return Math.max(0,Math.min(256,r-n*256))}function Xs(e,t){return e.length===t*34?Array.from({length:t},(t,n)=>e.subarray(n*34+2,(n+1)*34)):null}const Zs=xe(`BAD_NOTE`,`this is not a signed note: `),Qs={log:1,cosignature:4},$s=/[^\n -\ud7ff\ue000-\u{10ffff}]/u,ec=String.raw`[^\s\u0085+]+`,tc=RegExp(`^${ec}$`,`u`),nc=RegExp(`^\u2014 (${ec}) ([A-Za-z0-9+/]+=*)$`,`u`),rc=RegExp(`^[^\\s\u2014]{1,6} ${ec} [A-Za-z0-9+/]+=*$`,`u`);function ic(e){return`${e.replace(/^\ufeff/,``).replace(/\r\n?/g,`
-`).replace(/[ \t]+$/gm,``).replace(/^\n+|\n+$/g,``)}\n`}function ac(e){if(e.length>131072)return Zs(`it has over 131072 characters`);if($s.test(e))return Zs(`it contains a character that no text has`);let t=e.lastIndexOf(`
-
-`);if(t<1)return Zs(`no empty line separates the text from its signatures`);if(!e.endsWith(`
-`))return Zs(`its last line is cut off`);let n=e.slice(t+2,-1).split(`
-`);return n.length>1e3?Zs(`it has over 1000 signatures`):Se(()=>({text:e.slice(0,t+1),signatures:n.map(oc)}))}function oc(e){let[,t,n]=nc.exec(e)??[];if(rc.test(e))throw Zs(`another character stands for the dash before a signature. Its text was changed or not saved as UTF-8`);if(t===void 0||n===void 0||n.length>8192)throw Zs(`"${e.slice(0,40)}" is not a line with a signature`);let r=sc(n);if(r===null||r.length<=4)throw Zs(`the signature of ${t.slice(0,100)} is not in base64`);return{name:t,keyId:r.subarray(0,4),signature:r.subarray(4)}}function sc(e){let t=Se(()=>ze(e));return t instanceof q?null:t}function cc(e){let t=e.slice(0,64).map(sc);return t.length<=63&&t.every(e=>e?.length===32)?t:null}function lc({text:e,signatures:t}){return`${e}\n${t.map(uc).join(``)}`}function uc({name:e,keyId:t,signature:n}){return`\u2014 ${e} ${Re(ge(t,n))}\n`}function dc(e,{name:t,type:n,publicKey:r}){return e.sha256(ge(X(`${t}\n`),Uint8Array.of(n),r)).subarray(0,4)}function fc(e,t){let n=Re(ge(Uint8Array.of(t.type),t.publicKey));return`${t.name}+${K(dc(e,t))}+${n}`}function pc(e,t){let[n=``,r=``,...i]=t.split(`+`),a=sc(i.join(`+`));if(a===null||a.length!==33||!tc.test(n))return new q(`BAD_KEY`,`a key is written as name+id+base64 (C2SP signed-note)`);let o={name:n,type:a[0],publicKey:a.subarray(1)};return K(dc(e,o))===r?o:new q(`BAD_KEY`,`the id of the key of ${n.slice(0,100)} is not its own`)}const mc=xe(`BAD_CHECKPOINT`,`this is not a checkpoint of Cairn: `),hc=/^cairn\/([a-z][a-z0-9-]{0,62})\/([0-9a-f]{64})$/,gc=({channel:e,history:t})=>`cairn/${e}/${K(t)}`;function _c(e){let[,t,n]=hc.exec(e)??[];return t===void 0||n===void 0?mc(`its first line is not cairn/<channel>/<block hash>`):{channel:t,history:mt(Fe(n))}}const vc=e=>`cairn/${e}`,yc=e=>/^cairn\/[^/]+$/.test(e);function bc({origin:e,size:t,root:n}){return`${e}\n${t}\n${Re(n)}\n`}function xc(e){let[t=``,n=``,r=``,...i]=e.split(`
-`),a=pt(n),o=sc(r);return t===``||i.length!==1||i[0]!==``?mc(`its text has three lines: origin, size and root`):Number.isSafeInteger(a)?o?.length===32?{origin:t,size:a,root:mt(o)}:mc(`its third line is not a root in base64`):mc(`its second line is not a size`)}function Sc(e){let t=ac(e);if(t instanceof q)return t;let n=xc(t.text);return n instanceof q?n:{...n,...t}}function Cc(e,t){return X(`cosignature/v1\ntime ${t}\n${bc(e)}`)}function wc(e,t,{timeS:n,signature:r}){return e.verify(Cc(t,n),r)}function Tc(e,t,n){let r=[];for(let{name:i,verifier:a}of n){let{publicKey:n}=a;if(r.some(e=>Z(e.publicKey,n)))continue;let o=dc(e,{name:i,type:Qs.cosignature,publicKey:n}),s=t.signatures.find(e=>e.name===i&&Z(e.keyId,o));if(s===void 0)continue;let c=Ec(s,n);if(c===null||!wc(a,t,c))return new q(`BAD_COSIGNATURE`,`the signature of ${i} does not verify`);r.push(c)}return r}function Ec({name:e,signature:t},n){if(t.length!==72)return null;let r=je(t,0);return Number.isNaN(r)?null:{name:e,publicKey:n,timeS:r,signature:t.subarray(8)}}function Dc(e){let t=e.indexOf(`
-
-`),[n=``,...r]=e.slice(0,Math.max(t,0)).split(`
-`),i=pt(/^old (.*)$/.exec(n)?.[1]??``),a=cc(r);if(!Number.isSafeInteger(i)||a===null)return new q(`BAD_CHECKPOINT`,"an update begins with `old`, a size and hashes");let o=Sc(e.slice(t+2));return o instanceof q?o:{oldSize:i,consistency:a,checkpoint:o}}var Oc=class extends q{evidence;constructor(e,t){let n=`that differ within the first ${t.first.size} blocks`;super(`TWO_HISTORIES`,`a majority of its voters signed two histories ${n}. Keep the evidence`),this.evidence=kc(e,t)}};function kc(e,t){let{cosigners:n,first:r,second:i,otherRoot:a,consistency:o}=t,s=n.map(({name:t,verifier:n})=>Ac(e,t,n.publicKey)),c=o.map(e=>`${Re(e)}\n`);return`${`cairn/evidence@v1\nfork\n${s.join(``)}root ${Re(a)}\n${c.join(``)}`}\n${lc(r)}\n${lc(i)}`}function Ac(e,t,n){let r=Qs.cosignature;return`key ${fc(e,{name:t,type:r,publicKey:n})}\n`}const jc=`c2sp.org/tlog-proof@v1`,Mc=16777216;function Nc(e,t){let{number:n,inclusion:r,checkpoint:i,content:a}=t,o=Hc(a),s=zc(e,o,i.signatures),c=ge(Uint8Array.of(Rc[a.kind]),s,o),l=r.map(e=>`${Re(e)}\n`).join(``);return`${jc}\nextra ${Re(c)}\nindex ${n}\n${l}\n${lc(i)}`}const Pc=`Get the file again, as an attachment`,Fc=e=>new q(`BAD_PROOF`,`this is no whole proof of Cairn: ${e}. ${Pc}`),Ic=(e,t)=>Se(()=>Lc(e,t));function Lc(e,t){if(t.length>Mc)throw Fc(`it has over ${Mc} characters`);let n=ic(t),r=n.indexOf(`
-
-`),[i,a=``,o=``,...s]=n.slice(0,Math.max(r,0)).split(`
-`);if(i!==jc)throw Fc(`it does not begin with the line ${jc}, or has no empty line`);let c=pt(/^index (.*)$/.exec(o)?.[1]??``);if(!a.startsWith(`extra `)||!Number.isSafeInteger(c))throw Fc("its second and third line are not `extra` with data and `index` with a number");let l=cc(s);if(l===null)throw Fc("a line between `index` and the checkpoint is not a hash in base64");let u=Sc(n.slice(r+2));if(u instanceof q){let{code:e,message:t}=u;throw new q(e,`it is cut off or was changed: ${t}. ${Pc}`)}return{number:c,inclusion:l,checkpoint:u,content:Bc(e,sc(a.slice(6))??/* @__PURE__ */ new Uint8Array,u)}}const Rc={transaction:1,config:2,header:3};function zc(e,t,n){let r=X(n.filter(({name:e})=>e.startsWith(`cairn/`)).map(uc).join(``));return e.sha256(ge(t,r)).subarray(0,4)}function Bc(e,t,{signatures:n}){let{take:r,u8:i}=Vc(t),[a,o,s]=[i(),r(4),r()];if(Z(o,zc(e,s,n)))return Uc(a,s);throw Fc("the data after `extra`, or a line with a signature, is damaged or missing")}function Vc(e){let t=0,n=(n=e.length-t)=>{if(t+n>e.length)throw Fc("the data after `extra` is cut off");return t+=n,Ae(e,t-n,t)};return{take:n,u8:()=>n(1)[0],u32:()=>De(n(4),0)}}function Hc(e){if(e.kind===`config`)return e.block;if(Y(e.header.length===142,`a proof contains one whole header`),e.kind===`header`)return e.header;let{header:t,position:n,path:r,handovers:i,transaction:a}=e,o=new Vt().put(t).u32(n).u8(r.length);for(let e of r)o.put(e);o.u8(i.length);for(let e of i.map(X))o.u32(e.length).put(e);return a!==null&&o.put(a),o.finish()}function Uc(e,t){if(e===Rc.transaction)return Wc(t);if(e===Rc.config&&t.length<=655360)return{kind:`config`,block:t};if(e===Rc.header&&t.length===142)return{kind:`header`,header:t};throw Fc("the data after `extra` is not what Cairn writes")}function Wc(e){let t=Vc(e),n=t.take(142),r=t.u32(),i=Array.from({length:t.u8()},()=>mt(t.take(32))),a=Array.from({length:t.u8()},()=>{let e=Te(t.take(t.u32()));if(e)return e;throw Fc("a handover in the data after `extra` is no text")}),o=t.take();return{kind:`transaction`,header:n,position:r,path:i,handovers:a,transaction:o.length===0?null:o}}const Gc=e=>Math.floor(e/2)+1;function Kc(e){let t=e.nodes.filter(({id:t})=>e.outgoing.includes(t));return t.length===0?[io(e)]:[io(e),t]}const qc=(e,t)=>Jc(e,t)>=Gc(e.length);function Jc(e,t){return[...new Set(e.map(({key:e})=>e))].map(e=>J(Ke(e))).filter(e=>t.some(({publicKey:t})=>Z(e,t))).length}const Yc=ft(0);function Xc(e){let{channel:t,createdMs:n,members:r,batch:i,raft:a,policies:o={}}=e;return J(Aa({version:2,channel:t,createdMs:n,frozen:!1,members:r.map(({name:e,key:t,role:n})=>({name:e,key:t,role:n})),batch:{..._a,...i},raft:{...va,...a},policies:o}))}function Zc(e,t){let{members:n}=e,r=n.map(({name:e,key:n,role:r},i)=>{let a=t(e);return{id:i+1,name:e,key:n,directory:a,votes:r===`voter`}}),i=r.length+1;return J(ka(Ca({...Xc(e),nodes:r,nextNodeId:i,outgoing:[]}))).config}function Qc(e,t=Qi){let n=vs({crypto:t,signer:null,header:{kind:`config`,channelId:ht,number:Yc,previousHash:ht,timestampMs:e.createdMs,term:1,proposer:0,configNumber:Yc},parts:[$c(Yc,e)]});return J(rl(t,n)),n}function $c(e,t,n=[],r){return yt({id:dt(e),payload:Ca(t,n,r)})}function el(e){let t=tl(e);return t instanceof q?t:t.config}function tl(e){if(e.header.kind!==`config`)return new q(`CONFIG_FIELD`,`a data block holds no configuration`);let{id:t,author:n,payload:r}=Ko(e.body,0),i=dt(e.header.number);return t!==i||n!==void 0?new q(`CONFIG_FIELD`,`its transaction has id ${i} and no author`):ka(r)}function nl(e,t){let n=xs(e,t);if(n instanceof q)return n;let r=rl(e,n);return r instanceof q?r:{block:n,config:r}}function rl(e,t){let n=tl(t);if(n instanceof q)return n;let{config:r}=n,i=il(e,t,n);return i===null?r:new q(`BAD_GENESIS`,`this is no valid block 0, which ${i}`)}function il(e,t,{config:n,approvals:r,recovered:i}){let{header:a,signature:o}=t;return a.number===Yc?a.configNumber===Yc?a.term===1?a.proposer===0?Pe(a.channelId)?Pe(a.previousHash)?Pe(o)?a.timestampMs===n.createdMs?r.length>0?`has no approvals`:i?`recovers nothing`:n.outgoing.length>0?`has no outgoing voters`:n.removed?`does not remove its channel`:al(n)?Z(a.transactionsRoot,Cs(e,t))?null:`has the root of its own transactions`:`has one node for each member, numbered 1 to n`:`has createdMs as its time`:`has a signature of zeros`:`has a previous hash of zeros`:`has a channel id of zeros`:`has proposer 0`:`has term 1`:`has configNumber 0`:`has number 0`}function al({members:e,nodes:t,nextNodeId:n}){return t.every(({id:e},t)=>e===t+1)&&n===t.length+1&&t.length===e.length&&e.every(({name:e,role:n})=>t.find(t=>t.name===e)?.votes===(n===`voter`))}function ol(e,t){let n=nl(e,t);if(n instanceof q)return n;let{block:r,config:i}=n,a=gc({channel:i.channel,history:r.hash});return{channelId:r.hash,origin:a,...cl(e,r,i)}}function sl(e,t,n){let r=el(n);return r instanceof q?r:{...t,...cl(e,n,r)}}const cl=(e,t,n)=>({block:t,number:t.header.number,config:n,cosigners:ll(e,io(n))}),ll=(e,t)=>t.map(({name:t,key:n})=>({name:vc(t),verifier:It(e,n)}));function ul(e,t,n,r=Gc(t.cosigners.length)){if(n.origin!==t.origin)return new q(`OTHER_HISTORY`,`the checkpoint is one of ${n.origin.slice(0,150)}, not of ${t.origin}`);let i=Tc(e,n,t.cosigners);return i instanceof q?i:dl(e,t,n)?i.length>=r?i:new q(`TOO_FEW_SIGNATURES`,`${i.length} of the ${t.cosigners.length} voters of block ${t.number} signed the checkpoint, not ${r}`):new q(`BAD_COSIGNATURE`,`the signature of the answering orderer is false`)}function dl(e,{cosigners:t},{origin:n,text:r,signatures:i}){return i.every(({name:i,keyId:a,signature:o})=>i===n?t.find(({verifier:{publicKey:t}})=>Z(dc(e,{name:i,type:Qs.log,publicKey:t}),a))?.verifier.verify(X(r),o)??!0:!0)}const fl=xe(`BAD_HANDOVER`,`a handover to new voters is false: `);function pl(e,t,n){let{number:r,inclusion:i,checkpoint:a}=t;return ss(e,{leaf:zs(e,n),index:r,treeSize:a.size,proof:i,root:a.root})}function ml(e,t,n){let r=hl(e,n);if(r instanceof q)return r;if(n.number<=t.number)return null;let i=ul(e,t,n.checkpoint);return i instanceof q?i.code===`TOO_FEW_SIGNATURES`?null:i:sl(e,t,r)}function hl(e,t){let{content:n,number:r}=t;if(n.kind!==`config`)return fl(`it contains no config block`);let i=xs(e,n.block);return i instanceof q?i:i.header.number===r?Z(i.header.transactionsRoot,Cs(e,i))?pl(e,t,i.hash)?i:fl(`its tree has another block there`):fl(`the configuration does not hash to the root in its block`):fl(`its config block has another number`)}function gl(e,t,n){let r=ll(e,t.config.nodes),i=ul(e,{...t,cosigners:r},n,0);return i instanceof q?i:i.length===0&&n.signatures.some(({name:e})=>yc(e))?new q(`TOO_FEW_SIGNATURES`,`none of its signatures is that of a voter in its configuration`):Kc(t.config).some(e=>qc(e,i))}function _l(e,{block:t,config:n}){let{transactionsRoot:r,proposer:i}=t.header;if(!Z(r,Cs(e,t)))return`the configuration does not hash to the root in its block`;let a=n.nodes.find(({id:e})=>e===i);return a===void 0||ws(t,It(e,a.key))?null:`the signature of its config block does not verify`}function vl(e,{size:t}){return new q(`BAD_STATE`,`the given state has another tree of ${t} blocks than the voters signed, and no majority of them signed that of the state, so it may be damaged. Get it again from an administrator: \`cairn channel info -c ${e.config.channel} --state\``)}function*yl(e,t,n,r=0){let i=xl(t.checkpoint,n),{trust:a}=t,o=a,s=[];for(let c=0,l=a.number+1;;){let u=i?r:Math.max(r,bl(a)),d=ul(e,a,n,u);if(!(d instanceof q))return Cl(e,t,a,n)??{trust:a,cosignatures:d,weakest:i?null:o,handovers:s};if(d.code!==`TOO_FEW_SIGNATURES`)return d;let f=null;for(;f===null;){let t=c>255?null:yield{trust:a,from:l};if(t===null)return d;let n=Ic(e,t);if(n instanceof q)return n;let r=ml(e,a,n);if(r instanceof q)return r;l=Math.max(l,n.number+1),r===null?c++:s.push(t),f=r}a=f,bl(a)<bl(o)&&(o=a)}}const bl=({cosigners:e})=>Gc(e.length),xl=(e,{origin:t,size:n,root:r})=>e?.origin===t&&e.size===n&&Z(e.root,r);function Sl(e,t){let n=e.values(),r=t.next();for(;r.done!==!0;)r=t.next(n.next().value??null);return r.value}function Cl(e,t,{cosigners:n},r){let{trust:i,checkpoint:a}=t,{size:o,root:s}=r;return a?.size!==o||Z(a.root,s)?null:gl(e,i,a)===!0?new Oc(e,{cosigners:[.../* @__PURE__ */ new Set([...i.cosigners,...n])],first:a,second:r,otherRoot:s,consistency:[]}):vl(i,a)}const wl=xe(`FALSE_PROOF`),Tl=(e,t)=>Se(()=>El(e,t));function El(e,t){let{crypto:n,genesis:r,witnesses:i=[]}=t,a=J(ol(n,r)),o=J(Ic(n,e)),{content:s,checkpoint:c}=o;if(s.kind!==`transaction`)throw wl(`it is about a block, not about a transaction`);let{bytes:l,transaction:u}=Dl(s,t.transaction),d=Ol(n,o,s,l,a),f=kl(t,a,s.handovers,c,u),p=Ml(n,o,i),{id:m,payload:h,author:g}=u,_=Ft(n).isSigned(u,a.channelId);return{channel:a.config.channel,channelId:K(a.channelId),id:m,...d,existedAtMs:Al(f),payload:h,author:g&&_?Ge(g):null,height:c.size,voters:f.cosignatures.map(Nl),witnesses:p.map(Nl),restsOn:f.weakest&&jl(f.weakest)}}function Dl({transaction:e},t){let n=t&&vt(t);if(e!==null){if(n===void 0||Z(e,n))return{bytes:e,transaction:J(wt(e))};throw wl(`it contains another transaction than the given one`)}if(t!==void 0&&n!==void 0)return{bytes:n,transaction:t};throw wl(`the transaction is left out of this file, and has to be given beside it`)}function Ol(e,t,{header:n,position:r,path:i},a,o){let s=J(js(n));if(!ss(e,{leaf:kt(e,a),index:r,treeSize:s.transactionCount,proof:i,root:s.transactionsRoot}))throw wl(`the transaction is not in block ${s.number}`);if(s.number!==t.number)throw wl(`it names block ${t.number}, but contains the header of ${s.number}`);let c=Is(e,n),l=Pe(s.channelId)?c:s.channelId;if(!Z(l,o.channelId))throw Pl(t,l,o);if(!pl(e,t,c))throw wl(`the checkpoint covers another block ${s.number}`);let{number:u,timestampMs:d}=s;return{block:u,index:r,blockHash:K(c),timestampMs:d}}function kl({crypto:e,signatures:t,state:n},r,i,a,{id:o}){let s=n=>Sl(i,yl(e,n,a,t)),c={trust:r,checkpoint:null},l=s(n??c);if(!(l instanceof q))return l;let u=l.code===`TWO_HISTORIES`||l.code===`BAD_STATE`;throw n===void 0||u||s(c)instanceof q?l:new q(`OLD_KEYS`,`your state does not lead to the keys that signed this. If they were replaced, it may be forged. Renew it: \`${`cairn prove ${/^\w[\w.:-]*$/.test(o)?o:`ID`} -c ${r.config.channel} --state FILE --out FILE`}\``)}function Al({trust:{cosigners:e},cosignatures:t}){let n=t.map(({timeS:e})=>e).sort((e,t)=>e-t)[Gc(e.length)-1];return n===void 0?null:(n+1)*1e3}const jl=({cosigners:{length:e},number:t})=>({keys:Gc(e),voters:e,block:t});function Ml(e,{checkpoint:t},n){let r=n.map(t=>{let{name:n,type:r,publicKey:i}=J(pc(e,t));if(r===Qs.cosignature)return{name:n,verifier:e.createVerifier(i)};throw new q(`BAD_KEY`,`the key of ${n} is not one of a witness`)}),i=J(Tc(e,t,r)),a=r.find(({name:e})=>!i.some(t=>t.name===e));if(a===void 0)return i;throw new q(`TOO_FEW_SIGNATURES`,`the witness ${a.name} has not signed it`)}const Nl=({name:e,timeS:t})=>({name:e,timestampMs:t*1e3});function Pl(e,t,{channelId:n,config:r}){let i=_c(e.checkpoint.origin),a=i instanceof q?`another channel`:i.channel;return wl(`it is about ${a} with the channel id ${K(t)}, and the given block 0 is that of ${r.channel} with the id ${K(n)}. Use block 0 of that channel`)}const Fl=xe(`CONFIG_CHANGE`);function Il(e,t){let n=t.outgoing.filter(e=>!t.nodes.some(t=>t.id===e)),r=e.nodes.filter(({id:e})=>n.includes(e));if(r.length===0)return t;let i=[...t.nodes,...r.map(e=>Ll(t,e))];return{...t,nodes:i.sort((e,t)=>e.id-t.id)}}function Ll({nodes:e},t){let n=e.some(({directory:e})=>e===t.directory);return{...t,votes:!1,directory:n?t.directory+t.id:t.directory}}function Rl(e,t){if(t.channel!==e.channel||t.createdMs!==e.createdMs)return Fl(`channel and createdMs never change`);if(t.nextNodeId<e.nextNodeId)return Fl(`nextMemberId never decreases`);for(let n of t.nodes){let t=e.nodes.find(({id:e})=>e===n.id);if(t===void 0&&n.id<e.nextNodeId)return Fl(`member id ${n.id} was given before; ids are never reused`);if(t!==void 0&&t.name!==n.name)return Fl(`member ${n.id} is named ${t.name}; a new name needs a new id`)}if(t.outgoing.length>0){let n=io(e).map(({id:e})=>e);return e.outgoing.length===0&&n.join()===t.outgoing.join()?null:Fl("`outgoing` names exactly the previous voters")}return e.outgoing.length>0&&!Da(e,t)?Fl("during a change of members only `outgoing` is dropped"):zl(e,t)?null:Fl("a change of members names the previous voters in `outgoing`")}function zl(e,t){let n=e=>JSON.stringify([e.nextNodeId,e.nodes.filter(t=>e.members.some(({name:e})=>e===t.name)).filter(t=>so(e,t.name)===t).map(({id:e,key:t,votes:n})=>[e,t,n])]);return n(e)===n(t)}const Bl={isClosed:!0,code:`CHANNEL_REMOVED`,fault:`REMOVED`,message:`a channel that was removed takes no transactions`},Vl={isClosed:!0,code:`FROZEN`,fault:`FROZEN`,message:`a frozen channel takes no transactions`},Hl={isClosed:!1,code:`NOT_SIGNED`,fault:`AUTHOR`,message:`a transaction is not signed, although the channel names its writers`},Ul={isClosed:!1,code:`NOT_SIGNED`,details:{message:`The signature is not the author's for this channel, id and payload. Sign the transaction anew.`},fault:`AUTHOR`,message:`the signature of a transaction is not that of its author`},Wl={isClosed:!1,code:`NOT_A_WRITER`,fault:`AUTHOR`,message:`the author of a transaction is not among the writers of the channel`};function Gl({batch:e,frozen:t,removed:n,policies:{writers:r}},i,a,o,s){if(n)return Bl;if(t)return Vl;if(o-a>e.maxTransactionBytes)return Yl(e.maxTransactionBytes);if(r===void 0)return null;let c=Ot(i,a);return c===null?Hl:ql(r,c)?s(i,a,o)?null:Ul:Wl}const Kl=/* @__PURE__ */ new WeakMap;function ql(e,t){return(Kl.get(e)??Jl(e)).get(De(t,0))?.some(e=>Z(e,t))??!1}function Jl(e){let t=/* @__PURE__ */ new Map;for(let n of e.keys){let e=J(Ke(n)),r=De(e,0);t.set(r,[...t.get(r)??[],e])}return Kl.set(e,t),t}function Yl(e){return{isClosed:!1,code:`TRANSACTION_TOO_LARGE`,details:{message:`An encoded transaction has at most ${e} bytes. Submit a smaller payload, or the hash of data that is stored elsewhere.`},fault:`LIMITS`,message:`a transaction has over ${e} bytes`}}const Xl={ok:!0};function Zl(e,t){let n=Ql(e,t.verifierOf);return n.ok?$l(e,t):n}function Ql(e,t){let{proposer:n,kind:r}=e.header,i=t(n,r);return i===void 0?cu(`PROPOSER`,`node ${n} may not propose here`):ws(e,i)?Xl:cu(`SIGNATURE`,`the signature is not that of node ${n}`)}function $l(e,t){return eu(e,t)??tu(e.header,t.state,t.entryTerm)??nu(e,t.state.config.config)??ru(e,t)??Xl}function eu({header:e},{state:t}){let n=t.number+1;if(e.number!==n)return cu(`NUMBER`,`number ${e.number} instead of ${n}`);if(!Z(e.channelId,t.channelId))return cu(`CHANNEL_ID`,`the block belongs to another channel`);if(!Z(e.previousHash,t.hash))return cu(`PREVIOUS_HASH`,`the block does not contain the hash of the previous block`);let r=e.kind===`config`?e.number:t.config.number;return e.configNumber===r?null:cu(`CONFIG_NUMBER`,`configNumber ${e.configNumber}, not ${r}`)}function tu({term:e,timestampMs:t},n,r=e){return e===r?e<n.term?cu(`TERM`,`term ${e} after term ${n.term}`):t>=n.timestampMs?null:cu(`TIME`,`time ${t} after ${n.timestampMs}`):cu(`TERM`,`term ${e} in an entry of term ${r}`)}function nu(e,t){let{batch:n}=t,{kind:r,bodyBytes:i}=e.header;return i===e.bytes.length-206?r===`config`?null:e.body.count>n.maxTransactions||e.body.count>5e3?cu(`LIMITS`,`${e.body.count} transactions, at most ${n.maxTransactions}`):i>Sa(n)?cu(`LIMITS`,`${i} bytes of body, at most ${Sa(n)}`):null:cu(`BODY_BYTES`,`bodyBytes ${i} is not the size of the body`)}function ru(e,t){return Z(e.header.transactionsRoot,Cs(t.crypto,e))?e.header.kind===`config`?ou(e,t):iu(e)??au(e,t):cu(`ROOT`,`the transactions do not hash to transactionsRoot`)}function iu({body:e}){let t=Yo(e);return t===null?qo(e)?cu(`RESERVED_ID`,`a config- id in a data block`):null:cu(`DUPLICATE_ID`,`id ${t} occurs in the block twice`)}function au({body:e},t){let{crypto:n,state:r}=t,i=t.isAuthentic??((e,t,i)=>Ft(n).isSigned(Dt(e,t,i),r.channelId));for(let t=0;t<e.count;t++){let[n,a]=[e.starts[t],e.ends[t]],o=Gl(r.config.config,e.bytes,n,a,i);if(o!==null)return cu(o.fault,o.message)}return null}function ou(e,t){let{crypto:n,state:r}=t,{channelId:i,config:a}=r,o=tl(e);if(o instanceof q)return cu(`CONFIG_SHAPE`,o.message);let{proposer:s}=e.header,c=ao(a.config).some(({id:e})=>e===s),l=o.recovered&&io(o.config)[0]?.name===oo(a.config,s);if(!c&&!l)return cu(`PROPOSER`,`node ${s} has no vote: it may only go on alone`);if(o.recovered)return su(o,t);if(o.isFirstVersion&&!a.isFirstVersion)return cu(`CONFIG_CHANGE`,`a configuration of version 1 follows only one of version 1`);let u=o.isFirstVersion?Rl(a.config,o.config):ho(a.config,o.config);if(u!==null)return cu(`CONFIG_CHANGE`,u.message);if(o.isFirstVersion)return null;let d=Mo(n,i,a,o);return d===null?null:cu(`CONFIG_APPROVAL`,d.message)}function su({config:e,approvals:t},{crypto:n,state:{channelId:r,hash:i,config:a}}){let o=fo(a.config,e);if(o!==null)return cu(`CONFIG_CHANGE`,o.message);let s={channelId:r,previousHash:i,orderer:io(e)[0].name},c=ko(n,a.config,s,t);return c===null?null:cu(`CONFIG_APPROVAL`,c.message)}function cu(e,t){return{ok:!1,reason:e,message:t}}function lu(e,t){let n=rl(e,t);return n instanceof q?n:uu(t.hash,t,mu(null,t,n))}function uu(e,{header:{number:t,timestampMs:n,term:r},hash:i},a){return{channelId:e,number:t,hash:i,timestampMs:n,term:r,config:a}}function du(e,t,n){let{config:r}=t.config;return{crypto:e,state:t,verifierOf:(t,n)=>{let i=(n===`config`?r.nodes:ao(r)).find(({id:e})=>e===t);return i&&It(e,i.key)},entryTerm:n}}function fu(e,t,n){let r=Zl(n,du(e,t));return r.ok?{ok:!0,state:pu(t,n)}:_u(ft(t.number+1),r.reason,r.message)}function pu(e,t){let{header:n,hash:r}=t;if(n.kind===`config`){let n=mu(e.config,t,J(el(t)));return uu(e.channelId,t,n)}let{number:i,timestampMs:a,term:o}=n;return{...e,number:i,hash:r,timestampMs:a,term:o}}function mu(e,t,n){let{number:r}=t.header,i=e!==null&&Da(e.config,n)?e.settledBy:t.hash,a=(e?.isFirstVersion??!0)&&J(tl(t)).isFirstVersion;return a?{number:r,config:e===null?n:Il(e.config,n),settledBy:i,isFirstVersion:a}:{number:r,config:n,settledBy:i}}function*hu({crypto:e,begin:t,known:n},r,i){let a=[],o=r,s=n(o),c=i===void 0;for(;s===void 0;){let e=a.length===0&&i?i:yield o,{kind:r,configNumber:l}=e.header;if(r===`config`?!(`body`in e):c)return _u(o,`CONFIG_NUMBER`,`it is not a config block`);if(r===`data`&&l>=o)return _u(o,`CONFIG_NUMBER`,`its configuration, ${l}, is not before it`);o===Yc?s=t(e):(a.push(e),c=r===`data`,o=c?l:ft(o-1),s=n(o))}let l=[s];for(let t of a.toReversed()){let n=t.header.kind===`config`&&`body`in t,r=n?fu(e,s,t):gu(s,t);if(!r.ok)return r;s=r.state,n&&l.push(s)}return{ok:!0,states:l}}function gu(e,{header:t,hash:n}){let{number:r,channelId:i,timestampMs:a,term:o}=t;if(!Z(i,e.channelId))return _u(r,`CHANNEL_ID`,`the block belongs to another channel`);let s=tu(t,e);return s===null?{ok:!0,state:{...e,number:r,hash:n,timestampMs:a,term:o}}:_u(r,s.reason,s.message)}const _u=(e,t,n)=>({ok:!1,number:e,reason:t,message:n});function vu({header:e,hash:t,signature:n},r){return{channel:r.channel,channelId:K(r.channelId),number:e.number,kind:e.kind,hash:K(t),previousHash:K(e.previousHash),transactionsRoot:K(e.transactionsRoot),transactionCount:e.transactionCount,bodyBytes:e.bodyBytes,timestamp:new Date(e.timestampMs).toISOString(),timestampMs:e.timestampMs,term:e.term,proposer:r.nameOf(e.proposer),proposerId:e.proposer,configNumber:e.configNumber,signature:K(n)}}function yu(e,t){let n=Array.from({length:e.body.count},(t,n)=>bu(Ko(e.body,n)));return{...vu(e,t),transactions:n}}function bu(e){let{id:t,payload:n,author:r,signature:i}=e,a={id:t,payload:Re(n)};return r===void 0||i===void 0?a:{...a,author:Ge(r),signature:K(i)}}const xu=2**48-1,Su=X(`0123456789abcdef`),Cu=X(`00000000-0000-7000-8000-000000000000`);let wu=0;function Tu(e,t,n=0){if(n<0||n+10>t.length)throw new q(`BAD_TX_ID`,`a UUIDv7 takes 10 random bytes`);e!==wu&&Eu(e),Du(14,112|t[n]&15),Du(16,t[n+1]),Du(19,128|t[n+2]&63),Du(21,t[n+3]);for(let e=4;e<10;e++)Du(16+2*e,t[n+e]);return Ee(Cu,0,Cu.length)}function Eu(e){if(!Number.isInteger(e)||e<0||e>xu)throw new q(`BAD_TIME`,`a UUIDv7 takes whole milliseconds of 48 bits`);let t=X(e.toString(16).padStart(12,`0`));Cu.set(t.subarray(0,8),0),Cu.set(t.subarray(8),9),wu=e}function Du(e,t){Cu[e]=Su[t>>>4],Cu[e+1]=Su[t&15]}const Ou=e=>/^[A-Za-z0-9_-]{1,64}$/.test(e),ku=`members`,Q={transactionId:`Nats-Msg-Id`,channelId:`Cairn-Channel-Id`,timeoutMs:`Cairn-Timeout-Ms`,waitMs:`Cairn-Wait-Ms`,sentWithinMs:`Cairn-Sent-Within-Ms`,author:`Cairn-Author`,signature:`Cairn-Signature`,accept:`Accept`,contentType:`Content-Type`,block:`Cairn-Block`,sequence:`Cairn-Sequence`,status:`Status`,errorCode:`Nats-Service-Error-Code`,error:`Nats-Service-Error`,refusal:`Cairn-Refusal`,timeMs:`Cairn-Time-Ms`,drained:`Cairn-Drained`,leaderForMs:`Cairn-Leader-For-Ms`,logHeight:`Cairn-Log-Height`,diskRoomBytes:`Cairn-Disk-Room-Bytes`,diskBytesPerDay:`Cairn-Disk-Bytes-Per-Day`,damagedOn:`Cairn-Damaged-On`,traceparent:`traceparent`,tracestate:`tracestate`},Au={bytes:`application/octet-stream`,json:`application/json`,ranges:`application/vnd.cairn.ranges+json`};function ju(e=`cairn`,t=null){let n=t===null?``:`.any.${t}`,r=t===null?``:`.${t}`,i=t=>r=>`${e}.${r}.${t}${n}`,a=t=>(n,i)=>`${e}.${n}.${t}.${i}${r}`;return{prefix:e,user:t,submit:i(`submit`),submitTo:a(`submit`),batch:i(`batch`),batchTo:a(`batch`),fetch:i(`fetch`),fetchFrom:a(`fetch`),deliver:i(`deliver`),transaction:i(`transaction`),info:i(`info`),infoFrom:a(`info`),events:t=>`${e}.${t}.events`,state:(t,n)=>`${e}.${t}.state.${n}`,watch:t=>`${e}.${t}.watch`,configure:t=>`${e}.${t}.configure`,raft:({channel:t,to:n,from:r})=>`${e}.${t}.raft.${n}.${r}`,raftToMembers:(t,n)=>`${e}.${t}.raft.${ku}.${n}`,raftForMembers:t=>`${e}.${t}.raft.${ku}.*`,raftFor:(t,n)=>`${e}.${t}.raft.${n}.*`,heartbeat:({to:t,from:n})=>`${e}.heartbeat.${t}.${n}`,heartbeatFor:t=>`${e}.heartbeat.${t}.*`,admin:(t,n)=>`${e}.admin.${t}.${n}`,parseRaft:Mu(t=>Nu(e,t)),parseHeartbeat:Mu(t=>Pu(e,t))}}function Mu(e){let t=/* @__PURE__ */ new Map;return n=>{let r=t.get(n);if(r!==void 0)return r;let i=e(n);return i===null?null:(t.size>=1e4&&t.clear(),t.set(n,i),i)}}function Nu(e,t){let[n,r,i,a,o,...s]=t.split(`.`);return n!==e||i!==`raft`||s.length>0||!Fu(r)||!Fu(o)?null:a===`members`||Fu(a)?{channel:r,to:a,from:o}:null}function Pu(e,t){let[n,r,i,a,...o]=t.split(`.`);return n!==e||r!==`heartbeat`||o.length>0||!Fu(i)||!Fu(a)?null:{to:i,from:a}}function Fu(e){return e!==void 0&&nt(e)}const Iu=/^(?:_INBOX|_R_)(?:\.[!-)+,\-/-=?-~]+)+$/;function Lu(e){return e.length<=256&&Iu.test(e)}function Ru(e){if(e===``||/\s/.test(e))throw RangeError(`${JSON.stringify(e)} is not a NATS subject`)}var zu=class{#e;constructor(e){this.#e=e}receive(e,t){let{reply:n,headerBytes:r}=e;n!==null&&!Lu(n)?this.drop(`badReply`):r>4096?this.#t(n,r):this.run(t,e)}#t(e,t){if(this.drop(`longHeaders`),e===null)return;let{payload:n,headers:r}=Bu(`BAD_HEADER`,`${`The headers have ${t} bytes`}; at most 4096 are allowed.`);this.#e.publish(e,n,{headers:r})}drop(e){this.#e.onDropped?.(e)}run(e,t){try{e(t)}catch(e){this.fail(e)}}fail(e){this.drop(`handlerFailed`),this.#e.onFailure(e)}};function Bu(e,t){let n=L(e,{message:t});return{status:n.status,payload:new TextEncoder().encode(JSON.stringify(n)),headers:{[Q.errorCode]:String(n.status),[Q.error]:n.error.message}}}const Vu=/^[!-9;-~]+$/;function Hu(e){if(e===void 0)return 0;let n=0;for(let r of Object.keys(e)){let i=e[r];if(!Vu.test(r)||/[\r\n]/.test(i))throw RangeError(`${JSON.stringify(r)} cannot be sent as a header`);n+=r.length+2+t.byteLength(i)+2}return n===0?0:n+8+4}var Uu=class{subject;payload;reply;#e;#t=null;constructor({subject:e,payload:t,reply:n},r){this.subject=e,this.payload=t,this.reply=n,this.#e=r}get headerBytes(){return this.#e?.length??0}header(e){if(this.#e===null)return;let{buffer:n,byteOffset:r,length:i}=this.#e;this.#t??=t.from(n,r,i).toString(`latin1`);let a=Wu(this.#t,e);return a===void 0&&e===Q.status?Gu(this.#t):a}};function Wu(e,n){let r=`\r
-${n}:`,i=e.indexOf(r);if(i<0)return;let a=i+r.length,o=e.indexOf(`\r
-`,a),s=e.slice(a,o<0?void 0:o);return(Ku(s)?s:t.from(s,`latin1`).toString(`utf8`)).trim()}function Gu(e){return/^NATS\/1\.0 +([1-9][0-9]{2})(?![0-9])/.exec(e)?.[1]}function Ku(e){for(let t=0;t<e.length;t++)if(e.charCodeAt(t)>127)return!1;return!0}function qu({channel:e,channelId:t,id:n},r){return(e===void 0||e===r.channel)&&(t===void 0||r.channelId===null||t===r.channelId)&&(n===void 0||r.id===void 0||n===r.id)}function Ju(e){try{return JSON.parse(e)}catch{return}}function Yu({payload:e}){return Ju(Te(e)??``)}function Xu(e){if(typeof e!=`object`||!e)return!1;let{status:t,id:n,block:r,index:i,blockHash:a,channel:o,channelId:s}=e;return t===200&&typeof n==`string`&&$u(r)&&$u(i)&&typeof a==`string`&&typeof o==`string`&&typeof s==`string`}function Zu(e){if(typeof e!=`object`||!e)return!1;let{status:t,error:n}=e;return $u(t)&&t>=400&&t<600&&typeof n==`object`&&!!n&&typeof n.code==`string`&&typeof n.message==`string`&&typeof n.retryable==`boolean`}function Qu(e){let t=e.header(Q.errorCode);if(t===void 0)return null;let n=Yu(e);return Zu(n)?n:L(`BAD_REPLY`,{message:`The reply is not from a Cairn orderer: status ${t}, ${e.header(Q.error)??`no reason given`}.`})}function $u(e){return Number.isSafeInteger(e)&&e>=0}const ed=[`{"stream":`,`{"error":{`];function td({payload:e}){if(e.length>1024)return!1;let t=String.fromCharCode(...e.subarray(0,10));if(!ed.includes(t))return!1;let n=Ju(new TextDecoder().decode(e)),{stream:r,seq:i,status:a}=Object(n);return typeof r==`string`&&Number.isInteger(i)&&a===void 0}var nd=class{#e;#t=/* @__PURE__ */ new Map;#n=null;constructor(e){this.#e=e}request(e,t,{timeoutMs:n,headers:r},i){this.#n??=this.#r();let a=this.#e.createToken(),o=this.#e.setTimer(n,()=>this.#i(a,{kind:`timeout`}));this.#t.set(a,{subject:e,done:i,timer:o});let s=()=>{this.#t.delete(a)&&o.cancel()};try{let n=`${this.#n}.${a}`;this.#e.publish(e,t,r?{reply:n,headers:r}:{reply:n})||this.#e.defer(()=>this.#i(a,{kind:`disconnected`}))}catch(e){throw s(),e}return{cancel:s}}disconnected(){for(let e of[...this.#t.keys()])this.#i(e,{kind:`disconnected`})}notAllowed(e){let{payload:t,headers:n}=Bu(`NOT_ALLOWED`,`NATS does not allow this user to publish to ${e}.`);for(let[r,i]of[...this.#t]){if(i.subject!==e)continue;let a={subject:`${this.#n}.${r}`,payload:t,reply:null,header:e=>n[e]};this.#i(r,{kind:`reply`,message:a})}}#r(){let e=this.#e.createInbox();return this.#e.subscribe(`${e}.*`,t=>{if(td(t))return;let n=t.subject.slice(e.length+1);this.#t.has(n)?this.#i(n,rd(t)):this.#e.gate.drop(`unexpectedReply`)}),e}#i(e,t){let n=this.#t.get(e);n!==void 0&&(this.#t.delete(e),n.timer.cancel(),this.#e.gate.run(n.done,t))}};function rd(e){return e.payload.length===0&&e.header(Q.status)===`503`?{kind:`noResponders`}:{kind:`reply`,message:e}}const id=`cairn`,ad=[`PING`,`INFO`,`STATS`];function od(e,t,{version:n,metadata:r,description:i,endpoints:a}){let o=new Date(e.nowMs()).toISOString(),s=a.map(e=>({endpoint:e,statistics:{num_requests:0,num_errors:0,last_error:``,processing_time:0}})),c=e=>({type:`io.nats.micro.v1.${e.toLowerCase()}_response`,name:id,id:t,version:n,metadata:r,...e===`INFO`&&{description:i,endpoints:s.map(sd)},...e===`STATS`&&{started:o,endpoints:s.map(cd)}}),l=[...ad.flatMap(n=>ld(e,t,n,c)),...s.map(t=>dd(e,t))];return{close(){for(let e of l)e.drain()}}}function sd({endpoint:{name:e,subject:t,metadata:n}}){return{name:e,subject:t,queue_group:`q`,...n!==void 0&&{metadata:n}}}function cd({endpoint:{name:e,subject:t},statistics:n}){let{num_requests:r,processing_time:i}=n,a=r===0?0:Math.round(i/r);return{name:e,subject:t,queue_group:`q`,...n,average_processing_time:a}}function ld(e,t,n,r){let i=0,a=0,o=/* @__PURE__ */ new Map,s=t=>{let n=Math.floor(e.nowMs()/1e3);n!==i&&(a=0,o.clear()),i=n;let r=(o.get(t)??0)+1,s=o.size+ +(r===1);return a>=500&&r>500/s?!1:(a+=1,o.set(t,r),!0)},c=t=>{t.reply!==null&&s(ud(t.reply))&&e.publish(t.reply,new TextEncoder().encode(JSON.stringify(r(n))))},l=`$SRV.${n}`;return[l,`${l}.${id}`,`${l}.${id}.${t}`].map(t=>e.subscribe(t,c))}const ud=e=>e.split(`.`,2).join(`.`);function dd(e,t){let{endpoint:n,statistics:r}=t,i=n.payloadBytesMax??1024;return e.subscribe(n.subject,t=>{r.num_requests+=1;let a=new md(e,r,t),{length:o}=t.payload;o>i?(e.gate.drop(`longRequest`),pd(a,`MALFORMED_REQUEST`,`The request has ${o} bytes; ${n.name} takes at most ${i}.`)):fd(e,n,a)},{queue:`q`})}function fd(e,t,n){try{t.handle(n)}catch(t){e.gate.fail(t),pd(n,`INTERNAL`,`Internal error: this request cannot be answered. This is a bug.`)}}function pd(e,t,n){let{status:r,payload:i}=Bu(t,n);e.respondError(r,n,i)}var md=class{reply;#e;#t;#n;#r;constructor(e,t,n){this.reply=n.reply,this.#e=e,this.#t=t,this.#r=n,this.#n=e.nowMs()}get#i(){if(this.#r===null)throw Error(`a released request is read no more`);return this.#r}get subject(){return this.#i.subject}get payload(){return this.#i.payload}header(e){return this.#i.header(e)}release(){this.#r=null}respond(e,t){if(e.length+Hu(t)>this.#e.payloadBytesMax)return!1;let n=this.#e.nowMs()-this.#n;return this.#t.processing_time+=Math.round(n*1e6),this.reply!==null&&this.#e.publish(this.reply,e,t===void 0?{}:{headers:t}),!0}respondError(e,t,n,r){let i=t.slice(0,512).replaceAll(/[\r\n]+/g,` `);this.#t.num_errors+=1,this.#t.last_error=i,this.respond(n,{...r,[Q.errorCode]:String(e),[Q.error]:i})}},hd=class extends Error{name=`TextError`;code=`TEXT_INVALID`;exitCode=2};function gd(e,t){let n=Ad(e,t),r=Od(e,n.markBytes);n.encoding===`utf-8`&&Pd(r,t,1);let i=n.encoding===`utf-8`?r.toString(`utf8`):Ed(Td(r,n.encoding),t,1),a=i.indexOf(`\0`);if(a<0)return(i.endsWith(``)?i.slice(0,-1):i).replace(/\r\n?/g,`
-`);let o=i.slice(0,a).split(`
-`).length;throw new hd(`${t} is not text: line ${o} contains a zero byte.`)}const _d=e=>gd(i(e),e),vd=String.raw`[\s\u0000-\u001f\u00ad\u180e\u200b-\u200f\u202a-\u202e\u2060-\u2064\ufeff]`,yd=RegExp(`^${vd}+|${vd}+$`,`g`),bd=new RegExp(vd,`g`),xd=e=>e.replace(yd,``),Sd=e=>e.replace(bd,``);function Cd(e,t){let n=xd(e[t]??``);return n===``?void 0:n}function wd(e,t){let n=e.length-e.length%2;return((n===0?0:e[t===`utf-16le`?n-1:n-2])&252)==216?n-2:n}function Td(e,t){let n=e.subarray(0,e.length-e.length%2);return(t===`utf-16le`?n:Buffer.from(n).swap16()).toString(`utf16le`)+(n.length<e.length?`\ud800`:``)}function Ed(e,t,n){let r=/[\ud800-\udbff](?![\udc00-\udfff])|(?<![\ud800-\udbff])[\udc00-\udfff]/.exec(e);if(r===null)return e;throw Dd(t,n+e.slice(0,r.index).split(`
-`).length-1)}const Dd=(e,t)=>new hd(`${e} is damaged UTF-16 text: line ${t} contains half a character.`),Od=({buffer:e,byteOffset:t,length:n},r)=>Buffer.from(e,t+r,n-r),kd=[[`PK`,`a ZIP archive, or a document such as .xlsx`],[``,`gzip data`],[`BZh91AY&SY`,`bzip2 data`],[`ý7zXZ\0`,`xz data`],[`(µ/ý`,`Zstandard data`],[`7z¼¯'`,`a 7-Zip archive`],[`ÐÏà¡±á`,`a document such as .xls or .doc`],[`{\\rtf1`,`a document with formatting (RTF)`],[`%PDF-`,`a PDF document`],[`bplist0`,`a binary property list`],[`ÿþ\0\0`,`text in UTF-32`],[`\0\0þÿ`,`text in UTF-32`]];function Ad(e,t){let n=String.fromCharCode(...e.subarray(0,10)),r=kd.find(([e])=>n.startsWith(e))?.[1];if(r!==void 0)throw new hd(`${t} is not text but ${r}: save it as plain text in UTF-8.`);let[i,a,o]=e;return i===239&&a===187&&o===191?{encoding:`utf-8`,markBytes:3}:i===255&&a===254?{encoding:`utf-16le`,markBytes:2}:i===254&&a===255?{encoding:`utf-16be`,markBytes:2}:{encoding:Md(e)??`utf-8`,markBytes:0}}const jd=/(?![\t\n\f\r])[\p{Cc}\p{Cn}\p{Co}\p{Cs}]/u;function Md(e){let t=Od(e,0).subarray(0,4096);if(!t.includes(0))return null;let r=n(Nd(t));for(let e of[`utf-16le`,`utf-16be`]){let n=Td(t.subarray(0,wd(t,e)),e),i=n.replace(/[^\0-\u007f]+/g,``).length;if(i>1&&!jd.test(n)&&(!r||i>n.length/2))return e}return null}function Nd(e){for(let t=1;t<4&&t<=e.length;t++){let n=e[e.length-t];if((n&192)!=128)return(n>=240?4:n>=224?3:n>=192?2:1)>t?e.subarray(0,-t):e}return e}function Pd(e,t,r){if(n(e))return;let i=r,a=0;for(let t=0;t=e.indexOf(10,a),t<0&&(t=e.length),n(e.subarray(a,t));a=t+1,i++);let o=Id(e,a),s=e[o].toString(16).toUpperCase().padStart(2,`0`),c=`line ${i}, byte ${o-a+1} (0x${s})`;throw e.length-o<4&&Ld(e.subarray(o))?new hd(`${t} ends in the middle of a character: ${c}. It was cut off.`):new hd(`${t} is not UTF-8 text: ${c}. Save it as UTF-8.`)}function Fd(e){return e<128?1:e<194||e>244?0:e<224?2:e<240?3:4}function Id(e,t){for(let r=t;;){let t=Fd(e[r]);if(t===0||!n(e.subarray(r,r+t)))return r;r+=t}}const Ld=e=>Fd(e[0])>e.length&&e.subarray(1).every(e=>e>>6==2);function Rd(e){let t=e.split(`
-`).map(Sd).filter(e=>/^SU[A-Z2-7]{56}$/.test(e));return new Set(t).size===1?t[0]:null}const zd=e=>e.split(/[\r\n]+/).map(xd).filter(e=>e!==``).map(e=>`${e}\n`).join(``),Bd=/^S[A-Z][A-Z2-7]{30,}$/,Vd=e=>Bd.test(e.trim())?`the file (a seed was given instead of its path)`:e;function Hd({mode:e,uid:t}){let n=t===process.getuid?.();return process.platform!==`win32`&&!!(e&(n?63:23))}function Ud(e,t=a(e)){return Hd(t)?`The key file ${e} can be read by other users (mode ${(t.mode&511).toString(8)}); run: chmod 600 ${e}`:null}const Wd=e=>a(e,{throwIfNoEntry:!1})?.nlink===0;function Gd(e){return e instanceof Uint8Array?e.length:e.reduce((e,t)=>e+t.length,0)}function Kd(e){return e instanceof Uint8Array?e:e.length===1?e[0]:Buffer.concat(e)}const{hash:qd}=o,{crc32:Jd}=g;function Yd(e,t={}){let{caFile:n,certFile:r,keyFile:i,handshakeFirst:a=!1}=t;return!(a||e.some(e=>/^\s*tls:/i.test(e)))&&n===void 0&&r===void 0&&i===void 0?null:(Qd(t),{...n!==void 0&&{caFile:n},...r!==void 0&&{certFile:r},...i!==void 0&&{keyFile:i},...a&&{handshakeFirst:a},...Zd(e.map(Xd).filter(e=>y(e)!==0))})}const Xd=e=>e.trim().replace(/^[a-z]+:\/\//i,``).replace(/^.*@/,``).replace(/\/$/,``).replace(/:\d+$/,``).replace(/^\[(.*)\]$/,`$1`);function Zd(e){return e.length===0?{}:{checkServerIdentity:(t,n)=>{let r=(t===`localhost`?e:[t]).map(e=>b(e,n));return r.includes(void 0)?void 0:r[0]}}}function Qd({caFile:e,certFile:t,keyFile:n}){if(t===void 0!=(n===void 0))throw nf(`A client certificate needs both files: certificate and key.`);if(e!==void 0&&$d(e,`certificate`,e=>new s(e)),t===void 0||n===void 0)return;let r=$d(t,`certificate`,e=>new s(e)),i=$d(n,`private key`,l);if(!r.checkPrivateKey(i))throw nf(`The key in ${n} does not belong to the certificate in ${t}.`)}function $d(e,t,n){let r=ef(e);try{return n(r)}catch{let n=r[0]<128?``:`: save it as plain text without a byte order mark`;throw nf(`${e} holds no ${t} in PEM format${n}.`)}}function ef(e){try{return i(e)}catch(t){throw nf(`Cannot read ${Vd(e)}: ${tf(t)}.`)}}const tf=({message:e})=>/^[A-Z]+: ([^,]+)/.exec(e)?.[1]??e,nf=e=>W(`CREDENTIALS_INVALID`,{message:e}),rf=1/0;function af(e){let t=e.kind===`jwt`?e.jwt:e.kind===`credsFile`?/-----BEGIN NATS USER JWT-----\s+([\w.=-]+)/.exec(e.credsFile)?.[1]:void 0,n=Buffer.from(t?.split(`.`)[1]??``,`base64url`).toString(`utf8`),r=Number(/"exp":\s*(\d+)/.exec(n)?.[1]??0);return r>0?r*1e3:rf}function of(e){try{let t=i(e,`utf8`).match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g)??[];return Math.min(rf,...t.map(e=>Date.parse(new s(e).validTo)))}catch{return rf}}function sf({credentials:e,tls:t},n){let r=af(e);if(r<=n)return`Its credentials expired on ${cf(r)}: create new ones.`;let i=t?.certFile,a=i===void 0?rf:of(i);if(a>n)return null;let o=Wd(i)?`a new one was put in its place, but only the old file is mounted here: mount its directory`:`renew it`;return`The client certificate ${i} expired on ${cf(a)}: ${o}.`}const cf=e=>new Date(e).toISOString().slice(0,10);async function lf(e,t,n){let r=performance.now(),i=e.connectTimeoutMs??5e3,a=null;for(;;){try{return await t()}catch(t){let o=n(t),s=o.kind===`unreachable`&&o.isSlow===!0?Math.max(i,15e3):i,c=o.kind!==`unreachable`||performance.now()+150>r+s,l=uf(e,o,t);if(e.signal?.aborted||c)throw l;o.kind!==a&&e.onError?.(l.message),a=o.kind}await _(150,null,{signal:e.signal}).catch(()=>{})}}function uf(e,t,n){let r=sf({...e,credentials:_f(e)},Date.now()),i=r===null?``:` ${r}`,a=e.servers.map(gf).join(`, `);switch(t.kind){case`notAuthenticated`:return W(`NOT_AUTHENTICATED`,{message:`NATS at ${a} refuses ${_f(e).kind===`none`?`a client without a login`:`this login`}.${i}`},n);case`certificateRefused`:return W(`NOT_AUTHENTICATED`,{message:e.tls?.certFile===void 0?`NATS at ${a} requires a client certificate.`:`NATS at ${a} refuses the client certificate ${e.tls.certFile}: ${t.detail}.${i}`},n);case`notTrusted`:return W(`NATS_NOT_TRUSTED`,{message:`${`The TLS connection to NATS at ${a} cannot be verified: ${t.detail}.`}${t.isAuthorityUnknown?` ${I(`NATS_NOT_TRUSTED`).whatToDo}`:``}`},n);case`unreachable`:return W(`NO_NATS`,{message:`No NATS server answers at ${a} (${t.detail}): is nats-server or \`cairn up\` running there?${i}`},n)}}const df=/ALERT_.*(CERT|UNKNOWN_CA|ACCESS_DENIED)/,ff=/CERT|^UNABLE_TO_|^ERR_TLS_/,pf={ECONNREFUSED:`no process listens there`,ENOTFOUND:`the host name is unknown`,EAI_AGAIN:`the host name cannot be resolved now`,EHOSTUNREACH:`there is no route to the host`,ENETUNREACH:`there is no route to the host`,ECONNRESET:`the connection was closed at once`,ETIMEDOUT:`the connection timed out`,TIMEOUT:`the connection timed out`};function mf(e){let{code:t=``,message:n,reason:r=n}=e;if(df.test(t))return{kind:`certificateRefused`,detail:r.replace(/^.*alert /,``)};if(ff.test(t))return{kind:`notTrusted`,detail:n,isAuthorityUnknown:/SELF_SIGNED|^UNABLE_TO_/.test(t)};let i=t===`TIMEOUT`||t===`ETIMEDOUT`;return{kind:`unreachable`,detail:pf[t]??n,isSlow:i}}const hf=/^([a-z][a-z0-9+.-]*:\/\/)?(.*)@/i;function gf(e){return e.replace(hf,`$1`)}function _f(e){if(e.credentials.kind!==`none`)return e.credentials;for(let t of e.servers){let e=hf.exec(t)?.[2]??``;if(e!==``)return vf(e)}return e.credentials}function vf(e){let[t=``,n]=e.split(`:`).map(decodeURIComponent);return n===void 0?{kind:`token`,token:t}:{kind:`password`,user:t,password:n}}var yf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.TD=e.TE=e.Empty=void 0,e.encode=n,e.decode=r,e.Empty=/* @__PURE__ */ new Uint8Array,e.TE=new TextEncoder,e.TD=new TextDecoder;function t(...e){let t=0;for(let n=0;n<e.length;n++)t+=e[n].length;let n=new Uint8Array(t),r=0;for(let t=0;t<e.length;t++)n.set(e[t],r),r+=e[t].length;return n}function n(...n){let r=[];for(let t=0;t<n.length;t++)r.push(e.TE.encode(n[t]));return r.length===0?e.Empty:r.length===1?r[0]:t(...r)}function r(t){return!t||t.length===0?``:e.TD.decode(t)}})),bf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.nuid=e.Nuid=void 0;let t=`0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ`,n=0xcfd41b9100000;function r(e){for(let t=0;t<e.length;t++)e[t]=Math.floor(Math.random()*255)}function i(e){(globalThis==null?void 0:globalThis.crypto)?.getRandomValues?globalThis.crypto.getRandomValues(e):r(e)}var a=class{constructor(){this.buf=/* @__PURE__ */ new Uint8Array(22),this.inited=!1}init(){this.inited=!0,this.setPre(),this.initSeqAndInc(),this.fillSeq()}initSeqAndInc(){this.seq=Math.floor(Math.random()*n),this.inc=Math.floor(Math.random()*300+33)}setPre(){let e=/* @__PURE__ */ new Uint8Array(12);i(e);for(let n=0;n<12;n++){let r=e[n]%36;this.buf[n]=t.charCodeAt(r)}}fillSeq(){let e=this.seq;for(let n=21;n>=12;n--)this.buf[n]=t.charCodeAt(e%36),e=Math.floor(e/36)}next(){return this.inited||this.init(),this.seq+=this.inc,this.seq>n&&(this.setPre(),this.initSeqAndInc()),this.fillSeq(),String.fromCharCode.apply(String,this.buf)}reset(){this.init()}};e.Nuid=a,e.nuid=new a})),$=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.ServiceVerb=e.DEFAULT_HOST=e.DEFAULT_PORT=e.ServiceError=e.ServiceErrorCodeHeader=e.ServiceErrorHeader=e.ServiceResponseType=e.RequestStrategy=e.Match=e.NatsError=e.Messages=e.ErrorCode=e.DebugEvents=e.Events=void 0,e.isNatsError=c,e.syncIterator=p,e.createInbox=h;let i=bf();var a;(function(e){e.Disconnect=`disconnect`,e.Reconnect=`reconnect`,e.Update=`update`,e.LDM=`ldm`,e.Error=`error`})(a||(e.Events=a={}));var o;(function(e){e.Reconnecting=`reconnecting`,e.PingTimer=`pingTimer`,e.StaleConnection=`staleConnection`,e.ClientInitiatedReconnect=`client initiated reconnect`})(o||(e.DebugEvents=o={}));var s;(function(e){e.ApiError=`BAD API`,e.BadAuthentication=`BAD_AUTHENTICATION`,e.BadCreds=`BAD_CREDS`,e.BadHeader=`BAD_HEADER`,e.BadJson=`BAD_JSON`,e.BadPayload=`BAD_PAYLOAD`,e.BadSubject=`BAD_SUBJECT`,e.Cancelled=`CANCELLED`,e.ConnectionClosed=`CONNECTION_CLOSED`,e.ConnectionDraining=`CONNECTION_DRAINING`,e.ConnectionRefused=`CONNECTION_REFUSED`,e.ConnectionTimeout=`CONNECTION_TIMEOUT`,e.Disconnect=`DISCONNECT`,e.InvalidOption=`INVALID_OPTION`,e.InvalidPayload=`INVALID_PAYLOAD`,e.MaxPayloadExceeded=`MAX_PAYLOAD_EXCEEDED`,e.NoResponders=`503`,e.NotFunction=`NOT_FUNC`,e.RequestError=`REQUEST_ERROR`,e.ServerOptionNotAvailable=`SERVER_OPT_NA`,e.SubClosed=`SUB_CLOSED`,e.SubDraining=`SUB_DRAINING`,e.Timeout=`TIMEOUT`,e.Tls=`TLS`,e.Unknown=`UNKNOWN_ERROR`,e.WssRequired=`WSS_REQUIRED`,e.JetStreamInvalidAck=`JESTREAM_INVALID_ACK`,e.JetStream404NoMessages=`404`,e.JetStream408RequestTimeout=`408`,e.JetStream409MaxAckPendingExceeded=`409`,e.JetStream409=`409`,e.JetStreamNotEnabled=`503`,e.JetStreamIdleHeartBeat=`IDLE_HEARTBEAT`,e.AuthorizationViolation=`AUTHORIZATION_VIOLATION`,e.AuthenticationExpired=`AUTHENTICATION_EXPIRED`,e.ProtocolError=`NATS_PROTOCOL_ERR`,e.PermissionsViolation=`PERMISSIONS_VIOLATION`,e.AuthenticationTimeout=`AUTHENTICATION_TIMEOUT`,e.AccountExpired=`ACCOUNT_EXPIRED`})(s||(e.ErrorCode=s={}));function c(e){return typeof e.code==`string`}var l=class{constructor(){this.messages=/* @__PURE__ */ new Map,this.messages.set(s.InvalidPayload,`Invalid payload type - payloads can be 'binary', 'string', or 'json'`),this.messages.set(s.BadJson,`Bad JSON`),this.messages.set(s.WssRequired,`TLS is required, therefore a secure websocket connection is also required`)}static getMessage(e){return u.getMessage(e)}getMessage(e){return this.messages.get(e)||e}};e.Messages=l;let u=new l;e.NatsError=class e extends Error{constructor(e,t,n){super(e),this.name=`NatsError`,this.message=e,this.code=t,this.chainedError=n}static errorForCode(t,n){let r=l.getMessage(t);return new e(r,t,n)}isAuthError(){return this.code===s.AuthenticationExpired||this.code===s.AuthorizationViolation||this.code===s.AccountExpired}isAuthTimeout(){return this.code===s.AuthenticationTimeout}isPermissionError(){return this.code===s.PermissionsViolation}isProtocolError(){return this.code===s.ProtocolError}isJetStreamError(){return this.api_error!==void 0}jsError(){return this.api_error?this.api_error:null}};var d;(function(e){e[e.Exact=0]=`Exact`,e[e.CanonicalMIME=1]=`CanonicalMIME`,e[e.IgnoreCase=2]=`IgnoreCase`})(d||(e.Match=d={}));var f;(function(e){e.Timer=`timer`,e.Count=`count`,e.JitterTimer=`jitterTimer`,e.SentinelMsg=`sentinelMsg`})(f||(e.RequestStrategy=f={}));function p(e){let t=e[Symbol.asyncIterator]();return{next(){return r(this,void 0,void 0,function*(){let e=yield t.next();return e.done?Promise.resolve(null):Promise.resolve(e.value)})}}}var m;(function(e){e.STATS=`io.nats.micro.v1.stats_response`,e.INFO=`io.nats.micro.v1.info_response`,e.PING=`io.nats.micro.v1.ping_response`})(m||(e.ServiceResponseType=m={})),e.ServiceErrorHeader=`Nats-Service-Error`,e.ServiceErrorCodeHeader=`Nats-Service-Error-Code`,e.ServiceError=class t extends Error{constructor(e,t){super(t),this.code=e}static isServiceError(e){return t.toServiceError(e)!==null}static toServiceError(n){let r=(n?.headers)?.get(e.ServiceErrorCodeHeader)||``;if(r!==``){let i=parseInt(r)||400,a=(n?.headers)?.get(e.ServiceErrorHeader)||``;return new t(i,a.length?a:r)}return null}};function h(e=``){if(e||=`_INBOX`,typeof e!=`string`)throw Error(`prefix must be a string`);return e.split(`.`).forEach(t=>{if(t===`*`||t===`>`)throw Error(`inbox prefixes cannot have wildcards '${e}'`)}),`${e}.${i.nuid.next()}`}e.DEFAULT_PORT=4222,e.DEFAULT_HOST=`127.0.0.1`;var g;(function(e){e.PING=`PING`,e.STATS=`STATS`,e.INFO=`INFO`})(g||(e.ServiceVerb=g={}))})),xf=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.SimpleMutex=e.Perf=void 0,e.extend=s,e.render=c,e.timeout=l,e.delay=u,e.deadline=d,e.deferred=f,e.debugDeferred=p,e.shuffle=m,e.collect=h,e.jitter=g,e.backoffWithMax=_,e.backoff=v,e.nanos=y,e.millis=b;let a=yf(),o=$();function s(e,...t){for(let n=0;n<t.length;n++){let r=t[n];Object.keys(r).forEach(function(t){e[t]=r[t]})}return e}function c(e){return a.TD.decode(e).replace(/\n/g,`␊`).replace(/\r/g,`␍`)}function l(e,t=!0){let n=t?o.NatsError.errorForCode(o.ErrorCode.Timeout):null,r,i,a=new Promise((t,a)=>{r={cancel:()=>{i&&clearTimeout(i)}},i=setTimeout(()=>{a(n===null?o.NatsError.errorForCode(o.ErrorCode.Timeout):n)},e)});return Object.assign(a,r)}function u(e=0){let t,n=new Promise(n=>{let r=setTimeout(()=>{n()},e);t={cancel:()=>{r&&clearTimeout(r)}}});return Object.assign(n,t)}function d(e,t=1e3){let n=/* @__PURE__ */ Error(`deadline exceeded`),r=f(),i=setTimeout(()=>r.reject(n),t);return Promise.race([e,r]).finally(()=>clearTimeout(i))}function f(){let e={},t=new Promise((t,n)=>{e={resolve:t,reject:n}});return Object.assign(t,e)}function p(){let e={},t=new Promise((t,n)=>{e={resolve:e=>{console.trace(`resolve`,e),t(e)},reject:e=>{console.trace(`reject`),n(e)}}});return Object.assign(t,e)}function m(e){for(let t=e.length-1;t>0;t--){let n=Math.floor(Math.random()*(t+1));[e[t],e[n]]=[e[n],e[t]]}return e}function h(e){return r(this,void 0,void 0,function*(){var t,n,r,a,o,s,c;let l=[];try{for(t=!0,n=i(e);r=yield n.next(),a=r.done,!a;t=!0){c=r.value,t=!1;let e=c;l.push(e)}}catch(e){o={error:e}}finally{try{!t&&!a&&(s=n.return)&&(yield s.call(n))}finally{if(o)throw o.error}}return l})}e.Perf=class{constructor(){this.timers=/* @__PURE__ */ new Map,this.measures=/* @__PURE__ */ new Map}mark(e){this.timers.set(e,performance.now())}measure(e,t,n){let r=this.timers.get(t);if(r===void 0)throw Error(`${t} is not defined`);let i=this.timers.get(n);if(i===void 0)throw Error(`${n} is not defined`);this.measures.set(e,i-r)}getEntries(){let e=[];return this.measures.forEach((t,n)=>{e.push({name:n,duration:t})}),e}},e.SimpleMutex=class{constructor(e=1){this.max=e,this.current=0,this.waiting=[]}lock(){if(this.current++,this.current<=this.max)return Promise.resolve();let e=f();return this.waiting.push(e),e}unlock(){this.current--,this.waiting.pop()?.resolve()}};function g(e){return e===0?0:Math.floor(e/2+Math.random()*e)}function _(e=3e4){let t=[e];for(;;){let n=Math.floor(e/2);if(n<100){t.unshift(0);break}t.unshift(n),e=n}return v(t)}function v(e=[0,250,250,500,500,3e3,5e3]){Array.isArray(e)||(e=[0,250,250,500,500,3e3,5e3]);let t=e.length-1;return{backoff(n){return g(n>t?e[t]:e[n])}}}function y(e){return e*1e6}function b(e){return Math.floor(e/1e6)}})),Sf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.DataBuffer=void 0;let t=yf();e.DataBuffer=class{constructor(){this.buffers=[],this.byteLength=0}static concat(...e){let t=0;for(let n=0;n<e.length;n++)t+=e[n].length;let n=new Uint8Array(t),r=0;for(let t=0;t<e.length;t++)n.set(e[t],r),r+=e[t].length;return n}static fromAscii(e){return e||=``,t.TE.encode(e)}static toAscii(e){return t.TD.decode(e)}reset(){this.buffers.length=0,this.byteLength=0}pack(){if(this.buffers.length>1){let e=new Uint8Array(this.byteLength),t=0;for(let n=0;n<this.buffers.length;n++)e.set(this.buffers[n],t),t+=this.buffers[n].length;this.buffers.length=0,this.buffers.push(e)}}shift(){if(this.buffers.length){let e=this.buffers.shift();if(e)return this.byteLength-=e.length,e}return/* @__PURE__ */ new Uint8Array}drain(e){if(this.buffers.length){this.pack();let t=this.buffers.pop();if(t){let n=this.byteLength;(e===void 0||e>n)&&(e=n);let r=t.subarray(0,e);return n>e&&this.buffers.push(t.subarray(e)),this.byteLength=n-e,r}}return/* @__PURE__ */ new Uint8Array}fill(e,...t){e&&(this.buffers.push(e),this.byteLength+=e.length);for(let e=0;e<t.length;e++)t[e]&&t[e].length&&(this.buffers.push(t[e]),this.byteLength+=t[e].length)}peek(){return this.buffers.length?(this.pack(),this.buffers[0]):/* @__PURE__ */ new Uint8Array}size(){return this.byteLength}length(){return this.buffers.length}}})),Cf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.LF=e.CR=e.CRLF=e.CR_LF_LEN=e.CR_LF=void 0,e.setTransportFactory=a,e.defaultPort=o,e.getUrlParseFn=s,e.newTransport=c,e.getResolveFn=l,e.protoLen=u,e.extractProtocolMessage=d;let t=yf(),n=$(),r=Sf(),i;function a(e){i=e}function o(){return i!==void 0&&i.defaultPort!==void 0?i.defaultPort:n.DEFAULT_PORT}function s(){return i!==void 0&&i.urlParseFn?i.urlParseFn:void 0}function c(){if(!i||typeof i.factory!=`function`)throw Error(`transport fn is not set`);return i.factory()}function l(){return i!==void 0&&i.dnsResolveFn?i.dnsResolveFn:void 0}e.CR_LF=`\r
-`,e.CR_LF_LEN=e.CR_LF.length,e.CRLF=r.DataBuffer.fromAscii(e.CR_LF),e.CR=new Uint8Array(e.CRLF)[0],e.LF=new Uint8Array(e.CRLF)[1];function u(t){for(let n=0;n<t.length;n++){let r=n+1;if(t.byteLength>r&&t[n]===e.CR&&t[r]===e.LF)return r+1}return 0}function d(e){let n=u(e);if(n>0){let r=new Uint8Array(e).slice(0,n);return t.TD.decode(r)}return``}})),wf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.ipV4=n,e.isIP=r,e.parseIP=i;let t=16777215;function n(e,t,n,r){let i=/* @__PURE__ */ new Uint8Array(16);return[0,0,0,0,0,0,0,0,0,0,255,255].forEach((e,t)=>{i[t]=e}),i[12]=e,i[13]=t,i[14]=n,i[15]=r,i}function r(e){return i(e)!==void 0}function i(e){for(let t=0;t<e.length;t++)switch(e[t]){case`.`:return a(e);case`:`:return o(e)}}function a(e){let t=/* @__PURE__ */ new Uint8Array(4);for(let n=0;n<4;n++){if(e.length===0)return;if(n>0){if(e[0]!==`.`)return;e=e.substring(1)}let{n:r,c:i,ok:a}=s(e);if(!a||r>255)return;e=e.substring(i),t[n]=r}return n(t[0],t[1],t[2],t[3])}function o(e){let t=/* @__PURE__ */ new Uint8Array(16),n=-1;if(e.length>=2&&e[0]===`:`&&e[1]===`:`&&(n=0,e=e.substring(2),e.length===0))return t;let r=0;for(;r<16;){let{n:i,c:o,ok:s}=c(e);if(!s||i>65535)return;if(o<e.length&&e[o]===`.`){if(n<0&&r!=12||r+4>16)return;let i=a(e);if(i===void 0)return;t[r]=i[12],t[r+1]=i[13],t[r+2]=i[14],t[r+3]=i[15],e=``,r+=4;break}if(t[r]=i>>8,t[r+1]=i,r+=2,e=e.substring(o),e.length===0)break;if(e[0]!==`:`||e.length==1)return;if(e=e.substring(1),e[0]===`:`){if(n>=0)return;if(n=r,e=e.substring(1),e.length===0)break}}if(e.length===0){if(r<16){if(n<0)return;let e=16-r;for(let i=r-1;i>=n;i--)t[i+e]=t[i];for(let r=n+e-1;r>=n;r--)t[r]=0}else if(n>=0)return;return t}}function s(e){let n=0,r=0;for(n=0;n<e.length&&48<=e.charCodeAt(n)&&e.charCodeAt(n)<=57;n++)if(r=r*10+(e.charCodeAt(n)-48),r>=t)return{n:t,c:n,ok:!1};return n===0?{n:0,c:0,ok:!1}:{n:r,c:n,ok:!0}}function c(e){let n=0,r=0;for(r=0;r<e.length;r++){if(48<=e.charCodeAt(r)&&e.charCodeAt(r)<=57)n*=16,n+=e.charCodeAt(r)-48;else if(97<=e.charCodeAt(r)&&e.charCodeAt(r)<=102)n*=16,n+=e.charCodeAt(r)-97+10;else if(65<=e.charCodeAt(r)&&e.charCodeAt(r)<=70)n*=16,n+=e.charCodeAt(r)-65+10;else break;if(n>=t)return{n:0,c:r,ok:!1}}return r===0?{n:0,c:r,ok:!1}:{n,c:r,ok:!0}}})),Tf=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.Servers=e.ServerImpl=void 0,e.isIPV4OrHostname=c,e.hostPort=d;let i=Cf(),a=xf(),o=wf(),s=$();function c(e){return e.indexOf(`[`)!==-1||e.indexOf(`::`)!==-1?!1:e.indexOf(`.`)!==-1||e.split(`:`).length<=2}function l(e){return!c(e)}function u(e){let t=e.toUpperCase().indexOf(`::FFFF:`);if(t!==-1&&e.indexOf(`.`)!==-1){let n=e.substring(t+7);return n=n.replace(`[`,``),n.replace(`]`,``)}return e}function d(e){e=e.trim(),e.match(/^(.*:\/\/)(.*)/m)&&(e=e.replace(/^(.*:\/\/)(.*)/gm,`$2`)),e=u(e),l(e)&&e.indexOf(`[`)===-1&&(e=`[${e}]`);let t=l(e)?e.match(/(]:)(\d+)/):e.match(/(:)(\d+)/),n=t&&t.length===3&&t[1]&&t[2]?parseInt(t[2]):s.DEFAULT_PORT,r=new URL(`${n===80?`https`:`http`}://${e}`);r.port=`${n}`;let i=r.hostname;return i.charAt(0)===`[`&&(i=i.substring(1,i.length-1)),{listen:r.host,hostname:i,port:n}}var f=class e{constructor(e,t=!1){this.src=e,this.tlsName=``;let n=d(e);this.listen=n.listen,this.hostname=n.hostname,this.port=n.port,this.didConnect=!1,this.reconnects=0,this.lastConnect=0,this.gossiped=t}toString(){return this.listen}resolve(t){return r(this,void 0,void 0,function*(){if(!t.fn||t.resolve===!1)return[this];let n=[];if((0,o.isIP)(this.hostname))return[this];{let r=yield t.fn(this.hostname);t.debug&&console.log(`resolve ${this.hostname} = ${r.join(`,`)}`);for(let t of r){let r=this.port===80?`https`:`http`,i=new URL(`${r}://${l(t)?`[`+t+`]`:t}`);i.port=`${this.port}`;let a=new e(i.host,!1);a.tlsName=this.hostname,n.push(a)}}return t.randomize&&(0,a.shuffle)(n),this.resolves=n,n})}};e.ServerImpl=f,e.Servers=class{constructor(e=[],t={}){this.firstSelect=!0,this.servers=[],this.tlsName=``,this.randomize=t.randomize||!1;let n=(0,i.getUrlParseFn)();e&&(e.forEach(e=>{e=n?n(e):e,this.servers.push(new f(e))}),this.randomize&&(this.servers=(0,a.shuffle)(this.servers))),this.servers.length===0&&this.addServer(`${s.DEFAULT_HOST}:${(0,i.defaultPort)()}`,!1),this.currentServer=this.servers[0]}clear(){this.servers.length=0}updateTLSName(){let e=this.getCurrentServer();(0,o.isIP)(e.hostname)||(this.tlsName=e.hostname,this.servers.forEach(e=>{e.gossiped&&(e.tlsName=this.tlsName)}))}getCurrentServer(){return this.currentServer}addServer(e,t=!1){let n=(0,i.getUrlParseFn)();e=n?n(e):e;let r=new f(e,t);(0,o.isIP)(r.hostname)&&(r.tlsName=this.tlsName),this.servers.push(r)}selectServer(){if(this.firstSelect)return this.firstSelect=!1,this.currentServer;let e=this.servers.shift();return e&&(this.servers.push(e),this.currentServer=e),e}removeCurrentServer(){this.removeServer(this.currentServer)}removeServer(e){if(e){let t=this.servers.indexOf(e);this.servers.splice(t,1)}}length(){return this.servers.length}next(){return this.servers.length?this.servers[0]:void 0}getServers(){return this.servers}update(e,t){let n=[],r=[],a=(0,i.getUrlParseFn)(),o=/* @__PURE__ */ new Map;e.connect_urls&&e.connect_urls.length>0&&e.connect_urls.forEach(e=>{e=a?a(e,t):e;let n=new f(e,!0);o.set(e,n)});let s=[];return this.servers.forEach((e,t)=>{let n=e.listen;e.gossiped&&this.currentServer.listen!==n&&o.get(n)===void 0&&s.push(t),o.delete(n)}),s.reverse(),s.forEach(e=>{let t=this.servers.splice(e,1);r=r.concat(t[0].listen)}),o.forEach((e,t)=>{this.servers.push(e),n.push(t)}),{added:n,deleted:r}}}})),Ef=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__await||function(e){return this instanceof r?(this.v=e,this):new r(e)},i=n&&n.__asyncGenerator||function(e,t,n){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var i=n.apply(e,t||[]),a,o=[];return a=Object.create((typeof AsyncIterator==`function`?AsyncIterator:Object).prototype),c(`next`),c(`throw`),c(`return`,s),a[Symbol.asyncIterator]=function(){return this},a;function s(e){return function(t){return Promise.resolve(t).then(e,f)}}function c(e,t){i[e]&&(a[e]=function(t){return new Promise(function(n,r){o.push([e,t,n,r])>1||l(e,t)})},t&&(a[e]=t(a[e])))}function l(e,t){try{u(i[e](t))}catch(e){p(o[0][3],e)}}function u(e){e.value instanceof r?Promise.resolve(e.value.v).then(d,f):p(o[0][2],e)}function d(e){l(`next`,e)}function f(e){l(`throw`,e)}function p(e,t){e(t),o.shift(),o.length&&l(o[0][0],o[0][1])}};Object.defineProperty(e,"__esModule",{value:!0}),e.QueuedIteratorImpl=void 0;let a=xf(),o=$();e.QueuedIteratorImpl=class{constructor(){this.inflight=0,this.filtered=0,this.pendingFiltered=0,this.processed=0,this.received=0,this.noIterator=!1,this.done=!1,this.signal=(0,a.deferred)(),this.yields=[],this.iterClosed=(0,a.deferred)(),this.time=0,this.yielding=!1}[Symbol.asyncIterator](){return this.iterate()}push(e){if(this.done)return;if(typeof e==`function`){this.yields.push(e),this.signal.resolve();return}let{ingest:t,protocol:n}=this.ingestionFilterFn?this.ingestionFilterFn(e,this.ctx||this):{ingest:!0,protocol:!1};t&&(n&&(this.filtered++,this.pendingFiltered++),this.yields.push(e),this.signal.resolve())}iterate(){return i(this,arguments,function*(){if(this.noIterator)throw new o.NatsError(`unsupported iterator`,o.ErrorCode.ApiError);if(this.yielding)throw new o.NatsError(`already yielding`,o.ErrorCode.ApiError);this.yielding=!0;try{for(;;){if(this.yields.length===0&&(yield r(this.signal)),this.err)throw this.err;let e=this.yields;this.inflight=e.length,this.yields=[];for(let t=0;t<e.length;t++)if(typeof e[t]==`function`){let n=e[t];try{n()}catch(e){throw e}if(this.err)throw this.err}else{if(!this.protocolFilterFn||this.protocolFilterFn(e[t])){this.processed++;let n=Date.now();yield yield r(e[t]),this.time=Date.now()-n,this.dispatchedFn&&e[t]&&this.dispatchedFn(e[t])}else this.pendingFiltered--;this.inflight--}if(this.done)break;this.yields.length===0&&(e.length=0,this.yields=e,this.signal=(0,a.deferred)())}}finally{this.stop()}})}stop(e){this.done||(this.err=e,this.done=!0,this.signal.resolve(),this.iterClosed.resolve(e))}getProcessed(){return this.noIterator?this.received:this.processed}getPending(){return this.yields.length+this.inflight-this.pendingFiltered}getReceived(){return this.received-this.filtered}}})),Df=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.MsgHdrsImpl=void 0,e.canonicalMIMEHeaderKey=r,e.headers=i;let t=yf(),n=$();function r(e){let t=!0,r=Array(e.length);for(let i=0;i<e.length;i++){let a=e.charCodeAt(i);if(a===58||a<33||a>126)throw new n.NatsError(`'${e[i]}' is not a valid character for a header key`,n.ErrorCode.BadHeader);t&&97<=a&&a<=122?a-=32:!t&&65<=a&&a<=90&&(a+=32),r[i]=a,t=a==45}return String.fromCharCode(...r)}function i(e=0,t=``){if(e===0&&t!==``||e>0&&t===``)throw Error(`setting status requires both code and description`);return new o(e,t)}let a=`NATS/1.0`;var o=class e{constructor(e=0,t=``){this._code=e,this._description=t,this.headers=/* @__PURE__ */ new Map}[Symbol.iterator](){return this.headers.entries()}size(){return this.headers.size}equals(e){if(e&&this.headers.size===e.headers.size&&this._code===e._code){for(let[t,n]of this.headers){let r=e.values(t);if(n.length!==r.length)return!1;let i=[...n].sort(),a=[...r].sort();for(let e=0;e<i.length;e++)if(i[e]!==a[e])return!1}return!0}return!1}static decode(n){let r=new e,i=t.TD.decode(n).split(`\r
-`),o=i[0];if(o!==a){let e=o.replace(a,``).trim();if(e.length>0){r._code=parseInt(e,10),isNaN(r._code)&&(r._code=0);let t=r._code.toString();e=e.replace(t,``),r._description=e.trim()}}return i.length>=1&&i.slice(1).map(e=>{if(e){let t=e.indexOf(`:`);if(t>-1){let n=e.slice(0,t),i=e.slice(t+1).trim();r.append(n,i)}}}),r}toString(){if(this.headers.size===0&&this._code===0)return``;let e=a;this._code>0&&this._description!==``&&(e+=` ${this._code} ${this._description}`);for(let[t,n]of this.headers)for(let r=0;r<n.length;r++)e=`${e}\r\n${t}: ${n[r]}`;return`${e}\r\n\r\n`}encode(){return t.TE.encode(this.toString())}static validHeaderValue(e){if(/[\r\n]/.test(e))throw new n.NatsError(`invalid header value - \\r and \\n are not allowed.`,n.ErrorCode.BadHeader);return e.trim()}keys(){let e=[];for(let t of this.headers.keys())e.push(t);return e}findKeys(e,t=n.Match.Exact){let i=this.keys();switch(t){case n.Match.Exact:return i.filter(t=>t===e);case n.Match.CanonicalMIME:return e=r(e),i.filter(t=>t===e);default:{let t=e.toLowerCase();return i.filter(e=>t===e.toLowerCase())}}}get(e,t=n.Match.Exact){let r=this.findKeys(e,t);if(r.length){let e=this.headers.get(r[0]);if(e)return Array.isArray(e)?e[0]:e}return``}last(e,t=n.Match.Exact){let r=this.findKeys(e,t);if(r.length){let e=this.headers.get(r[0]);if(e)return Array.isArray(e)?e[e.length-1]:e}return``}has(e,t=n.Match.Exact){return this.findKeys(e,t).length>0}set(e,t,r=n.Match.Exact){this.delete(e,r),this.append(e,t,r)}append(t,i,a=n.Match.Exact){let o=r(t);a===n.Match.CanonicalMIME&&(t=o);let s=this.findKeys(t,a);t=s.length>0?s[0]:t;let c=e.validHeaderValue(i),l=this.headers.get(t);l||(l=[],this.headers.set(t,l)),l.push(c)}values(e,t=n.Match.Exact){let r=[];return this.findKeys(e,t).forEach(e=>{let t=this.headers.get(e);t&&r.push(...t)}),r}delete(e,t=n.Match.Exact){this.findKeys(e,t).forEach(e=>{this.headers.delete(e)})}get hasError(){return this._code>=300}get status(){return`${this._code} ${this._description}`.trim()}toRecord(){let e={};return this.keys().forEach(t=>{e[t]=this.values(t)}),e}get code(){return this._code}get description(){return this._description}static fromRecord(t){let n=new e;for(let e in t)n.headers.set(e,t[e]);return n}};e.MsgHdrsImpl=o})),Of=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.StringCodec=r,e.JSONCodec=i;let t=yf(),n=$();function r(){return{encode(e){return t.TE.encode(e)},decode(e){return t.TD.decode(e)}}}function i(e){return{encode(e){try{return e===void 0&&(e=null),t.TE.encode(JSON.stringify(e))}catch(e){throw n.NatsError.errorForCode(n.ErrorCode.BadJson,e)}},decode(r){try{return JSON.parse(t.TD.decode(r),e)}catch(e){throw n.NatsError.errorForCode(n.ErrorCode.BadJson,e)}}}}})),kf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.MsgImpl=void 0,e.isRequestError=a;let t=Df(),n=yf(),r=Of(),i=$();function a(e){return e&&e.data.length===0&&e.headers?.code===503?i.NatsError.errorForCode(i.ErrorCode.NoResponders):null}e.MsgImpl=class{constructor(e,t,n){this._msg=e,this._rdata=t,this.publisher=n}get subject(){return this._subject||=n.TD.decode(this._msg.subject),this._subject}get reply(){return this._reply||=n.TD.decode(this._msg.reply),this._reply}get sid(){return this._msg.sid}get headers(){if(this._msg.hdr>-1&&!this._headers){let e=this._rdata.subarray(0,this._msg.hdr);this._headers=t.MsgHdrsImpl.decode(e)}return this._headers}get data(){return this._rdata?this._msg.hdr>-1?this._rdata.subarray(this._msg.hdr):this._rdata:/* @__PURE__ */ new Uint8Array}respond(e=n.Empty,t){return this.reply?(this.publisher.publish(this.reply,e,t),!0):!1}size(){let e=this._msg.subject.length,t=this._msg.reply?.length||0,n=this._msg.size===-1?0:this._msg.size;return e+t+n}json(e){return(0,r.JSONCodec)(e).decode(this.data)}string(){return n.TD.decode(this.data)}requestInfo(){let e=this.headers?.get(`Nats-Request-Info`);return e?JSON.parse(e,function(e,t){return(e===`start`||e===`stop`)&&t!==``?new Date(Date.parse(t)):t}):null}}})),Af=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.MuxSubscription=void 0;let t=kf(),n=$();e.MuxSubscription=class{constructor(){this.reqs=/* @__PURE__ */ new Map}size(){return this.reqs.size}init(e){return this.baseInbox=`${(0,n.createInbox)(e)}.`,this.baseInbox}add(e){isNaN(e.received)||(e.received=0),this.reqs.set(e.token,e)}get(e){return this.reqs.get(e)}cancel(e){this.reqs.delete(e.token)}getToken(e){let t=e.subject||``;return t.indexOf(this.baseInbox)===0?t.substring(this.baseInbox.length):null}all(){return Array.from(this.reqs.values())}handleError(e,t){if(t&&t.permissionContext){if(e)return this.all().forEach(e=>{e.resolver(t,{})}),!0;let n=t.permissionContext;if(n.operation===`publish`){let e=this.all().find(e=>e.requestSubject===n.subject);if(e)return e.resolver(t,{}),!0}}return!1}dispatcher(){return(e,n)=>{let r=this.getToken(n);if(r){let i=this.get(r);i&&(e===null&&n.headers&&(e=(0,t.isRequestError)(n)),i.resolver(e,n))}}}close(){let e=n.NatsError.errorForCode(n.ErrorCode.Timeout);this.reqs.forEach(t=>{t.resolver(e,{})})}}})),jf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.Heartbeat=void 0;let t=xf(),n=$();e.Heartbeat=class{constructor(e,t,n){this.ph=e,this.interval=t,this.maxOut=n,this.pendings=[]}start(){this.cancel(),this._schedule()}cancel(e){this.timer&&=(clearTimeout(this.timer),void 0),this._reset(),e&&this.ph.disconnect()}_schedule(){this.timer=setTimeout(()=>{if(this.ph.dispatchStatus({type:n.DebugEvents.PingTimer,data:`${this.pendings.length+1}`}),this.pendings.length===this.maxOut){this.cancel(!0);return}let e=(0,t.deferred)();this.ph.flush(e).then(()=>{this._reset()}).catch(()=>{this.cancel()}),this.pendings.push(e),this._schedule()},this.interval)}_reset(){this.pendings=this.pendings.filter(e=>(e.resolve(),!1))}}})),Mf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.DenoBuffer=e.MAX_SIZE=e.AssertionError=void 0,e.assert=r,e.concat=o,e.append=s,e.readAll=l,e.writeAll=u;let t=yf();var n=class extends Error{constructor(e){super(e),this.name=`AssertionError`}};e.AssertionError=n;function r(e,t=`Assertion failed.`){if(!e)throw new n(t)}let i=32768;e.MAX_SIZE=2**32-2;function a(e,t,n=0){let r=t.byteLength-n;return e.byteLength>r&&(e=e.subarray(0,r)),t.set(e,n),e.byteLength}function o(e,t){if(e===void 0&&t===void 0)return/* @__PURE__ */ new Uint8Array;if(e===void 0)return t;if(t===void 0)return e;let n=new Uint8Array(e.length+t.length);return n.set(e,0),n.set(t,e.length),n}function s(e,t){return o(e,Uint8Array.of(t))}var c=class{constructor(e){this._off=0,this._buf=e==null?/* @__PURE__ */ new Uint8Array:new Uint8Array(e)}bytes(e={copy:!0}){return e.copy===!1?this._buf.subarray(this._off):this._buf.slice(this._off)}empty(){return this._buf.byteLength<=this._off}get length(){return this._buf.byteLength-this._off}get capacity(){return this._buf.buffer.byteLength}truncate(e){if(e===0)this.reset();else{if(e<0||e>this.length)throw Error(`bytes.Buffer: truncation out of range`);this._reslice(this._off+e)}}reset(){this._reslice(0),this._off=0}_tryGrowByReslice(e){let t=this._buf.byteLength;return e<=this.capacity-t?(this._reslice(t+e),t):-1}_reslice(e){r(e<=this._buf.buffer.byteLength),this._buf=new Uint8Array(this._buf.buffer,0,e)}readByte(){let e=/* @__PURE__ */ new Uint8Array(1);return this.read(e)?e[0]:null}read(e){if(this.empty())return this.reset(),e.byteLength===0?0:null;let t=a(this._buf.subarray(this._off),e);return this._off+=t,t}writeByte(e){return this.write(Uint8Array.of(e))}writeString(e){return this.write(t.TE.encode(e))}write(e){let t=this._grow(e.byteLength);return a(e,this._buf,t)}_grow(t){let n=this.length;n===0&&this._off!==0&&this.reset();let r=this._tryGrowByReslice(t);if(r>=0)return r;let i=this.capacity;if(t<=Math.floor(i/2)-n)a(this._buf.subarray(this._off),this._buf);else if(i+t>e.MAX_SIZE)throw Error(`The buffer cannot be grown beyond the maximum size.`);else{let n=new Uint8Array(Math.min(2*i+t,e.MAX_SIZE));a(this._buf.subarray(this._off),n),this._buf=n}return this._off=0,this._reslice(Math.min(n+t,e.MAX_SIZE)),n}grow(e){if(e<0)throw Error(`Buffer._grow: negative count`);let t=this._grow(e);this._reslice(t)}readFrom(e){let t=0,n=new Uint8Array(i);for(;;){let r=this.capacity-this.length<i,a=r?n:new Uint8Array(this._buf.buffer,this.length),o=e.read(a);if(o===null)return t;r?this.write(a.subarray(0,o)):this._reslice(this.length+o),t+=o}}};e.DenoBuffer=c;function l(e){let t=new c;return t.readFrom(e),t.bytes()}function u(e,t){let n=0;for(;n<t.length;)n+=e.write(t.subarray(n))}})),Nf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.State=e.Parser=e.Kind=void 0,e.describe=i;let t=Mf(),n=yf();var r;(function(e){e[e.OK=0]=`OK`,e[e.ERR=1]=`ERR`,e[e.MSG=2]=`MSG`,e[e.INFO=3]=`INFO`,e[e.PING=4]=`PING`,e[e.PONG=5]=`PONG`})(r||(e.Kind=r={}));function i(e){let t,i=``;switch(e.kind){case r.MSG:t=`MSG`;break;case r.OK:t=`OK`;break;case r.ERR:t=`ERR`,i=n.TD.decode(e.data);break;case r.PING:t=`PING`;break;case r.PONG:t=`PONG`;break;case r.INFO:t=`INFO`,i=n.TD.decode(e.data)}return`${t}: ${i}`}function a(){let e={};return e.sid=-1,e.hdr=-1,e.size=-1,e}e.Parser=class{constructor(e){this.dispatcher=e,this.state=o.OP_START,this.as=0,this.drop=0,this.hdr=0}parse(e){let n=0;for(;n<e.length;n++){let t=e[n];switch(this.state){case o.OP_START:switch(t){case s.M:case s.m:this.state=o.OP_M,this.hdr=-1,this.ma=a();break;case s.H:case s.h:this.state=o.OP_H,this.hdr=0,this.ma=a();break;case s.P:case s.p:this.state=o.OP_P;break;case s.PLUS:this.state=o.OP_PLUS;break;case s.MINUS:this.state=o.OP_MINUS;break;case s.I:case s.i:this.state=o.OP_I;break;default:throw this.fail(e.subarray(n))}break;case o.OP_H:switch(t){case s.M:case s.m:this.state=o.OP_M;break;default:throw this.fail(e.subarray(n))}break;case o.OP_M:switch(t){case s.S:case s.s:this.state=o.OP_MS;break;default:throw this.fail(e.subarray(n))}break;case o.OP_MS:switch(t){case s.G:case s.g:this.state=o.OP_MSG;break;default:throw this.fail(e.subarray(n))}break;case o.OP_MSG:switch(t){case s.SPACE:case s.TAB:this.state=o.OP_MSG_SPC;break;default:throw this.fail(e.subarray(n))}break;case o.OP_MSG_SPC:switch(t){case s.SPACE:case s.TAB:continue;default:this.state=o.MSG_ARG,this.as=n}break;case o.MSG_ARG:switch(t){case s.CR:this.drop=1;break;case s.NL:{let t=this.argBuf?this.argBuf.bytes():e.subarray(this.as,n-this.drop);this.processMsgArgs(t),this.drop=0,this.as=n+1,this.state=o.MSG_PAYLOAD,n=this.as+this.ma.size-1;break}default:this.argBuf&&this.argBuf.writeByte(t)}break;case o.MSG_PAYLOAD:if(this.msgBuf){if(this.msgBuf.length>=this.ma.size){let e=this.msgBuf.bytes({copy:!1});this.dispatcher.push({kind:r.MSG,msg:this.ma,data:e}),this.argBuf=void 0,this.msgBuf=void 0,this.state=o.MSG_END}else{let r=this.ma.size-this.msgBuf.length,i=e.length-n;i<r&&(r=i),r>0?(this.msgBuf.write(e.subarray(n,n+r)),n=n+r-1):this.msgBuf.writeByte(t)}}else n-this.as>=this.ma.size&&(this.dispatcher.push({kind:r.MSG,msg:this.ma,data:e.subarray(this.as,n)}),this.argBuf=void 0,this.msgBuf=void 0,this.state=o.MSG_END);break;case o.MSG_END:switch(t){case s.NL:this.drop=0,this.as=n+1,this.state=o.OP_START;break;default:continue}break;case o.OP_PLUS:switch(t){case s.O:case s.o:this.state=o.OP_PLUS_O;break;default:throw this.fail(e.subarray(n))}break;case o.OP_PLUS_O:switch(t){case s.K:case s.k:this.state=o.OP_PLUS_OK;break;default:throw this.fail(e.subarray(n))}break;case o.OP_PLUS_OK:switch(t){case s.NL:this.dispatcher.push({kind:r.OK}),this.drop=0,this.state=o.OP_START}break;case o.OP_MINUS:switch(t){case s.E:case s.e:this.state=o.OP_MINUS_E;break;default:throw this.fail(e.subarray(n))}break;case o.OP_MINUS_E:switch(t){case s.R:case s.r:this.state=o.OP_MINUS_ER;break;default:throw this.fail(e.subarray(n))}break;case o.OP_MINUS_ER:switch(t){case s.R:case s.r:this.state=o.OP_MINUS_ERR;break;default:throw this.fail(e.subarray(n))}break;case o.OP_MINUS_ERR:switch(t){case s.SPACE:case s.TAB:this.state=o.OP_MINUS_ERR_SPC;break;default:throw this.fail(e.subarray(n))}break;case o.OP_MINUS_ERR_SPC:switch(t){case s.SPACE:case s.TAB:continue;default:this.state=o.MINUS_ERR_ARG,this.as=n}break;case o.MINUS_ERR_ARG:switch(t){case s.CR:this.drop=1;break;case s.NL:{let t;this.argBuf?(t=this.argBuf.bytes(),this.argBuf=void 0):t=e.subarray(this.as,n-this.drop),this.dispatcher.push({kind:r.ERR,data:t}),this.drop=0,this.as=n+1,this.state=o.OP_START;break}default:this.argBuf&&this.argBuf.write(Uint8Array.of(t))}break;case o.OP_P:switch(t){case s.I:case s.i:this.state=o.OP_PI;break;case s.O:case s.o:this.state=o.OP_PO;break;default:throw this.fail(e.subarray(n))}break;case o.OP_PO:switch(t){case s.N:case s.n:this.state=o.OP_PON;break;default:throw this.fail(e.subarray(n))}break;case o.OP_PON:switch(t){case s.G:case s.g:this.state=o.OP_PONG;break;default:throw this.fail(e.subarray(n))}break;case o.OP_PONG:switch(t){case s.NL:this.dispatcher.push({kind:r.PONG}),this.drop=0,this.state=o.OP_START}break;case o.OP_PI:switch(t){case s.N:case s.n:this.state=o.OP_PIN;break;default:throw this.fail(e.subarray(n))}break;case o.OP_PIN:switch(t){case s.G:case s.g:this.state=o.OP_PING;break;default:throw this.fail(e.subarray(n))}break;case o.OP_PING:switch(t){case s.NL:this.dispatcher.push({kind:r.PING}),this.drop=0,this.state=o.OP_START}break;case o.OP_I:switch(t){case s.N:case s.n:this.state=o.OP_IN;break;default:throw this.fail(e.subarray(n))}break;case o.OP_IN:switch(t){case s.F:case s.f:this.state=o.OP_INF;break;default:throw this.fail(e.subarray(n))}break;case o.OP_INF:switch(t){case s.O:case s.o:this.state=o.OP_INFO;break;default:throw this.fail(e.subarray(n))}break;case o.OP_INFO:switch(t){case s.SPACE:case s.TAB:this.state=o.OP_INFO_SPC;break;default:throw this.fail(e.subarray(n))}break;case o.OP_INFO_SPC:switch(t){case s.SPACE:case s.TAB:continue;default:this.state=o.INFO_ARG,this.as=n}break;case o.INFO_ARG:switch(t){case s.CR:this.drop=1;break;case s.NL:{let t;this.argBuf?(t=this.argBuf.bytes(),this.argBuf=void 0):t=e.subarray(this.as,n-this.drop),this.dispatcher.push({kind:r.INFO,data:t}),this.drop=0,this.as=n+1,this.state=o.OP_START;break}default:this.argBuf&&this.argBuf.writeByte(t)}break;default:throw this.fail(e.subarray(n))}}this.state!==o.MSG_ARG&&this.state!==o.MINUS_ERR_ARG&&this.state!==o.INFO_ARG||this.argBuf||(this.argBuf=new t.DenoBuffer(e.subarray(this.as,n-this.drop))),this.state===o.MSG_PAYLOAD&&!this.msgBuf&&(this.argBuf||this.cloneMsgArg(),this.msgBuf=new t.DenoBuffer(e.subarray(this.as)))}cloneMsgArg(){let e=this.ma.subject.length,n=this.ma.reply?this.ma.reply.length:0,r=new Uint8Array(e+n);r.set(this.ma.subject),this.ma.reply&&r.set(this.ma.reply,e),this.argBuf=new t.DenoBuffer(r),this.ma.subject=r.subarray(0,e),this.ma.reply&&(this.ma.reply=r.subarray(e))}processMsgArgs(e){if(this.hdr>=0)return this.processHeaderMsgArgs(e);let t=[],n=-1;for(let r=0;r<e.length;r++)switch(e[r]){case s.SPACE:case s.TAB:case s.CR:case s.NL:n>=0&&(t.push(e.subarray(n,r)),n=-1);break;default:n<0&&(n=r)}switch(n>=0&&t.push(e.subarray(n)),t.length){case 3:this.ma.subject=t[0],this.ma.sid=this.protoParseInt(t[1]),this.ma.reply=void 0,this.ma.size=this.protoParseInt(t[2]);break;case 4:this.ma.subject=t[0],this.ma.sid=this.protoParseInt(t[1]),this.ma.reply=t[2],this.ma.size=this.protoParseInt(t[3]);break;default:throw this.fail(e,`processMsgArgs Parse Error`)}if(this.ma.sid<0)throw this.fail(e,`processMsgArgs Bad or Missing Sid Error`);if(this.ma.size<0)throw this.fail(e,`processMsgArgs Bad or Missing Size Error`)}fail(e,t=``){return t=t?`${t} [${this.state}]`:`parse error [${this.state}]`,/* @__PURE__ */ Error(`${t}: ${n.TD.decode(e)}`)}processHeaderMsgArgs(e){let t=[],n=-1;for(let r=0;r<e.length;r++)switch(e[r]){case s.SPACE:case s.TAB:case s.CR:case s.NL:n>=0&&(t.push(e.subarray(n,r)),n=-1);break;default:n<0&&(n=r)}switch(n>=0&&t.push(e.subarray(n)),t.length){case 4:this.ma.subject=t[0],this.ma.sid=this.protoParseInt(t[1]),this.ma.reply=void 0,this.ma.hdr=this.protoParseInt(t[2]),this.ma.size=this.protoParseInt(t[3]);break;case 5:this.ma.subject=t[0],this.ma.sid=this.protoParseInt(t[1]),this.ma.reply=t[2],this.ma.hdr=this.protoParseInt(t[3]),this.ma.size=this.protoParseInt(t[4]);break;default:throw this.fail(e,`processHeaderMsgArgs Parse Error`)}if(this.ma.sid<0)throw this.fail(e,`processHeaderMsgArgs Bad or Missing Sid Error`);if(this.ma.hdr<0||this.ma.hdr>this.ma.size)throw this.fail(e,`processHeaderMsgArgs Bad or Missing Header Size Error`);if(this.ma.size<0)throw this.fail(e,`processHeaderMsgArgs Bad or Missing Size Error`)}protoParseInt(e){if(e.length===0)return-1;let t=0;for(let n=0;n<e.length;n++){if(e[n]<48||e[n]>57)return-1;t=t*10+(e[n]-48)}return t}};var o;(function(e){e[e.OP_START=0]=`OP_START`,e[e.OP_PLUS=1]=`OP_PLUS`,e[e.OP_PLUS_O=2]=`OP_PLUS_O`,e[e.OP_PLUS_OK=3]=`OP_PLUS_OK`,e[e.OP_MINUS=4]=`OP_MINUS`,e[e.OP_MINUS_E=5]=`OP_MINUS_E`,e[e.OP_MINUS_ER=6]=`OP_MINUS_ER`,e[e.OP_MINUS_ERR=7]=`OP_MINUS_ERR`,e[e.OP_MINUS_ERR_SPC=8]=`OP_MINUS_ERR_SPC`,e[e.MINUS_ERR_ARG=9]=`MINUS_ERR_ARG`,e[e.OP_M=10]=`OP_M`,e[e.OP_MS=11]=`OP_MS`,e[e.OP_MSG=12]=`OP_MSG`,e[e.OP_MSG_SPC=13]=`OP_MSG_SPC`,e[e.MSG_ARG=14]=`MSG_ARG`,e[e.MSG_PAYLOAD=15]=`MSG_PAYLOAD`,e[e.MSG_END=16]=`MSG_END`,e[e.OP_H=17]=`OP_H`,e[e.OP_P=18]=`OP_P`,e[e.OP_PI=19]=`OP_PI`,e[e.OP_PIN=20]=`OP_PIN`,e[e.OP_PING=21]=`OP_PING`,e[e.OP_PO=22]=`OP_PO`,e[e.OP_PON=23]=`OP_PON`,e[e.OP_PONG=24]=`OP_PONG`,e[e.OP_I=25]=`OP_I`,e[e.OP_IN=26]=`OP_IN`,e[e.OP_INF=27]=`OP_INF`,e[e.OP_INFO=28]=`OP_INFO`,e[e.OP_INFO_SPC=29]=`OP_INFO_SPC`,e[e.INFO_ARG=30]=`INFO_ARG`})(o||(e.State=o={}));var s;(function(e){e[e.CR=13]=`CR`,e[e.E=69]=`E`,e[e.e=101]=`e`,e[e.F=70]=`F`,e[e.f=102]=`f`,e[e.G=71]=`G`,e[e.g=103]=`g`,e[e.H=72]=`H`,e[e.h=104]=`h`,e[e.I=73]=`I`,e[e.i=105]=`i`,e[e.K=75]=`K`,e[e.k=107]=`k`,e[e.M=77]=`M`,e[e.m=109]=`m`,e[e.MINUS=45]=`MINUS`,e[e.N=78]=`N`,e[e.n=110]=`n`,e[e.NL=10]=`NL`,e[e.O=79]=`O`,e[e.o=111]=`o`,e[e.P=80]=`P`,e[e.p=112]=`p`,e[e.PLUS=43]=`PLUS`,e[e.R=82]=`R`,e[e.r=114]=`r`,e[e.S=83]=`S`,e[e.s=115]=`s`,e[e.SPACE=32]=`SPACE`,e[e.TAB=9]=`TAB`})(s||={})})),Pf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.Features=e.Feature=void 0,e.parseSemVer=t,e.compare=n;function t(e=``){let t=e.match(/(\d+).(\d+).(\d+)/);if(t)return{major:parseInt(t[1]),minor:parseInt(t[2]),micro:parseInt(t[3])};throw Error(`'${e}' is not a semver value`)}function n(e,t){return e.major<t.major?-1:e.major>t.major?1:e.minor<t.minor?-1:e.minor>t.minor?1:e.micro<t.micro?-1:+(e.micro>t.micro)}var r;(function(e){e.JS_KV=`js_kv`,e.JS_OBJECTSTORE=`js_objectstore`,e.JS_PULL_MAX_BYTES=`js_pull_max_bytes`,e.JS_NEW_CONSUMER_CREATE_API=`js_new_consumer_create`,e.JS_ALLOW_DIRECT=`js_allow_direct`,e.JS_MULTIPLE_CONSUMER_FILTER=`js_multiple_consumer_filter`,e.JS_SIMPLIFICATION=`js_simplification`,e.JS_STREAM_CONSUMER_METADATA=`js_stream_consumer_metadata`,e.JS_CONSUMER_FILTER_SUBJECTS=`js_consumer_filter_subjects`,e.JS_STREAM_FIRST_SEQ=`js_stream_first_seq`,e.JS_STREAM_SUBJECT_TRANSFORM=`js_stream_subject_transform`,e.JS_STREAM_SOURCE_SUBJECT_TRANSFORM=`js_stream_source_subject_transform`,e.JS_STREAM_COMPRESSION=`js_stream_compression`,e.JS_DEFAULT_CONSUMER_LIMITS=`js_default_consumer_limits`,e.JS_BATCH_DIRECT_GET=`js_batch_direct_get`})(r||(e.Feature=r={})),e.Features=class{constructor(e){this.features=/* @__PURE__ */ new Map,this.disabled=[],this.update(e)}resetDisabled(){this.disabled.length=0,this.update(this.server)}disable(e){this.disabled.push(e),this.update(this.server)}isDisabled(e){return this.disabled.indexOf(e)!==-1}update(e){typeof e==`string`&&(e=t(e)),this.server=e,this.set(r.JS_KV,`2.6.2`),this.set(r.JS_OBJECTSTORE,`2.6.3`),this.set(r.JS_PULL_MAX_BYTES,`2.8.3`),this.set(r.JS_NEW_CONSUMER_CREATE_API,`2.9.0`),this.set(r.JS_ALLOW_DIRECT,`2.9.0`),this.set(r.JS_MULTIPLE_CONSUMER_FILTER,`2.10.0`),this.set(r.JS_SIMPLIFICATION,`2.9.4`),this.set(r.JS_STREAM_CONSUMER_METADATA,`2.10.0`),this.set(r.JS_CONSUMER_FILTER_SUBJECTS,`2.10.0`),this.set(r.JS_STREAM_FIRST_SEQ,`2.10.0`),this.set(r.JS_STREAM_SUBJECT_TRANSFORM,`2.10.0`),this.set(r.JS_STREAM_SOURCE_SUBJECT_TRANSFORM,`2.10.0`),this.set(r.JS_STREAM_COMPRESSION,`2.10.0`),this.set(r.JS_DEFAULT_CONSUMER_LIMITS,`2.10.0`),this.set(r.JS_BATCH_DIRECT_GET,`2.11.0`),this.disabled.forEach(e=>{this.features.delete(e)})}set(e,r){this.features.set(e,{min:r,ok:n(this.server,t(r))>=0})}get(e){return this.features.get(e)||{min:`unknown`,ok:!1}}supports(e){return this.get(e)?.ok||!1}require(e){return typeof e==`string`&&(e=t(e)),n(this.server,e)>=0}}})),Ff=/* @__PURE__ */ D(((e,t)=>{(function(e){var t=function(e){var t,n=/* @__PURE__ */ new Float64Array(16);if(e)for(t=0;t<e.length;t++)n[t]=e[t];return n},n=function(){throw Error(`no PRNG`)},r=/* @__PURE__ */ new Uint8Array(16),i=/* @__PURE__ */ new Uint8Array(32);i[0]=9;var a=t(),o=t([1]),s=t([56129,1]),c=t([30883,4953,19914,30187,55467,16705,2637,112,59544,30585,16505,36039,65139,11119,27886,20995]),l=t([61785,9906,39828,60374,45398,33411,5274,224,53552,61171,33010,6542,64743,22239,55772,9222]),u=t([54554,36645,11616,51542,42930,38181,51040,26924,56412,64982,57905,49316,21502,52590,14035,8553]),d=t([26200,26214,26214,26214,26214,26214,26214,26214,26214,26214,26214,26214,26214,26214,26214,26214]),f=t([41136,18958,6951,50414,58488,44335,6150,12099,55207,15867,153,11085,57099,20417,9344,11139]);function p(e,t,n,r){e[t]=n>>24&255,e[t+1]=n>>16&255,e[t+2]=n>>8&255,e[t+3]=n&255,e[t+4]=r>>24&255,e[t+5]=r>>16&255,e[t+6]=r>>8&255,e[t+7]=r&255}function m(e,t,n,r,i){var a,o=0;for(a=0;a<i;a++)o|=e[t+a]^n[r+a];return(1&o-1>>>8)-1}function h(e,t,n,r){return m(e,t,n,r,16)}function g(e,t,n,r){return m(e,t,n,r,32)}function _(e,t,n,r){for(var i=r[0]&255|(r[1]&255)<<8|(r[2]&255)<<16|(r[3]&255)<<24,a=n[0]&255|(n[1]&255)<<8|(n[2]&255)<<16|(n[3]&255)<<24,o=n[4]&255|(n[5]&255)<<8|(n[6]&255)<<16|(n[7]&255)<<24,s=n[8]&255|(n[9]&255)<<8|(n[10]&255)<<16|(n[11]&255)<<24,c=n[12]&255|(n[13]&255)<<8|(n[14]&255)<<16|(n[15]&255)<<24,l=r[4]&255|(r[5]&255)<<8|(r[6]&255)<<16|(r[7]&255)<<24,u=t[0]&255|(t[1]&255)<<8|(t[2]&255)<<16|(t[3]&255)<<24,d=t[4]&255|(t[5]&255)<<8|(t[6]&255)<<16|(t[7]&255)<<24,f=t[8]&255|(t[9]&255)<<8|(t[10]&255)<<16|(t[11]&255)<<24,p=t[12]&255|(t[13]&255)<<8|(t[14]&255)<<16|(t[15]&255)<<24,m=r[8]&255|(r[9]&255)<<8|(r[10]&255)<<16|(r[11]&255)<<24,h=n[16]&255|(n[17]&255)<<8|(n[18]&255)<<16|(n[19]&255)<<24,g=n[20]&255|(n[21]&255)<<8|(n[22]&255)<<16|(n[23]&255)<<24,_=n[24]&255|(n[25]&255)<<8|(n[26]&255)<<16|(n[27]&255)<<24,v=n[28]&255|(n[29]&255)<<8|(n[30]&255)<<16|(n[31]&255)<<24,y=r[12]&255|(r[13]&255)<<8|(r[14]&255)<<16|(r[15]&255)<<24,b=i,x=a,S=o,C=s,w=c,T=l,E=u,D=d,O=f,k=p,A=m,j=h,M=g,N=_,P=v,F=y,I,L=0;L<20;L+=2)I=b+M|0,w^=I<<7|I>>>25,I=w+b|0,O^=I<<9|I>>>23,I=O+w|0,M^=I<<13|I>>>19,I=M+O|0,b^=I<<18|I>>>14,I=T+x|0,k^=I<<7|I>>>25,I=k+T|0,N^=I<<9|I>>>23,I=N+k|0,x^=I<<13|I>>>19,I=x+N|0,T^=I<<18|I>>>14,I=A+E|0,P^=I<<7|I>>>25,I=P+A|0,S^=I<<9|I>>>23,I=S+P|0,E^=I<<13|I>>>19,I=E+S|0,A^=I<<18|I>>>14,I=F+j|0,C^=I<<7|I>>>25,I=C+F|0,D^=I<<9|I>>>23,I=D+C|0,j^=I<<13|I>>>19,I=j+D|0,F^=I<<18|I>>>14,I=b+C|0,x^=I<<7|I>>>25,I=x+b|0,S^=I<<9|I>>>23,I=S+x|0,C^=I<<13|I>>>19,I=C+S|0,b^=I<<18|I>>>14,I=T+w|0,E^=I<<7|I>>>25,I=E+T|0,D^=I<<9|I>>>23,I=D+E|0,w^=I<<13|I>>>19,I=w+D|0,T^=I<<18|I>>>14,I=A+k|0,j^=I<<7|I>>>25,I=j+A|0,O^=I<<9|I>>>23,I=O+j|0,k^=I<<13|I>>>19,I=k+O|0,A^=I<<18|I>>>14,I=F+P|0,M^=I<<7|I>>>25,I=M+F|0,N^=I<<9|I>>>23,I=N+M|0,P^=I<<13|I>>>19,I=P+N|0,F^=I<<18|I>>>14;b=b+i|0,x=x+a|0,S=S+o|0,C=C+s|0,w=w+c|0,T=T+l|0,E=E+u|0,D=D+d|0,O=O+f|0,k=k+p|0,A=A+m|0,j=j+h|0,M=M+g|0,N=N+_|0,P=P+v|0,F=F+y|0,e[0]=b>>>0&255,e[1]=b>>>8&255,e[2]=b>>>16&255,e[3]=b>>>24&255,e[4]=x>>>0&255,e[5]=x>>>8&255,e[6]=x>>>16&255,e[7]=x>>>24&255,e[8]=S>>>0&255,e[9]=S>>>8&255,e[10]=S>>>16&255,e[11]=S>>>24&255,e[12]=C>>>0&255,e[13]=C>>>8&255,e[14]=C>>>16&255,e[15]=C>>>24&255,e[16]=w>>>0&255,e[17]=w>>>8&255,e[18]=w>>>16&255,e[19]=w>>>24&255,e[20]=T>>>0&255,e[21]=T>>>8&255,e[22]=T>>>16&255,e[23]=T>>>24&255,e[24]=E>>>0&255,e[25]=E>>>8&255,e[26]=E>>>16&255,e[27]=E>>>24&255,e[28]=D>>>0&255,e[29]=D>>>8&255,e[30]=D>>>16&255,e[31]=D>>>24&255,e[32]=O>>>0&255,e[33]=O>>>8&255,e[34]=O>>>16&255,e[35]=O>>>24&255,e[36]=k>>>0&255,e[37]=k>>>8&255,e[38]=k>>>16&255,e[39]=k>>>24&255,e[40]=A>>>0&255,e[41]=A>>>8&255,e[42]=A>>>16&255,e[43]=A>>>24&255,e[44]=j>>>0&255,e[45]=j>>>8&255,e[46]=j>>>16&255,e[47]=j>>>24&255,e[48]=M>>>0&255,e[49]=M>>>8&255,e[50]=M>>>16&255,e[51]=M>>>24&255,e[52]=N>>>0&255,e[53]=N>>>8&255,e[54]=N>>>16&255,e[55]=N>>>24&255,e[56]=P>>>0&255,e[57]=P>>>8&255,e[58]=P>>>16&255,e[59]=P>>>24&255,e[60]=F>>>0&255,e[61]=F>>>8&255,e[62]=F>>>16&255,e[63]=F>>>24&255}function v(e,t,n,r){for(var i=r[0]&255|(r[1]&255)<<8|(r[2]&255)<<16|(r[3]&255)<<24,a=n[0]&255|(n[1]&255)<<8|(n[2]&255)<<16|(n[3]&255)<<24,o=n[4]&255|(n[5]&255)<<8|(n[6]&255)<<16|(n[7]&255)<<24,s=n[8]&255|(n[9]&255)<<8|(n[10]&255)<<16|(n[11]&255)<<24,c=n[12]&255|(n[13]&255)<<8|(n[14]&255)<<16|(n[15]&255)<<24,l=r[4]&255|(r[5]&255)<<8|(r[6]&255)<<16|(r[7]&255)<<24,u=t[0]&255|(t[1]&255)<<8|(t[2]&255)<<16|(t[3]&255)<<24,d=t[4]&255|(t[5]&255)<<8|(t[6]&255)<<16|(t[7]&255)<<24,f=t[8]&255|(t[9]&255)<<8|(t[10]&255)<<16|(t[11]&255)<<24,p=t[12]&255|(t[13]&255)<<8|(t[14]&255)<<16|(t[15]&255)<<24,m=r[8]&255|(r[9]&255)<<8|(r[10]&255)<<16|(r[11]&255)<<24,h=n[16]&255|(n[17]&255)<<8|(n[18]&255)<<16|(n[19]&255)<<24,g=n[20]&255|(n[21]&255)<<8|(n[22]&255)<<16|(n[23]&255)<<24,_=n[24]&255|(n[25]&255)<<8|(n[26]&255)<<16|(n[27]&255)<<24,v=n[28]&255|(n[29]&255)<<8|(n[30]&255)<<16|(n[31]&255)<<24,y=r[12]&255|(r[13]&255)<<8|(r[14]&255)<<16|(r[15]&255)<<24,b=i,x=a,S=o,C=s,w=c,T=l,E=u,D=d,O=f,k=p,A=m,j=h,M=g,N=_,P=v,F=y,I,L=0;L<20;L+=2)I=b+M|0,w^=I<<7|I>>>25,I=w+b|0,O^=I<<9|I>>>23,I=O+w|0,M^=I<<13|I>>>19,I=M+O|0,b^=I<<18|I>>>14,I=T+x|0,k^=I<<7|I>>>25,I=k+T|0,N^=I<<9|I>>>23,I=N+k|0,x^=I<<13|I>>>19,I=x+N|0,T^=I<<18|I>>>14,I=A+E|0,P^=I<<7|I>>>25,I=P+A|0,S^=I<<9|I>>>23,I=S+P|0,E^=I<<13|I>>>19,I=E+S|0,A^=I<<18|I>>>14,I=F+j|0,C^=I<<7|I>>>25,I=C+F|0,D^=I<<9|I>>>23,I=D+C|0,j^=I<<13|I>>>19,I=j+D|0,F^=I<<18|I>>>14,I=b+C|0,x^=I<<7|I>>>25,I=x+b|0,S^=I<<9|I>>>23,I=S+x|0,C^=I<<13|I>>>19,I=C+S|0,b^=I<<18|I>>>14,I=T+w|0,E^=I<<7|I>>>25,I=E+T|0,D^=I<<9|I>>>23,I=D+E|0,w^=I<<13|I>>>19,I=w+D|0,T^=I<<18|I>>>14,I=A+k|0,j^=I<<7|I>>>25,I=j+A|0,O^=I<<9|I>>>23,I=O+j|0,k^=I<<13|I>>>19,I=k+O|0,A^=I<<18|I>>>14,I=F+P|0,M^=I<<7|I>>>25,I=M+F|0,N^=I<<9|I>>>23,I=N+M|0,P^=I<<13|I>>>19,I=P+N|0,F^=I<<18|I>>>14;e[0]=b>>>0&255,e[1]=b>>>8&255,e[2]=b>>>16&255,e[3]=b>>>24&255,e[4]=T>>>0&255,e[5]=T>>>8&255,e[6]=T>>>16&255,e[7]=T>>>24&255,e[8]=A>>>0&255,e[9]=A>>>8&255,e[10]=A>>>16&255,e[11]=A>>>24&255,e[12]=F>>>0&255,e[13]=F>>>8&255,e[14]=F>>>16&255,e[15]=F>>>24&255,e[16]=E>>>0&255,e[17]=E>>>8&255,e[18]=E>>>16&255,e[19]=E>>>24&255,e[20]=D>>>0&255,e[21]=D>>>8&255,e[22]=D>>>16&255,e[23]=D>>>24&255,e[24]=O>>>0&255,e[25]=O>>>8&255,e[26]=O>>>16&255,e[27]=O>>>24&255,e[28]=k>>>0&255,e[29]=k>>>8&255,e[30]=k>>>16&255,e[31]=k>>>24&255}function y(e,t,n,r){_(e,t,n,r)}function b(e,t,n,r){v(e,t,n,r)}var x=new Uint8Array([101,120,112,97,110,100,32,51,50,45,98,121,116,101,32,107]);function S(e,t,n,r,i,a,o){for(var s=/* @__PURE__ */ new Uint8Array(16),c=/* @__PURE__ */ new Uint8Array(64),l,u=0;u<16;u++)s[u]=0;for(u=0;u<8;u++)s[u]=a[u];for(;i>=64;){for(y(c,s,o,x),u=0;u<64;u++)e[t+u]=n[r+u]^c[u];for(l=1,u=8;u<16;u++)l=l+(s[u]&255)|0,s[u]=l&255,l>>>=8;i-=64,t+=64,r+=64}if(i>0)for(y(c,s,o,x),u=0;u<i;u++)e[t+u]=n[r+u]^c[u];return 0}function C(e,t,n,r,i){for(var a=/* @__PURE__ */ new Uint8Array(16),o=/* @__PURE__ */ new Uint8Array(64),s,c=0;c<16;c++)a[c]=0;for(c=0;c<8;c++)a[c]=r[c];for(;n>=64;){for(y(o,a,i,x),c=0;c<64;c++)e[t+c]=o[c];for(s=1,c=8;c<16;c++)s=s+(a[c]&255)|0,a[c]=s&255,s>>>=8;n-=64,t+=64}if(n>0)for(y(o,a,i,x),c=0;c<n;c++)e[t+c]=o[c];return 0}function w(e,t,n,r,i){var a=/* @__PURE__ */ new Uint8Array(32);b(a,r,i,x);for(var o=/* @__PURE__ */ new Uint8Array(8),s=0;s<8;s++)o[s]=r[s+16];return C(e,t,n,o,a)}function T(e,t,n,r,i,a,o){var s=/* @__PURE__ */ new Uint8Array(32);b(s,a,o,x);for(var c=/* @__PURE__ */ new Uint8Array(8),l=0;l<8;l++)c[l]=a[l+16];return S(e,t,n,r,i,c,s)}var E=function(e){this.buffer=/* @__PURE__ */ new Uint8Array(16),this.r=/* @__PURE__ */ new Uint16Array(10),this.h=/* @__PURE__ */ new Uint16Array(10),this.pad=/* @__PURE__ */ new Uint16Array(8),this.leftover=0,this.fin=0;var t=e[0]&255|(e[1]&255)<<8,n,r,i,a,o,s,c;this.r[0]=t&8191,n=e[2]&255|(e[3]&255)<<8,this.r[1]=(t>>>13|n<<3)&8191,r=e[4]&255|(e[5]&255)<<8,this.r[2]=(n>>>10|r<<6)&7939,i=e[6]&255|(e[7]&255)<<8,this.r[3]=(r>>>7|i<<9)&8191,a=e[8]&255|(e[9]&255)<<8,this.r[4]=(i>>>4|a<<12)&255,this.r[5]=a>>>1&8190,o=e[10]&255|(e[11]&255)<<8,this.r[6]=(a>>>14|o<<2)&8191,s=e[12]&255|(e[13]&255)<<8,this.r[7]=(o>>>11|s<<5)&8065,c=e[14]&255|(e[15]&255)<<8,this.r[8]=(s>>>8|c<<8)&8191,this.r[9]=c>>>5&127,this.pad[0]=e[16]&255|(e[17]&255)<<8,this.pad[1]=e[18]&255|(e[19]&255)<<8,this.pad[2]=e[20]&255|(e[21]&255)<<8,this.pad[3]=e[22]&255|(e[23]&255)<<8,this.pad[4]=e[24]&255|(e[25]&255)<<8,this.pad[5]=e[26]&255|(e[27]&255)<<8,this.pad[6]=e[28]&255|(e[29]&255)<<8,this.pad[7]=e[30]&255|(e[31]&255)<<8};E.prototype.blocks=function(e,t,n){for(var r=this.fin?0:2048,i,a,o,s,c,l,u,d,f,p,m,h,g,_,v,y,b,x,S,C=this.h[0],w=this.h[1],T=this.h[2],E=this.h[3],D=this.h[4],O=this.h[5],k=this.h[6],A=this.h[7],j=this.h[8],M=this.h[9],N=this.r[0],P=this.r[1],F=this.r[2],I=this.r[3],L=this.r[4],R=this.r[5],z=this.r[6],B=this.r[7],V=this.r[8],H=this.r[9];n>=16;)i=e[t+0]&255|(e[t+1]&255)<<8,C+=i&8191,a=e[t+2]&255|(e[t+3]&255)<<8,w+=(i>>>13|a<<3)&8191,o=e[t+4]&255|(e[t+5]&255)<<8,T+=(a>>>10|o<<6)&8191,s=e[t+6]&255|(e[t+7]&255)<<8,E+=(o>>>7|s<<9)&8191,c=e[t+8]&255|(e[t+9]&255)<<8,D+=(s>>>4|c<<12)&8191,O+=c>>>1&8191,l=e[t+10]&255|(e[t+11]&255)<<8,k+=(c>>>14|l<<2)&8191,u=e[t+12]&255|(e[t+13]&255)<<8,A+=(l>>>11|u<<5)&8191,d=e[t+14]&255|(e[t+15]&255)<<8,j+=(u>>>8|d<<8)&8191,M+=d>>>5|r,f=0,p=f,p+=C*N,p+=5*H*w,p+=5*V*T,p+=5*B*E,p+=5*z*D,f=p>>>13,p&=8191,p+=5*R*O,p+=5*L*k,p+=5*I*A,p+=5*F*j,p+=5*P*M,f+=p>>>13,p&=8191,m=f,m+=C*P,m+=w*N,m+=5*H*T,m+=5*V*E,m+=5*B*D,f=m>>>13,m&=8191,m+=5*z*O,m+=5*R*k,m+=5*L*A,m+=5*I*j,m+=5*F*M,f+=m>>>13,m&=8191,h=f,h+=C*F,h+=w*P,h+=T*N,h+=5*H*E,h+=5*V*D,f=h>>>13,h&=8191,h+=5*B*O,h+=5*z*k,h+=5*R*A,h+=5*L*j,h+=5*I*M,f+=h>>>13,h&=8191,g=f,g+=C*I,g+=w*F,g+=T*P,g+=E*N,g+=5*H*D,f=g>>>13,g&=8191,g+=5*V*O,g+=5*B*k,g+=5*z*A,g+=5*R*j,g+=5*L*M,f+=g>>>13,g&=8191,_=f,_+=C*L,_+=w*I,_+=T*F,_+=E*P,_+=D*N,f=_>>>13,_&=8191,_+=5*H*O,_+=5*V*k,_+=5*B*A,_+=5*z*j,_+=5*R*M,f+=_>>>13,_&=8191,v=f,v+=C*R,v+=w*L,v+=T*I,v+=E*F,v+=D*P,f=v>>>13,v&=8191,v+=O*N,v+=5*H*k,v+=5*V*A,v+=5*B*j,v+=5*z*M,f+=v>>>13,v&=8191,y=f,y+=C*z,y+=w*R,y+=T*L,y+=E*I,y+=D*F,f=y>>>13,y&=8191,y+=O*P,y+=k*N,y+=5*H*A,y+=5*V*j,y+=5*B*M,f+=y>>>13,y&=8191,b=f,b+=C*B,b+=w*z,b+=T*R,b+=E*L,b+=D*I,f=b>>>13,b&=8191,b+=O*F,b+=k*P,b+=A*N,b+=5*H*j,b+=5*V*M,f+=b>>>13,b&=8191,x=f,x+=C*V,x+=w*B,x+=T*z,x+=E*R,x+=D*L,f=x>>>13,x&=8191,x+=O*I,x+=k*F,x+=A*P,x+=j*N,x+=5*H*M,f+=x>>>13,x&=8191,S=f,S+=C*H,S+=w*V,S+=T*B,S+=E*z,S+=D*R,f=S>>>13,S&=8191,S+=O*L,S+=k*I,S+=A*F,S+=j*P,S+=M*N,f+=S>>>13,S&=8191,f=(f<<2)+f|0,f=f+p|0,p=f&8191,f>>>=13,m+=f,C=p,w=m,T=h,E=g,D=_,O=v,k=y,A=b,j=x,M=S,t+=16,n-=16;this.h[0]=C,this.h[1]=w,this.h[2]=T,this.h[3]=E,this.h[4]=D,this.h[5]=O,this.h[6]=k,this.h[7]=A,this.h[8]=j,this.h[9]=M},E.prototype.finish=function(e,t){var n=/* @__PURE__ */ new Uint16Array(10),r,i,a,o;if(this.leftover){for(o=this.leftover,this.buffer[o++]=1;o<16;o++)this.buffer[o]=0;this.fin=1,this.blocks(this.buffer,0,16)}for(r=this.h[1]>>>13,this.h[1]&=8191,o=2;o<10;o++)this.h[o]+=r,r=this.h[o]>>>13,this.h[o]&=8191;for(this.h[0]+=r*5,r=this.h[0]>>>13,this.h[0]&=8191,this.h[1]+=r,r=this.h[1]>>>13,this.h[1]&=8191,this.h[2]+=r,n[0]=this.h[0]+5,r=n[0]>>>13,n[0]&=8191,o=1;o<10;o++)n[o]=this.h[o]+r,r=n[o]>>>13,n[o]&=8191;for(n[9]-=8192,i=(r^1)-1,o=0;o<10;o++)n[o]&=i;for(i=~i,o=0;o<10;o++)this.h[o]=this.h[o]&i|n[o];for(this.h[0]=(this.h[0]|this.h[1]<<13)&65535,this.h[1]=(this.h[1]>>>3|this.h[2]<<10)&65535,this.h[2]=(this.h[2]>>>6|this.h[3]<<7)&65535,this.h[3]=(this.h[3]>>>9|this.h[4]<<4)&65535,this.h[4]=(this.h[4]>>>12|this.h[5]<<1|this.h[6]<<14)&65535,this.h[5]=(this.h[6]>>>2|this.h[7]<<11)&65535,this.h[6]=(this.h[7]>>>5|this.h[8]<<8)&65535,this.h[7]=(this.h[8]>>>8|this.h[9]<<5)&65535,a=this.h[0]+this.pad[0],this.h[0]=a&65535,o=1;o<8;o++)a=(this.h[o]+this.pad[o]|0)+(a>>>16)|0,this.h[o]=a&65535;e[t+0]=this.h[0]>>>0&255,e[t+1]=this.h[0]>>>8&255,e[t+2]=this.h[1]>>>0&255,e[t+3]=this.h[1]>>>8&255,e[t+4]=this.h[2]>>>0&255,e[t+5]=this.h[2]>>>8&255,e[t+6]=this.h[3]>>>0&255,e[t+7]=this.h[3]>>>8&255,e[t+8]=this.h[4]>>>0&255,e[t+9]=this.h[4]>>>8&255,e[t+10]=this.h[5]>>>0&255,e[t+11]=this.h[5]>>>8&255,e[t+12]=this.h[6]>>>0&255,e[t+13]=this.h[6]>>>8&255,e[t+14]=this.h[7]>>>0&255,e[t+15]=this.h[7]>>>8&255},E.prototype.update=function(e,t,n){var r,i;if(this.leftover){for(i=16-this.leftover,i>n&&(i=n),r=0;r<i;r++)this.buffer[this.leftover+r]=e[t+r];if(n-=i,t+=i,this.leftover+=i,this.leftover<16)return;this.blocks(this.buffer,0,16),this.leftover=0}if(n>=16&&(i=n-n%16,this.blocks(e,t,i),t+=i,n-=i),n){for(r=0;r<n;r++)this.buffer[this.leftover+r]=e[t+r];this.leftover+=n}};function D(e,t,n,r,i,a){var o=new E(a);return o.update(n,r,i),o.finish(e,t),0}function k(e,t,n,r,i,a){var o=/* @__PURE__ */ new Uint8Array(16);return D(o,0,n,r,i,a),h(e,t,o,0)}function A(e,t,n,r,i){var a;if(n<32)return-1;for(T(e,0,t,0,n,r,i),D(e,16,e,32,n-32,e),a=0;a<16;a++)e[a]=0;return 0}function j(e,t,n,r,i){var a,o=/* @__PURE__ */ new Uint8Array(32);if(n<32||(w(o,0,32,r,i),k(t,16,t,32,n-32,o)!==0))return-1;for(T(e,0,t,0,n,r,i),a=0;a<32;a++)e[a]=0;return 0}function M(e,t){for(var n=0;n<16;n++)e[n]=t[n]|0}function N(e){var t,n,r=1;for(t=0;t<16;t++)n=e[t]+r+65535,r=Math.floor(n/65536),e[t]=n-r*65536;e[0]+=r-1+37*(r-1)}function P(e,t,n){for(var r,i=~(n-1),a=0;a<16;a++)r=i&(e[a]^t[a]),e[a]^=r,t[a]^=r}function F(e,n){var r,i,a,o=t(),s=t();for(r=0;r<16;r++)s[r]=n[r];for(N(s),N(s),N(s),i=0;i<2;i++){for(o[0]=s[0]-65517,r=1;r<15;r++)o[r]=s[r]-65535-(o[r-1]>>16&1),o[r-1]&=65535;o[15]=s[15]-32767-(o[14]>>16&1),a=o[15]>>16&1,o[14]&=65535,P(s,o,1-a)}for(r=0;r<16;r++)e[2*r]=s[r]&255,e[2*r+1]=s[r]>>8}function I(e,t){var n=/* @__PURE__ */ new Uint8Array(32),r=/* @__PURE__ */ new Uint8Array(32);return F(n,e),F(r,t),g(n,0,r,0)}function L(e){var t=/* @__PURE__ */ new Uint8Array(32);return F(t,e),t[0]&1}function R(e,t){for(var n=0;n<16;n++)e[n]=t[2*n]+(t[2*n+1]<<8);e[15]&=32767}function z(e,t,n){for(var r=0;r<16;r++)e[r]=t[r]+n[r]}function B(e,t,n){for(var r=0;r<16;r++)e[r]=t[r]-n[r]}function V(e,t,n){var r,i,a=0,o=0,s=0,c=0,l=0,u=0,d=0,f=0,p=0,m=0,h=0,g=0,_=0,v=0,y=0,b=0,x=0,S=0,C=0,w=0,T=0,E=0,D=0,O=0,k=0,A=0,j=0,M=0,N=0,P=0,F=0,I=n[0],L=n[1],R=n[2],z=n[3],B=n[4],V=n[5],H=n[6],ee=n[7],U=n[8],W=n[9],G=n[10],te=n[11],ne=n[12],re=n[13],ie=n[14],ae=n[15];r=t[0],a+=r*I,o+=r*L,s+=r*R,c+=r*z,l+=r*B,u+=r*V,d+=r*H,f+=r*ee,p+=r*U,m+=r*W,h+=r*G,g+=r*te,_+=r*ne,v+=r*re,y+=r*ie,b+=r*ae,r=t[1],o+=r*I,s+=r*L,c+=r*R,l+=r*z,u+=r*B,d+=r*V,f+=r*H,p+=r*ee,m+=r*U,h+=r*W,g+=r*G,_+=r*te,v+=r*ne,y+=r*re,b+=r*ie,x+=r*ae,r=t[2],s+=r*I,c+=r*L,l+=r*R,u+=r*z,d+=r*B,f+=r*V,p+=r*H,m+=r*ee,h+=r*U,g+=r*W,_+=r*G,v+=r*te,y+=r*ne,b+=r*re,x+=r*ie,S+=r*ae,r=t[3],c+=r*I,l+=r*L,u+=r*R,d+=r*z,f+=r*B,p+=r*V,m+=r*H,h+=r*ee,g+=r*U,_+=r*W,v+=r*G,y+=r*te,b+=r*ne,x+=r*re,S+=r*ie,C+=r*ae,r=t[4],l+=r*I,u+=r*L,d+=r*R,f+=r*z,p+=r*B,m+=r*V,h+=r*H,g+=r*ee,_+=r*U,v+=r*W,y+=r*G,b+=r*te,x+=r*ne,S+=r*re,C+=r*ie,w+=r*ae,r=t[5],u+=r*I,d+=r*L,f+=r*R,p+=r*z,m+=r*B,h+=r*V,g+=r*H,_+=r*ee,v+=r*U,y+=r*W,b+=r*G,x+=r*te,S+=r*ne,C+=r*re,w+=r*ie,T+=r*ae,r=t[6],d+=r*I,f+=r*L,p+=r*R,m+=r*z,h+=r*B,g+=r*V,_+=r*H,v+=r*ee,y+=r*U,b+=r*W,x+=r*G,S+=r*te,C+=r*ne,w+=r*re,T+=r*ie,E+=r*ae,r=t[7],f+=r*I,p+=r*L,m+=r*R,h+=r*z,g+=r*B,_+=r*V,v+=r*H,y+=r*ee,b+=r*U,x+=r*W,S+=r*G,C+=r*te,w+=r*ne,T+=r*re,E+=r*ie,D+=r*ae,r=t[8],p+=r*I,m+=r*L,h+=r*R,g+=r*z,_+=r*B,v+=r*V,y+=r*H,b+=r*ee,x+=r*U,S+=r*W,C+=r*G,w+=r*te,T+=r*ne,E+=r*re,D+=r*ie,O+=r*ae,r=t[9],m+=r*I,h+=r*L,g+=r*R,_+=r*z,v+=r*B,y+=r*V,b+=r*H,x+=r*ee,S+=r*U,C+=r*W,w+=r*G,T+=r*te,E+=r*ne,D+=r*re,O+=r*ie,k+=r*ae,r=t[10],h+=r*I,g+=r*L,_+=r*R,v+=r*z,y+=r*B,b+=r*V,x+=r*H,S+=r*ee,C+=r*U,w+=r*W,T+=r*G,E+=r*te,D+=r*ne,O+=r*re,k+=r*ie,A+=r*ae,r=t[11],g+=r*I,_+=r*L,v+=r*R,y+=r*z,b+=r*B,x+=r*V,S+=r*H,C+=r*ee,w+=r*U,T+=r*W,E+=r*G,D+=r*te,O+=r*ne,k+=r*re,A+=r*ie,j+=r*ae,r=t[12],_+=r*I,v+=r*L,y+=r*R,b+=r*z,x+=r*B,S+=r*V,C+=r*H,w+=r*ee,T+=r*U,E+=r*W,D+=r*G,O+=r*te,k+=r*ne,A+=r*re,j+=r*ie,M+=r*ae,r=t[13],v+=r*I,y+=r*L,b+=r*R,x+=r*z,S+=r*B,C+=r*V,w+=r*H,T+=r*ee,E+=r*U,D+=r*W,O+=r*G,k+=r*te,A+=r*ne,j+=r*re,M+=r*ie,N+=r*ae,r=t[14],y+=r*I,b+=r*L,x+=r*R,S+=r*z,C+=r*B,w+=r*V,T+=r*H,E+=r*ee,D+=r*U,O+=r*W,k+=r*G,A+=r*te,j+=r*ne,M+=r*re,N+=r*ie,P+=r*ae,r=t[15],b+=r*I,x+=r*L,S+=r*R,C+=r*z,w+=r*B,T+=r*V,E+=r*H,D+=r*ee,O+=r*U,k+=r*W,A+=r*G,j+=r*te,M+=r*ne,N+=r*re,P+=r*ie,F+=r*ae,a+=38*x,o+=38*S,s+=38*C,c+=38*w,l+=38*T,u+=38*E,d+=38*D,f+=38*O,p+=38*k,m+=38*A,h+=38*j,g+=38*M,_+=38*N,v+=38*P,y+=38*F,i=1,r=a+i+65535,i=Math.floor(r/65536),a=r-i*65536,r=o+i+65535,i=Math.floor(r/65536),o=r-i*65536,r=s+i+65535,i=Math.floor(r/65536),s=r-i*65536,r=c+i+65535,i=Math.floor(r/65536),c=r-i*65536,r=l+i+65535,i=Math.floor(r/65536),l=r-i*65536,r=u+i+65535,i=Math.floor(r/65536),u=r-i*65536,r=d+i+65535,i=Math.floor(r/65536),d=r-i*65536,r=f+i+65535,i=Math.floor(r/65536),f=r-i*65536,r=p+i+65535,i=Math.floor(r/65536),p=r-i*65536,r=m+i+65535,i=Math.floor(r/65536),m=r-i*65536,r=h+i+65535,i=Math.floor(r/65536),h=r-i*65536,r=g+i+65535,i=Math.floor(r/65536),g=r-i*65536,r=_+i+65535,i=Math.floor(r/65536),_=r-i*65536,r=v+i+65535,i=Math.floor(r/65536),v=r-i*65536,r=y+i+65535,i=Math.floor(r/65536),y=r-i*65536,r=b+i+65535,i=Math.floor(r/65536),b=r-i*65536,a+=i-1+37*(i-1),i=1,r=a+i+65535,i=Math.floor(r/65536),a=r-i*65536,r=o+i+65535,i=Math.floor(r/65536),o=r-i*65536,r=s+i+65535,i=Math.floor(r/65536),s=r-i*65536,r=c+i+65535,i=Math.floor(r/65536),c=r-i*65536,r=l+i+65535,i=Math.floor(r/65536),l=r-i*65536,r=u+i+65535,i=Math.floor(r/65536),u=r-i*65536,r=d+i+65535,i=Math.floor(r/65536),d=r-i*65536,r=f+i+65535,i=Math.floor(r/65536),f=r-i*65536,r=p+i+65535,i=Math.floor(r/65536),p=r-i*65536,r=m+i+65535,i=Math.floor(r/65536),m=r-i*65536,r=h+i+65535,i=Math.floor(r/65536),h=r-i*65536,r=g+i+65535,i=Math.floor(r/65536),g=r-i*65536,r=_+i+65535,i=Math.floor(r/65536),_=r-i*65536,r=v+i+65535,i=Math.floor(r/65536),v=r-i*65536,r=y+i+65535,i=Math.floor(r/65536),y=r-i*65536,r=b+i+65535,i=Math.floor(r/65536),b=r-i*65536,a+=i-1+37*(i-1),e[0]=a,e[1]=o,e[2]=s,e[3]=c,e[4]=l,e[5]=u,e[6]=d,e[7]=f,e[8]=p,e[9]=m,e[10]=h,e[11]=g,e[12]=_,e[13]=v,e[14]=y,e[15]=b}function H(e,t){V(e,t,t)}function ee(e,n){for(var r=t(),i=0;i<16;i++)r[i]=n[i];for(i=253;i>=0;i--)H(r,r),i!==2&&i!==4&&V(r,r,n);for(i=0;i<16;i++)e[i]=r[i]}function U(e,n){for(var r=t(),i=0;i<16;i++)r[i]=n[i];for(i=250;i>=0;i--)H(r,r),i!==1&&V(r,r,n);for(i=0;i<16;i++)e[i]=r[i]}function W(e,n,r){var i=/* @__PURE__ */ new Uint8Array(32),a=/* @__PURE__ */ new Float64Array(80),o,c,l=t(),u=t(),d=t(),f=t(),p=t(),m=t();for(c=0;c<31;c++)i[c]=n[c];for(i[31]=n[31]&127|64,i[0]&=248,R(a,r),c=0;c<16;c++)u[c]=a[c],f[c]=l[c]=d[c]=0;for(l[0]=f[0]=1,c=254;c>=0;--c)o=i[c>>>3]>>>(c&7)&1,P(l,u,o),P(d,f,o),z(p,l,d),B(l,l,d),z(d,u,f),B(u,u,f),H(f,p),H(m,l),V(l,d,l),V(d,u,p),z(p,l,d),B(l,l,d),H(u,l),B(d,f,m),V(l,d,s),z(l,l,f),V(d,d,l),V(l,f,m),V(f,u,a),H(u,p),P(l,u,o),P(d,f,o);for(c=0;c<16;c++)a[c+16]=l[c],a[c+32]=d[c],a[c+48]=u[c],a[c+64]=f[c];var h=a.subarray(32),g=a.subarray(16);return ee(h,h),V(g,g,h),F(e,g),0}function G(e,t){return W(e,t,i)}function te(e,t){return n(t,32),G(e,t)}function ne(e,t,n){var i=/* @__PURE__ */ new Uint8Array(32);return W(i,n,t),b(e,r,i,x)}var re=A,ie=j;function ae(e,t,n,r,i,a){var o=/* @__PURE__ */ new Uint8Array(32);return ne(o,i,a),re(e,t,n,r,o)}function oe(e,t,n,r,i,a){var o=/* @__PURE__ */ new Uint8Array(32);return ne(o,i,a),ie(e,t,n,r,o)}var se=[1116352408,3609767458,1899447441,602891725,3049323471,3964484399,3921009573,2173295548,961987163,4081628472,1508970993,3053834265,2453635748,2937671579,2870763221,3664609560,3624381080,2734883394,310598401,1164996542,607225278,1323610764,1426881987,3590304994,1925078388,4068182383,2162078206,991336113,2614888103,633803317,3248222580,3479774868,3835390401,2666613458,4022224774,944711139,264347078,2341262773,604807628,2007800933,770255983,1495990901,1249150122,1856431235,1555081692,3175218132,1996064986,2198950837,2554220882,3999719339,2821834349,766784016,2952996808,2566594879,3210313671,3203337956,3336571891,1034457026,3584528711,2466948901,113926993,3758326383,338241895,168717936,666307205,1188179964,773529912,1546045734,1294757372,1522805485,1396182291,2643833823,1695183700,2343527390,1986661051,1014477480,2177026350,1206759142,2456956037,344077627,2730485921,1290863460,2820302411,3158454273,3259730800,3505952657,3345764771,106217008,3516065817,3606008344,3600352804,1432725776,4094571909,1467031594,275423344,851169720,430227734,3100823752,506948616,1363258195,659060556,3750685593,883997877,3785050280,958139571,3318307427,1322822218,3812723403,1537002063,2003034995,1747873779,3602036899,1955562222,1575990012,2024104815,1125592928,2227730452,2716904306,2361852424,442776044,2428436474,593698344,2756734187,3733110249,3204031479,2999351573,3329325298,3815920427,3391569614,3928383900,3515267271,566280711,3940187606,3454069534,4118630271,4000239992,116418474,1914138554,174292421,2731055270,289380356,3203993006,460393269,320620315,685471733,587496836,852142971,1086792851,1017036298,365543100,1126000580,2618297676,1288033470,3409855158,1501505948,4234509866,1607167915,987167468,1816402316,1246189591];function ce(e,t,n,r){for(var i=/* @__PURE__ */ new Int32Array(16),a=/* @__PURE__ */ new Int32Array(16),o,s,c,l,u,d,f,p,m,h,g,_,v,y,b,x,S,C,w,T,E,D,O,k,A,j,M=e[0],N=e[1],P=e[2],F=e[3],I=e[4],L=e[5],R=e[6],z=e[7],B=t[0],V=t[1],H=t[2],ee=t[3],U=t[4],W=t[5],G=t[6],te=t[7],ne=0;r>=128;){for(w=0;w<16;w++)T=8*w+ne,i[w]=n[T+0]<<24|n[T+1]<<16|n[T+2]<<8|n[T+3],a[w]=n[T+4]<<24|n[T+5]<<16|n[T+6]<<8|n[T+7];for(w=0;w<80;w++)if(o=M,s=N,c=P,l=F,u=I,d=L,f=R,p=z,m=B,h=V,g=H,_=ee,v=U,y=W,b=G,x=te,E=z,D=te,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=(I>>>14|U<<18)^(I>>>18|U<<14)^(U>>>9|I<<23),D=(U>>>14|I<<18)^(U>>>18|I<<14)^(I>>>9|U<<23),O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,E=I&L^~I&R,D=U&W^~U&G,O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,E=se[w*2],D=se[w*2+1],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,E=i[w%16],D=a[w%16],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,S=A&65535|j<<16,C=O&65535|k<<16,E=S,D=C,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=(M>>>28|B<<4)^(B>>>2|M<<30)^(B>>>7|M<<25),D=(B>>>28|M<<4)^(M>>>2|B<<30)^(M>>>7|B<<25),O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,E=M&N^M&P^N&P,D=B&V^B&H^V&H,O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,p=A&65535|j<<16,x=O&65535|k<<16,E=l,D=_,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=S,D=C,O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,l=A&65535|j<<16,_=O&65535|k<<16,N=o,P=s,F=c,I=l,L=u,R=d,z=f,M=p,V=m,H=h,ee=g,U=_,W=v,G=y,te=b,B=x,w%16==15)for(T=0;T<16;T++)E=i[T],D=a[T],O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=i[(T+9)%16],D=a[(T+9)%16],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,S=i[(T+1)%16],C=a[(T+1)%16],E=(S>>>1|C<<31)^(S>>>8|C<<24)^S>>>7,D=(C>>>1|S<<31)^(C>>>8|S<<24)^(C>>>7|S<<25),O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,S=i[(T+14)%16],C=a[(T+14)%16],E=(S>>>19|C<<13)^(C>>>29|S<<3)^S>>>6,D=(C>>>19|S<<13)^(S>>>29|C<<3)^(C>>>6|S<<26),O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,i[T]=A&65535|j<<16,a[T]=O&65535|k<<16;E=M,D=B,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=e[0],D=t[0],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,e[0]=M=A&65535|j<<16,t[0]=B=O&65535|k<<16,E=N,D=V,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=e[1],D=t[1],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,e[1]=N=A&65535|j<<16,t[1]=V=O&65535|k<<16,E=P,D=H,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=e[2],D=t[2],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,e[2]=P=A&65535|j<<16,t[2]=H=O&65535|k<<16,E=F,D=ee,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=e[3],D=t[3],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,e[3]=F=A&65535|j<<16,t[3]=ee=O&65535|k<<16,E=I,D=U,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=e[4],D=t[4],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,e[4]=I=A&65535|j<<16,t[4]=U=O&65535|k<<16,E=L,D=W,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=e[5],D=t[5],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,e[5]=L=A&65535|j<<16,t[5]=W=O&65535|k<<16,E=R,D=G,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=e[6],D=t[6],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,e[6]=R=A&65535|j<<16,t[6]=G=O&65535|k<<16,E=z,D=te,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=e[7],D=t[7],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,e[7]=z=A&65535|j<<16,t[7]=te=O&65535|k<<16,ne+=128,r-=128}return r}function le(e,t,n){var r=/* @__PURE__ */ new Int32Array(8),i=/* @__PURE__ */ new Int32Array(8),a=/* @__PURE__ */ new Uint8Array(256),o,s=n;for(r[0]=1779033703,r[1]=3144134277,r[2]=1013904242,r[3]=2773480762,r[4]=1359893119,r[5]=2600822924,r[6]=528734635,r[7]=1541459225,i[0]=4089235720,i[1]=2227873595,i[2]=4271175723,i[3]=1595750129,i[4]=2917565137,i[5]=725511199,i[6]=4215389547,i[7]=327033209,ce(r,i,t,n),n%=128,o=0;o<n;o++)a[o]=t[s-n+o];for(a[n]=128,n=256-128*(n<112),a[n-9]=0,p(a,n-8,s/536870912|0,s<<3),ce(r,i,a,n),o=0;o<8;o++)p(e,8*o,r[o],i[o]);return 0}function ue(e,n){var r=t(),i=t(),a=t(),o=t(),s=t(),c=t(),u=t(),d=t(),f=t();B(r,e[1],e[0]),B(f,n[1],n[0]),V(r,r,f),z(i,e[0],e[1]),z(f,n[0],n[1]),V(i,i,f),V(a,e[3],n[3]),V(a,a,l),V(o,e[2],n[2]),z(o,o,o),B(s,i,r),B(c,o,a),z(u,o,a),z(d,i,r),V(e[0],s,c),V(e[1],d,u),V(e[2],u,c),V(e[3],s,d)}function de(e,t,n){for(var r=0;r<4;r++)P(e[r],t[r],n)}function fe(e,n){var r=t(),i=t(),a=t();ee(a,n[2]),V(r,n[0],a),V(i,n[1],a),F(e,i),e[31]^=L(r)<<7}function pe(e,t,n){var r,i;for(M(e[0],a),M(e[1],o),M(e[2],o),M(e[3],a),i=255;i>=0;--i)r=n[i/8|0]>>(i&7)&1,de(e,t,r),ue(t,e),ue(e,e),de(e,t,r)}function K(e,n){var r=[t(),t(),t(),t()];M(r[0],u),M(r[1],d),M(r[2],o),V(r[3],u,d),pe(e,r,n)}function me(e,r,i){var a=/* @__PURE__ */ new Uint8Array(64),o=[t(),t(),t(),t()],s;for(i||n(r,32),le(a,r,32),a[0]&=248,a[31]&=127,a[31]|=64,K(o,a),fe(e,o),s=0;s<32;s++)r[s+32]=e[s];return 0}var he=new Float64Array([237,211,245,92,26,99,18,88,214,156,247,162,222,249,222,20,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,16]);function ge(e,t){for(var n,r=63,i,a;r>=32;--r){for(n=0,i=r-32,a=r-12;i<a;++i)t[i]+=n-16*t[r]*he[i-(r-32)],n=Math.floor((t[i]+128)/256),t[i]-=n*256;t[i]+=n,t[r]=0}for(n=0,i=0;i<32;i++)t[i]+=n-(t[31]>>4)*he[i],n=t[i]>>8,t[i]&=255;for(i=0;i<32;i++)t[i]-=n*he[i];for(r=0;r<32;r++)t[r+1]+=t[r]>>8,e[r]=t[r]&255}function _e(e){for(var t=/* @__PURE__ */ new Float64Array(64),n=0;n<64;n++)t[n]=e[n];for(n=0;n<64;n++)e[n]=0;ge(e,t)}function ve(e,n,r,i){var a=/* @__PURE__ */ new Uint8Array(64),o=/* @__PURE__ */ new Uint8Array(64),s=/* @__PURE__ */ new Uint8Array(64),c,l,u=/* @__PURE__ */ new Float64Array(64),d=[t(),t(),t(),t()];le(a,i,32),a[0]&=248,a[31]&=127,a[31]|=64;var f=r+64;for(c=0;c<r;c++)e[64+c]=n[c];for(c=0;c<32;c++)e[32+c]=a[32+c];for(le(s,e.subarray(32),r+32),_e(s),K(d,s),fe(e,d),c=32;c<64;c++)e[c]=i[c];for(le(o,e,r+64),_e(o),c=0;c<64;c++)u[c]=0;for(c=0;c<32;c++)u[c]=s[c];for(c=0;c<32;c++)for(l=0;l<32;l++)u[c+l]+=o[c]*a[l];return ge(e.subarray(32),u),f}function ye(e,n){var r=t(),i=t(),s=t(),l=t(),u=t(),d=t(),p=t();return M(e[2],o),R(e[1],n),H(s,e[1]),V(l,s,c),B(s,s,e[2]),z(l,e[2],l),H(u,l),H(d,u),V(p,d,u),V(r,p,s),V(r,r,l),U(r,r),V(r,r,s),V(r,r,l),V(r,r,l),V(e[0],r,l),H(i,e[0]),V(i,i,l),I(i,s)&&V(e[0],e[0],f),H(i,e[0]),V(i,i,l),I(i,s)?-1:(L(e[0])===n[31]>>7&&B(e[0],a,e[0]),V(e[3],e[0],e[1]),0)}function be(e,n,r,i){var a,o=/* @__PURE__ */ new Uint8Array(32),s=/* @__PURE__ */ new Uint8Array(64),c=[t(),t(),t(),t()],l=[t(),t(),t(),t()];if(r<64||ye(l,i))return-1;for(a=0;a<r;a++)e[a]=n[a];for(a=0;a<32;a++)e[a+32]=i[a];if(le(s,e,r),_e(s),pe(c,l,s),K(l,n.subarray(32)),ue(c,l),fe(o,c),r-=64,g(n,0,o,0)){for(a=0;a<r;a++)e[a]=0;return-1}for(a=0;a<r;a++)e[a]=n[a+64];return r}var q=32,xe=24,J=32,Se=16,Y=32,Ce=32,we=32,X=32,Te=32,Ee=xe,De=J,Oe=Se,ke=64,Ae=32,je=64,Me=32,Z=64;e.lowlevel={crypto_core_hsalsa20:b,crypto_stream_xor:T,crypto_stream:w,crypto_stream_salsa20_xor:S,crypto_stream_salsa20:C,crypto_onetimeauth:D,crypto_onetimeauth_verify:k,crypto_verify_16:h,crypto_verify_32:g,crypto_secretbox:A,crypto_secretbox_open:j,crypto_scalarmult:W,crypto_scalarmult_base:G,crypto_box_beforenm:ne,crypto_box_afternm:re,crypto_box:ae,crypto_box_open:oe,crypto_box_keypair:te,crypto_hash:le,crypto_sign:ve,crypto_sign_keypair:me,crypto_sign_open:be,crypto_secretbox_KEYBYTES:q,crypto_secretbox_NONCEBYTES:xe,crypto_secretbox_ZEROBYTES:J,crypto_secretbox_BOXZEROBYTES:Se,crypto_scalarmult_BYTES:Y,crypto_scalarmult_SCALARBYTES:Ce,crypto_box_PUBLICKEYBYTES:we,crypto_box_SECRETKEYBYTES:X,crypto_box_BEFORENMBYTES:Te,crypto_box_NONCEBYTES:Ee,crypto_box_ZEROBYTES:De,crypto_box_BOXZEROBYTES:Oe,crypto_sign_BYTES:ke,crypto_sign_PUBLICKEYBYTES:Ae,crypto_sign_SECRETKEYBYTES:je,crypto_sign_SEEDBYTES:Me,crypto_hash_BYTES:Z,gf:t,D:c,L:he,pack25519:F,unpack25519:R,M:V,A:z,S:H,Z:B,pow2523:U,add:ue,set25519:M,modL:ge,scalarmult:pe,scalarbase:K};function Ne(e,t){if(e.length!==q)throw Error(`bad key size`);if(t.length!==xe)throw Error(`bad nonce size`)}function Pe(e,t){if(e.length!==we)throw Error(`bad public key size`);if(t.length!==X)throw Error(`bad secret key size`)}function Fe(){for(var e=0;e<arguments.length;e++)if(!(arguments[e]instanceof Uint8Array))throw TypeError(`unexpected type, use Uint8Array`)}function Ie(e){for(var t=0;t<e.length;t++)e[t]=0}e.randomBytes=function(e){var t=new Uint8Array(e);return n(t,e),t},e.secretbox=function(e,t,n){Fe(e,t,n),Ne(n,t);for(var r=new Uint8Array(J+e.length),i=new Uint8Array(r.length),a=0;a<e.length;a++)r[a+J]=e[a];return A(i,r,r.length,t,n),i.subarray(Se)},e.secretbox.open=function(e,t,n){Fe(e,t,n),Ne(n,t);for(var r=new Uint8Array(Se+e.length),i=new Uint8Array(r.length),a=0;a<e.length;a++)r[a+Se]=e[a];return r.length<32||j(i,r,r.length,t,n)!==0?null:i.subarray(J)},e.secretbox.keyLength=q,e.secretbox.nonceLength=xe,e.secretbox.overheadLength=Se,e.scalarMult=function(e,t){if(Fe(e,t),e.length!==Ce)throw Error(`bad n size`);if(t.length!==Y)throw Error(`bad p size`);var n=new Uint8Array(Y);return W(n,e,t),n},e.scalarMult.base=function(e){if(Fe(e),e.length!==Ce)throw Error(`bad n size`);var t=new Uint8Array(Y);return G(t,e),t},e.scalarMult.scalarLength=Ce,e.scalarMult.groupElementLength=Y,e.box=function(t,n,r,i){var a=e.box.before(r,i);return e.secretbox(t,n,a)},e.box.before=function(e,t){Fe(e,t),Pe(e,t);var n=new Uint8Array(Te);return ne(n,e,t),n},e.box.after=e.secretbox,e.box.open=function(t,n,r,i){var a=e.box.before(r,i);return e.secretbox.open(t,n,a)},e.box.open.after=e.secretbox.open,e.box.keyPair=function(){var e=new Uint8Array(we),t=new Uint8Array(X);return te(e,t),{publicKey:e,secretKey:t}},e.box.keyPair.fromSecretKey=function(e){if(Fe(e),e.length!==X)throw Error(`bad secret key size`);var t=new Uint8Array(we);return G(t,e),{publicKey:t,secretKey:new Uint8Array(e)}},e.box.publicKeyLength=we,e.box.secretKeyLength=X,e.box.sharedKeyLength=Te,e.box.nonceLength=Ee,e.box.overheadLength=e.secretbox.overheadLength,e.sign=function(e,t){if(Fe(e,t),t.length!==je)throw Error(`bad secret key size`);var n=new Uint8Array(ke+e.length);return ve(n,e,e.length,t),n},e.sign.open=function(e,t){if(Fe(e,t),t.length!==Ae)throw Error(`bad public key size`);var n=new Uint8Array(e.length),r=be(n,e,e.length,t);if(r<0)return null;for(var i=new Uint8Array(r),a=0;a<i.length;a++)i[a]=n[a];return i},e.sign.detached=function(t,n){for(var r=e.sign(t,n),i=new Uint8Array(ke),a=0;a<i.length;a++)i[a]=r[a];return i},e.sign.detached.verify=function(e,t,n){if(Fe(e,t,n),t.length!==ke)throw Error(`bad signature size`);if(n.length!==Ae)throw Error(`bad public key size`);for(var r=new Uint8Array(ke+e.length),i=new Uint8Array(ke+e.length),a=0;a<ke;a++)r[a]=t[a];for(a=0;a<e.length;a++)r[a+ke]=e[a];return be(i,r,r.length,n)>=0},e.sign.keyPair=function(){var e=new Uint8Array(Ae),t=new Uint8Array(je);return me(e,t),{publicKey:e,secretKey:t}},e.sign.keyPair.fromSecretKey=function(e){if(Fe(e),e.length!==je)throw Error(`bad secret key size`);for(var t=new Uint8Array(Ae),n=0;n<t.length;n++)t[n]=e[32+n];return{publicKey:t,secretKey:new Uint8Array(e)}},e.sign.keyPair.fromSeed=function(e){if(Fe(e),e.length!==Me)throw Error(`bad seed size`);for(var t=new Uint8Array(Ae),n=new Uint8Array(je),r=0;r<32;r++)n[r]=e[r];return me(t,n,!0),{publicKey:t,secretKey:n}},e.sign.publicKeyLength=Ae,e.sign.secretKeyLength=je,e.sign.seedLength=Me,e.sign.signatureLength=ke,e.hash=function(e){Fe(e);var t=new Uint8Array(Z);return le(t,e,e.length),t},e.hash.hashLength=Z,e.verify=function(e,t){return Fe(e,t),e.length===0||t.length===0||e.length!==t.length?!1:m(e,0,t,0,e.length)===0},e.setPRNG=function(e){n=e},(function(){var t=typeof self<`u`?self.crypto||self.msCrypto:null;if(t&&t.getRandomValues){var n=65536;e.setPRNG(function(e,r){var i,a=new Uint8Array(r);for(i=0;i<r;i+=n)t.getRandomValues(a.subarray(i,i+Math.min(r-i,n)));for(i=0;i<r;i++)e[i]=a[i];Ie(a)})}else O!==void 0&&(t=O(`crypto`),t&&t.randomBytes&&e.setPRNG(function(e,n){var r,i=t.randomBytes(n);for(r=0;r<n;r++)e[r]=i[r];Ie(i)}))})()})(t!==void 0&&t.exports?t.exports:self.nacl=self.nacl||{})})),If=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.getEd25519Helper=e.setEd25519Helper=void 0;let t;function n(e){t=e}e.setEd25519Helper=n;function r(){return t}e.getEd25519Helper=r})),Lf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.crc16=void 0;let t=new Uint16Array([0,4129,8258,12387,16516,20645,24774,28903,33032,37161,41290,45419,49548,53677,57806,61935,4657,528,12915,8786,21173,17044,29431,25302,37689,33560,45947,41818,54205,50076,62463,58334,9314,13379,1056,5121,25830,29895,17572,21637,42346,46411,34088,38153,58862,62927,50604,54669,13907,9842,5649,1584,30423,26358,22165,18100,46939,42874,38681,34616,63455,59390,55197,51132,18628,22757,26758,30887,2112,6241,10242,14371,51660,55789,59790,63919,35144,39273,43274,47403,23285,19156,31415,27286,6769,2640,14899,10770,56317,52188,64447,60318,39801,35672,47931,43802,27814,31879,19684,23749,11298,15363,3168,7233,60846,64911,52716,56781,44330,48395,36200,40265,32407,28342,24277,20212,15891,11826,7761,3696,65439,61374,57309,53244,48923,44858,40793,36728,37256,33193,45514,41451,53516,49453,61774,57711,4224,161,12482,8419,20484,16421,28742,24679,33721,37784,41979,46042,49981,54044,58239,62302,689,4752,8947,13010,16949,21012,25207,29270,46570,42443,38312,34185,62830,58703,54572,50445,13538,9411,5280,1153,29798,25671,21540,17413,42971,47098,34713,38840,59231,63358,50973,55100,9939,14066,1681,5808,26199,30326,17941,22068,55628,51565,63758,59695,39368,35305,47498,43435,22596,18533,30726,26663,6336,2273,14466,10403,52093,56156,60223,64286,35833,39896,43963,48026,19061,23124,27191,31254,2801,6864,10931,14994,64814,60687,56684,52557,48554,44427,40424,36297,31782,27655,23652,19525,15522,11395,7392,3265,61215,65342,53085,57212,44955,49082,36825,40952,28183,32310,20053,24180,11923,16050,3793,7920]);e.crc16=class e{static checksum(e){let n=0;for(let r=0;r<e.byteLength;r++){let i=e[r];n=n<<8&65535^t[(n>>8^i)&255]}return n}static validate(t,n){return e.checksum(t)==n}}})),Rf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.base32=void 0;let t=`ABCDEFGHIJKLMNOPQRSTUVWXYZ234567`;e.base32=class{static encode(e){let n=0,r=0,i=new Uint8Array(e),a=new Uint8Array(e.byteLength*2),o=0;for(let e=0;e<i.byteLength;e++)for(r=r<<8|i[e],n+=8;n>=5;){let e=r>>>n-5&31;a[o++]=t.charAt(e).charCodeAt(0),n-=5}if(n>0){let e=r<<5-n&31;a[o++]=t.charAt(e).charCodeAt(0)}return a.slice(0,o)}static decode(e){let n=0,r=0,i=0,a=new Uint8Array(e),o=new Uint8Array(a.byteLength*5/8|0);for(let e=0;e<a.byteLength;e++){let s=String.fromCharCode(a[e]),c=t.indexOf(s);if(c===-1)throw Error(`Illegal Base32 character: `+a[e]);r=r<<5|c,n+=5,n>=8&&(o[i++]=r>>>n-8&255,n-=8)}return o.slice(0,i)}}})),zf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.Codec=void 0;let t=Lf(),n=Uf(),r=Rf();e.Codec=class e{static encode(t,r){if(!r||!(r instanceof Uint8Array))throw new n.NKeysError(n.NKeysErrorCode.SerializationError);if(!n.Prefixes.isValidPrefix(t))throw new n.NKeysError(n.NKeysErrorCode.InvalidPrefixByte);return e._encode(!1,t,r)}static encodeSeed(t,r){if(!r)throw new n.NKeysError(n.NKeysErrorCode.ApiError);if(!n.Prefixes.isValidPublicPrefix(t))throw new n.NKeysError(n.NKeysErrorCode.InvalidPrefixByte);if(r.byteLength!==32)throw new n.NKeysError(n.NKeysErrorCode.InvalidSeedLen);return e._encode(!0,t,r)}static decode(t,r){if(!n.Prefixes.isValidPrefix(t))throw new n.NKeysError(n.NKeysErrorCode.InvalidPrefixByte);let i=e._decode(r);if(i[0]!==t)throw new n.NKeysError(n.NKeysErrorCode.InvalidPrefixByte);return i.slice(1)}static decodeSeed(t){let r=e._decode(t),i=e._decodePrefix(r);if(i[0]!=n.Prefix.Seed)throw new n.NKeysError(n.NKeysErrorCode.InvalidSeed);if(!n.Prefixes.isValidPublicPrefix(i[1]))throw new n.NKeysError(n.NKeysErrorCode.InvalidPrefixByte);return{buf:r.slice(2),prefix:i[1]}}static _encode(i,a,o){let s=i?2:1,c=o.byteLength,l=s+c+2,u=s+c,d=new Uint8Array(l);if(i){let t=e._encodePrefix(n.Prefix.Seed,a);d.set(t)}else d[0]=a;d.set(o,s);let f=t.crc16.checksum(d.slice(0,u));return new DataView(d.buffer).setUint16(u,f,!0),r.base32.encode(d)}static _decode(e){if(e.byteLength<4)throw new n.NKeysError(n.NKeysErrorCode.InvalidEncoding);let i;try{i=r.base32.decode(e)}catch(e){throw new n.NKeysError(n.NKeysErrorCode.InvalidEncoding,e)}let a=i.byteLength-2,o=new DataView(i.buffer).getUint16(a,!0),s=i.slice(0,a);if(!t.crc16.validate(s,o))throw new n.NKeysError(n.NKeysErrorCode.InvalidChecksum);return s}static _encodePrefix(e,t){let n=e|t>>5,r=(t&31)<<3;return new Uint8Array([n,r])}static _decodePrefix(e){let t=e[0]&248,n=(e[0]&7)<<5|(e[1]&248)>>3;return new Uint8Array([t,n])}}})),Bf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.KP=void 0;let t=zf(),n=Uf(),r=If();e.KP=class{constructor(e){this.seed=e}getRawSeed(){if(!this.seed)throw new n.NKeysError(n.NKeysErrorCode.ClearedPair);return t.Codec.decodeSeed(this.seed).buf}getSeed(){if(!this.seed)throw new n.NKeysError(n.NKeysErrorCode.ClearedPair);return this.seed}getPublicKey(){if(!this.seed)throw new n.NKeysError(n.NKeysErrorCode.ClearedPair);let e=t.Codec.decodeSeed(this.seed),i=(0,r.getEd25519Helper)().fromSeed(this.getRawSeed()),a=t.Codec.encode(e.prefix,i.publicKey);return new TextDecoder().decode(a)}getPrivateKey(){if(!this.seed)throw new n.NKeysError(n.NKeysErrorCode.ClearedPair);let e=(0,r.getEd25519Helper)().fromSeed(this.getRawSeed());return t.Codec.encode(n.Prefix.Private,e.secretKey)}sign(e){if(!this.seed)throw new n.NKeysError(n.NKeysErrorCode.ClearedPair);let t=(0,r.getEd25519Helper)().fromSeed(this.getRawSeed());return(0,r.getEd25519Helper)().sign(e,t.secretKey)}verify(e,t){if(!this.seed)throw new n.NKeysError(n.NKeysErrorCode.ClearedPair);let i=(0,r.getEd25519Helper)().fromSeed(this.getRawSeed());return(0,r.getEd25519Helper)().verify(e,t,i.publicKey)}clear(){this.seed&&=(this.seed.fill(0),void 0)}seal(e,t,r){throw new n.NKeysError(n.NKeysErrorCode.InvalidNKeyOperation)}open(e,t){throw new n.NKeysError(n.NKeysErrorCode.InvalidNKeyOperation)}}})),Vf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.PublicKey=void 0;let t=zf(),n=Uf(),r=If();e.PublicKey=class{constructor(e){this.publicKey=e}getPublicKey(){if(!this.publicKey)throw new n.NKeysError(n.NKeysErrorCode.ClearedPair);return new TextDecoder().decode(this.publicKey)}getPrivateKey(){throw this.publicKey?new n.NKeysError(n.NKeysErrorCode.PublicKeyOnly):new n.NKeysError(n.NKeysErrorCode.ClearedPair)}getSeed(){throw this.publicKey?new n.NKeysError(n.NKeysErrorCode.PublicKeyOnly):new n.NKeysError(n.NKeysErrorCode.ClearedPair)}sign(e){throw this.publicKey?new n.NKeysError(n.NKeysErrorCode.CannotSign):new n.NKeysError(n.NKeysErrorCode.ClearedPair)}verify(e,i){if(!this.publicKey)throw new n.NKeysError(n.NKeysErrorCode.ClearedPair);let a=t.Codec._decode(this.publicKey);return(0,r.getEd25519Helper)().verify(e,i,a.slice(1))}clear(){this.publicKey&&=(this.publicKey.fill(0),void 0)}seal(e,t,r){throw new n.NKeysError(n.NKeysErrorCode.InvalidNKeyOperation)}open(e,t){throw new n.NKeysError(n.NKeysErrorCode.InvalidNKeyOperation)}}})),Hf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.CurveKP=e.curveNonceLen=e.curveKeyLen=void 0;let t=Uf(),n=If(),r=zf(),i=Gf(),a=Rf(),o=Lf();e.curveKeyLen=32,e.curveNonceLen=24;let s=[120,107,118,49];e.CurveKP=class{constructor(e){this.seed=e}clear(){this.seed&&=(this.seed.fill(0),void 0)}getPrivateKey(){if(!this.seed)throw new t.NKeysError(t.NKeysErrorCode.ClearedPair);return r.Codec.encode(i.Prefix.Private,this.seed)}getPublicKey(){if(!this.seed)throw new t.NKeysError(t.NKeysErrorCode.ClearedPair);let e=(0,n.getEd25519Helper)().scalarBaseMultiply(this.seed),a=r.Codec.encode(i.Prefix.Curve,e);return new TextDecoder().decode(a)}getSeed(){if(!this.seed)throw new t.NKeysError(t.NKeysErrorCode.ClearedPair);return r.Codec.encodeSeed(i.Prefix.Curve,this.seed)}sign(){throw new t.NKeysError(t.NKeysErrorCode.InvalidCurveOperation)}verify(){throw new t.NKeysError(t.NKeysErrorCode.InvalidCurveOperation)}decodePubCurveKey(e){try{let n=a.base32.decode(new TextEncoder().encode(e));if(n.byteLength!==35)throw new t.NKeysError(t.NKeysErrorCode.InvalidCurveKey);if(n[0]!==i.Prefix.Curve)throw new t.NKeysError(t.NKeysErrorCode.InvalidPublicKey);let r=n.byteLength-2,s=new DataView(n.buffer).getUint16(r,!0),c=n.slice(0,r);if(!o.crc16.validate(c,s))throw new t.NKeysError(t.NKeysErrorCode.InvalidChecksum);return c.slice(1)}catch(e){throw new t.NKeysError(t.NKeysErrorCode.InvalidRecipient,e)}}seal(r,i,a){if(!this.seed)throw new t.NKeysError(t.NKeysErrorCode.ClearedPair);a||=(0,n.getEd25519Helper)().randomBytes(e.curveNonceLen);let o=this.decodePubCurveKey(i),c=new Uint8Array(s.length+e.curveNonceLen);c.set(s,0),c.set(a,s.length);let l=(0,n.getEd25519Helper)().seal(r,a,o,this.seed),u=new Uint8Array(c.length+l.length);return u.set(c),u.set(l,c.length),u}open(r,i){if(!this.seed)throw new t.NKeysError(t.NKeysErrorCode.ClearedPair);if(r.length<=e.curveNonceLen+s.length)throw new t.NKeysError(t.NKeysErrorCode.InvalidEncrypted);for(let e=0;e<s.length;e++)if(r[e]!==s[e])throw new t.NKeysError(t.NKeysErrorCode.InvalidEncrypted);let a=this.decodePubCurveKey(i);r=r.slice(s.length);let o=r.slice(0,e.curveNonceLen);return r=r.slice(e.curveNonceLen),(0,n.getEd25519Helper)().open(r,o,a,this.seed)}}})),Uf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.NKeysError=e.NKeysErrorCode=e.Prefixes=e.Prefix=e.fromSeed=e.fromCurveSeed=e.fromPublic=e.createCurve=e.createServer=e.createCluster=e.createUser=e.createAccount=e.createOperator=e.createPair=void 0;let t=Bf(),n=Vf(),r=zf(),i=If(),a=Hf();function o(e){let n=e===g.Curve?a.curveKeyLen:32,o=(0,i.getEd25519Helper)().randomBytes(n),s=r.Codec.encodeSeed(e,new Uint8Array(o));return e===g.Curve?new a.CurveKP(new Uint8Array(o)):new t.KP(s)}e.createPair=o;function s(){return o(g.Operator)}e.createOperator=s;function c(){return o(g.Account)}e.createAccount=c;function l(){return o(g.User)}e.createUser=l;function u(){return o(g.Cluster)}e.createCluster=u;function d(){return o(g.Server)}e.createServer=d;function f(){return o(g.Curve)}e.createCurve=f;function p(e){let t=new TextEncoder().encode(e),i=r.Codec._decode(t),a=_.parsePrefix(i[0]);if(_.isValidPublicPrefix(a))return new n.PublicKey(t);throw new y(v.InvalidPublicKey)}e.fromPublic=p;function m(e){let t=r.Codec.decodeSeed(e);if(t.prefix!==g.Curve)throw new y(v.InvalidCurveSeed);if(t.buf.byteLength!==a.curveKeyLen)throw new y(v.InvalidSeedLen);return new a.CurveKP(t.buf)}e.fromCurveSeed=m;function h(e){return r.Codec.decodeSeed(e).prefix===g.Curve?m(e):new t.KP(e)}e.fromSeed=h;var g;(function(e){e[e.Unknown=-1]=`Unknown`,e[e.Seed=144]=`Seed`,e[e.Private=120]=`Private`,e[e.Operator=112]=`Operator`,e[e.Server=104]=`Server`,e[e.Cluster=16]=`Cluster`,e[e.Account=0]=`Account`,e[e.User=160]=`User`,e[e.Curve=184]=`Curve`})(g||(e.Prefix=g={}));var _=class{static isValidPublicPrefix(e){return e==g.Server||e==g.Operator||e==g.Cluster||e==g.Account||e==g.User||e==g.Curve}static startsWithValidPrefix(e){let t=e[0];return t==`S`||t==`P`||t==`O`||t==`N`||t==`C`||t==`A`||t==`U`||t==`X`}static isValidPrefix(e){return this.parsePrefix(e)!==g.Unknown}static parsePrefix(e){switch(e){case g.Seed:return g.Seed;case g.Private:return g.Private;case g.Operator:return g.Operator;case g.Server:return g.Server;case g.Cluster:return g.Cluster;case g.Account:return g.Account;case g.User:return g.User;case g.Curve:return g.Curve;default:return g.Unknown}}};e.Prefixes=_;var v;(function(e){e.InvalidPrefixByte=`nkeys: invalid prefix byte`,e.InvalidKey=`nkeys: invalid key`,e.InvalidPublicKey=`nkeys: invalid public key`,e.InvalidSeedLen=`nkeys: invalid seed length`,e.InvalidSeed=`nkeys: invalid seed`,e.InvalidCurveSeed=`nkeys: invalid curve seed`,e.InvalidCurveKey=`nkeys: not a valid curve key`,e.InvalidCurveOperation=`nkeys: curve key is not valid for sign/verify`,e.InvalidNKeyOperation=`keys: only curve key can seal/open`,e.InvalidEncoding=`nkeys: invalid encoded key`,e.InvalidRecipient=`nkeys: not a valid recipient public curve key`,e.InvalidEncrypted=`nkeys: encrypted input is not valid`,e.CannotSign=`nkeys: cannot sign, no private key available`,e.PublicKeyOnly=`nkeys: no seed or private key available`,e.InvalidChecksum=`nkeys: invalid checksum`,e.SerializationError=`nkeys: serialization error`,e.ApiError=`nkeys: api error`,e.ClearedPair=`nkeys: pair is cleared`})(v||(e.NKeysErrorCode=v={}));var y=class extends Error{constructor(e,t){super(e),this.name=`NKeysError`,this.code=e,this.chainedError=t}};e.NKeysError=y})),Wf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.dump=e.decode=e.encode=void 0;function t(e){return btoa(String.fromCharCode(...e))}e.encode=t;function n(e){let t=atob(e),n=new Uint8Array(t.length);for(let e=0;e<t.length;e++)n[e]=t.charCodeAt(e);return n}e.decode=n;function r(e,t){t&&console.log(t);let n=[];for(let t=0;t<e.byteLength;t++){t%8==0&&n.push(`
-`);let r=e[t].toString(16);r.length===1&&(r=`0`+r),n.push(r)}console.log(n.join(`  `))}e.dump=r})),Gf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.encode=e.decode=e.Prefix=e.NKeysErrorCode=e.NKeysError=e.fromSeed=e.fromPublic=e.fromCurveSeed=e.createUser=e.createServer=e.createPair=e.createOperator=e.createCurve=e.createCluster=e.createAccount=void 0;var t=Uf();Object.defineProperty(e,"createAccount",{enumerable:!0,get:function(){return t.createAccount}}),Object.defineProperty(e,"createCluster",{enumerable:!0,get:function(){return t.createCluster}}),Object.defineProperty(e,"createCurve",{enumerable:!0,get:function(){return t.createCurve}}),Object.defineProperty(e,"createOperator",{enumerable:!0,get:function(){return t.createOperator}}),Object.defineProperty(e,"createPair",{enumerable:!0,get:function(){return t.createPair}}),Object.defineProperty(e,"createServer",{enumerable:!0,get:function(){return t.createServer}}),Object.defineProperty(e,"createUser",{enumerable:!0,get:function(){return t.createUser}}),Object.defineProperty(e,"fromCurveSeed",{enumerable:!0,get:function(){return t.fromCurveSeed}}),Object.defineProperty(e,"fromPublic",{enumerable:!0,get:function(){return t.fromPublic}}),Object.defineProperty(e,"fromSeed",{enumerable:!0,get:function(){return t.fromSeed}}),Object.defineProperty(e,"NKeysError",{enumerable:!0,get:function(){return t.NKeysError}}),Object.defineProperty(e,"NKeysErrorCode",{enumerable:!0,get:function(){return t.NKeysErrorCode}}),Object.defineProperty(e,"Prefix",{enumerable:!0,get:function(){return t.Prefix}});var n=Wf();Object.defineProperty(e,"decode",{enumerable:!0,get:function(){return n.decode}}),Object.defineProperty(e,"encode",{enumerable:!0,get:function(){return n.encode}})})),Kf=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__createBinding||(Object.create?(function(e,t,n,r){r===void 0&&(r=n);var i=Object.getOwnPropertyDescriptor(t,n);(!i||(`get`in i?!t.__esModule:i.writable||i.configurable))&&(i={enumerable:!0,get:function(){return t[n]}}),Object.defineProperty(e,r,i)}):(function(e,t,n,r){r===void 0&&(r=n),e[r]=t[n]})),i=n&&n.__exportStar||function(e,t){for(var n in e)n!=="default"&&!Object.prototype.hasOwnProperty.call(t,n)&&r(t,e,n)};Object.defineProperty(e,"__esModule",{value:!0});let a=Ff(),o={randomBytes:a.randomBytes,verify:a.sign.detached.verify,fromSeed:a.sign.keyPair.fromSeed,sign:a.sign.detached,scalarBaseMultiply:a.scalarMult.base,seal:a.box,open:a.box.open};if(typeof TextEncoder>`u`){let e=O(`util`);global.TextEncoder=e.TextEncoder,global.TextDecoder=e.TextDecoder}typeof atob>`u`&&(global.atob=e=>Buffer.from(e,`base64`).toString(`binary`),global.btoa=e=>Buffer.from(e,`binary`).toString(`base64`));let{setEd25519Helper:s}=If();s(o),i(Gf(),e)})),qf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.nkeys=void 0,e.nkeys=Kf()})),Jf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.multiAuthenticator=i,e.noAuthFn=a,e.usernamePasswordAuthenticator=o,e.tokenAuthenticator=s,e.nkeyAuthenticator=c,e.jwtAuthenticator=l,e.credsAuthenticator=u;let t=qf(),n=yf(),r=$();function i(e){return t=>{let n={};return e.forEach(e=>{let r=e(t)||{};n=Object.assign(n,r)}),n}}function a(){return()=>{}}function o(e,t){return()=>({user:typeof e==`function`?e():e,pass:typeof t==`function`?t():t})}function s(e){return()=>({auth_token:typeof e==`function`?e():e})}function c(e){return r=>{let i=typeof e==`function`?e():e,a=i?t.nkeys.fromSeed(i):void 0,o=a?a.getPublicKey():``,s=n.TE.encode(r||``),c=a!==void 0&&r?a.sign(s):void 0;return{nkey:o,sig:c?t.nkeys.encode(c):``}}}function l(e,t){return n=>{let r=typeof e==`function`?e():e,{nkey:i,sig:a}=c(t)(n);return{jwt:r,nkey:i,sig:a}}}function u(e){let t=typeof e==`function`?e:()=>e,i=()=>{let e=/\s*(?:(?:[-]{3,}[^\n]*[-]{3,}\n)(.+)(?:\n\s*[-]{3,}[^\n]*[-]{3,}\n))/gi,i=n.TD.decode(t()),a=e.exec(i);if(!a)throw r.NatsError.errorForCode(r.ErrorCode.BadCreds);let o=a[1].trim();if(a=e.exec(i),!a||!a)throw r.NatsError.errorForCode(r.ErrorCode.BadCreds);return{jwt:o,seed:n.TE.encode(a[1].trim())}};return l(()=>{let{jwt:e}=i();return e},()=>{let{seed:e}=i();return e})}})),Yf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.DEFAULT_RECONNECT_TIME_WAIT=e.DEFAULT_MAX_PING_OUT=e.DEFAULT_PING_INTERVAL=e.DEFAULT_JITTER_TLS=e.DEFAULT_JITTER=e.DEFAULT_MAX_RECONNECT_ATTEMPTS=void 0,e.defaultOptions=o,e.buildAuthenticator=s,e.parseOptions=c,e.checkOptions=l,e.checkUnsupportedOption=u;let t=xf(),n=Cf(),r=$(),i=Jf(),a=$();e.DEFAULT_MAX_RECONNECT_ATTEMPTS=10,e.DEFAULT_JITTER=100,e.DEFAULT_JITTER_TLS=1e3,e.DEFAULT_PING_INTERVAL=12e4,e.DEFAULT_MAX_PING_OUT=2,e.DEFAULT_RECONNECT_TIME_WAIT=2e3;function o(){return{maxPingOut:e.DEFAULT_MAX_PING_OUT,maxReconnectAttempts:e.DEFAULT_MAX_RECONNECT_ATTEMPTS,noRandomize:!1,pedantic:!1,pingInterval:e.DEFAULT_PING_INTERVAL,reconnect:!0,reconnectJitter:e.DEFAULT_JITTER,reconnectJitterTLS:e.DEFAULT_JITTER_TLS,reconnectTimeWait:e.DEFAULT_RECONNECT_TIME_WAIT,tls:void 0,verbose:!1,waitOnFirstConnect:!1,ignoreAuthErrorAbort:!1}}function s(e){let t=[];return typeof e.authenticator==`function`&&t.push(e.authenticator),Array.isArray(e.authenticator)&&t.push(...e.authenticator),e.token&&t.push((0,i.tokenAuthenticator)(e.token)),e.user&&t.push((0,i.usernamePasswordAuthenticator)(e.user,e.pass)),t.length===0?(0,i.noAuthFn)():(0,i.multiAuthenticator)(t)}function c(e){let i=`${a.DEFAULT_HOST}:${(0,n.defaultPort)()}`;if(e||={servers:[i]},e.servers=e.servers||[],typeof e.servers==`string`&&(e.servers=[e.servers]),e.servers.length>0&&e.port)throw new a.NatsError(`port and servers options are mutually exclusive`,a.ErrorCode.InvalidOption);e.servers.length===0&&e.port&&(e.servers=[`${a.DEFAULT_HOST}:${e.port}`]),e.servers&&e.servers.length===0&&(e.servers=[i]);let c=(0,t.extend)(o(),e);if(c.authenticator=s(c),[`reconnectDelayHandler`,`authenticator`].forEach(e=>{if(c[e]&&typeof c[e]!=`function`)throw new a.NatsError(`${e} option should be a function`,a.ErrorCode.NotFunction)}),c.reconnectDelayHandler||=()=>{let e=c.tls?c.reconnectJitterTLS:c.reconnectJitter;return e&&=(e++,Math.floor(Math.random()*e)),c.reconnectTimeWait+e},c.inboxPrefix)try{(0,r.createInbox)(c.inboxPrefix)}catch(e){throw new a.NatsError(e.message,a.ErrorCode.ApiError)}if(c.resolve===void 0&&(c.resolve=typeof(0,n.getResolveFn)()==`function`),c.resolve&&typeof(0,n.getResolveFn)()!=`function`)throw new a.NatsError(`'resolve' is not supported on this client`,a.ErrorCode.InvalidOption);return c}function l(e,t){let{proto:n,tls_required:r,tls_available:i}=e;if((n===void 0||n<1)&&t.noEcho)throw new a.NatsError(`noEcho`,a.ErrorCode.ServerOptionNotAvailable);let o=r||i||!1;if(t.tls&&!o)throw new a.NatsError(`tls`,a.ErrorCode.ServerOptionNotAvailable)}function u(e,t){if(t)throw new a.NatsError(e,a.ErrorCode.InvalidOption)}})),Xf=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.ProtocolHandler=e.Subscriptions=e.SubscriptionImpl=e.Connect=e.INFO=void 0;let a=yf(),o=Cf(),s=xf(),c=Sf(),l=Tf(),u=Ef(),d=Af(),f=jf(),p=Nf(),m=kf(),h=Pf(),g=$(),_=Yf();e.INFO=/^INFO\s+([^\r\n]+)\r\n/i;let v=(0,a.encode)(`PONG\r
-`),y=(0,a.encode)(`PING\r
-`);var b=class{constructor(e,t,n){this.protocol=1,this.version=e.version,this.lang=e.lang,this.echo=!t.noEcho&&void 0,this.verbose=t.verbose,this.pedantic=t.pedantic,this.tls_required=t.tls?!0:void 0,this.name=t.name;let r=(t&&typeof t.authenticator==`function`?t.authenticator(n):{})||{};(0,s.extend)(this,r)}};e.Connect=b;var x=class extends u.QueuedIteratorImpl{constructor(e,t,n={}){super(),(0,s.extend)(this,n),this.protocol=e,this.subject=t,this.draining=!1,this.noIterator=typeof n.callback==`function`,this.closed=(0,s.deferred)();let r=!e.options?.noAsyncTraces;n.timeout&&(this.timer=(0,s.timeout)(n.timeout,r),this.timer.then(()=>{this.timer=void 0}).catch(e=>{this.stop(e),this.noIterator&&this.callback(e,{})})),this.noIterator||this.iterClosed.then(()=>{this.closed.resolve(),this.unsubscribe()})}setPrePostHandlers(e){if(this.noIterator){let t=this.callback,n=e.ingestionFilterFn?e.ingestionFilterFn:()=>({ingest:!0,protocol:!1}),r=e.protocolFilterFn?e.protocolFilterFn:()=>!0,i=e.dispatchedFn?e.dispatchedFn:()=>{};this.callback=(e,a)=>{let{ingest:o}=n(a);o&&r(a)&&(t(e,a),i(a))}}else this.protocolFilterFn=e.protocolFilterFn,this.dispatchedFn=e.dispatchedFn}callback(e,t){this.cancelTimeout(),e?this.stop(e):this.push(t)}close(){if(!this.isClosed()){this.cancelTimeout();let e=()=>{if(this.stop(),this.cleanupFn)try{this.cleanupFn(this,this.info)}catch{}this.closed.resolve()};this.noIterator?e():this.push(e)}}unsubscribe(e){this.protocol.unsubscribe(this,e)}cancelTimeout(){this.timer&&=(this.timer.cancel(),void 0)}drain(){return this.protocol.isClosed()?Promise.reject(g.NatsError.errorForCode(g.ErrorCode.ConnectionClosed)):this.isClosed()?Promise.reject(g.NatsError.errorForCode(g.ErrorCode.SubClosed)):(this.drained||=(this.draining=!0,this.protocol.unsub(this),this.protocol.flush((0,s.deferred)()).then(()=>{this.protocol.subscriptions.cancel(this)}).catch(()=>{this.protocol.subscriptions.cancel(this)})),this.drained)}isDraining(){return this.draining}isClosed(){return this.done}getSubject(){return this.subject}getMax(){return this.max}getID(){return this.sid}};e.SubscriptionImpl=x;var S=class{constructor(){this.sidCounter=0,this.mux=null,this.subs=/* @__PURE__ */ new Map}size(){return this.subs.size}add(e){return this.sidCounter++,e.sid=this.sidCounter,this.subs.set(e.sid,e),e}setMux(e){return this.mux=e,e}getMux(){return this.mux}get(e){return this.subs.get(e)}resub(e){return this.sidCounter++,this.subs.delete(e.sid),e.sid=this.sidCounter,this.subs.set(e.sid,e),e}all(){return Array.from(this.subs.values())}cancel(e){e&&(e.close(),this.subs.delete(e.sid))}handleError(e){if(e&&e.permissionContext){let t=e.permissionContext,n=this.all(),r;if(t.operation===`subscription`&&(r=n.find(e=>e.subject===t.subject&&e.queue===t.queue)),t.operation===`publish`&&(r=n.find(e=>e.requestSubject===t.subject)),r)return r.callback(e,{}),r.close(),this.subs.delete(r.sid),r!==this.mux}return!1}close(){this.subs.forEach(e=>{e.close()})}};e.Subscriptions=S,e.ProtocolHandler=class e{constructor(e,t){this._closed=!1,this.connected=!1,this.connectedOnce=!1,this.infoReceived=!1,this.noMorePublishing=!1,this.abortReconnect=!1,this.listeners=[],this.pendingLimit=32768,this.outMsgs=0,this.inMsgs=0,this.outBytes=0,this.inBytes=0,this.options=e,this.publisher=t,this.subscriptions=new S,this.muxSubscriptions=new d.MuxSubscription,this.outbound=new c.DataBuffer,this.pongs=[],this.whyClosed=``,this.pendingLimit=e.pendingLimit||this.pendingLimit,this.features=new h.Features({major:0,minor:0,micro:0}),this.connectPromise=null;let n=typeof e.servers==`string`?[e.servers]:e.servers;this.servers=new l.Servers(n,{randomize:!e.noRandomize}),this.closed=(0,s.deferred)(),this.parser=new p.Parser(this),this.heartbeats=new f.Heartbeat(this,this.options.pingInterval||_.DEFAULT_PING_INTERVAL,this.options.maxPingOut||_.DEFAULT_MAX_PING_OUT)}resetOutbound(){this.outbound.reset();let e=this.pongs;this.pongs=[];let t=g.NatsError.errorForCode(g.ErrorCode.Disconnect);t.stack=``,e.forEach(e=>{e.reject(t)}),this.parser=new p.Parser(this),this.infoReceived=!1}dispatchStatus(e){this.listeners.forEach(t=>{t.push(e)})}status(){let e=new u.QueuedIteratorImpl;return this.listeners.push(e),e}prepare(){this.transport&&this.transport.discard(),this.info=void 0,this.resetOutbound();let e=(0,s.deferred)();return e.catch(()=>{}),this.pongs.unshift(e),this.connectError=t=>{e.reject(t)},this.transport=(0,o.newTransport)(),this.transport.closed().then(e=>r(this,void 0,void 0,function*(){this.connected=!1,this.isClosed()||(yield this.disconnected(this.transport.closeError||this.lastError))})),e}disconnect(){this.dispatchStatus({type:g.DebugEvents.StaleConnection,data:``}),this.transport.disconnect()}reconnect(){return this.connected&&(this.dispatchStatus({type:g.DebugEvents.ClientInitiatedReconnect,data:``}),this.transport.disconnect()),Promise.resolve()}disconnected(e){return r(this,void 0,void 0,function*(){this.dispatchStatus({type:g.Events.Disconnect,data:this.servers.getCurrentServer().toString()}),this.options.reconnect?yield this.dialLoop().then(()=>{this.dispatchStatus({type:g.Events.Reconnect,data:this.servers.getCurrentServer().toString()}),this.lastError?.code===g.ErrorCode.AuthenticationExpired&&(this.lastError=void 0)}).catch(e=>{this._close(e)}):yield this._close(e)})}dial(e){return r(this,void 0,void 0,function*(){let t=this.prepare(),n;try{n=(0,s.timeout)(this.options.timeout||2e4);let t=this.transport.connect(e,this.options);yield Promise.race([t,n]),r(this,void 0,void 0,function*(){var e,t,n,r;try{try{for(var a=!0,o=i(this.transport),s;s=yield o.next(),e=s.done,!e;a=!0){r=s.value,a=!1;let e=r;this.parser.parse(e)}}catch(e){t={error:e}}finally{try{!a&&!e&&(n=o.return)&&(yield n.call(o))}finally{if(t)throw t.error}}}catch(e){console.log(`reader closed`,e)}}).then()}catch(e){t.reject(e)}try{yield Promise.race([n,t]),n&&n.cancel(),this.connected=!0,this.connectError=void 0,this.sendSubscriptions(),this.connectedOnce=!0,this.server.didConnect=!0,this.server.reconnects=0,this.flushPending(),this.heartbeats.start()}catch(e){throw n&&n.cancel(),yield this.transport.close(e),e}})}_doDial(e){return r(this,void 0,void 0,function*(){let{resolve:t}=this.options,n=yield e.resolve({fn:(0,o.getResolveFn)(),debug:this.options.debug,randomize:!this.options.noRandomize,resolve:t}),r=null;for(let e of n)try{r=null,this.dispatchStatus({type:g.DebugEvents.Reconnecting,data:e.toString()}),yield this.dial(e);return}catch(e){r=e}throw r})}dialLoop(){return this.connectPromise===null&&(this.connectPromise=this.dodialLoop(),this.connectPromise.then(()=>{}).catch(()=>{}).finally(()=>{this.connectPromise=null})),this.connectPromise}dodialLoop(){return r(this,void 0,void 0,function*(){let e;for(;;){this._closed&&this.servers.clear();let t=this.options.reconnectDelayHandler?this.options.reconnectDelayHandler():_.DEFAULT_RECONNECT_TIME_WAIT,n=t,r=this.selectServer();if(!r||this.abortReconnect)throw e||(this.lastError?this.lastError:g.NatsError.errorForCode(g.ErrorCode.ConnectionRefused));let i=Date.now();if(r.lastConnect===0||r.lastConnect+t<=i){r.lastConnect=Date.now();try{yield this._doDial(r);break}catch(t){if(e=t,!this.connectedOnce){if(this.options.waitOnFirstConnect)continue;this.servers.removeCurrentServer()}r.reconnects++;let n=this.options.maxReconnectAttempts||0;n!==-1&&r.reconnects>=n&&this.servers.removeCurrentServer()}}else n=Math.min(n,r.lastConnect+t-i),yield(0,s.delay)(n)}})}static connect(t,n){return r(this,void 0,void 0,function*(){let r=new e(t,n);return yield r.dialLoop(),r})}static toError(e){let t=e?e.toLowerCase():``;if(t.indexOf(`permissions violation`)!==-1){let t=new g.NatsError(e,g.ErrorCode.PermissionsViolation),n=e.match(/(Publish|Subscription) to "(\S+)"/);if(n){t.permissionContext={operation:n[1].toLowerCase(),subject:n[2],queue:void 0};let r=e.match(/using queue "(\S+)"/);r&&(t.permissionContext.queue=r[1])}return t}return t.indexOf(`authorization violation`)===-1?t.indexOf(`user authentication expired`)===-1?t.indexOf(`account authentication expired`)==-1?t.indexOf(`authentication timeout`)===-1?new g.NatsError(e,g.ErrorCode.ProtocolError):new g.NatsError(e,g.ErrorCode.AuthenticationTimeout):new g.NatsError(e,g.ErrorCode.AccountExpired):new g.NatsError(e,g.ErrorCode.AuthenticationExpired):new g.NatsError(e,g.ErrorCode.AuthorizationViolation)}processMsg(e,t){if(this.inMsgs++,this.inBytes+=t.length,!this.subscriptions.sidCounter)return;let n=this.subscriptions.get(e.sid);n&&(n.received+=1,n.callback&&n.callback(null,new m.MsgImpl(e,t,this)),n.max!==void 0&&n.received>=n.max&&n.unsubscribe())}processError(t){let n=(0,a.decode)(t),r=e.toError(n),i={type:g.Events.Error,data:r.code};if(r.isPermissionError()){let e=!1;r.permissionContext&&(i.permissionContext=r.permissionContext,e=this.subscriptions.getMux()?.subject===r.permissionContext.subject),this.subscriptions.handleError(r),this.muxSubscriptions.handleError(e,r),e&&this.subscriptions.setMux(null)}this.dispatchStatus(i),this.handleError(r)}handleError(e){e.isAuthError()?this.handleAuthError(e):(e.isProtocolError()||e.isAuthTimeout())&&(this.lastError=e),e.isPermissionError()||(this.lastError=e)}handleAuthError(e){this.lastError&&e.code===this.lastError.code&&this.options.ignoreAuthErrorAbort===!1&&(this.abortReconnect=!0),this.connectError?this.connectError(e):this.disconnect()}processPing(){this.transport.send(v)}processPong(){let e=this.pongs.shift();e&&e.resolve()}processInfo(e){let t=JSON.parse((0,a.decode)(e));this.info=t;let n=this.options&&this.options.ignoreClusterUpdates?void 0:this.servers.update(t,this.transport.isEncrypted());if(!this.infoReceived){this.features.update((0,h.parseSemVer)(t.version)),this.infoReceived=!0,this.transport.isEncrypted()&&this.servers.updateTLSName();let{version:e,lang:n}=this.transport;try{let r=new b({version:e,lang:n},this.options,t.nonce);t.headers&&(r.headers=!0,r.no_responders=!0);let i=JSON.stringify(r);this.transport.send((0,a.encode)(`CONNECT ${i}${o.CR_LF}`)),this.transport.send(y)}catch(e){this._close(e)}}n&&this.dispatchStatus({type:g.Events.Update,data:n}),t.ldm!==void 0&&t.ldm&&this.dispatchStatus({type:g.Events.LDM,data:this.servers.getCurrentServer().toString()})}push(e){switch(e.kind){case p.Kind.MSG:{let{msg:t,data:n}=e;this.processMsg(t,n);break}case p.Kind.OK:break;case p.Kind.ERR:this.processError(e.data);break;case p.Kind.PING:this.processPing();break;case p.Kind.PONG:this.processPong();break;case p.Kind.INFO:this.processInfo(e.data)}}sendCommand(e,...t){let n=this.outbound.length(),r;r=typeof e==`string`?(0,a.encode)(e):e,this.outbound.fill(r,...t),n===0?queueMicrotask(()=>{this.flushPending()}):this.outbound.size()>=this.pendingLimit&&this.flushPending()}publish(e,t=a.Empty,n){let r;if(t instanceof Uint8Array)r=t;else if(typeof t==`string`)r=a.TE.encode(t);else throw g.NatsError.errorForCode(g.ErrorCode.BadPayload);let i=r.length;n||={},n.reply=n.reply||``;let s=a.Empty,c=0;if(n.headers){if(this.info&&!this.info.headers)throw new g.NatsError(`headers`,g.ErrorCode.ServerOptionNotAvailable);s=n.headers.encode(),c=s.length,i=r.length+c}if(this.info&&i>this.info.max_payload)throw g.NatsError.errorForCode(g.ErrorCode.MaxPayloadExceeded);this.outBytes+=i,this.outMsgs++;let l;n.headers?(l=n.reply?`HPUB ${e} ${n.reply} ${c} ${i}\r\n`:`HPUB ${e} ${c} ${i}\r\n`,this.sendCommand(l,s,r,o.CRLF)):(l=n.reply?`PUB ${e} ${n.reply} ${i}\r\n`:`PUB ${e} ${i}\r\n`,this.sendCommand(l,r,o.CRLF))}request(e){return this.initMux(),this.muxSubscriptions.add(e),e}subscribe(e){return this.subscriptions.add(e),this._subunsub(e),e}_sub(e){e.queue?this.sendCommand(`SUB ${e.subject} ${e.queue} ${e.sid}\r\n`):this.sendCommand(`SUB ${e.subject} ${e.sid}\r\n`)}_subunsub(e){return this._sub(e),e.max&&this.unsubscribe(e,e.max),e}unsubscribe(e,t){this.unsub(e,t),(e.max===void 0||e.received>=e.max)&&this.subscriptions.cancel(e)}unsub(e,t){e&&!this.isClosed()&&(t?this.sendCommand(`UNSUB ${e.sid} ${t}\r\n`):this.sendCommand(`UNSUB ${e.sid}\r\n`),e.max=t)}resub(e,t){e&&!this.isClosed()&&(this.unsub(e),e.subject=t,this.subscriptions.resub(e),this._sub(e))}flush(e){return e||=(0,s.deferred)(),this.pongs.push(e),this.outbound.fill(y),this.flushPending(),e}sendSubscriptions(){let e=[];this.subscriptions.all().forEach(t=>{let n=t;n.queue?e.push(`SUB ${n.subject} ${n.queue} ${n.sid}${o.CR_LF}`):e.push(`SUB ${n.subject} ${n.sid}${o.CR_LF}`)}),e.length&&this.transport.send((0,a.encode)(e.join(``)))}_close(e){return r(this,void 0,void 0,function*(){this._closed||(this.whyClosed=(/* @__PURE__ */ Error(`close trace`)).stack||``,this.heartbeats.cancel(),this.connectError&&=(this.connectError(e),void 0),this.muxSubscriptions.close(),this.subscriptions.close(),this.listeners.forEach(e=>{e.stop()}),this._closed=!0,yield this.transport.close(e),yield this.closed.resolve(e))})}close(){return this._close()}isClosed(){return this._closed}drain(){let e=this.subscriptions.all(),t=[];return e.forEach(e=>{t.push(e.drain())}),Promise.all(t).then(()=>r(this,void 0,void 0,function*(){return this.noMorePublishing=!0,yield this.flush(),this.close()})).catch(()=>{})}flushPending(){if(this.infoReceived&&this.connected&&this.outbound.size()){let e=this.outbound.drain();this.transport.send(e)}}initMux(){if(!this.subscriptions.getMux()){let e=this.muxSubscriptions.init(this.options.inboxPrefix),t=new x(this,`${e}*`);t.callback=this.muxSubscriptions.dispatcher(),this.subscriptions.setMux(t),this.subscribe(t)}}selectServer(){let e=this.servers.selectServer();if(e!==void 0)return this.server=e,this.server}getServer(){return this.server}}})),Zf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.Empty=e.NatsError=void 0;var t=$();Object.defineProperty(e,"NatsError",{enumerable:!0,get:function(){return t.NatsError}});var n=yf();Object.defineProperty(e,"Empty",{enumerable:!0,get:function(){return n.Empty}})})),Qf=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.RequestOne=e.RequestMany=e.BaseRequest=void 0;let t=xf(),n=bf(),r=$();var i=class{constructor(e,t,r=!0){this.mux=e,this.requestSubject=t,this.received=0,this.token=n.nuid.next(),r&&(this.ctx=/* @__PURE__ */ Error())}};e.BaseRequest=i,e.RequestMany=class extends i{constructor(e,n,r={maxWait:1e3}){if(super(e,n),this.opts=r,typeof this.opts.callback!=`function`)throw Error(`callback is required`);this.callback=this.opts.callback,this.max=typeof r.maxMessages==`number`&&r.maxMessages>0?r.maxMessages:-1,this.done=(0,t.deferred)(),this.done.then(()=>{this.callback(null,null)}),this.timer=setTimeout(()=>{this.cancel()},r.maxWait)}cancel(e){e&&this.callback(e,null),clearTimeout(this.timer),this.mux.cancel(this),this.done.resolve()}resolver(e,t){e?(this.ctx&&(e.stack+=`\n\n${this.ctx.stack}`),this.cancel(e)):(this.callback(null,t),this.opts.strategy===r.RequestStrategy.Count&&(this.max--,this.max===0&&this.cancel()),this.opts.strategy===r.RequestStrategy.JitterTimer&&(clearTimeout(this.timer),this.timer=setTimeout(()=>{this.cancel()},this.opts.jitter||300)),this.opts.strategy===r.RequestStrategy.SentinelMsg&&t&&t.data.length===0&&this.cancel())}},e.RequestOne=class extends i{constructor(e,n,r={timeout:1e3},i=!0){super(e,n,i),this.deferred=(0,t.deferred)(),this.timer=(0,t.timeout)(r.timeout,i)}resolver(e,t){this.timer&&this.timer.cancel(),e?(this.ctx&&(e.stack+=`\n\n${this.ctx.stack}`),this.deferred.reject(e)):this.deferred.resolve(t),this.cancel()}cancel(e){this.timer&&this.timer.cancel(),this.mux.cancel(this),this.deferred.reject(e||r.NatsError.errorForCode(r.ErrorCode.Cancelled))}}})),$f=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.Js409Errors=void 0,e.validateDurableName=a,e.validateStreamName=o,e.minValidation=s,e.validateName=c,e.validName=l,e.isFlowControlMsg=u,e.isHeartbeatMsg=d,e.newJsErrorMsg=f,e.checkJsError=p,e.setMaxWaitingToFail=g,e.isTerminal409=_,e.checkJsErrorCode=v;let t=yf(),n=Df(),r=kf(),i=$();function a(e){return s(`durable`,e)}function o(e){return s(`stream`,e)}function s(e,t=``){if(t===``)throw Error(`${e} name required`);return[`.`,`*`,`>`,`/`,`\\`,` `,`	`,`
-`,`\r`].forEach(n=>{if(t.indexOf(n)!==-1){switch(n){case`
-`:n=`\\n`;break;case`\r`:n=`\\r`;break;case`	`:n=`\\t`}throw Error(`invalid ${e} name - ${e} name cannot contain '${n}'`)}}),``}function c(e,t=``){if(t===``)throw Error(`${e} name required`);let n=l(t);if(n.length)throw Error(`invalid ${e} name - ${e} name ${n}`)}function l(e=``){if(e===``)throw Error(`name required`);let t=/^[-\w]+$/g;if(e.match(t)===null){for(let n of e.split(``))if(n.match(t)===null)return`cannot contain '${n}'`}return``}function u(e){if(e.data.length>0)return!1;let t=e.headers;return t?t.code>=100&&t.code<200:!1}function d(e){return u(e)&&e.headers?.description===`Idle Heartbeat`}function f(e,i,a){let o=(0,n.headers)(e,i),s=new r.MsgImpl({hdr:1,sid:0,size:0},t.Empty,{});return s._headers=o,s._subject=a,s}function p(e){if(e.data.length!==0)return null;let t=e.headers;return t?v(t.code,t.description):null}var m;(function(e){e.MaxBatchExceeded=`exceeded maxrequestbatch of`,e.MaxExpiresExceeded=`exceeded maxrequestexpires of`,e.MaxBytesExceeded=`exceeded maxrequestmaxbytes of`,e.MaxMessageSizeExceeded=`message size exceeds maxbytes`,e.PushConsumer=`consumer is push based`,e.MaxWaitingExceeded=`exceeded maxwaiting`,e.IdleHeartbeatMissed=`idle heartbeats missed`,e.ConsumerDeleted=`consumer deleted`})(m||(e.Js409Errors=m={}));let h=!1;function g(e){h=e}function _(e){if(e.code!==i.ErrorCode.JetStream409)return!1;let t=[m.MaxBatchExceeded,m.MaxExpiresExceeded,m.MaxBytesExceeded,m.MaxMessageSizeExceeded,m.PushConsumer,m.IdleHeartbeatMissed,m.ConsumerDeleted];return h&&t.push(m.MaxWaitingExceeded),t.find(t=>e.message.indexOf(t)!==-1)!==void 0}function v(e,t=``){if(e<300)return null;switch(t=t.toLowerCase(),e){case 404:return new i.NatsError(t,i.ErrorCode.JetStream404NoMessages);case 408:return new i.NatsError(t,i.ErrorCode.JetStream408RequestTimeout);case 409:{let e=t.startsWith(m.IdleHeartbeatMissed)?i.ErrorCode.JetStreamIdleHeartBeat:i.ErrorCode.JetStream409;return new i.NatsError(t,e)}case 503:return i.NatsError.errorForCode(i.ErrorCode.JetStreamNotEnabled,Error(t));default:return t===``&&(t=i.ErrorCode.Unknown),new i.NatsError(t,`${e}`)}}})),ep=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.BaseApiClient=void 0,e.defaultJsOptions=l;let i=yf(),a=Of(),o=xf(),s=$f(),c=$();function l(e){return e||={},e.domain&&(e.apiPrefix=`$JS.${e.domain}.API`,delete e.domain),(0,o.extend)({apiPrefix:`$JS.API`,timeout:5e3},e)}e.BaseApiClient=class{constructor(e,t){this.nc=e,this.opts=l(t),this._parseOpts(),this.prefix=this.opts.apiPrefix,this.timeout=this.opts.timeout,this.jc=(0,a.JSONCodec)()}getOptions(){return Object.assign({},this.opts)}_parseOpts(){let e=this.opts.apiPrefix;if(!e||e.length===0)throw Error(`invalid empty prefix`);e[e.length-1]===`.`&&(e=e.substr(0,e.length-1)),this.opts.apiPrefix=e}_request(e){return r(this,arguments,void 0,function*(e,t=null,n){n||={},n.timeout=this.timeout;let r=i.Empty;t&&(r=this.jc.encode(t));let{retries:a}=n;a||=1,a=a===-1?2**53-1:a;let s=(0,o.backoff)();for(let t=0;t<a;t++)try{let t=yield this.nc.request(e,r,n);return this.parseJsResponse(t)}catch(e){let n=e;if((n.code===`503`||n.code===c.ErrorCode.Timeout)&&t+1<a)yield(0,o.delay)(s.backoff(t));else throw e}})}findStream(e){return r(this,void 0,void 0,function*(){let t={subject:e},n=yield this._request(`${this.prefix}.STREAM.NAMES`,t);if(!n.streams||n.streams.length!==1)throw Error(`no stream matches subject`);return n.streams[0]})}getConnection(){return this.nc}parseJsResponse(e){let t=this.jc.decode(e.data),n=t;if(n.error){let e=(0,s.checkJsErrorCode)(n.error.code,n.error.description);if(e!==null)throw e.api_error=n.error,e}return t}}})),tp=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__await||function(e){return this instanceof i?(this.v=e,this):new i(e)},a=n&&n.__asyncGenerator||function(e,t,n){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var r=n.apply(e,t||[]),a,o=[];return a=Object.create((typeof AsyncIterator==`function`?AsyncIterator:Object).prototype),c(`next`),c(`throw`),c(`return`,s),a[Symbol.asyncIterator]=function(){return this},a;function s(e){return function(t){return Promise.resolve(t).then(e,f)}}function c(e,t){r[e]&&(a[e]=function(t){return new Promise(function(n,r){o.push([e,t,n,r])>1||l(e,t)})},t&&(a[e]=t(a[e])))}function l(e,t){try{u(r[e](t))}catch(e){p(o[0][3],e)}}function u(e){e.value instanceof i?Promise.resolve(e.value.v).then(d,f):p(o[0][2],e)}function d(e){l(`next`,e)}function f(e){l(`throw`,e)}function p(e,t){e(t),o.shift(),o.length&&l(o[0][0],o[0][1])}};Object.defineProperty(e,"__esModule",{value:!0}),e.ListerImpl=void 0,e.ListerImpl=class{constructor(e,t,n,r){if(!e)throw Error(`subject is required`);this.subject=e,this.jsm=n,this.offset=0,this.pageInfo={},this.filter=t,this.payload=r||{}}next(){return r(this,void 0,void 0,function*(){if(this.err||this.pageInfo&&this.offset>=this.pageInfo.total)return[];let e={offset:this.offset};this.payload&&Object.assign(e,this.payload);try{let t=yield this.jsm._request(this.subject,e,{timeout:this.jsm.timeout});this.pageInfo=t;let n=this.countResponse(t);return n===0?[]:(this.offset+=n,this.filter(t))}catch(e){throw this.err=e,e}})}countResponse(e){switch(e?.type){case`io.nats.jetstream.api.v1.stream_names_response`:case`io.nats.jetstream.api.v1.stream_list_response`:return e.streams?.length||0;case`io.nats.jetstream.api.v1.consumer_list_response`:return e.consumers?.length||0;default:return console.error(`jslister.ts: unknown API response for paged output: ${e?.type}`),e.streams?.length||0}return 0}[Symbol.asyncIterator](){return a(this,arguments,function*(){let e=yield i(this.next());for(;e.length>0;){for(let t of e)yield yield i(t);e=yield i(this.next())}})}}})),np=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.ConsumerApiAction=e.StoreCompression=e.ReplayPolicy=e.AckPolicy=e.DeliverPolicy=e.StorageType=e.DiscardPolicy=e.RetentionPolicy=void 0,e.defaultConsumer=u;let t=xf();var n;(function(e){e.Limits=`limits`,e.Interest=`interest`,e.Workqueue=`workqueue`})(n||(e.RetentionPolicy=n={}));var r;(function(e){e.Old=`old`,e.New=`new`})(r||(e.DiscardPolicy=r={}));var i;(function(e){e.File=`file`,e.Memory=`memory`})(i||(e.StorageType=i={}));var a;(function(e){e.All=`all`,e.Last=`last`,e.New=`new`,e.StartSequence=`by_start_sequence`,e.StartTime=`by_start_time`,e.LastPerSubject=`last_per_subject`})(a||(e.DeliverPolicy=a={}));var o;(function(e){e.None=`none`,e.All=`all`,e.Explicit=`explicit`,e.NotSet=``})(o||(e.AckPolicy=o={}));var s;(function(e){e.Instant=`instant`,e.Original=`original`})(s||(e.ReplayPolicy=s={}));var c;(function(e){e.None=`none`,e.S2=`s2`})(c||(e.StoreCompression=c={}));var l;(function(e){e.CreateOrUpdate=``,e.Update=`update`,e.Create=`create`})(l||(e.ConsumerApiAction=l={}));function u(e,n={}){return Object.assign({name:e,deliver_policy:a.All,ack_policy:o.Explicit,ack_wait:(0,t.nanos)(3e4),replay_policy:s.Instant},n)}})),rp=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.ConsumerOptsBuilderImpl=e.kvPrefix=e.RepublishHeaders=e.DirectMsgHeaders=e.KvWatchInclude=e.JsHeaders=e.AdvisoryKind=void 0,e.consumerOpts=u,e.isConsumerOptsBuilder=d;let t=np(),n=$f(),r=xf();var i;(function(e){e.API=`api_audit`,e.StreamAction=`stream_action`,e.ConsumerAction=`consumer_action`,e.SnapshotCreate=`snapshot_create`,e.SnapshotComplete=`snapshot_complete`,e.RestoreCreate=`restore_create`,e.RestoreComplete=`restore_complete`,e.MaxDeliver=`max_deliver`,e.Terminated=`terminated`,e.Ack=`consumer_ack`,e.StreamLeaderElected=`stream_leader_elected`,e.StreamQuorumLost=`stream_quorum_lost`,e.ConsumerLeaderElected=`consumer_leader_elected`,e.ConsumerQuorumLost=`consumer_quorum_lost`})(i||(e.AdvisoryKind=i={}));var a;(function(e){e.StreamSourceHdr=`Nats-Stream-Source`,e.LastConsumerSeqHdr=`Nats-Last-Consumer`,e.LastStreamSeqHdr=`Nats-Last-Stream`,e.ConsumerStalledHdr=`Nats-Consumer-Stalled`,e.MessageSizeHdr=`Nats-Msg-Size`,e.RollupHdr=`Nats-Rollup`,e.RollupValueSubject=`sub`,e.RollupValueAll=`all`,e.PendingMessagesHdr=`Nats-Pending-Messages`,e.PendingBytesHdr=`Nats-Pending-Bytes`})(a||(e.JsHeaders=a={}));var o;(function(e){e.LastValue=``,e.AllHistory=`history`,e.UpdatesOnly=`updates`})(o||(e.KvWatchInclude=o={}));var s;(function(e){e.Stream=`Nats-Stream`,e.Sequence=`Nats-Sequence`,e.TimeStamp=`Nats-Time-Stamp`,e.Subject=`Nats-Subject`})(s||(e.DirectMsgHeaders=s={}));var c;(function(e){e.Stream=`Nats-Stream`,e.Subject=`Nats-Subject`,e.Sequence=`Nats-Sequence`,e.LastSequence=`Nats-Last-Sequence`,e.Size=`Nats-Msg-Size`})(c||(e.RepublishHeaders=c={})),e.kvPrefix=`KV_`;var l=class{constructor(e){this.stream=``,this.mack=!1,this.ordered=!1,this.config=(0,t.defaultConsumer)(``,e||{})}getOpts(){var e;let n={};if(n.config=Object.assign({},this.config),n.config.filter_subject&&(this.filterSubject(n.config.filter_subject),n.config.filter_subject=void 0),n.config.filter_subjects&&((e=n.config.filter_subjects)==null||e.forEach(e=>{this.filterSubject(e)}),n.config.filter_subjects=void 0),n.mack=this.mack,n.stream=this.stream,n.callbackFn=this.callbackFn,n.max=this.max,n.queue=this.qname,n.ordered=this.ordered,n.config.ack_policy=n.ordered?t.AckPolicy.None:n.config.ack_policy,n.isBind=n.isBind||!1,this.filters)switch(this.filters.length){case 0:break;case 1:n.config.filter_subject=this.filters[0];break;default:n.config.filter_subjects=this.filters}return n}description(e){return this.config.description=e,this}deliverTo(e){return this.config.deliver_subject=e,this}durable(e){return(0,n.validateDurableName)(e),this.config.durable_name=e,this}startSequence(e){if(e<=0)throw Error(`sequence must be greater than 0`);return this.config.deliver_policy=t.DeliverPolicy.StartSequence,this.config.opt_start_seq=e,this}startTime(e){return this.config.deliver_policy=t.DeliverPolicy.StartTime,this.config.opt_start_time=e.toISOString(),this}deliverAll(){return this.config.deliver_policy=t.DeliverPolicy.All,this}deliverLastPerSubject(){return this.config.deliver_policy=t.DeliverPolicy.LastPerSubject,this}deliverLast(){return this.config.deliver_policy=t.DeliverPolicy.Last,this}deliverNew(){return this.config.deliver_policy=t.DeliverPolicy.New,this}startAtTimeDelta(e){return this.startTime(new Date(Date.now()-e)),this}headersOnly(){return this.config.headers_only=!0,this}ackNone(){return this.config.ack_policy=t.AckPolicy.None,this}ackAll(){return this.config.ack_policy=t.AckPolicy.All,this}ackExplicit(){return this.config.ack_policy=t.AckPolicy.Explicit,this}ackWait(e){return this.config.ack_wait=(0,r.nanos)(e),this}maxDeliver(e){return this.config.max_deliver=e,this}filterSubject(e){return this.filters=this.filters||[],this.filters.push(e),this}replayInstantly(){return this.config.replay_policy=t.ReplayPolicy.Instant,this}replayOriginal(){return this.config.replay_policy=t.ReplayPolicy.Original,this}sample(e){if(e=Math.trunc(e),e<0||e>100)throw Error(`value must be between 0-100`);return this.config.sample_freq=`${e}%`,this}limit(e){return this.config.rate_limit_bps=e,this}maxWaiting(e){return this.config.max_waiting=e,this}maxAckPending(e){return this.config.max_ack_pending=e,this}idleHeartbeat(e){return this.config.idle_heartbeat=(0,r.nanos)(e),this}flowControl(){return this.config.flow_control=!0,this}deliverGroup(e){return this.queue(e),this}manualAck(){return this.mack=!0,this}maxMessages(e){return this.max=e,this}callback(e){return this.callbackFn=e,this}queue(e){return this.qname=e,this.config.deliver_group=e,this}orderedConsumer(){return this.ordered=!0,this}bind(e,t){return this.stream=e,this.config.durable_name=t,this.isBind=!0,this}bindStream(e){return this.stream=e,this}inactiveEphemeralThreshold(e){return this.config.inactive_threshold=(0,r.nanos)(e),this}maxPullBatch(e){return this.config.max_batch=e,this}maxPullRequestExpires(e){return this.config.max_expires=(0,r.nanos)(e),this}memory(){return this.config.mem_storage=!0,this}numReplicas(e){return this.config.num_replicas=e,this}consumerName(e){return this.config.name=e,this}};e.ConsumerOptsBuilderImpl=l;function u(e){return new l(e)}function d(e){return typeof e.getOpts==`function`}})),ip=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.ConsumerAPIImpl=void 0;let i=ep(),a=tp(),o=$f(),s=Pf(),c=np();e.ConsumerAPIImpl=class extends i.BaseApiClient{constructor(e,t){super(e,t)}add(e,t){return r(this,arguments,void 0,function*(e,t,n=c.ConsumerApiAction.Create){if((0,o.validateStreamName)(e),t.deliver_group&&t.flow_control)throw Error(`jetstream flow control is not supported with queue groups`);if(t.deliver_group&&t.idle_heartbeat)throw Error(`jetstream idle heartbeat is not supported with queue groups`);let r={};r.config=t,r.stream_name=e,r.action=n,r.config.durable_name&&(0,o.validateDurableName)(r.config.durable_name);let i=this.nc,{min:a,ok:l}=i.features.get(s.Feature.JS_NEW_CONSUMER_CREATE_API),u=t.name===``?void 0:t.name;if(u&&!l)throw Error(`consumer 'name' requires server ${a}`);if(u)try{(0,o.minValidation)(`name`,u)}catch(e){let t=e.message,n=t.indexOf(`cannot contain`);throw n===-1?e:Error(`consumer 'name' ${t.substring(n)}`)}let d,f=``;if(Array.isArray(t.filter_subjects)){let{min:e,ok:t}=i.features.get(s.Feature.JS_MULTIPLE_CONSUMER_FILTER);if(!t)throw Error(`consumer 'filter_subjects' requires server ${e}`);l=!1}if(t.metadata){let{min:e,ok:t}=i.features.get(s.Feature.JS_STREAM_CONSUMER_METADATA);if(!t)throw Error(`consumer 'metadata' requires server ${e}`)}if(l&&(f=t.name??t.durable_name??``),f!==``){let n=t.filter_subject??void 0;n===`>`&&(n=void 0),d=n===void 0?`${this.prefix}.CONSUMER.CREATE.${e}.${f}`:`${this.prefix}.CONSUMER.CREATE.${e}.${f}.${n}`}else d=t.durable_name?`${this.prefix}.CONSUMER.DURABLE.CREATE.${e}.${t.durable_name}`:`${this.prefix}.CONSUMER.CREATE.${e}`;return yield this._request(d,r)})}update(e,t,n){return r(this,void 0,void 0,function*(){let r=yield this.info(e,t),i=n;return this.add(e,Object.assign(r.config,i),c.ConsumerApiAction.Update)})}info(e,t){return r(this,void 0,void 0,function*(){return(0,o.validateStreamName)(e),(0,o.validateDurableName)(t),yield this._request(`${this.prefix}.CONSUMER.INFO.${e}.${t}`)})}delete(e,t){return r(this,void 0,void 0,function*(){return(0,o.validateStreamName)(e),(0,o.validateDurableName)(t),(yield this._request(`${this.prefix}.CONSUMER.DELETE.${e}.${t}`)).success})}list(e){(0,o.validateStreamName)(e);let t=e=>e.consumers,n=`${this.prefix}.CONSUMER.LIST.${e}`;return new a.ListerImpl(n,t,this)}pause(e,t,n){let r=`${this.prefix}.CONSUMER.PAUSE.${e}.${t}`,i={pause_until:n.toISOString()};return this._request(r,i)}resume(e,t){return this.pause(e,t,/* @__PURE__ */ new Date(0))}}})),ap=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.usernamePasswordAuthenticator=e.tokenAuthenticator=e.syncIterator=e.StringCodec=e.ServiceVerb=e.ServiceResponseType=e.ServiceErrorHeader=e.ServiceErrorCodeHeader=e.ServiceError=e.RequestStrategy=e.nuid=e.Nuid=e.nkeys=e.nkeyAuthenticator=e.NatsError=e.nanos=e.MsgHdrsImpl=e.millis=e.Metric=e.Match=e.jwtAuthenticator=e.JSONCodec=e.headers=e.Events=e.ErrorCode=e.Empty=e.delay=e.deferred=e.DebugEvents=e.deadline=e.credsAuthenticator=e.createInbox=e.canonicalMIMEHeaderKey=e.buildAuthenticator=e.Bench=e.backoff=void 0;var t=Sp();Object.defineProperty(e,"backoff",{enumerable:!0,get:function(){return t.backoff}}),Object.defineProperty(e,"Bench",{enumerable:!0,get:function(){return t.Bench}}),Object.defineProperty(e,"buildAuthenticator",{enumerable:!0,get:function(){return t.buildAuthenticator}}),Object.defineProperty(e,"canonicalMIMEHeaderKey",{enumerable:!0,get:function(){return t.canonicalMIMEHeaderKey}}),Object.defineProperty(e,"createInbox",{enumerable:!0,get:function(){return t.createInbox}}),Object.defineProperty(e,"credsAuthenticator",{enumerable:!0,get:function(){return t.credsAuthenticator}}),Object.defineProperty(e,"deadline",{enumerable:!0,get:function(){return t.deadline}}),Object.defineProperty(e,"DebugEvents",{enumerable:!0,get:function(){return t.DebugEvents}}),Object.defineProperty(e,"deferred",{enumerable:!0,get:function(){return t.deferred}}),Object.defineProperty(e,"delay",{enumerable:!0,get:function(){return t.delay}}),Object.defineProperty(e,"Empty",{enumerable:!0,get:function(){return t.Empty}}),Object.defineProperty(e,"ErrorCode",{enumerable:!0,get:function(){return t.ErrorCode}}),Object.defineProperty(e,"Events",{enumerable:!0,get:function(){return t.Events}}),Object.defineProperty(e,"headers",{enumerable:!0,get:function(){return t.headers}}),Object.defineProperty(e,"JSONCodec",{enumerable:!0,get:function(){return t.JSONCodec}}),Object.defineProperty(e,"jwtAuthenticator",{enumerable:!0,get:function(){return t.jwtAuthenticator}}),Object.defineProperty(e,"Match",{enumerable:!0,get:function(){return t.Match}}),Object.defineProperty(e,"Metric",{enumerable:!0,get:function(){return t.Metric}}),Object.defineProperty(e,"millis",{enumerable:!0,get:function(){return t.millis}}),Object.defineProperty(e,"MsgHdrsImpl",{enumerable:!0,get:function(){return t.MsgHdrsImpl}}),Object.defineProperty(e,"nanos",{enumerable:!0,get:function(){return t.nanos}}),Object.defineProperty(e,"NatsError",{enumerable:!0,get:function(){return t.NatsError}}),Object.defineProperty(e,"nkeyAuthenticator",{enumerable:!0,get:function(){return t.nkeyAuthenticator}}),Object.defineProperty(e,"nkeys",{enumerable:!0,get:function(){return t.nkeys}}),Object.defineProperty(e,"Nuid",{enumerable:!0,get:function(){return t.Nuid}}),Object.defineProperty(e,"nuid",{enumerable:!0,get:function(){return t.nuid}}),Object.defineProperty(e,"RequestStrategy",{enumerable:!0,get:function(){return t.RequestStrategy}}),Object.defineProperty(e,"ServiceError",{enumerable:!0,get:function(){return t.ServiceError}}),Object.defineProperty(e,"ServiceErrorCodeHeader",{enumerable:!0,get:function(){return t.ServiceErrorCodeHeader}}),Object.defineProperty(e,"ServiceErrorHeader",{enumerable:!0,get:function(){return t.ServiceErrorHeader}}),Object.defineProperty(e,"ServiceResponseType",{enumerable:!0,get:function(){return t.ServiceResponseType}}),Object.defineProperty(e,"ServiceVerb",{enumerable:!0,get:function(){return t.ServiceVerb}}),Object.defineProperty(e,"StringCodec",{enumerable:!0,get:function(){return t.StringCodec}}),Object.defineProperty(e,"syncIterator",{enumerable:!0,get:function(){return t.syncIterator}}),Object.defineProperty(e,"tokenAuthenticator",{enumerable:!0,get:function(){return t.tokenAuthenticator}}),Object.defineProperty(e,"usernamePasswordAuthenticator",{enumerable:!0,get:function(){return t.usernamePasswordAuthenticator}})})),op=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.JsMsgImpl=e.ACK=void 0,e.toJsMsg=m,e.parseInfo=h;let i=Sf(),a=Of(),o=Qf(),s=ap(),c=xf();e.ACK=Uint8Array.of(43,65,67,75);let l=Uint8Array.of(45,78,65,75),u=Uint8Array.of(43,87,80,73),d=Uint8Array.of(43,78,88,84),f=Uint8Array.of(43,84,69,82,77),p=Uint8Array.of(32);function m(e,t=5e3){return new g(e,t)}function h(e){let t=e.split(`.`);if(t.length===9&&t.splice(2,0,`_`,``),t.length<11||t[0]!==`$JS`||t[1]!==`ACK`)throw Error(`not js message`);let n={};return n.domain=t[2]===`_`?``:t[2],n.account_hash=t[3],n.stream=t[4],n.consumer=t[5],n.deliveryCount=parseInt(t[6],10),n.redeliveryCount=n.deliveryCount,n.redelivered=n.deliveryCount>1,n.streamSequence=parseInt(t[7],10),n.deliverySequence=parseInt(t[8],10),n.timestampNanos=parseInt(t[9],10),n.pending=parseInt(t[10],10),n}var g=class{constructor(e,t){this.msg=e,this.didAck=!1,this.timeout=t}get subject(){return this.msg.subject}get sid(){return this.msg.sid}get data(){return this.msg.data}get headers(){return this.msg.headers}get info(){return this.di||=h(this.reply),this.di}get redelivered(){return this.info.deliveryCount>1}get reply(){return this.msg.reply||``}get seq(){return this.info.streamSequence}doAck(e){this.didAck||(this.didAck=!this.isWIP(e),this.msg.respond(e))}isWIP(e){return e.length===4&&e[0]===u[0]&&e[1]===u[1]&&e[2]===u[2]&&e[3]===u[3]}ackAck(t){return r(this,void 0,void 0,function*(){t||={},t.timeout=t.timeout||this.timeout;let n=(0,s.deferred)();if(this.didAck)n.resolve(!1);else if(this.didAck=!0,this.msg.reply){let r=this.msg.publisher,i=!r.options?.noAsyncTraces,a=new o.RequestOne(r.muxSubscriptions,this.msg.reply,{timeout:t.timeout},i);r.request(a);try{r.publish(this.msg.reply,e.ACK,{reply:`${r.muxSubscriptions.baseInbox}${a.token}`})}catch(e){a.cancel(e)}try{yield Promise.race([a.timer,a.deferred]),n.resolve(!0)}catch(e){a.cancel(e),n.reject(e)}}else n.resolve(!1);return n})}ack(){this.doAck(e.ACK)}nak(e){let t=l;e&&(t=(0,a.StringCodec)().encode(`-NAK ${JSON.stringify({delay:(0,c.nanos)(e)})}`)),this.doAck(t)}working(){this.doAck(u)}next(e,t={batch:1}){let n={};n.batch=t.batch||1,n.no_wait=t.no_wait||!1,t.expires&&t.expires>0&&(n.expires=(0,c.nanos)(t.expires));let r=(0,a.JSONCodec)().encode(n),o=i.DataBuffer.concat(d,p,r),s=e?{reply:e}:void 0;this.msg.respond(o,s)}term(e=``){let t=f;e?.length>0&&(t=(0,a.StringCodec)().encode(`+TERM ${e}`)),this.doAck(t)}json(){return this.msg.json()}string(){return this.msg.string()}};e.JsMsgImpl=g})),sp=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.TypedSubscription=void 0,e.checkFn=s;let i=xf(),a=Ef(),o=$();function s(e,t,n=!1){if(n===!0&&!e||e&&typeof e!=`function`)throw o.NatsError.errorForCode(o.ErrorCode.ApiError,/* @__PURE__ */ Error(`${t} is not a function`))}e.TypedSubscription=class extends a.QueuedIteratorImpl{constructor(e,t,n){super(),s(n.adapter,`adapter`,!0),this.adapter=n.adapter,n.callback&&s(n.callback,`callback`),this.noIterator=typeof n.callback==`function`,n.ingestionFilterFn&&(s(n.ingestionFilterFn,`ingestionFilterFn`),this.ingestionFilterFn=n.ingestionFilterFn),n.protocolFilterFn&&(s(n.protocolFilterFn,`protocolFilterFn`),this.protocolFilterFn=n.protocolFilterFn),n.dispatchedFn&&(s(n.dispatchedFn,`dispatchedFn`),this.dispatchedFn=n.dispatchedFn),n.cleanupFn&&s(n.cleanupFn,`cleanupFn`);let a=(e,t)=>{this.callback(e,t)};if(n.callback){let e=n.callback;a=(t,n)=>{let[r,i]=this.adapter(t,n);if(r){e(r,null);return}let{ingest:a}=this.ingestionFilterFn?this.ingestionFilterFn(i,this):{ingest:!0};a&&(!this.protocolFilterFn||this.protocolFilterFn(i))&&(e(r,i),this.dispatchedFn&&i&&this.dispatchedFn(i))}}let{max:o,queue:c,timeout:l}=n,u={queue:c,timeout:l,callback:a};o&&o>0&&(u.max=o),this.sub=e.subscribe(t,u),n.cleanupFn&&(this.sub.cleanupFn=n.cleanupFn),this.noIterator||this.iterClosed.then(()=>{this.unsubscribe()}),this.subIterDone=(0,i.deferred)(),Promise.all([this.sub.closed,this.iterClosed]).then(()=>{this.subIterDone.resolve()}).catch(()=>{this.subIterDone.resolve()}),(e=>r(this,void 0,void 0,function*(){yield e.closed,this.stop()}))(this.sub).then().catch()}unsubscribe(e){this.sub.unsubscribe(e)}drain(){return this.sub.drain()}isDraining(){return this.sub.isDraining()}isClosed(){return this.sub.isClosed()}callback(e,t){this.sub.cancelTimeout();let[n,r]=this.adapter(e,t);n&&this.stop(n),r&&this.push(r)}getSubject(){return this.sub.getSubject()}getReceived(){return this.sub.getReceived()}getProcessed(){return this.sub.getProcessed()}getPending(){return this.sub.getPending()}getID(){return this.sub.getID()}getMax(){return this.sub.getMax()}get closed(){return this.sub.closed}}})),cp=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.Base64UrlPaddedCodec=e.Base64UrlCodec=e.Base64Codec=void 0;var t=class{static encode(e){if(typeof e==`string`)return btoa(e);let t=Array.from(e);return btoa(String.fromCharCode(...t))}static decode(e,t=!1){let n=atob(e);return t?Uint8Array.from(n,e=>e.charCodeAt(0)):n}};e.Base64Codec=t,e.Base64UrlCodec=class e{static encode(n){return e.toB64URLEncoding(t.encode(n))}static decode(n,r=!1){return t.decode(e.fromB64URLEncoding(n),r)}static toB64URLEncoding(e){return e.replace(/=/g,``).replace(/\+/g,`-`).replace(/\//g,`_`)}static fromB64URLEncoding(e){return e.replace(/_/g,`/`).replace(/-/g,`+`)}},e.Base64UrlPaddedCodec=class e{static encode(n){return e.toB64URLEncoding(t.encode(n))}static decode(t,n=!1){return e.decode(e.fromB64URLEncoding(t),n)}static toB64URLEncoding(e){return e.replace(/\+/g,`-`).replace(/\//g,`_`)}static fromB64URLEncoding(e){return e.replace(/_/g,`/`).replace(/-/g,`+`)}}})),lp=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.sha256=e.sha224=e.default=void 0;function t(e,t){return t.forEach(function(t){t&&typeof t!=`string`&&!Array.isArray(t)&&Object.keys(t).forEach(function(n){if(n!=="default"&&!(n in e)){var r=Object.getOwnPropertyDescriptor(t,n);Object.defineProperty(e,n,r.get?r:{enumerable:!0,get:function(){return t[n]}})}})}),Object.freeze(e)}var n=typeof global<`u`?global:typeof self<`u`?self:typeof window<`u`?window:{};function r(){throw Error(`setTimeout has not been defined`)}function i(){throw Error(`clearTimeout has not been defined`)}var a=r,o=i;function s(e){if(a===setTimeout)return setTimeout(e,0);if((a===r||!a)&&setTimeout)return a=setTimeout,setTimeout(e,0);try{return a(e,0)}catch{try{return a.call(null,e,0)}catch{return a.call(this,e,0)}}}typeof n.setTimeout==`function`&&(a=setTimeout),typeof n.clearTimeout==`function`&&(o=clearTimeout);var c,l=[],u=!1,d=-1;function f(){u&&c&&(u=!1,c.length?l=c.concat(l):d=-1,l.length&&p())}function p(){if(!u){var e=s(f);u=!0;for(var t=l.length;t;){for(c=l,l=[];++d<t;)c&&c[d].run();d=-1,t=l.length}c=null,u=!1,function(e){if(o===clearTimeout)return clearTimeout(e);if((o===i||!o)&&clearTimeout)return o=clearTimeout,clearTimeout(e);try{return o(e)}catch{try{return o.call(null,e)}catch{return o.call(this,e)}}}(e)}}function m(e,t){this.fun=e,this.array=t}m.prototype.run=function(){this.fun.apply(null,this.array)};function h(){}var g=h,_=h,v=h,y=h,b=h,x=h,S=h,C=n.performance||{},w=C.now||C.mozNow||C.msNow||C.oNow||C.webkitNow||function(){return(/* @__PURE__ */ new Date()).getTime()},T=/* @__PURE__ */ new Date,E={nextTick:function(e){var t=Array(arguments.length-1);if(arguments.length>1)for(var n=1;n<arguments.length;n++)t[n-1]=arguments[n];l.push(new m(e,t)),l.length!==1||u||s(p)},title:`browser`,browser:!0,env:{},argv:[],version:``,versions:{},on:g,addListener:_,once:v,off:y,removeListener:b,removeAllListeners:x,emit:S,binding:function(e){throw Error(`process.binding is not supported`)},cwd:function(){return`/`},chdir:function(e){throw Error(`process.chdir is not supported`)},umask:function(){return 0},hrtime:function(e){var t=.001*w.call(C),n=Math.floor(t),r=Math.floor(t%1*1e9);return e&&(n-=e[0],(r-=e[1])<0&&(n--,r+=1e9)),[n,r]},platform:`browser`,release:{},config:{},uptime:function(){return(/* @__PURE__ */ new Date-T)/1e3}},D=typeof globalThis<`u`?globalThis:typeof window<`u`?window:typeof global<`u`?global:typeof self<`u`?self:{};function O(e){if(e.__esModule)return e;var t=Object.defineProperty({},"__esModule",{value:!0});return Object.keys(e).forEach(function(n){var r=Object.getOwnPropertyDescriptor(e,n);Object.defineProperty(t,n,r.get?r:{enumerable:!0,get:function(){return e[n]}})}),t}var k,A={exports:{}},j={},M=O(t({__proto__:null,default:j},[j]));k=A,function(){var e=`input is invalid type`,t=typeof window==`object`,n=t?window:{};n.JS_SHA256_NO_WINDOW&&(t=!1);var r=!t&&typeof self==`object`,i=!n.JS_SHA256_NO_NODE_JS&&E.versions&&E.versions.node;i?n=D:r&&(n=self);var a=!n.JS_SHA256_NO_COMMON_JS&&k.exports,o=!n.JS_SHA256_NO_ARRAY_BUFFER&&typeof ArrayBuffer<`u`,s=`0123456789abcdef`.split(``),c=[-2147483648,8388608,32768,128],l=[24,16,8,0],u=[1116352408,1899447441,3049323471,3921009573,961987163,1508970993,2453635748,2870763221,3624381080,310598401,607225278,1426881987,1925078388,2162078206,2614888103,3248222580,3835390401,4022224774,264347078,604807628,770255983,1249150122,1555081692,1996064986,2554220882,2821834349,2952996808,3210313671,3336571891,3584528711,113926993,338241895,666307205,773529912,1294757372,1396182291,1695183700,1986661051,2177026350,2456956037,2730485921,2820302411,3259730800,3345764771,3516065817,3600352804,4094571909,275423344,430227734,506948616,659060556,883997877,958139571,1322822218,1537002063,1747873779,1955562222,2024104815,2227730452,2361852424,2428436474,2756734187,3204031479,3329325298],d=[`hex`,`array`,`digest`,`arrayBuffer`],f=[];!n.JS_SHA256_NO_NODE_JS&&Array.isArray||(Array.isArray=function(e){return Object.prototype.toString.call(e)===`[object Array]`}),!o||!n.JS_SHA256_NO_ARRAY_BUFFER_IS_VIEW&&ArrayBuffer.isView||(ArrayBuffer.isView=function(e){return typeof e==`object`&&e.buffer&&e.buffer.constructor===ArrayBuffer});var p=function(e,t){return function(n){return new v(t,!0).update(n)[e]()}},m=function(e){var t=p(`hex`,e);i&&(t=h(t,e)),t.create=function(){return new v(e)},t.update=function(e){return t.create().update(e)};for(var n=0;n<d.length;++n){var r=d[n];t[r]=p(r,e)}return t},h=function(t,r){var i,a=M,o=M.Buffer,s=r?`sha224`:`sha256`;return i=o.from&&!n.JS_SHA256_NO_BUFFER_FROM?o.from:function(e){return new o(e)},function(n){if(typeof n==`string`)return a.createHash(s).update(n,`utf8`).digest(`hex`);if(n==null)throw Error(e);return n.constructor===ArrayBuffer&&(n=new Uint8Array(n)),Array.isArray(n)||ArrayBuffer.isView(n)||n.constructor===o?a.createHash(s).update(i(n)).digest(`hex`):t(n)}},g=function(e,t){return function(n,r){return new y(n,t,!0).update(r)[e]()}},_=function(e){var t=g(`hex`,e);t.create=function(t){return new y(t,e)},t.update=function(e,n){return t.create(e).update(n)};for(var n=0;n<d.length;++n){var r=d[n];t[r]=g(r,e)}return t};function v(e,t){t?(f[0]=f[16]=f[1]=f[2]=f[3]=f[4]=f[5]=f[6]=f[7]=f[8]=f[9]=f[10]=f[11]=f[12]=f[13]=f[14]=f[15]=0,this.blocks=f):this.blocks=[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0],e?(this.h0=3238371032,this.h1=914150663,this.h2=812702999,this.h3=4144912697,this.h4=4290775857,this.h5=1750603025,this.h6=1694076839,this.h7=3204075428):(this.h0=1779033703,this.h1=3144134277,this.h2=1013904242,this.h3=2773480762,this.h4=1359893119,this.h5=2600822924,this.h6=528734635,this.h7=1541459225),this.block=this.start=this.bytes=this.hBytes=0,this.finalized=this.hashed=!1,this.first=!0,this.is224=e}function y(t,n,r){var i,a=typeof t;if(a===`string`){var s,c=[],l=t.length,u=0;for(i=0;i<l;++i)(s=t.charCodeAt(i))<128?c[u++]=s:s<2048?(c[u++]=192|s>>>6,c[u++]=128|63&s):s<55296||s>=57344?(c[u++]=224|s>>>12,c[u++]=128|s>>>6&63,c[u++]=128|63&s):(s=65536+((1023&s)<<10|1023&t.charCodeAt(++i)),c[u++]=240|s>>>18,c[u++]=128|s>>>12&63,c[u++]=128|s>>>6&63,c[u++]=128|63&s);t=c}else{if(a!==`object`||t===null)throw Error(e);if(o&&t.constructor===ArrayBuffer)t=new Uint8Array(t);else if(!(Array.isArray(t)||o&&ArrayBuffer.isView(t)))throw Error(e)}t.length>64&&(t=new v(n,!0).update(t).array());var d=[],f=[];for(i=0;i<64;++i){var p=t[i]||0;d[i]=92^p,f[i]=54^p}v.call(this,n,r),this.update(f),this.oKeyPad=d,this.inner=!0,this.sharedMemory=r}v.prototype.update=function(t){if(!this.finalized){var n,r=typeof t;if(r!==`string`){if(r!==`object`||t===null)throw Error(e);if(o&&t.constructor===ArrayBuffer)t=new Uint8Array(t);else if(!(Array.isArray(t)||o&&ArrayBuffer.isView(t)))throw Error(e);n=!0}for(var i,a,s=0,c=t.length,u=this.blocks;s<c;){if(this.hashed&&(this.hashed=!1,u[0]=this.block,this.block=u[16]=u[1]=u[2]=u[3]=u[4]=u[5]=u[6]=u[7]=u[8]=u[9]=u[10]=u[11]=u[12]=u[13]=u[14]=u[15]=0),n)for(a=this.start;s<c&&a<64;++s)u[a>>>2]|=t[s]<<l[3&a++];else for(a=this.start;s<c&&a<64;++s)(i=t.charCodeAt(s))<128?u[a>>>2]|=i<<l[3&a++]:i<2048?(u[a>>>2]|=(192|i>>>6)<<l[3&a++],u[a>>>2]|=(128|63&i)<<l[3&a++]):i<55296||i>=57344?(u[a>>>2]|=(224|i>>>12)<<l[3&a++],u[a>>>2]|=(128|i>>>6&63)<<l[3&a++],u[a>>>2]|=(128|63&i)<<l[3&a++]):(i=65536+((1023&i)<<10|1023&t.charCodeAt(++s)),u[a>>>2]|=(240|i>>>18)<<l[3&a++],u[a>>>2]|=(128|i>>>12&63)<<l[3&a++],u[a>>>2]|=(128|i>>>6&63)<<l[3&a++],u[a>>>2]|=(128|63&i)<<l[3&a++]);this.lastByteIndex=a,this.bytes+=a-this.start,a>=64?(this.block=u[16],this.start=a-64,this.hash(),this.hashed=!0):this.start=a}return this.bytes>4294967295&&(this.hBytes+=this.bytes/4294967296|0,this.bytes%=4294967296),this}},v.prototype.finalize=function(){if(!this.finalized){this.finalized=!0;var e=this.blocks,t=this.lastByteIndex;e[16]=this.block,e[t>>>2]|=c[3&t],this.block=e[16],t>=56&&(this.hashed||this.hash(),e[0]=this.block,e[16]=e[1]=e[2]=e[3]=e[4]=e[5]=e[6]=e[7]=e[8]=e[9]=e[10]=e[11]=e[12]=e[13]=e[14]=e[15]=0),e[14]=this.hBytes<<3|this.bytes>>>29,e[15]=this.bytes<<3,this.hash()}},v.prototype.hash=function(){var e,t,n,r,i,a,o,s,c,l=this.h0,d=this.h1,f=this.h2,p=this.h3,m=this.h4,h=this.h5,g=this.h6,_=this.h7,v=this.blocks;for(e=16;e<64;++e)t=((i=v[e-15])>>>7|i<<25)^(i>>>18|i<<14)^i>>>3,n=((i=v[e-2])>>>17|i<<15)^(i>>>19|i<<13)^i>>>10,v[e]=v[e-16]+t+v[e-7]+n|0;for(c=d&f,e=0;e<64;e+=4)this.first?(this.is224?(a=300032,_=(i=v[0]-1413257819)-150054599|0,p=i+24177077|0):(a=704751109,_=(i=v[0]-210244248)-1521486534|0,p=i+143694565|0),this.first=!1):(t=(l>>>2|l<<30)^(l>>>13|l<<19)^(l>>>22|l<<10),r=(a=l&d)^l&f^c,_=p+(i=_+(n=(m>>>6|m<<26)^(m>>>11|m<<21)^(m>>>25|m<<7))+(m&h^~m&g)+u[e]+v[e])|0,p=i+(t+r)|0),t=(p>>>2|p<<30)^(p>>>13|p<<19)^(p>>>22|p<<10),r=(o=p&l)^p&d^a,g=f+(i=g+(n=(_>>>6|_<<26)^(_>>>11|_<<21)^(_>>>25|_<<7))+(_&m^~_&h)+u[e+1]+v[e+1])|0,t=((f=i+(t+r)|0)>>>2|f<<30)^(f>>>13|f<<19)^(f>>>22|f<<10),r=(s=f&p)^f&l^o,h=d+(i=h+(n=(g>>>6|g<<26)^(g>>>11|g<<21)^(g>>>25|g<<7))+(g&_^~g&m)+u[e+2]+v[e+2])|0,t=((d=i+(t+r)|0)>>>2|d<<30)^(d>>>13|d<<19)^(d>>>22|d<<10),r=(c=d&f)^d&p^s,m=l+(i=m+(n=(h>>>6|h<<26)^(h>>>11|h<<21)^(h>>>25|h<<7))+(h&g^~h&_)+u[e+3]+v[e+3])|0,l=i+(t+r)|0,this.chromeBugWorkAround=!0;this.h0=this.h0+l|0,this.h1=this.h1+d|0,this.h2=this.h2+f|0,this.h3=this.h3+p|0,this.h4=this.h4+m|0,this.h5=this.h5+h|0,this.h6=this.h6+g|0,this.h7=this.h7+_|0},v.prototype.hex=function(){this.finalize();var e=this.h0,t=this.h1,n=this.h2,r=this.h3,i=this.h4,a=this.h5,o=this.h6,c=this.h7,l=s[e>>>28&15]+s[e>>>24&15]+s[e>>>20&15]+s[e>>>16&15]+s[e>>>12&15]+s[e>>>8&15]+s[e>>>4&15]+s[15&e]+s[t>>>28&15]+s[t>>>24&15]+s[t>>>20&15]+s[t>>>16&15]+s[t>>>12&15]+s[t>>>8&15]+s[t>>>4&15]+s[15&t]+s[n>>>28&15]+s[n>>>24&15]+s[n>>>20&15]+s[n>>>16&15]+s[n>>>12&15]+s[n>>>8&15]+s[n>>>4&15]+s[15&n]+s[r>>>28&15]+s[r>>>24&15]+s[r>>>20&15]+s[r>>>16&15]+s[r>>>12&15]+s[r>>>8&15]+s[r>>>4&15]+s[15&r]+s[i>>>28&15]+s[i>>>24&15]+s[i>>>20&15]+s[i>>>16&15]+s[i>>>12&15]+s[i>>>8&15]+s[i>>>4&15]+s[15&i]+s[a>>>28&15]+s[a>>>24&15]+s[a>>>20&15]+s[a>>>16&15]+s[a>>>12&15]+s[a>>>8&15]+s[a>>>4&15]+s[15&a]+s[o>>>28&15]+s[o>>>24&15]+s[o>>>20&15]+s[o>>>16&15]+s[o>>>12&15]+s[o>>>8&15]+s[o>>>4&15]+s[15&o];return this.is224||(l+=s[c>>>28&15]+s[c>>>24&15]+s[c>>>20&15]+s[c>>>16&15]+s[c>>>12&15]+s[c>>>8&15]+s[c>>>4&15]+s[15&c]),l},v.prototype.toString=v.prototype.hex,v.prototype.digest=function(){this.finalize();var e=this.h0,t=this.h1,n=this.h2,r=this.h3,i=this.h4,a=this.h5,o=this.h6,s=this.h7,c=[e>>>24&255,e>>>16&255,e>>>8&255,255&e,t>>>24&255,t>>>16&255,t>>>8&255,255&t,n>>>24&255,n>>>16&255,n>>>8&255,255&n,r>>>24&255,r>>>16&255,r>>>8&255,255&r,i>>>24&255,i>>>16&255,i>>>8&255,255&i,a>>>24&255,a>>>16&255,a>>>8&255,255&a,o>>>24&255,o>>>16&255,o>>>8&255,255&o];return this.is224||c.push(s>>>24&255,s>>>16&255,s>>>8&255,255&s),c},v.prototype.array=v.prototype.digest,v.prototype.arrayBuffer=function(){this.finalize();var e=/* @__PURE__ */ new ArrayBuffer(this.is224?28:32),t=new DataView(e);return t.setUint32(0,this.h0),t.setUint32(4,this.h1),t.setUint32(8,this.h2),t.setUint32(12,this.h3),t.setUint32(16,this.h4),t.setUint32(20,this.h5),t.setUint32(24,this.h6),this.is224||t.setUint32(28,this.h7),e},y.prototype=new v,y.prototype.finalize=function(){if(v.prototype.finalize.call(this),this.inner){this.inner=!1;var e=this.array();v.call(this,this.is224,this.sharedMemory),this.update(this.oKeyPad),this.update(e),v.prototype.finalize.call(this)}};var b=m();b.sha256=b,b.sha224=m(!0),b.sha256.hmac=_(),b.sha224.hmac=_(!0),a?k.exports=b:(n.sha256=b.sha256,n.sha224=b.sha224)}();var N=A.exports,P=A.exports.sha224,F=A.exports.sha256;e.default=N,e.sha224=P,e.sha256=F})),up=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.parseSha256=t,e.checkSha256=c;function t(e){return s(e)}function n(e){if(!/^[0-9A-Fa-f]+$/.test(e))return!1;let t=/^[0-9A-F]+$/.test(e),n=/^[0-9a-f]+$/.test(e);return t||n?e.length%2==0:!1}function r(e){return/^[A-Za-z0-9\-_]*(={0,2})?$/.test(e)||/^[A-Za-z0-9+/]*(={0,2})?$/.test(e)}function i(e){return n(e)?`hex`:r(e)?`b64`:``}function a(e){if(e.length%2!=0)throw Error(`hex string must have an even length`);let t=new Uint8Array(e.length/2);for(let n=0;n<e.length;n+=2)t[n/2]=parseInt(e.substring(n,n+2),16);return t}function o(e){e=e.replace(/-/g,`+`),e=e.replace(/_/g,`/`);let t=atob(e);return Uint8Array.from(t,e=>e.charCodeAt(0))}function s(e){switch(i(e)){case`hex`:return a(e);case`b64`:return o(e)}return null}function c(e,n){let r=typeof e==`string`?t(e):e,i=typeof n==`string`?t(n):n;if(r===null||i===null||r.length!==i.length)return!1;for(let e=0;e<r.length;e++)if(r[e]!==i[e])return!1;return!0}})),dp=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.ObjectStoreImpl=e.ObjectStoreStatusImpl=e.digestType=e.osPrefix=void 0,e.objectStoreStreamName=v,e.objectStoreBucketName=y;let a=mp(),o=cp(),s=Of(),c=bf(),l=xf(),u=Sf(),d=Df(),f=rp(),p=Ef(),m=lp(),h=np(),g=pp(),_=up();e.osPrefix=`OBJ_`,e.digestType=`SHA-256=`;function v(t){return(0,a.validateBucket)(t),`${e.osPrefix}${t}`}function y(t){return t.startsWith(e.osPrefix)?t.substring(4):t}var b=class{constructor(e){this.si=e,this.backingStore=`JetStream`}get bucket(){return y(this.si.config.name)}get description(){return this.si.config.description??``}get ttl(){return this.si.config.max_age}get storage(){return this.si.config.storage}get replicas(){return this.si.config.num_replicas}get sealed(){return this.si.config.sealed}get size(){return this.si.state.bytes}get streamInfo(){return this.si}get metadata(){return this.si.config.metadata}get compression(){return this.si.config.compression?this.si.config.compression!==h.StoreCompression.None:!1}};e.ObjectStoreStatusImpl=b;var x=class{constructor(e){this.info=e}get name(){return this.info.name}get description(){return this.info.description??``}get headers(){return this.hdrs||=d.MsgHdrsImpl.fromRecord(this.info.headers||{}),this.hdrs}get options(){return this.info.options}get bucket(){return this.info.bucket}get chunks(){return this.info.chunks}get deleted(){return this.info.deleted??!1}get digest(){return this.info.digest}get mtime(){return this.info.mtime}get nuid(){return this.info.nuid}get size(){return this.info.size}get revision(){return this.info.revision}get metadata(){return this.info.metadata||{}}isLink(){return this.info.options?.link!==void 0&&this.info.options?.link!==null}};function S(e){let t={name:e.name,description:e.description??``,options:e.options,metadata:e.metadata};return e.headers&&(t.headers=e.headers.toRecord()),t}function C(){return new ReadableStream({pull(e){e.enqueue(/* @__PURE__ */ new Uint8Array),e.close()}})}e.ObjectStoreImpl=class t{constructor(e,t,n){this.name=e,this.jsm=t,this.js=n}_checkNotEmpty(e){return!e||e.length===0?{name:e,error:/* @__PURE__ */ Error(`name cannot be empty`)}:{name:e}}info(e){return r(this,void 0,void 0,function*(){let t=yield this.rawInfo(e);return t?new x(t):null})}list(){return r(this,void 0,void 0,function*(){var e,t,n,r;let a=[],o=yield this.watch({ignoreDeletes:!0,includeHistory:!0});try{for(var s=!0,c=i(o),l;l=yield c.next(),e=l.done,!e;s=!0){r=l.value,s=!1;let e=r;if(e===null)break;a.push(e)}}catch(e){t={error:e}}finally{try{!s&&!e&&(n=c.return)&&(yield n.call(c))}finally{if(t)throw t.error}}return Promise.resolve(a)})}rawInfo(e){return r(this,void 0,void 0,function*(){let{name:t,error:n}=this._checkNotEmpty(e);if(n)return Promise.reject(n);let r=this._metaSubject(t);try{let e=yield this.jsm.streams.getMessage(this.stream,{last_by_subj:r}),t=(0,s.JSONCodec)().decode(e.data);return t.revision=e.seq,t}catch(e){return e.code===`404`?null:Promise.reject(e)}})}_si(e){return r(this,void 0,void 0,function*(){try{return yield this.jsm.streams.info(this.stream,e)}catch(e){return e.code===`404`?null:Promise.reject(e)}})}seal(){return r(this,void 0,void 0,function*(){let e=yield this._si();return e===null?Promise.reject(/* @__PURE__ */ Error(`object store not found`)):(e.config.sealed=!0,e=yield this.jsm.streams.update(this.stream,e.config),Promise.resolve(new b(e)))})}status(e){return r(this,void 0,void 0,function*(){let t=yield this._si(e);return t===null?Promise.reject(/* @__PURE__ */ Error(`object store not found`)):Promise.resolve(new b(t))})}destroy(){return this.jsm.streams.delete(this.stream)}_put(t,n,i){return r(this,void 0,void 0,function*(){let r=this.js.getOptions();i||={timeout:r.timeout},i.timeout=i.timeout||r.timeout,i.previousRevision=i.previousRevision??void 0;let{timeout:a,previousRevision:p}=i,h=this.js.nc.info?.max_payload||1024;t||={},t.options=t.options||{};let _=t.options?.max_chunk_size||131072;_=_>h?h:_,t.options.max_chunk_size=_;let v=yield this.info(t.name),{name:y,error:b}=this._checkNotEmpty(t.name);if(b)return Promise.reject(b);let C=c.nuid.next(),w=this._chunkSubject(C),T=this._metaSubject(y),E=Object.assign({bucket:this.name,nuid:C,size:0,chunks:0},S(t)),D=(0,l.deferred)(),O=[],k=new u.DataBuffer;try{let r=n?n.getReader():null,i=m.sha256.create();for(;;){let{done:n,value:c}=r?yield r.read():{done:!0,value:void 0};if(n){if(k.size()>0){let e=k.drain();i.update(e),E.chunks++,E.size+=e.length,O.push(this.js.publish(w,e,{timeout:a}))}yield Promise.all(O),O.length=0,E.mtime=(/* @__PURE__ */ new Date()).toISOString();let t=o.Base64UrlPaddedCodec.encode(i.digest());E.digest=`${e.digestType}${t}`,E.deleted=!1;let n=(0,d.headers)();if(typeof p==`number`&&n.set(g.PubHeaders.ExpectedLastSubjectSequenceHdr,`${p}`),n.set(f.JsHeaders.RollupHdr,f.JsHeaders.RollupValueSubject),E.revision=(yield this.js.publish(T,(0,s.JSONCodec)().encode(E),{headers:n,timeout:a})).seq,v)try{yield this.jsm.streams.purge(this.stream,{filter:`$O.${this.name}.C.${v.nuid}`})}catch{}D.resolve(new x(E));break}if(c)for(k.fill(c);k.size()>_;){E.chunks++,E.size+=_;let e=k.drain(t.options.max_chunk_size);i.update(e),O.push(this.js.publish(w,e,{timeout:a}))}}}catch(e){yield this.jsm.streams.purge(this.stream,{filter:w}),D.reject(e)}return D})}putBlob(e,t,n){function r(e){return new ReadableStream({pull(t){t.enqueue(e),t.close()}})}return t===null&&(t=/* @__PURE__ */ new Uint8Array),this.put(e,r(t),n)}put(e,t,n){return e?.options?.link?Promise.reject(/* @__PURE__ */ Error(`link cannot be set when putting the object in bucket`)):this._put(e,t,n)}getBlob(e){return r(this,void 0,void 0,function*(){function t(e){return r(this,void 0,void 0,function*(){let t=new u.DataBuffer,n=e.getReader();for(;;){let{done:e,value:r}=yield n.read();if(e)return t.drain();r&&r.length&&t.fill(r)}})}let n=yield this.get(e);if(n===null)return Promise.resolve(null);let i=yield Promise.all([n.error,t(n.data)]);return i[0]?Promise.reject(i[0]):Promise.resolve(i[1])})}get(n){return r(this,void 0,void 0,function*(){let a=yield this.rawInfo(n);if(a===null||a.deleted)return Promise.resolve(null);if(a.options&&a.options.link){let e=a.options.link.name||``;if(e===``)throw Error(`link is a bucket`);return(a.options.link.bucket===this.name?this:yield t.create(this.js,a.options.link.bucket)).get(e)}if(!a.digest.startsWith(e.digestType))return Promise.reject(/* @__PURE__ */ Error(`unknown digest type: ${a.digest}`));let o=(0,_.parseSha256)(a.digest.substring(8));if(o===null)return Promise.reject(/* @__PURE__ */ Error(`unable to parse digest: ${a.digest}`));let s=(0,l.deferred)(),c={info:new x(a),error:s};if(a.size===0)return c.data=C(),s.resolve(null),Promise.resolve(c);let u,d=(0,f.consumerOpts)();d.orderedConsumer();let p=m.sha256.create(),h=`$O.${this.name}.C.${a.nuid}`,g=yield this.js.subscribe(h,d);return r(this,void 0,void 0,function*(){var e,t,n,r;try{for(var s=!0,c=i(g),l;l=yield c.next(),e=l.done,!e;s=!0){r=l.value,s=!1;let e=r;e.data.length>0&&(p.update(e.data),u.enqueue(e.data)),e.info.pending===0&&((0,_.checkSha256)(o,p.digest())?u.close():u.error(/* @__PURE__ */ Error(`received a corrupt object, digests do not match received: ${a.digest} calculated ${o}`)),g.unsubscribe())}}catch(e){t={error:e}}finally{try{!s&&!e&&(n=c.return)&&(yield n.call(c))}finally{if(t)throw t.error}}}).then(()=>{s.resolve()}).catch(e=>{u.error(e),s.reject(e)}),c.data=new ReadableStream({start(e){u=e},cancel(){g.unsubscribe()}}),c})}linkStore(e,n){if(!(n instanceof t))return Promise.reject(`bucket required`);let r=n,{name:i,error:a}=this._checkNotEmpty(e);if(a)return Promise.reject(a);let o={name:i,options:{link:{bucket:r.name}}};return this._put(o,null)}link(e,t){return r(this,void 0,void 0,function*(){let{name:n,error:r}=this._checkNotEmpty(e);if(r)return Promise.reject(r);if(t.deleted)return Promise.reject(/* @__PURE__ */ Error(`src object is deleted`));if(t.isLink())return Promise.reject(/* @__PURE__ */ Error(`src object is a link`));let i=yield this.rawInfo(e);if(i!==null&&!i.deleted)return Promise.reject(/* @__PURE__ */ Error(`an object already exists with that name`));let a={bucket:t.bucket,name:t.name},o={name:n,bucket:t.bucket,options:{link:a}};yield this.js.publish(this._metaSubject(e),JSON.stringify(o));let s=yield this.info(e);return Promise.resolve(s)})}delete(e){return r(this,void 0,void 0,function*(){let t=yield this.rawInfo(e);if(t===null)return Promise.resolve({purged:0,success:!1});t.deleted=!0,t.size=0,t.chunks=0,t.digest=``;let n=(0,s.JSONCodec)(),r=(0,d.headers)();return r.set(f.JsHeaders.RollupHdr,f.JsHeaders.RollupValueSubject),yield this.js.publish(this._metaSubject(t.name),n.encode(t),{headers:r}),this.jsm.streams.purge(this.stream,{filter:this._chunkSubject(t.nuid)})})}update(e){return r(this,arguments,void 0,function*(e,t={}){let n=yield this.rawInfo(e);if(n===null)return Promise.reject(/* @__PURE__ */ Error(`object not found`));if(n.deleted)return Promise.reject(/* @__PURE__ */ Error(`cannot update meta for a deleted object`));t.name=t.name??n.name;let{name:r,error:i}=this._checkNotEmpty(t.name);if(i)return Promise.reject(i);if(e!==t.name){let e=yield this.info(t.name);if(e&&!e.deleted)return Promise.reject(/* @__PURE__ */ Error(`an object already exists with that name`))}t.name=r;let a=Object.assign({},n,S(t)),o=yield this.js.publish(this._metaSubject(a.name),JSON.stringify(a));return e!==t.name&&(yield this.jsm.streams.purge(this.stream,{filter:this._metaSubject(e)})),Promise.resolve(o)})}watch(){return r(this,arguments,void 0,function*(e={}){e.includeHistory=e.includeHistory??!1,e.ignoreDeletes=e.ignoreDeletes??!1;let t=!1,n=new p.QueuedIteratorImpl,r=this._metaSubjectAll();try{yield this.jsm.streams.getMessage(this.stream,{last_by_subj:r})}catch(e){e.code===`404`?(n.push(null),t=!0):n.stop(e)}let i=(0,s.JSONCodec)(),a=(0,f.consumerOpts)();a.orderedConsumer(),e.includeHistory?a.deliverLastPerSubject():(t=!0,a.deliverNew()),a.callback((r,a)=>{if(r)n.stop(r);else if(a!==null){let r=i.decode(a.data);r.deleted&&e.ignoreDeletes===!0||n.push(r),a.info?.pending===0&&!t&&(t=!0,n.push(null))}});let o=yield this.js.subscribe(r,a);return n._data=o,n.iterClosed.then(()=>{o.unsubscribe()}),o.closed.then(()=>{n.stop()}).catch(e=>{n.stop(e)}),n})}_chunkSubject(e){return`$O.${this.name}.C.${e}`}_metaSubject(e){return`$O.${this.name}.M.${o.Base64UrlPaddedCodec.encode(e)}`}_metaSubjectAll(){return`$O.${this.name}.M.>`}init(){return r(this,arguments,void 0,function*(e={}){try{this.stream=v(this.name)}catch(e){return Promise.reject(e)}let t=e?.ttl||0;delete e.ttl;let n=Object.assign({max_age:t},e);n.name=this.stream,n.num_replicas=e.replicas??1,n.allow_direct=!0,n.allow_rollup_hdrs=!0,n.discard=h.DiscardPolicy.New,n.subjects=[`$O.${this.name}.C.>`,`$O.${this.name}.M.>`],e.placement&&(n.placement=e.placement),e.metadata&&(n.metadata=e.metadata),typeof e.compression==`boolean`&&(n.compression=e.compression?h.StoreCompression.S2:h.StoreCompression.None);try{yield this.jsm.streams.info(n.name)}catch(e){e.message===`stream not found`&&(yield this.jsm.streams.add(n))}})}static create(e,n){return r(this,arguments,void 0,function*(e,n,r={}){let i=yield e.jetstreamManager(),a=new t(n,i,e);return yield a.init(r),Promise.resolve(a)})}}})),fp=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.IdleHeartbeatMonitor=void 0,e.IdleHeartbeatMonitor=class{constructor(e,t,n={maxOut:2}){this.interval=e,this.maxOut=n?.maxOut||2,this.cancelAfter=n?.cancelAfter||0,this.last=Date.now(),this.missed=0,this.count=0,this.callback=t,this._schedule()}cancel(){this.autoCancelTimer&&clearTimeout(this.autoCancelTimer),this.timer&&clearInterval(this.timer),this.timer=0,this.autoCancelTimer=0,this.missed=0}work(){this.last=Date.now(),this.missed=0}_change(e,t=0,n=2){this.interval=e,this.maxOut=n,this.cancelAfter=t,this.restart()}restart(){this.cancel(),this._schedule()}_schedule(){this.cancelAfter>0&&(this.autoCancelTimer=setTimeout(()=>{this.cancel()},this.cancelAfter)),this.timer=setInterval(()=>{if(this.count++,Date.now()-this.last>this.interval&&this.missed++,this.missed>=this.maxOut)try{this.callback(this.missed)===!0&&this.cancel()}catch(e){console.log(e)}},this.interval)}}})),pp=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.JetStreamSubscriptionImpl=e.JetStreamClientImpl=e.PubHeaders=void 0;let i=Zf(),a=ep(),o=$f(),s=ip(),c=op(),l=sp(),u=Ef(),d=xf(),f=Df(),p=mp(),m=Pf(),h=dp(),g=fp(),_=gp(),v=rp(),y=$(),b=np(),x=bf();var S;(function(e){e.MsgIdHdr=`Nats-Msg-Id`,e.ExpectedStreamHdr=`Nats-Expected-Stream`,e.ExpectedLastSeqHdr=`Nats-Expected-Last-Sequence`,e.ExpectedLastMsgIdHdr=`Nats-Expected-Last-Msg-Id`,e.ExpectedLastSubjectSequenceHdr=`Nats-Expected-Last-Subject-Sequence`})(S||(e.PubHeaders=S={}));var C=class{constructor(e){this.js=e}kv(e,t={}){let{ok:n,min:r}=this.js.nc.features.get(m.Feature.JS_KV);return n?t.bindOnly?p.Bucket.bind(this.js,e,t):p.Bucket.create(this.js,e,t):Promise.reject(/* @__PURE__ */ Error(`kv is only supported on servers ${r} or better`))}os(e,t={}){if(typeof(crypto==null?void 0:crypto.subtle)?.digest!=`function`)return Promise.reject(/* @__PURE__ */ Error(`objectstore: unable to calculate hashes - crypto.subtle.digest with sha256 support is required`));let{ok:n,min:r}=this.js.nc.features.get(m.Feature.JS_OBJECTSTORE);return n?h.ObjectStoreImpl.create(this.js,e,t):Promise.reject(/* @__PURE__ */ Error(`objectstore is only supported on servers ${r} or better`))}};e.JetStreamClientImpl=class e extends a.BaseApiClient{constructor(e,t){super(e,t),this.consumerAPI=new s.ConsumerAPIImpl(e,t),this.streamAPI=new _.StreamAPIImpl(e,t),this.consumers=new _.ConsumersImpl(this.consumerAPI),this.streams=new _.StreamsImpl(this.streamAPI)}jetstreamManager(e){e===void 0&&(e=this.opts.checkAPI);let t=Object.assign({},this.opts,{checkAPI:e});return this.nc.jetstreamManager(t)}get apiPrefix(){return this.prefix}get views(){return new C(this)}publish(e){return r(this,arguments,void 0,function*(e,t=i.Empty,n){n||={},n.expect=n.expect||{};let r=n?.headers||(0,f.headers)();n&&(n.msgID&&r.set(S.MsgIdHdr,n.msgID),n.expect.lastMsgID&&r.set(S.ExpectedLastMsgIdHdr,n.expect.lastMsgID),n.expect.streamName&&r.set(S.ExpectedStreamHdr,n.expect.streamName),typeof n.expect.lastSequence==`number`&&r.set(S.ExpectedLastSeqHdr,`${n.expect.lastSequence}`),typeof n.expect.lastSubjectSequence==`number`&&r.set(S.ExpectedLastSubjectSequenceHdr,`${n.expect.lastSubjectSequence}`));let a=n.timeout||this.timeout,o={};a&&(o.timeout=a),n&&(o.headers=r);let{retries:s,retry_delay:c}=n;s||=1,c||=250;let l;for(let n=0;n<s;n++)try{l=yield this.nc.request(e,t,o);break}catch(e){if(e.code===`503`&&n+1<s)yield(0,d.delay)(c);else throw e}let u=this.parseJsResponse(l);if(u.stream===``)throw i.NatsError.errorForCode(y.ErrorCode.JetStreamInvalidAck);return u.duplicate=u.duplicate?u.duplicate:!1,u})}pull(e,t){return r(this,arguments,void 0,function*(e,t,n=0){(0,o.validateStreamName)(e),(0,o.validateDurableName)(t);let r=this.timeout;n>r&&(r=n),n=n<0?0:(0,d.nanos)(n);let i={batch:1,no_wait:n===0,expires:n},a=yield this.nc.request(`${this.prefix}.CONSUMER.MSG.NEXT.${e}.${t}`,this.jc.encode(i),{noMux:!0,timeout:r}),s=(0,o.checkJsError)(a);if(s)throw s;return(0,c.toJsMsg)(a,this.timeout)})}fetch(e,t,n={}){(0,o.validateStreamName)(e),(0,o.validateDurableName)(t);let a=null,s=(n.max_bytes??0)>0,l=0,f=s?n.max_bytes:0,p=null,h={};if(h.batch=n.batch||1,f){let e=this.nc.features.get(m.Feature.JS_PULL_MAX_BYTES);if(!e.ok)throw Error(`max_bytes is only supported on servers ${e.min} or better`);h.max_bytes=f}h.no_wait=n.no_wait||!1,h.no_wait&&h.expires&&(h.expires=0);let _=n.expires||0;if(_&&(h.expires=(0,d.nanos)(_)),_===0&&h.no_wait===!1)throw Error(`expires or no_wait is required`);let v=n.idle_heartbeat||0;v&&(h.idle_heartbeat=(0,d.nanos)(v),n.delay_heartbeat===!0&&(h.idle_heartbeat=(0,d.nanos)(v*4)));let b=new u.QueuedIteratorImpl,x=h.batch,S=0;b.protocolFilterFn=(e,t=!1)=>{let n=e;return!(0,o.isHeartbeatMsg)(n.msg)||(p?.work(),!1)},b.dispatchedFn=e=>{if(e){if(s&&(l+=e.data.length),S++,a&&e.info.pending===0)return;(b.getPending()===1&&e.info.pending===0||x===S||f>0&&l>=f)&&b.stop()}};let C=(0,y.createInbox)(this.nc.options.inboxPrefix),w=this.nc.subscribe(C,{max:n.batch,callback:(e,t)=>{e===null&&(e=(0,o.checkJsError)(t)),e===null?(p?.work(),b.received++,b.push((0,c.toJsMsg)(t,this.timeout))):(a&&=(a.cancel(),null),(0,y.isNatsError)(e)?b.stop(k(e)===null?void 0:e):b.stop(e))}});return _&&(a=(0,d.timeout)(_),a.catch(()=>{w.isClosed()||(w.drain().catch(()=>{}),a=null),p&&p.cancel()})),r(this,void 0,void 0,function*(){try{v&&(p=new g.IdleHeartbeatMonitor(v,e=>(b.push(()=>{b.err=new i.NatsError(`${o.Js409Errors.IdleHeartbeatMissed}: ${e}`,y.ErrorCode.JetStreamIdleHeartBeat)}),!0)))}catch{}yield w.closed,a!==null&&(a.cancel(),a=null),p&&p.cancel(),b.stop()}).catch(),this.nc.publish(`${this.prefix}.CONSUMER.MSG.NEXT.${e}.${t}`,this.jc.encode(h),{reply:C}),b}pullSubscribe(e){return r(this,arguments,void 0,function*(e,t=(0,v.consumerOpts)()){let n=yield this._processOptions(e,t);if(n.ordered)throw Error(`pull subscribers cannot be be ordered`);if(n.config.deliver_subject)throw Error(`consumer info specifies deliver_subject - pull consumers cannot have deliver_subject set`);let r=n.config.ack_policy;if(r===b.AckPolicy.None||r===b.AckPolicy.All)throw Error(`ack policy for pull consumers must be explicit`);let i=this._buildTypedSubscriptionOpts(n),a=new T(this,n.deliver,i);a.info=n;try{yield this._maybeCreateConsumer(n)}catch(e){throw a.unsubscribe(),e}return a})}subscribe(e){return r(this,arguments,void 0,function*(e,t=(0,v.consumerOpts)()){let n=yield this._processOptions(e,t);if(!n.isBind&&!n.config.deliver_subject)throw Error(`push consumer requires deliver_subject`);let r=this._buildTypedSubscriptionOpts(n),i=new w(this,n.deliver,r);i.info=n;try{yield this._maybeCreateConsumer(n)}catch(e){throw i.unsubscribe(),e}return i._maybeSetupHbMonitoring(),i})}_processOptions(e){return r(this,arguments,void 0,function*(e,t=(0,v.consumerOpts)()){let n=(0,v.isConsumerOptsBuilder)(t)?t.getOpts():t;if(n.isBind=(0,v.isConsumerOptsBuilder)(t)?t.isBind:!1,n.flow_control={heartbeat_count:0,fc_count:0,consumer_restarts:0},n.ordered){if(n.ordered_consumer_sequence={stream_seq:0,delivery_seq:0},n.config.ack_policy!==b.AckPolicy.NotSet&&n.config.ack_policy!==b.AckPolicy.None)throw new i.NatsError(`ordered consumer: ack_policy can only be set to 'none'`,y.ErrorCode.ApiError);if(n.config.durable_name&&n.config.durable_name.length>0)throw new i.NatsError(`ordered consumer: durable_name cannot be set`,y.ErrorCode.ApiError);if(n.config.deliver_subject&&n.config.deliver_subject.length>0)throw new i.NatsError(`ordered consumer: deliver_subject cannot be set`,y.ErrorCode.ApiError);if(n.config.max_deliver!==void 0&&n.config.max_deliver>1)throw new i.NatsError(`ordered consumer: max_deliver cannot be set`,y.ErrorCode.ApiError);if(n.config.deliver_group&&n.config.deliver_group.length>0)throw new i.NatsError(`ordered consumer: deliver_group cannot be set`,y.ErrorCode.ApiError);n.config.deliver_subject=(0,y.createInbox)(this.nc.options.inboxPrefix),n.config.ack_policy=b.AckPolicy.None,n.config.max_deliver=1,n.config.flow_control=!0,n.config.idle_heartbeat=n.config.idle_heartbeat||(0,d.nanos)(5e3),n.config.ack_wait=(0,d.nanos)(792e5),n.config.mem_storage=!0,n.config.num_replicas=1}if(n.config.ack_policy===b.AckPolicy.NotSet&&(n.config.ack_policy=b.AckPolicy.All),n.api=this,n.config=n.config||{},n.stream=n.stream?n.stream:yield this.findStream(e),n.attached=!1,n.config.durable_name)try{let t=yield this.consumerAPI.info(n.stream,n.config.durable_name);if(t){if(t.config.filter_subject&&t.config.filter_subject!==e)throw Error(`subject does not match consumer`);let r=n.config.deliver_group??``;if(r===``&&t.push_bound===!0)throw Error(`duplicate subscription`);let i=t.config.deliver_group??``;if(r!==i)throw Error(i===``?`durable requires no queue group`:`durable requires queue group '${i}'`);n.last=t,n.config=t.config,n.attached=!0,n.config.durable_name||(n.name=t.name)}}catch(e){if(e.code!==`404`)throw e}return!n.attached&&n.config.filter_subject===void 0&&n.config.filter_subjects===void 0&&(n.config.filter_subject=e),n.deliver=n.config.deliver_subject||(0,y.createInbox)(this.nc.options.inboxPrefix),n})}_buildTypedSubscriptionOpts(t){let n={};return n.adapter=E(t.callbackFn===void 0,this.timeout),n.ingestionFilterFn=e.ingestionFn(t.ordered),n.protocolFilterFn=(e,t=!1)=>{let n=e;return!(0,o.isFlowControlMsg)(n.msg)||(t||n.msg.respond(),!1)},!t.mack&&t.config.ack_policy!==b.AckPolicy.None&&(n.dispatchedFn=A),t.callbackFn&&(n.callback=t.callbackFn),n.max=t.max||0,n.queue=t.queue,n}_maybeCreateConsumer(e){return r(this,void 0,void 0,function*(){if(e.attached)return;if(e.isBind)throw Error(`unable to bind - durable consumer ${e.config.durable_name} doesn't exist in ${e.stream}`);e.config=Object.assign({deliver_policy:b.DeliverPolicy.All,ack_policy:b.AckPolicy.Explicit,ack_wait:(0,d.nanos)(3e4),replay_policy:b.ReplayPolicy.Instant},e.config);let t=yield this.consumerAPI.add(e.stream,e.config);if(Array.isArray(e.config.filter_subjects&&!Array.isArray(t.config.filter_subjects)))throw Error(`jetstream server doesn't support consumers with multiple filter subjects`);e.name=t.name,e.config=t.config,e.last=t})}static ingestionFn(e){return(t,n)=>{var r;let i=n;if(!t)return{ingest:!1,protocol:!1};let a=t;if((0,o.checkJsError)(a.msg)||(r=i.monitor)==null||r.work(),(0,o.isHeartbeatMsg)(a.msg)){let t=!e||i._checkHbOrderConsumer(a.msg);return e||i.info.flow_control.heartbeat_count++,{ingest:t,protocol:!0}}return(0,o.isFlowControlMsg)(a.msg)?(i.info.flow_control.fc_count++,{ingest:!0,protocol:!0}):{ingest:!e||i._checkOrderedConsumer(t),protocol:!1}}}};var w=class extends l.TypedSubscription{constructor(e,t,n){super(e.nc,t,n),this.js=e,this.monitor=null,this.sub.closed.then(()=>{this.monitor&&this.monitor.cancel()})}set info(e){this.sub.info=e}get info(){return this.sub.info}_resetOrderedConsumer(e){if(this.info===null||this.sub.isClosed())return;let t=(0,y.createInbox)(this.js.nc.options.inboxPrefix);this.js.nc._resub(this.sub,t);let n=this.info;n.config.name=x.nuid.next(),n.ordered_consumer_sequence.delivery_seq=0,n.flow_control.heartbeat_count=0,n.flow_control.fc_count=0,n.flow_control.consumer_restarts++,n.deliver=t,n.config.deliver_subject=t,n.config.deliver_policy=b.DeliverPolicy.StartSequence,n.config.opt_start_seq=e;let r={};r.stream_name=this.info.stream,r.config=n.config;let a=`${n.api.prefix}.CONSUMER.CREATE.${n.stream}`;this.js._request(a,r,{retries:-1}).then(e=>{let t=e,n=this.sub.info;n.last=t,this.info.config=t.config,this.info.name=t.name}).catch(t=>{let r=new i.NatsError(`unable to recreate ordered consumer ${n.stream} at seq ${e}`,y.ErrorCode.RequestError,t);this.sub.callback(r,{})})}_maybeSetupHbMonitoring(){let e=this.info?.config?.idle_heartbeat||0;e&&this._setupHbMonitoring((0,d.millis)(e))}_setupHbMonitoring(e,t=0){let n={cancelAfter:0,maxOut:2};t&&(n.cancelAfter=t);let r=this.sub,i=e=>{var t;let n=(0,o.newJsErrorMsg)(409,`${o.Js409Errors.IdleHeartbeatMissed}: ${e}`,this.sub.subject);if(!this.info?.ordered)this.sub.callback(null,n);else{if(!this.js.nc.protocol.connected)return!1;let e=this.info?.ordered_consumer_sequence?.stream_seq||0;return this._resetOrderedConsumer(e+1),(t=this.monitor)==null||t.restart(),!1}return!r.noIterator};this.monitor=new g.IdleHeartbeatMonitor(e,i,n)}_checkHbOrderConsumer(e){let t=e.headers.get(v.JsHeaders.ConsumerStalledHdr);t!==``&&this.js.nc.publish(t);let n=parseInt(e.headers.get(v.JsHeaders.LastConsumerSeqHdr),10),r=this.info.ordered_consumer_sequence;return this.info.flow_control.heartbeat_count++,n!==r.delivery_seq&&this._resetOrderedConsumer(r.stream_seq+1),!1}_checkOrderedConsumer(e){let t=this.info.ordered_consumer_sequence,n=e.info.streamSequence,r=e.info.deliverySequence;return r==t.delivery_seq+1?(t.delivery_seq=r,t.stream_seq=n,!0):(this._resetOrderedConsumer(t.stream_seq+1),!1)}destroy(){return r(this,void 0,void 0,function*(){this.isClosed()||(yield this.drain());let e=this.sub.info,t=e.config.durable_name||e.name,n=`${e.api.prefix}.CONSUMER.DELETE.${e.stream}.${t}`;yield e.api._request(n)})}consumerInfo(){return r(this,void 0,void 0,function*(){let e=this.sub.info,t=e.config.durable_name||e.name,n=`${e.api.prefix}.CONSUMER.INFO.${e.stream}.${t}`,r=yield e.api._request(n);return e.last=r,r})}};e.JetStreamSubscriptionImpl=w;var T=class extends w{constructor(e,t,n){super(e,t,n)}pull(e={batch:1}){let{stream:t,config:n,name:r}=this.sub.info,i=n.durable_name??r,a={};if(a.batch=e.batch||1,a.no_wait=e.no_wait||!1,(e.max_bytes??0)>0){let t=this.js.nc.features.get(m.Feature.JS_PULL_MAX_BYTES);if(!t.ok)throw Error(`max_bytes is only supported on servers ${t.min} or better`);a.max_bytes=e.max_bytes}let o=0;e.expires&&e.expires>0&&(o=e.expires,a.expires=(0,d.nanos)(o));let s=0;if(e.idle_heartbeat&&e.idle_heartbeat>0&&(s=e.idle_heartbeat,a.idle_heartbeat=(0,d.nanos)(s)),s&&o===0)throw Error(`idle_heartbeat requires expires`);if(s>o)throw Error(`expires must be greater than idle_heartbeat`);if(this.info){this.monitor&&this.monitor.cancel(),o&&s&&(this.monitor?this.monitor._change(s,o):this._setupHbMonitoring(s,o));let e=this.info.api,n=`${e.prefix}.CONSUMER.MSG.NEXT.${t}.${i}`,r=this.sub.subject;e.nc.publish(n,e.jc.encode(a),{reply:r})}}};function E(e,t){return e?O(t):D(t)}function D(e){return(t,n)=>t||(t=(0,o.checkJsError)(n),t)?[t,null]:[null,(0,c.toJsMsg)(n,e)]}function O(e){return(t,n)=>{if(t)return[t,null];let r=(0,o.checkJsError)(n);return r===null?[null,(0,c.toJsMsg)(n,e)]:[k(r),null]}}function k(e){if(e!==null)switch(e.code){case y.ErrorCode.JetStream404NoMessages:case y.ErrorCode.JetStream408RequestTimeout:return null;case y.ErrorCode.JetStream409:return(0,o.isTerminal409)(e)?e:null;default:return e}return null}function A(e){e&&e.ack()}})),mp=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.KvStatusImpl=e.Bucket=e.kvOperationHdr=void 0,e.Base64KeyCodec=h,e.NoopKvCodecs=g,e.defaultBucketOpts=_,e.validateKey=x,e.validateSearchKey=S,e.hasWildcards=C,e.validateBucket=w;let a=$(),o=Ef(),s=Df(),c=rp(),l=Pf(),u=xf(),d=yf(),f=np(),p=pp(),m=bf();function h(){return{encode(e){return btoa(e)},decode(e){return atob(e)}}}function g(){return{key:{encode(e){return e},decode(e){return e}},value:{encode(e){return e},decode(e){return e}}}}function _(){return{replicas:1,history:1,timeout:2e3,max_bytes:-1,maxValueSize:-1,codec:g(),storage:f.StorageType.File}}e.kvOperationHdr=`KV-Operation`;let v=/^[-/=.\w]+$/,y=/^[-/=.>*\w]+$/,b=/^[-\w]+$/;function x(e){if(e.startsWith(`.`)||e.endsWith(`.`)||!v.test(e))throw Error(`invalid key: ${e}`)}function S(e){if(e.startsWith(`.`)||e.endsWith(`.`)||!y.test(e))throw Error(`invalid key: ${e}`)}function C(e){if(e.startsWith(`.`)||e.endsWith(`.`))throw Error(`invalid key: ${e}`);let t=e.split(`.`),n=!1;for(let r=0;r<t.length;r++)switch(t[r]){case`*`:n=!0;break;case`>`:if(r!==t.length-1)throw Error(`invalid key: ${e}`);n=!0}return n}function w(e){if(!b.test(e))throw Error(`invalid bucket name: ${e}`)}e.Bucket=class t{constructor(e,t,n){this.validateKey=x,this.validateSearchKey=S,this.hasWildcards=C,w(e),this.js=t,this.jsm=n,this.bucket=e,this.prefix=`$KV`,this.editPrefix=``,this.useJsPrefix=!1,this._prefixLen=0}static create(e,n){return r(this,arguments,void 0,function*(e,n,r={}){w(n);let i=yield e.jetstreamManager(),a=new t(n,e,i);return yield a.init(r),a})}static bind(e,n){return r(this,arguments,void 0,function*(e,n,r={}){let i=yield e.jetstreamManager(),a={config:{allow_direct:r.allow_direct}};w(n);let o=new t(n,e,i);return a.config.name=r.streamName??o.bucketName(),Object.assign(o,a),o.stream=a.config.name,o.codec=r.codec||g(),o.direct=a.config.allow_direct??!1,o.initializePrefixes(a),o})}init(){return r(this,arguments,void 0,function*(e={}){let t=Object.assign(_(),e);this.codec=t.codec;let n={};this.stream=n.name=e.streamName??this.bucketName(),n.retention=f.RetentionPolicy.Limits,n.max_msgs_per_subject=t.history,t.maxBucketSize&&(t.max_bytes=t.maxBucketSize),t.max_bytes&&(n.max_bytes=t.max_bytes),n.max_msg_size=t.maxValueSize,n.storage=t.storage;let r=e.placementCluster??``;if(r&&(e.placement={},e.placement.cluster=r,e.placement.tags=[]),e.placement&&(n.placement=e.placement),e.republish&&(n.republish=e.republish),e.description&&(n.description=e.description),e.mirror){let t=Object.assign({},e.mirror);t.name.startsWith(c.kvPrefix)||(t.name=`${c.kvPrefix}${t.name}`),n.mirror=t,n.mirror_direct=!0}else e.sources&&(n.sources=e.sources.map(e=>{let t=Object.assign({},e),n=t.name.startsWith(c.kvPrefix)?t.name.substring(c.kvPrefix.length):t.name;return t.name.startsWith(c.kvPrefix)||(t.name=`${c.kvPrefix}${t.name}`),!e.external&&n!==this.bucket&&(t.subject_transforms=[{src:`$KV.${n}.>`,dest:`$KV.${this.bucket}.>`}]),t})),n.subjects=[this.subjectForBucket()];e.metadata&&(n.metadata=e.metadata),typeof e.compression==`boolean`&&(n.compression=e.compression?f.StoreCompression.S2:f.StoreCompression.None);let i=this.js.nc,a=i.getServerVersion();n.discard=a&&(0,l.compare)(a,(0,l.parseSemVer)(`2.7.2`))>=0?f.DiscardPolicy.New:f.DiscardPolicy.Old;let{ok:o,min:s}=i.features.get(l.Feature.JS_ALLOW_DIRECT);if(!o&&e.allow_direct===!0){let e=a?`${a.major}.${a.minor}.${a.micro}`:`unknown`;return Promise.reject(/* @__PURE__ */ Error(`allow_direct is not available on server version ${e} - requires ${s}`))}e.allow_direct=typeof e.allow_direct==`boolean`?e.allow_direct:o,n.allow_direct=e.allow_direct,this.direct=n.allow_direct,n.num_replicas=t.replicas,t.ttl&&(n.max_age=(0,u.nanos)(t.ttl)),n.allow_rollup_hdrs=!0;let d;try{d=yield this.jsm.streams.info(n.name),!d.config.allow_direct&&this.direct===!0&&(this.direct=!1)}catch(e){if(e.message===`stream not found`)d=yield this.jsm.streams.add(n);else throw e}this.initializePrefixes(d)})}initializePrefixes(e){this._prefixLen=0,this.prefix=`$KV.${this.bucket}`,this.useJsPrefix=this.js.apiPrefix!==`$JS.API`;let{mirror:t}=e.config;if(t){let e=t.name;if(e.startsWith(c.kvPrefix)&&(e=e.substring(c.kvPrefix.length)),t.external&&t.external.api!==``){let n=t.name.substring(c.kvPrefix.length);this.useJsPrefix=!1,this.prefix=`$KV.${n}`,this.editPrefix=`${t.external.api}.$KV.${e}`}else this.editPrefix=this.prefix}}bucketName(){return this.stream??`${c.kvPrefix}${this.bucket}`}subjectForBucket(){return`${this.prefix}.${this.bucket}.>`}subjectForKey(e,t=!1){let n=[];return t?(this.useJsPrefix&&n.push(this.js.apiPrefix),this.editPrefix===``?n.push(this.prefix):n.push(this.editPrefix)):this.prefix&&n.push(this.prefix),n.push(e),n.join(`.`)}fullKeyName(e){return this.prefix===``?`$KV.${this.bucket}.${e}`:`${this.prefix}.${e}`}get prefixLen(){return this._prefixLen===0&&(this._prefixLen=this.prefix.length+1),this._prefixLen}encodeKey(e){let t=[];for(let n of e.split(`.`))switch(n){case`>`:case`*`:t.push(n);break;default:t.push(this.codec.key.encode(n))}return t.join(`.`)}decodeKey(e){let t=[];for(let n of e.split(`.`))switch(n){case`>`:case`*`:t.push(n);break;default:t.push(this.codec.key.decode(n))}return t.join(`.`)}close(){return Promise.resolve()}dataLen(e,t){let n=t&&t.get(c.JsHeaders.MessageSizeHdr)||``;return n===``?e.length:parseInt(n,10)}smToEntry(e){return new E(this.bucket,this.prefixLen,e)}jmToEntry(e){let t=this.decodeKey(e.subject.substring(this.prefixLen));return new D(this.bucket,t,e)}create(e,t){return r(this,void 0,void 0,function*(){let n;try{let n=yield this.put(e,t,{previousSeq:0});return Promise.resolve(n)}catch(e){if(n=e,e?.api_error?.err_code!==10071)return Promise.reject(e)}let r=0;try{let i=yield this.get(e);return i?.operation===`DEL`||i?.operation===`PURGE`?(r=i===null?0:i.revision,this.update(e,t,r)):Promise.reject(n)}catch(e){return Promise.reject(e)}})}update(e,t,n){if(n<=0)throw Error(`version must be greater than 0`);return this.put(e,t,{previousSeq:n})}put(e,t){return r(this,arguments,void 0,function*(e,t,n={}){let r=this.encodeKey(e);this.validateKey(r);let i={};if(n.previousSeq!==void 0){let e=(0,s.headers)();i.headers=e,e.set(p.PubHeaders.ExpectedLastSubjectSequenceHdr,`${n.previousSeq}`)}try{return(yield this.js.publish(this.subjectForKey(r,!0),t,i)).seq}catch(e){let t=e;return t.isJetStreamError()?(t.message=t.api_error?.description,t.code=`${t.api_error?.code}`,Promise.reject(t)):Promise.reject(e)}})}get(e,t){return r(this,void 0,void 0,function*(){let n=this.encodeKey(e);this.validateKey(n);let r={last_by_subj:this.subjectForKey(n)};t&&t.revision>0&&(r={seq:t.revision});let i;try{i=this.direct?yield this.jsm.direct.getMessage(this.bucketName(),r):yield this.jsm.streams.getMessage(this.bucketName(),r);let e=this.smToEntry(i);return e.key===n?e:null}catch(e){if(e.code===a.ErrorCode.JetStream404NoMessages)return null;throw e}})}purge(e,t){return this._deleteOrPurge(e,`PURGE`,t)}delete(e,t){return this._deleteOrPurge(e,`DEL`,t)}purgeDeletes(){return r(this,arguments,void 0,function*(e=18e5){let t=(0,u.deferred)(),n=[],a=yield this.watch({key:`>`,initializedFn:()=>{t.resolve()}});r(this,void 0,void 0,function*(){var e,t,r,o;try{for(var s=!0,c=i(a),l;l=yield c.next(),e=l.done,!e;s=!0){o=l.value,s=!1;let e=o;(e.operation===`DEL`||e.operation===`PURGE`)&&n.push(e)}}catch(e){t={error:e}}finally{try{!s&&!e&&(r=c.return)&&(yield r.call(c))}finally{if(t)throw t.error}}}).then(),yield t,a.stop();let o=Date.now()-e,s=n.map(e=>{let t=this.subjectForKey(e.key);return e.created.getTime()>=o?this.jsm.streams.purge(this.stream,{filter:t,keep:1}):this.jsm.streams.purge(this.stream,{filter:t,keep:0})}),c=yield Promise.all(s);return c.unshift({success:!0,purged:0}),c.reduce((e,t)=>(e.purged+=t.purged,e))})}_deleteOrPurge(e,t,n){return r(this,void 0,void 0,function*(){var r,a,o,s;if(!this.hasWildcards(e))return this._doDeleteOrPurge(e,t,n);let c=yield this.keys(e),l=[];try{for(var u=!0,d=i(c),f;f=yield d.next(),r=f.done,!r;u=!0){s=f.value,u=!1;let e=s;l.push(this._doDeleteOrPurge(e,t)),l.length===100&&(yield Promise.all(l),l.length=0)}}catch(e){a={error:e}}finally{try{!u&&!r&&(o=d.return)&&(yield o.call(d))}finally{if(a)throw a.error}}l.length>0&&(yield Promise.all(l))})}_doDeleteOrPurge(t,n,i){return r(this,void 0,void 0,function*(){let r=this.encodeKey(t);this.validateKey(r);let a=(0,s.headers)();a.set(e.kvOperationHdr,n),n===`PURGE`&&a.set(c.JsHeaders.RollupHdr,c.JsHeaders.RollupValueSubject),i?.previousSeq&&a.set(p.PubHeaders.ExpectedLastSubjectSequenceHdr,`${i.previousSeq}`),yield this.js.publish(this.subjectForKey(r,!0),d.Empty,{headers:a})})}_buildCC(e,t,n={}){let r=(Array.isArray(e)?e:[e]).map(e=>{let t=this.encodeKey(e);return this.validateSearchKey(e),this.fullKeyName(t)}),i=f.DeliverPolicy.LastPerSubject;t===c.KvWatchInclude.AllHistory&&(i=f.DeliverPolicy.All),t===c.KvWatchInclude.UpdatesOnly&&(i=f.DeliverPolicy.New);let a;return r.length===1&&(a=r[0],r=void 0),Object.assign({deliver_policy:i,ack_policy:f.AckPolicy.None,filter_subjects:r,filter_subject:a,flow_control:!0,idle_heartbeat:(0,u.nanos)(5e3)},n)}remove(e){return this.purge(e)}history(){return r(this,arguments,void 0,function*(e={}){let t=e.key??`>`,n=new o.QueuedIteratorImpl,r={};r.headers_only=e.headers_only||!1;let i=()=>{n.stop()},a=0,s=this._buildCC(t,c.KvWatchInclude.AllHistory,r),l=s.filter_subject,u=(0,c.consumerOpts)(s);u.bindStream(this.stream),u.orderedConsumer(),u.callback((e,t)=>{if(e)n.stop(e);else if(t){let e=this.jmToEntry(t);n.push(e),n.received++,(i&&a>0&&n.received>=a||t.info.pending===0)&&(n.push(i),i=void 0)}});let d=yield this.js.subscribe(l,u);if(i){let{info:{last:e}}=d,t=e.num_pending+e.delivered.consumer_seq;if(t===0||n.received>=t)try{i()}catch(e){n.stop(e)}finally{i=void 0}else a=t}return n._data=d,n.iterClosed.then(()=>{d.unsubscribe()}),d.closed.then(()=>{n.stop()}).catch(e=>{n.stop(e)}),n})}canSetWatcherName(){let{ok:e}=this.js.nc.features.get(l.Feature.JS_NEW_CONSUMER_CREATE_API);return e}watch(){return r(this,arguments,void 0,function*(e={}){let t=e.key??`>`,n=new o.QueuedIteratorImpl,r={};r.headers_only=e.headers_only||!1;let i=c.KvWatchInclude.LastValue;e.include===c.KvWatchInclude.AllHistory?i=c.KvWatchInclude.AllHistory:e.include===c.KvWatchInclude.UpdatesOnly&&(i=c.KvWatchInclude.UpdatesOnly);let a=e.ignoreDeletes===!0,s=e.initializedFn,l=0,u=this._buildCC(t,i,r),d=u.filter_subject,f=(0,c.consumerOpts)(u);this.canSetWatcherName()&&f.consumerName(m.nuid.next()),f.bindStream(this.stream),e.resumeFromRevision&&e.resumeFromRevision>0&&f.startSequence(e.resumeFromRevision),f.orderedConsumer(),f.callback((e,t)=>{if(e)n.stop(e);else if(t){let e=this.jmToEntry(t);if(a&&e.operation===`DEL`)return;n.push(e),n.received++,s&&(l>0&&n.received>=l||t.info.pending===0)&&(n.push(s),s=void 0)}});let p=yield this.js.subscribe(d,f);if(s){let{info:{last:e}}=p,t=e.num_pending+e.delivered.consumer_seq;if(t===0||n.received>=t)try{s()}catch(e){n.stop(e)}finally{s=void 0}else l=t}return n._data=p,n.iterClosed.then(()=>{p.unsubscribe()}),p.closed.then(()=>{n.stop()}).catch(e=>{n.stop(e)}),n})}keys(){return r(this,arguments,void 0,function*(t=`>`){let n=new o.QueuedIteratorImpl,a=this._buildCC(t,c.KvWatchInclude.LastValue,{headers_only:!0}),s=Array.isArray(t)?`>`:a.filter_subject,l=(0,c.consumerOpts)(a);l.bindStream(this.stream),l.orderedConsumer();let u=yield this.js.subscribe(s,l);return r(this,void 0,void 0,function*(){var t,r,a,o;try{for(var s=!0,c=i(u),l;l=yield c.next(),t=l.done,!t;s=!0){o=l.value,s=!1;let t=o,r=t.headers?.get(e.kvOperationHdr);if(r!==`DEL`&&r!==`PURGE`){let e=this.decodeKey(t.subject.substring(this.prefixLen));n.push(e)}t.info.pending===0&&u.unsubscribe()}}catch(e){r={error:e}}finally{try{!s&&!t&&(a=c.return)&&(yield a.call(c))}finally{if(r)throw r.error}}}).then(()=>{n.stop()}).catch(e=>{n.stop(e)}),u.info.last.num_pending===0&&u.unsubscribe(),n})}purgeBucket(e){return this.jsm.streams.purge(this.bucketName(),e)}destroy(){return this.jsm.streams.delete(this.bucketName())}status(){return r(this,void 0,void 0,function*(){let e=this.js.nc.info?.cluster??``,t=this.bucketName();return new T(yield this.jsm.streams.info(t),e)})}};var T=class{constructor(e,t=``){this.si=e,this.cluster=t}get bucket(){return this.si.config.name.startsWith(c.kvPrefix)?this.si.config.name.substring(c.kvPrefix.length):this.si.config.name}get values(){return this.si.state.messages}get history(){return this.si.config.max_msgs_per_subject}get ttl(){return(0,u.millis)(this.si.config.max_age)}get bucket_location(){return this.cluster}get backingStore(){return this.si.config.storage}get storage(){return this.si.config.storage}get replicas(){return this.si.config.num_replicas}get description(){return this.si.config.description??``}get maxBucketSize(){return this.si.config.max_bytes}get maxValueSize(){return this.si.config.max_msg_size}get max_bytes(){return this.si.config.max_bytes}get placement(){return this.si.config.placement||{cluster:``,tags:[]}}get placementCluster(){return this.si.config.placement?.cluster??``}get republish(){return this.si.config.republish??{src:``,dest:``}}get streamInfo(){return this.si}get size(){return this.si.state.bytes}get metadata(){return this.si.config.metadata??{}}get compression(){return this.si.config.compression?this.si.config.compression!==f.StoreCompression.None:!1}};e.KvStatusImpl=T;var E=class{constructor(e,t,n){this.bucket=e,this.prefixLen=t,this.sm=n}get key(){return this.sm.subject.substring(this.prefixLen)}get value(){return this.sm.data}get delta(){return 0}get created(){return this.sm.time}get revision(){return this.sm.seq}get operation(){return this.sm.header.get(e.kvOperationHdr)||`PUT`}get length(){let e=this.sm.header.get(c.JsHeaders.MessageSizeHdr)||``;return e===``?this.sm.data.length:parseInt(e,10)}json(){return this.sm.json()}string(){return this.sm.string()}},D=class{constructor(e,t,n){this.bucket=e,this.key=t,this.sm=n}get value(){return this.sm.data}get created(){return new Date((0,u.millis)(this.sm.info.timestampNanos))}get revision(){return this.sm.seq}get operation(){return this.sm.headers?.get(e.kvOperationHdr)||`PUT`}get delta(){return this.sm.info.pending}get length(){let e=this.sm.headers?.get(c.JsHeaders.MessageSizeHdr)||``;return e===``?this.sm.data.length:parseInt(e,10)}json(){return this.sm.json()}string(){return this.sm.string()}}})),hp=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.OrderedPullConsumerImpl=e.PullConsumerImpl=e.OrderedConsumerMessages=e.PullConsumerMessagesImpl=e.ConsumerDebugEvents=e.ConsumerEvents=void 0;let a=xf(),o=bf(),s=$f(),c=Ef(),l=$(),u=fp(),d=op(),f=np(),p=rp();var m;(function(e){e[e.Unset=-1]=`Unset`,e[e.Consume=0]=`Consume`,e[e.Fetch=1]=`Fetch`})(m||={});var h;(function(e){e.HeartbeatsMissed=`heartbeats_missed`,e.ConsumerNotFound=`consumer_not_found`,e.StreamNotFound=`stream_not_found`,e.ConsumerDeleted=`consumer_deleted`,e.OrderedConsumerRecreated=`ordered_consumer_recreated`,e.NoResponders=`no_responders`})(h||(e.ConsumerEvents=h={}));var g;(function(e){e.DebugEvent=`debug`,e.Discard=`discard`,e.Reset=`reset`,e.Next=`next`})(g||(e.ConsumerDebugEvents=g={}));var _=class extends c.QueuedIteratorImpl{constructor(e,t,n=!1){super(),this.consumer=e;let r=t;this.opts=this.parseOptions(t,n),this.callback=r.callback||null,this.noIterator=typeof this.callback==`function`,this.monitor=null,this.pong=null,this.pending={msgs:0,bytes:0,requests:0},this.refilling=n,this.timeout=null,this.inbox=(0,l.createInbox)(e.api.nc.options.inboxPrefix),this.listeners=[],this.forOrderedConsumer=!1,this.abortOnMissingResource=r.abort_on_missing_resource===!0,this.bind=r.bind===!0,this.inBackOff=!1,this.start()}start(){let{max_messages:e,max_bytes:t,idle_heartbeat:n,threshold_bytes:a,threshold_messages:o}=this.opts;this.closed().then(e=>{if(this.cleanupHandler)try{this.cleanupHandler(e)}catch{}});let{sub:c}=this;c&&c.unsubscribe(),this.sub=this.consumer.api.nc.subscribe(this.inbox,{callback:(n,r)=>{var i;if(n)this.stop(n);else{if((i=this.monitor)==null||i.work(),r.subject===this.inbox){if((0,s.isHeartbeatMsg)(r))return;let e=r.headers?.code,t=(r.headers?.description)?.toLowerCase()||`unknown`,{msgsLeft:n,bytesLeft:i}=this.parseDiscard(r.headers);if(n>0||i>0)this.pending.msgs-=n,this.pending.bytes-=i,this.pending.requests--,this.notify(g.Discard,{msgsLeft:n,bytesLeft:i});else if(e===400){this.stop(new l.NatsError(t,`${e}`));return}else if(e===409&&t===`consumer deleted`){if(this.notify(h.ConsumerDeleted,`${e} ${t}`),!this.refilling||this.abortOnMissingResource){let n=new l.NatsError(t,`${e}`);this.stop(n);return}}else if(e===503){if(this.notify(h.NoResponders,`${e} No Responders`),!this.refilling||this.abortOnMissingResource){let t=new l.NatsError(`no responders`,`${e}`);this.stop(t);return}}else this.notify(g.DebugEvent,`${e} ${t}`)}else this._push((0,d.toJsMsg)(r,this.consumer.api.timeout)),this.received++,this.pending.msgs&&this.pending.msgs--,this.pending.bytes&&(this.pending.bytes-=r.size());if(this.pending.msgs===0&&this.pending.bytes===0&&(this.pending.requests=0),this.refilling){if(e&&this.pending.msgs<=o||t&&this.pending.bytes<=a){let e=this.pullOptions();this.pull(e)}}else this.pending.requests===0&&this._push(()=>{this.stop()})}}}),this.sub.closed.then(()=>{this.sub.draining&&this._push(()=>{this.stop()})}),n&&(this.monitor=new u.IdleHeartbeatMonitor(n,e=>(this.notify(h.HeartbeatsMissed,e),this.resetPending().then(()=>{}).catch(()=>{}),!1),{maxOut:2})),r(this,void 0,void 0,function*(){var e,t,n,r,a;let o=this.consumer.api.nc.status();this.statusIterator=o;try{for(var s=!0,c=i(o),u;u=yield c.next(),e=u.done,!e;s=!0)switch(r=u.value,s=!1,r.type){case l.Events.Disconnect:(a=this.monitor)==null||a.cancel();break;case l.Events.Reconnect:this.resetPending().then(e=>{var t;e&&((t=this.monitor)==null||t.restart())}).catch(()=>{})}}catch(e){t={error:e}}finally{try{!s&&!e&&(n=c.return)&&(yield n.call(c))}finally{if(t)throw t.error}}}),this.pull(this.pullOptions())}_push(e){if(!this.callback)super.push(e);else{let t=typeof e==`function`?e:null;try{t?t():this.callback(e)}catch(e){this.stop(e)}}}notify(e,t){this.listeners.length>0&&this.listeners.forEach(n=>{n.done||n.push({type:e,data:t})})}resetPending(){return this.bind?this.resetPendingNoInfo():this.resetPendingWithInfo()}resetPendingNoInfo(){return this.pending.msgs=0,this.pending.bytes=0,this.pending.requests=0,this.pull(this.pullOptions()),Promise.resolve(!0)}resetPendingWithInfo(){return r(this,void 0,void 0,function*(){if(this.inBackOff)return!1;let e=0,t=0,n=(0,a.backoff)([this.opts.expires]),r=0;for(;;){if(this.done)return!1;if(this.consumer.api.nc.isClosed())return console.error(`aborting resetPending - connection is closed`),!1;try{return yield this.consumer.info(),this.inBackOff=!1,e=0,this.pending.msgs=0,this.pending.bytes=0,this.pending.requests=0,this.pull(this.pullOptions()),!0}catch(i){if(i.message===`stream not found`){if(t++,this.notify(h.StreamNotFound,t),!this.refilling||this.abortOnMissingResource)return this.stop(i),!1}else if(i.message===`consumer not found`){if(e++,this.notify(h.ConsumerNotFound,e),this.resetHandler)try{this.resetHandler()}catch{}if(!this.refilling||this.abortOnMissingResource)return this.stop(i),!1;if(this.forOrderedConsumer)return!1}else e=0,t=0;this.inBackOff=!0;let o=n.backoff(r),s=(0,a.delay)(o);yield Promise.race([s,this.consumer.api.nc.closed()]),s.cancel(),r++}}})}pull(e){this.pending.bytes+=e.max_bytes??0,this.pending.msgs+=e.batch??0,this.pending.requests++;let t=this.consumer.api.nc;this._push(()=>{t.publish(`${this.consumer.api.prefix}.CONSUMER.MSG.NEXT.${this.consumer.stream}.${this.consumer.name}`,this.consumer.api.jc.encode(e),{reply:this.inbox}),this.notify(g.Next,e)})}pullOptions(){return{batch:this.opts.max_messages-this.pending.msgs,max_bytes:this.opts.max_bytes-this.pending.bytes,idle_heartbeat:(0,a.nanos)(this.opts.idle_heartbeat),expires:(0,a.nanos)(this.opts.expires)}}parseDiscard(e){let t={msgsLeft:0,bytesLeft:0},n=e?.get(p.JsHeaders.PendingMessagesHdr);n&&(t.msgsLeft=parseInt(n));let r=e?.get(p.JsHeaders.PendingBytesHdr);return r&&(t.bytesLeft=parseInt(r)),t}trackTimeout(e){this.timeout=e}close(){return this.stop(),this.iterClosed}closed(){return this.iterClosed}clearTimers(){var e,t;(e=this.monitor)==null||e.cancel(),this.monitor=null,(t=this.timeout)==null||t.cancel(),this.timeout=null}setCleanupHandler(e){this.cleanupHandler=e}stop(e){var t,n;this.done||((t=this.sub)==null||t.unsubscribe(),this.clearTimers(),(n=this.statusIterator)==null||n.stop(),this._push(()=>{super.stop(e),this.listeners.forEach(e=>{e.stop()})}))}parseOptions(e,t=!1){let n=e||{};if(n.max_messages=n.max_messages||0,n.max_bytes=n.max_bytes||0,n.max_messages!==0&&n.max_bytes!==0)throw Error(`only specify one of max_messages or max_bytes`);if(n.max_messages===0&&(n.max_messages=100),n.expires=n.expires||3e4,n.expires<1e3)throw Error(`expires should be at least 1000ms`);if(n.idle_heartbeat=n.idle_heartbeat||n.expires/2,n.idle_heartbeat=n.idle_heartbeat>3e4?3e4:n.idle_heartbeat,t){let e=Math.round(n.max_messages*.75)||1;n.threshold_messages=n.threshold_messages||e;let t=Math.round(n.max_bytes*.75)||1;n.threshold_bytes=n.threshold_bytes||t}return n}status(){let e=new c.QueuedIteratorImpl;return this.listeners.push(e),Promise.resolve(e)}};e.PullConsumerMessagesImpl=_;var v=class extends c.QueuedIteratorImpl{constructor(){super(),this.listeners=[]}setSource(e){this.src&&(this.src.resetHandler=void 0,this.src.setCleanupHandler(),this.src.stop()),this.src=e,this.src.setCleanupHandler(e=>{this.stop(e||void 0)}),r(this,void 0,void 0,function*(){var e,t,n,r;let a=yield this.src.status();try{for(var o=!0,s=i(a),c;c=yield s.next(),e=c.done,!e;o=!0){r=c.value,o=!1;let e=r;this.notify(e.type,e.data)}}catch(e){t={error:e}}finally{try{!o&&!e&&(n=s.return)&&(yield n.call(s))}finally{if(t)throw t.error}}}).catch(()=>{})}notify(e,t){this.listeners.length>0&&this.listeners.forEach(n=>{n.done||n.push({type:e,data:t})})}stop(e){var t;this.done||((t=this.src)==null||t.stop(e),super.stop(e),this.listeners.forEach(e=>{e.stop()}))}close(){return this.stop(),this.iterClosed}closed(){return this.iterClosed}status(){let e=new c.QueuedIteratorImpl;return this.listeners.push(e),Promise.resolve(e)}};e.OrderedConsumerMessages=v;var y=class{constructor(e,t){this.api=e,this._info=t,this.stream=t.stream_name,this.name=t.name}consume(e={max_messages:100,expires:3e4}){return Promise.resolve(new _(this,e,!0))}fetch(e={max_messages:100,expires:3e4}){let t=new _(this,e,!1),n=Math.round(t.opts.expires*1.05),r=(0,a.timeout)(n);return t.closed().catch(()=>{}).finally(()=>{r.cancel()}),r.catch(()=>{t.close().catch()}),t.trackTimeout(r),Promise.resolve(t)}next(e={expires:3e4}){let t=(0,a.deferred)(),n=e;n.max_messages=1;let o=new _(this,n,!1),s=Math.round(o.opts.expires*1.05);s>=6e4&&r(this,void 0,void 0,function*(){var e,n,r,a;try{for(var s=!0,c=i(yield o.status()),l;l=yield c.next(),e=l.done,!e;s=!0){a=l.value,s=!1;let e=a;if(e.type===h.HeartbeatsMissed&&e.data>=2){t.reject(/* @__PURE__ */ Error(`consumer missed heartbeats`));break}}}catch(e){n={error:e}}finally{try{!s&&!e&&(r=c.return)&&(yield r.call(c))}finally{if(n)throw n.error}}}).catch(),r(this,void 0,void 0,function*(){var e,n,r,a;try{for(var s=!0,c=i(o),l;l=yield c.next(),e=l.done,!e;s=!0){a=l.value,s=!1;let e=a;t.resolve(e);break}}catch(e){n={error:e}}finally{try{!s&&!e&&(r=c.return)&&(yield r.call(c))}finally{if(n)throw n.error}}}).catch(()=>{});let c=(0,a.timeout)(s);return o.closed().then(e=>{e?t.reject(e):t.resolve(null)}).catch(e=>{t.reject(e)}).finally(()=>{c.cancel()}),c.catch(e=>{t.resolve(null),o.close().catch()}),o.trackTimeout(c),t}delete(){let{stream_name:e,name:t}=this._info;return this.api.delete(e,t)}info(e=!1){if(e)return Promise.resolve(this._info);let{stream_name:t,name:n}=this._info;return this.api.info(t,n).then(e=>(this._info=e,this._info))}};e.PullConsumerImpl=y,e.OrderedPullConsumerImpl=class{constructor(e,t,n={}){this.api=e,this.stream=t,this.cursor={stream_seq:1,deliver_seq:0},this.namePrefix=o.nuid.next(),typeof n.name_prefix==`string`&&((0,s.minValidation)(`name_prefix`,n.name_prefix),this.namePrefix=n.name_prefix+this.namePrefix),this.serial=0,this.currentConsumer=null,this.userCallback=null,this.iter=null,this.type=m.Unset,this.consumerOpts=n,this.maxInitialReset=30,this.startSeq=this.consumerOpts.opt_start_seq||0,this.cursor.stream_seq=this.startSeq>0?this.startSeq-1:0}getConsumerOpts(e){this.serial++;let t=`${this.namePrefix}_${this.serial}`;e=e===0?1:e;let n={name:t,deliver_policy:f.DeliverPolicy.StartSequence,opt_start_seq:e,ack_policy:f.AckPolicy.None,inactive_threshold:(0,a.nanos)(3e5),num_replicas:1};return this.consumerOpts.headers_only===!0&&(n.headers_only=!0),Array.isArray(this.consumerOpts.filterSubjects)&&(n.filter_subjects=this.consumerOpts.filterSubjects),typeof this.consumerOpts.filterSubjects==`string`&&(n.filter_subject=this.consumerOpts.filterSubjects),this.consumerOpts.replay_policy&&(n.replay_policy=this.consumerOpts.replay_policy),e===this.startSeq+1&&(n.deliver_policy=this.consumerOpts.deliver_policy||f.DeliverPolicy.StartSequence,(this.consumerOpts.deliver_policy===f.DeliverPolicy.LastPerSubject||this.consumerOpts.deliver_policy===f.DeliverPolicy.New||this.consumerOpts.deliver_policy===f.DeliverPolicy.Last)&&(delete n.opt_start_seq,n.deliver_policy=this.consumerOpts.deliver_policy),n.deliver_policy===f.DeliverPolicy.LastPerSubject&&n.filter_subjects===void 0&&n.filter_subject===void 0&&(n.filter_subject=`>`),this.consumerOpts.opt_start_time&&(delete n.opt_start_seq,n.deliver_policy=f.DeliverPolicy.StartTime,n.opt_start_time=this.consumerOpts.opt_start_time),this.consumerOpts.inactive_threshold&&(n.inactive_threshold=(0,a.nanos)(this.consumerOpts.inactive_threshold))),n}resetConsumer(){return r(this,arguments,void 0,function*(e=0){var t,n,r,i;o.nuid.next();let s=this.serial===0;(t=this.consumer)==null||t.delete().catch(()=>{}),e=e===0?1:e,this.cursor.deliver_seq=0;let c=this.getConsumerOpts(e);c.max_deliver=1,c.mem_storage=!0;let l=(0,a.backoff)([this.opts?.expires||3e4]),u;for(let e=0;;e++)try{u=yield this.api.add(this.stream,c),(n=this.iter)==null||n.notify(h.OrderedConsumerRecreated,u.name);break}catch(t){if(t.message===`stream not found`&&((r=this.iter)==null||r.notify(h.StreamNotFound,e),this.type===m.Fetch||this.opts.abort_on_missing_resource===!0))return(i=this.iter)==null||i.stop(t),Promise.reject(t);if(s&&e>=this.maxInitialReset)throw t;yield(0,a.delay)(l.backoff(e+1))}return u})}internalHandler(e){return t=>{var n;if(this.serial!==e)return;let r=t.info.deliverySequence;r===this.cursor.deliver_seq+1?(this.cursor.deliver_seq=r,this.cursor.stream_seq=t.info.streamSequence,this.userCallback?this.userCallback(t):(n=this.iter)==null||n.push(t)):this.notifyOrderedResetAndReset()}}reset(){return r(this,arguments,void 0,function*(e={max_messages:100,expires:3e4},t){var n;t||={};let r=t.fromFetch||!1,i=t.orderedReset||!1;if(this.type===m.Fetch&&i){(n=this.iter)==null||n.src.stop(),yield this.iter?.closed(),this.currentConsumer=null;return}(this.currentConsumer===null||i)&&(this.currentConsumer=yield this.resetConsumer(this.cursor.stream_seq+1)),(this.iter===null||r)&&(this.iter=new v),this.consumer=new y(this.api,this.currentConsumer);let a=e;a.callback=this.internalHandler(this.serial);let o=null;this.type===m.Fetch&&r?o=yield this.consumer.fetch(e):this.type===m.Consume&&(o=yield this.consumer.consume(e));let s=o;s.forOrderedConsumer=!0,s.resetHandler=()=>{this.notifyOrderedResetAndReset()},this.iter.setSource(s)})}notifyOrderedResetAndReset(){var e;(e=this.iter)==null||e.notify(g.Reset,``),this.reset(this.opts,{orderedReset:!0})}consume(){return r(this,arguments,void 0,function*(e={max_messages:100,expires:3e4}){if(e.bind)return Promise.reject(/* @__PURE__ */ Error(`bind is not supported`));if(this.type===m.Fetch)return Promise.reject(/* @__PURE__ */ Error(`ordered consumer initialized as fetch`));if(this.type===m.Consume)return Promise.reject(/* @__PURE__ */ Error(`ordered consumer doesn't support concurrent consume`));let{callback:t}=e;return t&&(this.userCallback=t),this.type=m.Consume,this.opts=e,yield this.reset(e),this.iter})}fetch(){return r(this,arguments,void 0,function*(e={max_messages:100,expires:3e4}){if(e.bind)return Promise.reject(/* @__PURE__ */ Error(`bind is not supported`));if(this.type===m.Consume)return Promise.reject(/* @__PURE__ */ Error(`ordered consumer already initialized as consume`));if(this.iter?.done===!1)return Promise.reject(/* @__PURE__ */ Error(`ordered consumer doesn't support concurrent fetch`));let{callback:t}=e;return t&&(this.userCallback=t),this.type=m.Fetch,this.opts=e,yield this.reset(e,{fromFetch:!0}),this.iter})}next(){return r(this,arguments,void 0,function*(e={expires:3e4}){let t=e;if(t.bind)return Promise.reject(/* @__PURE__ */ Error(`bind is not supported`));t.max_messages=1;let n=(0,a.deferred)();return t.callback=e=>{this.userCallback=null,n.resolve(e)},(yield this.fetch(t)).iterClosed.then(e=>{e&&n.reject(e),n.resolve(null)}).catch(e=>{n.reject(e)}),n})}delete(){return this.currentConsumer?this.api.delete(this.stream,this.currentConsumer.name).then(e=>Promise.resolve(e)).catch(e=>Promise.reject(e)).finally(()=>{this.currentConsumer=null}):Promise.resolve(!1)}info(e){return r(this,void 0,void 0,function*(){return this.currentConsumer==null?(this.currentConsumer=yield this.resetConsumer(this.startSeq),Promise.resolve(this.currentConsumer)):e&&this.currentConsumer?Promise.resolve(this.currentConsumer):this.api.info(this.stream,this.currentConsumer.name)})}}})),gp=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.StreamsImpl=e.StoredMsgImpl=e.StreamAPIImpl=e.StreamImpl=e.ConsumersImpl=void 0,e.convertStreamSourceDomain=_;let i=Zf(),a=ep(),o=tp(),s=$f(),c=Df(),l=mp(),u=dp(),d=Of(),f=yf(),p=Pf(),m=rp(),h=hp(),g=ip();function _(e){if(e===void 0)return;let{domain:t}=e;if(t===void 0)return e;let n=Object.assign({},e);if(delete n.domain,t===``)return n;if(n.external)throw Error(`domain and external are both set`);return n.external={api:`$JS.${t}.API`},n}var v=class{constructor(e){this.api=e,this.notified=!1}checkVersion(){let e=this.api.nc.features.get(p.Feature.JS_SIMPLIFICATION);return e.ok?Promise.resolve():Promise.reject(/* @__PURE__ */ Error(`consumers framework is only supported on servers ${e.min} or better`))}getPullConsumerFor(e){if(e.config.deliver_subject!==void 0)throw Error(`push consumer not supported`);return new h.PullConsumerImpl(this.api,e)}get(e){return r(this,arguments,void 0,function*(e,t={}){return typeof t==`object`?this.ordered(e,t):(yield this.checkVersion(),this.api.info(e,t).then(e=>e.config.deliver_subject===void 0?new h.PullConsumerImpl(this.api,e):Promise.reject(/* @__PURE__ */ Error(`push consumer not supported`))).catch(e=>Promise.reject(e)))})}ordered(e,t){return r(this,void 0,void 0,function*(){yield this.checkVersion();let n=this.api;return new b(n.nc,n.opts).info(e).then(n=>Promise.resolve(new h.OrderedPullConsumerImpl(this.api,e,t))).catch(e=>Promise.reject(e))})}};e.ConsumersImpl=v;var y=class e{constructor(e,t){this.api=e,this._info=t}get name(){return this._info.config.name}alternates(){return this.info().then(e=>e.alternates?e.alternates:[])}best(){return r(this,void 0,void 0,function*(){if(yield this.info(),this._info.alternates){let t=yield this.api.info(this._info.alternates[0].name);return new e(this.api,t)}return this})}info(e=!1,t){return e?Promise.resolve(this._info):this.api.info(this.name,t).then(e=>(this._info=e,this._info))}getConsumerFromInfo(e){return new v(new g.ConsumerAPIImpl(this.api.nc,this.api.opts)).getPullConsumerFor(e)}getConsumer(e){return new v(new g.ConsumerAPIImpl(this.api.nc,this.api.opts)).get(this.name,e)}getMessage(e){return this.api.getMessage(this.name,e)}deleteMessage(e,t){return this.api.deleteMessage(this.name,e,t)}};e.StreamImpl=y;var b=class extends a.BaseApiClient{constructor(e,t){super(e,t)}checkStreamConfigVersions(e){let t=this.nc;if(e.metadata){let{min:e,ok:n}=t.features.get(p.Feature.JS_STREAM_CONSUMER_METADATA);if(!n)throw Error(`stream 'metadata' requires server ${e}`)}if(e.first_seq){let{min:e,ok:n}=t.features.get(p.Feature.JS_STREAM_FIRST_SEQ);if(!n)throw Error(`stream 'first_seq' requires server ${e}`)}if(e.subject_transform){let{min:e,ok:n}=t.features.get(p.Feature.JS_STREAM_SUBJECT_TRANSFORM);if(!n)throw Error(`stream 'subject_transform' requires server ${e}`)}if(e.compression){let{min:e,ok:n}=t.features.get(p.Feature.JS_STREAM_COMPRESSION);if(!n)throw Error(`stream 'compression' requires server ${e}`)}if(e.consumer_limits){let{min:e,ok:n}=t.features.get(p.Feature.JS_DEFAULT_CONSUMER_LIMITS);if(!n)throw Error(`stream 'consumer_limits' requires server ${e}`)}function n(e,n){if((n?.subject_transforms?.length||0)>0){let{min:n,ok:r}=t.features.get(p.Feature.JS_STREAM_SOURCE_SUBJECT_TRANSFORM);if(!r)throw Error(`${e} 'subject_transforms' requires server ${n}`)}}e.sources&&e.sources.forEach(e=>{n(`stream sources`,e)}),e.mirror&&n(`stream mirror`,e.mirror)}add(){return r(this,arguments,void 0,function*(e={}){this.checkStreamConfigVersions(e),(0,s.validateStreamName)(e.name),e.mirror=_(e.mirror),e.sources=e.sources?.map(_);let t=yield this._request(`${this.prefix}.STREAM.CREATE.${e.name}`,e);return this._fixInfo(t),t})}delete(e){return r(this,void 0,void 0,function*(){return(0,s.validateStreamName)(e),(yield this._request(`${this.prefix}.STREAM.DELETE.${e}`)).success})}update(e){return r(this,arguments,void 0,function*(e,t={}){if(typeof e==`object`){let n=e;e=n.name,t=n,console.trace(`\x1B[33m >> streams.update(config: StreamConfig) api changed to streams.update(name: string, config: StreamUpdateConfig) - this shim will be removed - update your code.  \x1B[0m`)}this.checkStreamConfigVersions(t),(0,s.validateStreamName)(e);let n=yield this.info(e),r=Object.assign(n.config,t);r.mirror=_(r.mirror),r.sources=r.sources?.map(_);let i=yield this._request(`${this.prefix}.STREAM.UPDATE.${e}`,r);return this._fixInfo(i),i})}info(e,t){return r(this,void 0,void 0,function*(){(0,s.validateStreamName)(e);let n=`${this.prefix}.STREAM.INFO.${e}`,r=yield this._request(n,t),{total:i,limit:a}=r,o=r.state.subjects?Object.getOwnPropertyNames(r.state.subjects).length:1;if(i&&i>o){let e=[r],s=t||{},c=0;for(;i>o;){c++,s.offset=a*c;let t=yield this._request(n,s);i=t.total,e.push(t);let r=Object.getOwnPropertyNames(t.state.subjects).length;if(o+=r,r<a)break}let l={};for(let t=0;t<e.length;t++)r=e[t],r.state.subjects&&(l=Object.assign(l,r.state.subjects));r.offset=0,r.total=0,r.limit=0,r.state.subjects=l}return this._fixInfo(r),r})}list(e=``){let t=e?.length?{subject:e}:{},n=e=>{let t=e;return t.streams.forEach(e=>{this._fixInfo(e)}),t.streams},r=`${this.prefix}.STREAM.LIST`;return new o.ListerImpl(r,n,this,t)}_fixInfo(e){e.config.sealed=e.config.sealed||!1,e.config.deny_delete=e.config.deny_delete||!1,e.config.deny_purge=e.config.deny_purge||!1,e.config.allow_rollup_hdrs=e.config.allow_rollup_hdrs||!1}purge(e,t){return r(this,void 0,void 0,function*(){if(t){let{keep:e,seq:n}=t;if(typeof e==`number`&&typeof n==`number`)throw Error(`can specify one of keep or seq`)}return(0,s.validateStreamName)(e),yield this._request(`${this.prefix}.STREAM.PURGE.${e}`,t)})}deleteMessage(e,t){return r(this,arguments,void 0,function*(e,t,n=!0){(0,s.validateStreamName)(e);let r={seq:t};return n||(r.no_erase=!0),(yield this._request(`${this.prefix}.STREAM.MSG.DELETE.${e}`,r)).success})}getMessage(e,t){return r(this,void 0,void 0,function*(){return(0,s.validateStreamName)(e),new x(yield this._request(`${this.prefix}.STREAM.MSG.GET.${e}`,t))})}find(e){return this.findStream(e)}listKvs(){let e=e=>{let t=e.streams.filter(e=>e.config.name.startsWith(m.kvPrefix));t.forEach(e=>{this._fixInfo(e)});let n=``;return t.length&&(n=this.nc.info?.cluster??``),t.map(e=>new l.KvStatusImpl(e,n))},t=`${this.prefix}.STREAM.LIST`;return new o.ListerImpl(t,e,this)}listObjectStores(){let e=e=>{let t=e.streams.filter(e=>e.config.name.startsWith(u.osPrefix));return t.forEach(e=>{this._fixInfo(e)}),t.map(e=>new u.ObjectStoreStatusImpl(e))},t=`${this.prefix}.STREAM.LIST`;return new o.ListerImpl(t,e,this)}names(e=``){let t=e?.length?{subject:e}:{},n=e=>e.streams,r=`${this.prefix}.STREAM.NAMES`;return new o.ListerImpl(r,n,this,t)}get(e){return r(this,void 0,void 0,function*(){let t=yield this.info(e);return Promise.resolve(new y(this,t))})}};e.StreamAPIImpl=b;var x=class{constructor(e){this.smr=e}get subject(){return this.smr.message.subject}get seq(){return this.smr.message.seq}get timestamp(){return this.smr.message.time}get time(){return new Date(Date.parse(this.timestamp))}get data(){return this.smr.message.data?this._parse(this.smr.message.data):i.Empty}get header(){if(!this._header){if(this.smr.message.hdrs){let e=this._parse(this.smr.message.hdrs);this._header=c.MsgHdrsImpl.decode(e)}else this._header=(0,c.headers)()}return this._header}_parse(e){let t=atob(e),n=t.length,r=new Uint8Array(n);for(let e=0;e<n;e++)r[e]=t.charCodeAt(e);return r}json(e){return(0,d.JSONCodec)(e).decode(this.data)}string(){return f.TD.decode(this.data)}};e.StoredMsgImpl=x,e.StreamsImpl=class{constructor(e){this.api=e}get(e){return this.api.info(e).then(e=>new y(this.api,e))}}})),_p=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.JetStreamManagerImpl=e.DirectMsgImpl=e.DirectStreamAPIImpl=void 0;let a=ep(),o=gp(),s=ip(),c=Ef(),l=rp(),u=$(),d=$f(),f=yf(),p=Of();var m=class extends a.BaseApiClient{constructor(e,t){super(e,t)}getMessage(e,t){return r(this,void 0,void 0,function*(){(0,d.validateStreamName)(e);let n=t,{last_by_subj:r}=n;r&&(n=null);let i=n?this.jc.encode(n):f.Empty,a=this.opts.apiPrefix||`$JS.API`,o=r?`${a}.DIRECT.GET.${e}.${r}`:`${a}.DIRECT.GET.${e}`,s=yield this.nc.request(o,i,{timeout:this.timeout}),c=(0,d.checkJsError)(s);if(c)return Promise.reject(c);let l=new h(s);return Promise.resolve(l)})}getBatch(e,t){return r(this,void 0,void 0,function*(){(0,d.validateStreamName)(e);let n=`${this.opts.apiPrefix||`$JS.API`}.DIRECT.GET.${e}`;if(!Array.isArray(t.multi_last)||t.multi_last.length===0)return Promise.reject(`multi_last is required`);let a=JSON.stringify(t,(e,t)=>e===`up_to_time`&&t instanceof Date?t.toISOString():t),o=new c.QueuedIteratorImpl,s=yield this.nc.requestMany(n,a,{strategy:u.RequestStrategy.SentinelMsg});return r(this,void 0,void 0,function*(){var e,t,n,r;let a=!1,c=!1,l;try{for(var u=!0,d=i(s),f;f=yield d.next(),e=f.done,!e;u=!0){r=f.value,u=!1;let e=r;if(!a){a=!0;let t=e.headers?.code||0;if(t!==0&&t<200||t>299){l=e.headers?.description.toLowerCase();break}if(e.headers?.get(`Nats-Num-Pending`)===``){c=!0;break}}if(e.data.length===0)break;o.push(new h(e))}}catch(e){t={error:e}}finally{try{!u&&!e&&(n=d.return)&&(yield n.call(d))}finally{if(t)throw t.error}}o.push(()=>{if(c)throw Error(`batch direct get not supported by the server`);if(l)throw Error(`bad request: ${l}`);o.stop()})}),Promise.resolve(o)})}};e.DirectStreamAPIImpl=m;var h=class{constructor(e){if(!e.headers)throw Error(`headers expected`);this.data=e.data,this.header=e.headers}get subject(){return this.header.last(l.DirectMsgHeaders.Subject)}get seq(){let e=this.header.last(l.DirectMsgHeaders.Sequence);return typeof e==`string`?parseInt(e):0}get time(){return new Date(Date.parse(this.timestamp))}get timestamp(){return this.header.last(l.DirectMsgHeaders.TimeStamp)}get stream(){return this.header.last(l.DirectMsgHeaders.Stream)}json(e){return(0,p.JSONCodec)(e).decode(this.data)}string(){return f.TD.decode(this.data)}};e.DirectMsgImpl=h,e.JetStreamManagerImpl=class extends a.BaseApiClient{constructor(e,t){super(e,t),this.streams=new o.StreamAPIImpl(e,t),this.consumers=new s.ConsumerAPIImpl(e,t),this.direct=new m(e,t)}getAccountInfo(){return r(this,void 0,void 0,function*(){return yield this._request(`${this.prefix}.INFO`)})}jetstream(){return this.nc.jetstream(this.getOptions())}advisories(){let e=new c.QueuedIteratorImpl;return this.nc.subscribe(`$JS.EVENT.ADVISORY.>`,{callback:(t,n)=>{if(t)throw t;try{let t=this.parseJsResponse(n),r=t.type.split(`.`),i=r[r.length-1];e.push({kind:i,data:t})}catch(t){e.stop(t)}}}),e}}})),vp=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.ServiceImpl=e.ServiceGroupImpl=e.ServiceMsgImpl=e.ServiceApiPrefix=void 0;let i=xf(),a=Df(),o=Of(),s=bf(),c=Ef(),l=$f(),u=Pf(),d=yf(),f=$();e.ServiceApiPrefix=`$SRV`;var p=class{constructor(e){this.msg=e}get data(){return this.msg.data}get sid(){return this.msg.sid}get subject(){return this.msg.subject}get reply(){return this.msg.reply||``}get headers(){return this.msg.headers}respond(e,t){return this.msg.respond(e,t)}respondError(e,t,n,r){var i,o;return r||={},r.headers=r.headers||(0,a.headers)(),(i=r.headers)==null||i.set(f.ServiceErrorCodeHeader,`${e}`),(o=r.headers)==null||o.set(f.ServiceErrorHeader,t),this.msg.respond(n,r)}json(e){return this.msg.json(e)}string(){return this.msg.string()}};e.ServiceMsgImpl=p;var m=class e{constructor(t,n=``,r=``){n!==``&&g(`service group`,n);let i=``;if(t instanceof _)this.srv=t,i=``;else if(t instanceof e){let e=t;this.srv=e.srv,r===``&&e.queue!==``&&(r=e.queue),i=e.subject}else throw Error(`unknown ServiceGroup type`);this.subject=this.calcSubject(i,n),this.queue=r}calcSubject(e,t=``){return t===``?e:e===``?t:`${e}.${t}`}addEndpoint(e=``,t){t||={subject:e};let n=typeof t==`function`?{handler:t,subject:e}:t;(0,l.validateName)(`endpoint`,e);let{subject:r,handler:i,metadata:a,queue:o}=n;r||=e,o||=this.queue,h(`endpoint subject`,r),r=this.calcSubject(this.subject,r);let s={name:e,subject:r,queue:o,handler:i,metadata:a};return this.srv._addEndpoint(s)}addGroup(t=``,n=``){return new e(this,t,n)}};e.ServiceGroupImpl=m;function h(e,t){if(t===``)throw Error(`${e} cannot be empty`);if(t.indexOf(` `)!==-1)throw Error(`${e} cannot contain spaces: '${t}'`);let n=t.split(`.`);n.forEach((r,i)=>{if(r===`>`&&i!==n.length-1)throw Error(`${e} cannot have internal '>': '${t}'`)})}function g(e,t){if(t.indexOf(` `)!==-1)throw Error(`${e} cannot contain spaces: '${t}'`);t.split(`.`).forEach(n=>{if(n===`>`)throw Error(`${e} name cannot contain internal '>': '${t}'`)})}var _=class t{static controlSubject(t,n=``,r=``,i){let a=i??e.ServiceApiPrefix;return n===``&&r===``?`${a}.${t}`:((0,l.validateName)(`control subject name`,n),r===``?`${a}.${t}.${n}`:((0,l.validateName)(`control subject id`,r),`${a}.${t}.${n}.${r}`))}constructor(e,t={name:``,version:``}){this.nc=e,this.config=Object.assign({},t),this.config.queue||(this.config.queue=`q`),(0,l.validateName)(`name`,this.config.name),(0,l.validateName)(`queue`,this.config.queue),(0,u.parseSemVer)(this.config.version),this._id=s.nuid.next(),this.internal=[],this._done=(0,i.deferred)(),this._stopped=!1,this.handlers=[],this.started=(/* @__PURE__ */ new Date()).toISOString(),this.reset(),this.nc.closed().then(()=>{this.close().catch()}).catch(e=>{this.close(e).catch()})}get subjects(){return this.handlers.filter(e=>e.internal===!1).map(e=>e.subject)}get id(){return this._id}get name(){return this.config.name}get description(){return this.config.description??``}get version(){return this.config.version}get metadata(){return this.config.metadata}errorToHeader(e){let t=(0,a.headers)();if(e instanceof f.ServiceError){let n=e;t.set(f.ServiceErrorHeader,n.message),t.set(f.ServiceErrorCodeHeader,`${n.code}`)}else t.set(f.ServiceErrorHeader,e.message),t.set(f.ServiceErrorCodeHeader,`500`);return t}setupHandler(e,t=!1){let n=t?``:e.queue?e.queue:this.config.queue,{name:r,subject:i,handler:a}=e,o=e;o.internal=t,t&&this.internal.push(o),o.stats=new v(r,i,n),o.queue=n;let s=a?(e,t)=>{if(e){this.close(e);return}let n=Date.now();try{a(e,new p(t))}catch(e){o.stats.countError(e),t?.respond(d.Empty,{headers:this.errorToHeader(e)})}finally{o.stats.countLatency(n)}}:void 0;return o.sub=this.nc.subscribe(i,{callback:s,queue:n}),o.sub.closed.then(()=>{this._stopped||this.close(/* @__PURE__ */ Error(`required subscription ${e.subject} stopped`)).catch()}).catch(t=>{if(!this._stopped){let n=/* @__PURE__ */ Error(`required subscription ${e.subject} errored: ${t.message}`);n.stack=t.stack,this.close(n).catch()}}),o}info(){return{type:f.ServiceResponseType.INFO,name:this.name,id:this.id,version:this.version,description:this.description,metadata:this.metadata,endpoints:this.endpoints()}}endpoints(){return this.handlers.map(e=>{let{subject:t,metadata:n,name:r,queue:i}=e;return{subject:t,metadata:n,name:r,queue_group:i}})}stats(){return r(this,void 0,void 0,function*(){let e=[];for(let t of this.handlers){if(typeof this.config.statsHandler==`function`)try{t.stats.data=yield this.config.statsHandler(t)}catch(e){t.stats.countError(e)}e.push(t.stats.stats(t.qi))}return{type:f.ServiceResponseType.STATS,name:this.name,id:this.id,version:this.version,started:this.started,metadata:this.metadata,endpoints:e}})}addInternalHandler(e,t){let n=`${e}`.toUpperCase();this._doAddInternalHandler(`${n}-all`,e,t),this._doAddInternalHandler(`${n}-kind`,e,t,this.name),this._doAddInternalHandler(`${n}`,e,t,this.name,this.id)}_doAddInternalHandler(e,n,r,i=``,a=``){let o={};o.name=e,o.subject=t.controlSubject(n,i,a),o.handler=r,this.setupHandler(o,!0)}start(){let e=(0,o.JSONCodec)(),t=(t,n)=>t?(this.close(t),Promise.reject(t)):this.stats().then(t=>(n?.respond(e.encode(t)),Promise.resolve())),n=(t,n)=>t?(this.close(t),Promise.reject(t)):(n?.respond(e.encode(this.info())),Promise.resolve()),r=e.encode(this.ping());return this.addInternalHandler(f.ServiceVerb.PING,(e,t)=>e?(this.close(e).then().catch(),Promise.reject(e)):(t.respond(r),Promise.resolve())),this.addInternalHandler(f.ServiceVerb.STATS,t),this.addInternalHandler(f.ServiceVerb.INFO,n),this.handlers.forEach(e=>{let{subject:t}=e;typeof t==`string`&&e.handler!==null&&this.setupHandler(e)}),Promise.resolve(this)}close(e){if(this._stopped)return this._done;this._stopped=!0;let t=[];return this.nc.isClosed()||(t=this.handlers.concat(this.internal).map(e=>e.sub.drain())),Promise.allSettled(t).then(()=>{this._done.resolve(e||null)}),this._done}get stopped(){return this._done}get isStopped(){return this._stopped}stop(e){return this.close(e)}ping(){return{type:f.ServiceResponseType.PING,name:this.name,id:this.id,version:this.version,metadata:this.metadata}}reset(){if(this.started=(/* @__PURE__ */ new Date()).toISOString(),this.handlers)for(let e of this.handlers)e.stats.reset(e.qi)}addGroup(e,t){return new m(this,e,t)}addEndpoint(e,t){return new m(this).addEndpoint(e,t)}_addEndpoint(e){let t=new c.QueuedIteratorImpl;t.noIterator=typeof e.handler==`function`,t.noIterator||(e.handler=(e,n)=>{e?this.stop(e).catch():t.push(new p(n))},t.iterClosed.then(()=>{this.close().catch()}));let n=this.setupHandler(e,!1);return n.qi=t,this.handlers.push(n),t}};e.ServiceImpl=_;var v=class{constructor(e,t,n=``){this.name=e,this.subject=t,this.average_processing_time=0,this.num_errors=0,this.num_requests=0,this.processing_time=0,this.queue=n}reset(e){this.num_requests=0,this.processing_time=0,this.average_processing_time=0,this.num_errors=0,this.last_error=void 0,this.data=void 0;let t=e;t&&(t.time=0,t.processed=0)}countLatency(e){this.num_requests++,this.processing_time+=(0,i.nanos)(Date.now()-e),this.average_processing_time=Math.round(this.processing_time/this.num_requests)}countError(e){this.num_errors++,this.last_error=e.message}_stats(){let{name:e,subject:t,average_processing_time:n,num_errors:r,num_requests:i,processing_time:a,last_error:o,data:s,queue:c}=this;return{name:e,subject:t,average_processing_time:n,num_errors:r,num_requests:i,processing_time:a,last_error:o,data:s,queue_group:c}}stats(e){let t=e;return t?.noIterator===!1&&(this.processing_time=(0,i.nanos)(t.time),this.num_requests=t.processed,this.average_processing_time=this.processing_time>0&&this.num_requests>0?this.processing_time/this.num_requests:0),this._stats()}}})),yp=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.ServiceClientImpl=void 0;let a=yf(),o=Of(),s=Ef(),c=$(),l=vp(),u=$();e.ServiceClientImpl=class{constructor(e,t={strategy:u.RequestStrategy.JitterTimer,maxWait:2e3},n){this.nc=e,this.prefix=n,this.opts=t}ping(e=``,t=``){return this.q(c.ServiceVerb.PING,e,t)}stats(e=``,t=``){return this.q(c.ServiceVerb.STATS,e,t)}info(e=``,t=``){return this.q(c.ServiceVerb.INFO,e,t)}q(e){return r(this,arguments,void 0,function*(e,t=``,n=``){let c=new s.QueuedIteratorImpl,u=(0,o.JSONCodec)(),d=l.ServiceImpl.controlSubject(e,t,n,this.prefix),f=yield this.nc.requestMany(d,a.Empty,this.opts);return r(this,void 0,void 0,function*(){var e,t,n,r;try{for(var a=!0,o=i(f),s;s=yield o.next(),e=s.done,!e;a=!0){r=s.value,a=!1;let e=r;try{let t=u.decode(e.data);c.push(t)}catch(e){c.push(()=>{c.stop(e)})}}}catch(e){t={error:e}}finally{try{!a&&!e&&(n=o.return)&&(yield n.call(o))}finally{if(t)throw t.error}}c.push(()=>{c.stop()})}).catch(e=>{c.stop(e)}),c})}}})),bp=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.ServicesFactory=e.NatsConnectionImpl=void 0;let a=xf(),o=Xf(),s=yf(),c=Zf(),l=Pf(),u=Yf(),d=Ef(),f=Qf(),p=kf(),m=_p(),h=pp(),g=vp(),_=yp(),v=$();e.NatsConnectionImpl=class e{constructor(e){this.draining=!1,this.options=(0,u.parseOptions)(e),this.listeners=[]}static connect(t={}){return new Promise((n,a)=>{let s=new e(t);o.ProtocolHandler.connect(s.options,s).then(e=>{s.protocol=e,(function(){return r(this,void 0,void 0,function*(){var t,n,r,a;try{for(var o=!0,c=i(e.status()),l;l=yield c.next(),t=l.done,!t;o=!0){a=l.value,o=!1;let e=a;s.listeners.forEach(t=>{t.push(e)})}}catch(e){n={error:e}}finally{try{!o&&!t&&(r=c.return)&&(yield r.call(c))}finally{if(n)throw n.error}}})})(),n(s)}).catch(e=>{a(e)})})}closed(){return this.protocol.closed}close(){return r(this,void 0,void 0,function*(){yield this.protocol.close()})}_check(e,t,n){if(this.isClosed())throw c.NatsError.errorForCode(v.ErrorCode.ConnectionClosed);if(t&&this.isDraining()||n&&this.protocol.noMorePublishing)throw c.NatsError.errorForCode(v.ErrorCode.ConnectionDraining);if(e||=``,e.length===0)throw c.NatsError.errorForCode(v.ErrorCode.BadSubject)}publish(e,t,n){this._check(e,!1,!0),this.protocol.publish(e,t,n)}publishMessage(e){return this.publish(e.subject,e.data,{reply:e.reply,headers:e.headers})}respondMessage(e){return e.reply?(this.publish(e.reply,e.data,{reply:e.reply,headers:e.headers}),!0):!1}subscribe(e,t={}){this._check(e,!0,!1);let n=new o.SubscriptionImpl(this.protocol,e,t);return this.protocol.subscribe(n),n}_resub(e,t,n){this._check(t,!0,!1);let r=e;r.max=n,n&&(r.max=n+r.received),this.protocol.resub(r,t)}requestMany(e,t=s.Empty,n={maxWait:1e3,maxMessages:-1}){let r=!this.protocol.options.noAsyncTraces;try{this._check(e,!0,!0)}catch(e){return Promise.reject(e)}if(n.strategy=n.strategy||v.RequestStrategy.Timer,n.maxWait=n.maxWait||1e3,n.maxWait<1)return Promise.reject(new c.NatsError(`timeout`,v.ErrorCode.InvalidOption));let i=new d.QueuedIteratorImpl;function a(e){i.push(()=>{i.stop(e)})}function o(e,t){e||t===null?a(e===null?void 0:e):i.push(t)}if(n.noMux){let s=r?(/* @__PURE__ */ Error()).stack:null,l=typeof n.maxMessages==`number`&&n.maxMessages>0?n.maxMessages:-1,u=this.subscribe((0,v.createInbox)(this.options.inboxPrefix),{callback:(e,t)=>{t?.data?.length===0&&t?.headers?.status===v.ErrorCode.NoResponders&&(e=c.NatsError.errorForCode(v.ErrorCode.NoResponders)),e?(s&&(e.stack+=`\n\n${s}`),d(e)):(o(null,t),n.strategy===v.RequestStrategy.Count&&(l--,l===0&&d()),n.strategy===v.RequestStrategy.JitterTimer&&(p(),f=setTimeout(()=>{d()},300)),n.strategy===v.RequestStrategy.SentinelMsg&&t&&t.data.length===0&&d())}});u.requestSubject=e,u.closed.then(()=>{a()}).catch(e=>{i.stop(e)});let d=e=>{e&&i.push(()=>{throw e}),p(),u.drain().then(()=>{a()}).catch(e=>{a()})};i.iterClosed.then(()=>{p(),u?.unsubscribe()}).catch(e=>{p(),u?.unsubscribe()});try{this.publish(e,t,{reply:u.getSubject()})}catch(e){d(e)}let f=setTimeout(()=>{d()},n.maxWait),p=()=>{f&&clearTimeout(f)}}else{let r=n;r.callback=o,i.iterClosed.then(()=>{a.cancel()}).catch(e=>{a.cancel(e)});let a=new f.RequestMany(this.protocol.muxSubscriptions,e,r);this.protocol.request(a);try{this.publish(e,t,{reply:`${this.protocol.muxSubscriptions.baseInbox}${a.token}`,headers:n.headers})}catch(e){a.cancel(e)}}return Promise.resolve(i)}request(e,t,n={timeout:1e3,noMux:!1}){try{this._check(e,!0,!0)}catch(e){return Promise.reject(e)}let r=!this.protocol.options.noAsyncTraces;if(n.timeout=n.timeout||1e3,n.timeout<1)return Promise.reject(new c.NatsError(`timeout`,v.ErrorCode.InvalidOption));if(!n.noMux&&n.reply)return Promise.reject(new c.NatsError(`reply can only be used with noMux`,v.ErrorCode.InvalidOption));if(n.noMux){let i=n.reply?n.reply:(0,v.createInbox)(this.options.inboxPrefix),o=(0,a.deferred)(),s=r?/* @__PURE__ */ Error():null,c=this.subscribe(i,{max:1,timeout:n.timeout,callback:(e,t)=>{e?(s&&e.code!==v.ErrorCode.Timeout&&(e.stack+=`\n\n${s.stack}`),c.unsubscribe(),o.reject(e)):(e=(0,p.isRequestError)(t),e?(s&&(e.stack+=`\n\n${s.stack}`),o.reject(e)):o.resolve(t))}});return c.requestSubject=e,this.protocol.publish(e,t,{reply:i,headers:n.headers}),o}{let i=new f.RequestOne(this.protocol.muxSubscriptions,e,n,r);this.protocol.request(i);try{this.publish(e,t,{reply:`${this.protocol.muxSubscriptions.baseInbox}${i.token}`,headers:n.headers})}catch(e){i.cancel(e)}let a=Promise.race([i.timer,i.deferred]);return a.catch(()=>{i.cancel()}),a}}flush(){return this.isClosed()?Promise.reject(c.NatsError.errorForCode(v.ErrorCode.ConnectionClosed)):this.protocol.flush()}drain(){return this.isClosed()?Promise.reject(c.NatsError.errorForCode(v.ErrorCode.ConnectionClosed)):this.isDraining()?Promise.reject(c.NatsError.errorForCode(v.ErrorCode.ConnectionDraining)):(this.draining=!0,this.protocol.drain())}isClosed(){return this.protocol.isClosed()}isDraining(){return this.draining}getServer(){let e=this.protocol.getServer();return e?e.listen:``}status(){let e=new d.QueuedIteratorImpl;return e.iterClosed.then(()=>{let t=this.listeners.indexOf(e);this.listeners.splice(t,1)}),this.listeners.push(e),e}get info(){return this.protocol.isClosed()?void 0:this.protocol.info}context(){return r(this,void 0,void 0,function*(){return(yield this.request(`$SYS.REQ.USER.INFO`)).json((e,t)=>e===`time`?new Date(Date.parse(t)):t)})}stats(){return{inBytes:this.protocol.inBytes,outBytes:this.protocol.outBytes,inMsgs:this.protocol.inMsgs,outMsgs:this.protocol.outMsgs}}jetstreamManager(){return r(this,arguments,void 0,function*(e={}){let t=new m.JetStreamManagerImpl(this,e);if(e.checkAPI!==!1)try{yield t.getAccountInfo()}catch(e){let t=e;throw t.code===v.ErrorCode.NoResponders&&(t.code=v.ErrorCode.JetStreamNotEnabled),t}return t})}jetstream(e={}){return new h.JetStreamClientImpl(this,e)}getServerVersion(){let e=this.info;return e?(0,l.parseSemVer)(e.version):void 0}rtt(){return r(this,void 0,void 0,function*(){if(!this.protocol._closed&&!this.protocol.connected)throw c.NatsError.errorForCode(v.ErrorCode.Disconnect);let e=Date.now();return yield this.flush(),Date.now()-e})}get features(){return this.protocol.features}get services(){return this._services||=new y(this),this._services}reconnect(){return this.isClosed()?Promise.reject(c.NatsError.errorForCode(v.ErrorCode.ConnectionClosed)):this.isDraining()?Promise.reject(c.NatsError.errorForCode(v.ErrorCode.ConnectionDraining)):this.protocol.reconnect()}};var y=class{constructor(e){this.nc=e}add(e){try{return new g.ServiceImpl(this.nc,e).start()}catch(e){return Promise.reject(e)}}client(e,t){return new _.ServiceClientImpl(this.nc,e,t)}};e.ServicesFactory=y})),xp=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.Bench=e.Metric=void 0,e.throughput=u,e.msgThroughput=d,e.humanizeBytes=f;let a=Zf(),o=bf(),s=xf(),c=$();var l=class{constructor(e,t){this.name=e,this.duration=t,this.date=Date.now(),this.payload=0,this.msgs=0,this.bytes=0}toString(){let e=this.duration/1e3,t=Math.round(this.msgs/e),n=this.asyncRequests?`asyncRequests`:``,r=``;return this.max&&(r=`${this.min}/${this.max}`),`${this.name}${n?` [asyncRequests]`:``} ${p(t)} msgs/sec - [${e.toFixed(2)} secs] ~ ${u(this.bytes,e)} ${r}`}toCsv(){return`"${this.name}",${new Date(this.date).toISOString()},${this.lang},${this.version},${this.msgs},${this.payload},${this.bytes},${this.duration},${this.asyncRequests?this.asyncRequests:!1}\n`}static header(){return`Test,Date,Lang,Version,Count,MsgPayload,Bytes,Millis,Async
-`}};e.Metric=l,e.Bench=class{constructor(e,t={msgs:1e5,size:128,subject:``,asyncRequests:!1,pub:!1,sub:!1,req:!1,rep:!1}){if(this.nc=e,this.callbacks=t.callbacks||!1,this.msgs=t.msgs||0,this.size=t.size||0,this.subject=t.subject||o.nuid.next(),this.asyncRequests=t.asyncRequests||!1,this.pub=t.pub||!1,this.sub=t.sub||!1,this.req=t.req||!1,this.rep=t.rep||!1,this.perf=new s.Perf,this.payload=this.size?new Uint8Array(this.size):a.Empty,!this.pub&&!this.sub&&!this.req&&!this.rep)throw Error(`no bench option selected`)}run(){return r(this,void 0,void 0,function*(){return this.nc.closed().then(e=>{if(e)throw new c.NatsError(`bench closed with an error: ${e.message}`,c.ErrorCode.Unknown,e)}),this.callbacks?yield this.runCallbacks():yield this.runAsync(),this.processMetrics()})}processMetrics(){let{lang:e,version:t}=this.nc.protocol.transport;this.pub&&this.sub&&this.perf.measure(`pubsub`,`pubStart`,`subStop`),this.req&&this.rep&&this.perf.measure(`reqrep`,`reqStart`,`reqStop`);let n=this.perf.getEntries(),r=n.find(e=>e.name===`pubsub`),i=n.find(e=>e.name===`reqrep`),a=n.find(e=>e.name===`req`),o=n.find(e=>e.name===`rep`),s=n.find(e=>e.name===`pub`),c=n.find(e=>e.name===`sub`),u=this.nc.stats(),d=[];if(r){let{name:n,duration:i}=r,a=new l(n,i);a.msgs=this.msgs*2,a.bytes=u.inBytes+u.outBytes,a.lang=e,a.version=t,a.payload=this.payload.length,d.push(a)}if(i){let{name:n,duration:r}=i,a=new l(n,r);a.msgs=this.msgs*2,a.bytes=u.inBytes+u.outBytes,a.lang=e,a.version=t,a.payload=this.payload.length,d.push(a)}if(s){let{name:n,duration:r}=s,i=new l(n,r);i.msgs=this.msgs,i.bytes=u.outBytes,i.lang=e,i.version=t,i.payload=this.payload.length,d.push(i)}if(c){let{name:n,duration:r}=c,i=new l(n,r);i.msgs=this.msgs,i.bytes=u.inBytes,i.lang=e,i.version=t,i.payload=this.payload.length,d.push(i)}if(o){let{name:n,duration:r}=o,i=new l(n,r);i.msgs=this.msgs,i.bytes=u.inBytes+u.outBytes,i.lang=e,i.version=t,i.payload=this.payload.length,d.push(i)}if(a){let{name:n,duration:r}=a,i=new l(n,r);i.msgs=this.msgs,i.bytes=u.inBytes+u.outBytes,i.lang=e,i.version=t,i.payload=this.payload.length,d.push(i)}return d}runCallbacks(){return r(this,void 0,void 0,function*(){let e=[];if(this.sub){let t=(0,s.deferred)();e.push(t);let n=0;this.nc.subscribe(this.subject,{max:this.msgs,callback:()=>{n++,n===1&&this.perf.mark(`subStart`),n===this.msgs&&(this.perf.mark(`subStop`),this.perf.measure(`sub`,`subStart`,`subStop`),t.resolve())}})}if(this.rep){let t=(0,s.deferred)();e.push(t);let n=0;this.nc.subscribe(this.subject,{max:this.msgs,callback:(e,r)=>{r.respond(this.payload),n++,n===1&&this.perf.mark(`repStart`),n===this.msgs&&(this.perf.mark(`repStop`),this.perf.measure(`rep`,`repStart`,`repStop`),t.resolve())}})}if(this.pub){let t=r(this,void 0,void 0,function*(){this.perf.mark(`pubStart`);for(let e=0;e<this.msgs;e++)this.nc.publish(this.subject,this.payload);yield this.nc.flush(),this.perf.mark(`pubStop`),this.perf.measure(`pub`,`pubStart`,`pubStop`)});e.push(t)}if(this.req){let t=r(this,void 0,void 0,function*(){if(this.asyncRequests){this.perf.mark(`reqStart`);let e=[];for(let t=0;t<this.msgs;t++)e.push(this.nc.request(this.subject,this.payload,{timeout:2e4}));yield Promise.all(e),this.perf.mark(`reqStop`),this.perf.measure(`req`,`reqStart`,`reqStop`)}else{this.perf.mark(`reqStart`);for(let e=0;e<this.msgs;e++)yield this.nc.request(this.subject);this.perf.mark(`reqStop`),this.perf.measure(`req`,`reqStart`,`reqStop`)}});e.push(t)}yield Promise.all(e)})}runAsync(){return r(this,void 0,void 0,function*(){let e=[];if(this.rep){let t=!1,n=this.nc.subscribe(this.subject,{max:this.msgs}),a=r(this,void 0,void 0,function*(){var e,r,a,o;try{for(var s=!0,c=i(n),l;l=yield c.next(),e=l.done,!e;s=!0){o=l.value,s=!1;let e=o;t||=(this.perf.mark(`repStart`),!0),e.respond(this.payload)}}catch(e){r={error:e}}finally{try{!s&&!e&&(a=c.return)&&(yield a.call(c))}finally{if(r)throw r.error}}yield this.nc.flush(),this.perf.mark(`repStop`),this.perf.measure(`rep`,`repStart`,`repStop`)});e.push(a)}if(this.sub){let t=!1,n=this.nc.subscribe(this.subject,{max:this.msgs}),a=r(this,void 0,void 0,function*(){var e,r,a;try{for(var o=!0,s=i(n),c;c=yield s.next(),e=c.done,!e;o=!0)c.value,o=!1,t||=(this.perf.mark(`subStart`),!0)}catch(e){r={error:e}}finally{try{!o&&!e&&(a=s.return)&&(yield a.call(s))}finally{if(r)throw r.error}}this.perf.mark(`subStop`),this.perf.measure(`sub`,`subStart`,`subStop`)});e.push(a)}if(this.pub){let t=r(this,void 0,void 0,function*(){this.perf.mark(`pubStart`);for(let e=0;e<this.msgs;e++)this.nc.publish(this.subject,this.payload);yield this.nc.flush(),this.perf.mark(`pubStop`),this.perf.measure(`pub`,`pubStart`,`pubStop`)});e.push(t)}if(this.req){let t=r(this,void 0,void 0,function*(){if(this.asyncRequests){this.perf.mark(`reqStart`);let e=[];for(let t=0;t<this.msgs;t++)e.push(this.nc.request(this.subject,this.payload,{timeout:2e4}));yield Promise.all(e),this.perf.mark(`reqStop`),this.perf.measure(`req`,`reqStart`,`reqStop`)}else{this.perf.mark(`reqStart`);for(let e=0;e<this.msgs;e++)yield this.nc.request(this.subject);this.perf.mark(`reqStop`),this.perf.measure(`req`,`reqStart`,`reqStop`)}});e.push(t)}yield Promise.all(e)})}};function u(e,t){return`${f(e/t)}/sec`}function d(e,t){return`${Math.floor(e/t)} msgs/sec`}function f(e,t=!1){let n=t?1e3:1024,r=t?[`k`,`M`,`G`,`T`,`P`,`E`]:[`K`,`M`,`G`,`T`,`P`,`E`],i=t?`iB`:`B`;if(e<n)return`${e.toFixed(2)} ${i}`;let a=parseInt(Math.log(e)/Math.log(n)+``),o=parseInt(a-1+``);return`${(e/n**+a).toFixed(2)} ${r[o]}${i}`}function p(e){return e.toString().replace(/\B(?=(\d{3})+(?!\d))/g,`,`)}})),Sp=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__createBinding||(Object.create?(function(e,t,n,r){r===void 0&&(r=n);var i=Object.getOwnPropertyDescriptor(t,n);(!i||(`get`in i?!t.__esModule:i.writable||i.configurable))&&(i={enumerable:!0,get:function(){return t[n]}}),Object.defineProperty(e,r,i)}):(function(e,t,n,r){r===void 0&&(r=n),e[r]=t[n]})),i=n&&n.__exportStar||function(e,t){for(var n in e)n!=="default"&&!Object.prototype.hasOwnProperty.call(t,n)&&r(t,e,n)};Object.defineProperty(e,"__esModule",{value:!0}),e.parseIP=e.isIP=e.TE=e.TD=e.Metric=e.Bench=e.writeAll=e.readAll=e.MAX_SIZE=e.DenoBuffer=e.State=e.Parser=e.Kind=e.QueuedIteratorImpl=e.StringCodec=e.JSONCodec=e.usernamePasswordAuthenticator=e.tokenAuthenticator=e.nkeyAuthenticator=e.jwtAuthenticator=e.credsAuthenticator=e.RequestOne=e.checkUnsupportedOption=e.checkOptions=e.buildAuthenticator=e.DataBuffer=e.MuxSubscription=e.Heartbeat=e.MsgHdrsImpl=e.headers=e.canonicalMIMEHeaderKey=e.timeout=e.render=e.nanos=e.millis=e.extend=e.delay=e.deferred=e.deadline=e.collect=e.backoff=e.ProtocolHandler=e.INFO=e.Connect=e.setTransportFactory=e.getResolveFn=e.MsgImpl=e.nuid=e.Nuid=e.NatsConnectionImpl=void 0,e.Subscriptions=e.SubscriptionImpl=e.syncIterator=e.ServiceVerb=e.ServiceResponseType=e.ServiceErrorHeader=e.ServiceErrorCodeHeader=e.ServiceError=e.RequestStrategy=e.NatsError=e.Match=e.isNatsError=e.Events=e.ErrorCode=e.DebugEvents=e.createInbox=e.extractProtocolMessage=e.Empty=e.parseSemVer=e.compare=e.NoopKvCodecs=e.defaultBucketOpts=e.Bucket=e.Base64KeyCodec=e.TypedSubscription=void 0;var a=bp();Object.defineProperty(e,"NatsConnectionImpl",{enumerable:!0,get:function(){return a.NatsConnectionImpl}});var o=bf();Object.defineProperty(e,"Nuid",{enumerable:!0,get:function(){return o.Nuid}}),Object.defineProperty(e,"nuid",{enumerable:!0,get:function(){return o.nuid}});var s=kf();Object.defineProperty(e,"MsgImpl",{enumerable:!0,get:function(){return s.MsgImpl}});var c=Cf();Object.defineProperty(e,"getResolveFn",{enumerable:!0,get:function(){return c.getResolveFn}}),Object.defineProperty(e,"setTransportFactory",{enumerable:!0,get:function(){return c.setTransportFactory}});var l=Xf();Object.defineProperty(e,"Connect",{enumerable:!0,get:function(){return l.Connect}}),Object.defineProperty(e,"INFO",{enumerable:!0,get:function(){return l.INFO}}),Object.defineProperty(e,"ProtocolHandler",{enumerable:!0,get:function(){return l.ProtocolHandler}});var u=xf();Object.defineProperty(e,"backoff",{enumerable:!0,get:function(){return u.backoff}}),Object.defineProperty(e,"collect",{enumerable:!0,get:function(){return u.collect}}),Object.defineProperty(e,"deadline",{enumerable:!0,get:function(){return u.deadline}}),Object.defineProperty(e,"deferred",{enumerable:!0,get:function(){return u.deferred}}),Object.defineProperty(e,"delay",{enumerable:!0,get:function(){return u.delay}}),Object.defineProperty(e,"extend",{enumerable:!0,get:function(){return u.extend}}),Object.defineProperty(e,"millis",{enumerable:!0,get:function(){return u.millis}}),Object.defineProperty(e,"nanos",{enumerable:!0,get:function(){return u.nanos}}),Object.defineProperty(e,"render",{enumerable:!0,get:function(){return u.render}}),Object.defineProperty(e,"timeout",{enumerable:!0,get:function(){return u.timeout}});var d=Df();Object.defineProperty(e,"canonicalMIMEHeaderKey",{enumerable:!0,get:function(){return d.canonicalMIMEHeaderKey}}),Object.defineProperty(e,"headers",{enumerable:!0,get:function(){return d.headers}}),Object.defineProperty(e,"MsgHdrsImpl",{enumerable:!0,get:function(){return d.MsgHdrsImpl}});var f=jf();Object.defineProperty(e,"Heartbeat",{enumerable:!0,get:function(){return f.Heartbeat}});var p=Af();Object.defineProperty(e,"MuxSubscription",{enumerable:!0,get:function(){return p.MuxSubscription}});var m=Sf();Object.defineProperty(e,"DataBuffer",{enumerable:!0,get:function(){return m.DataBuffer}});var h=Yf();Object.defineProperty(e,"buildAuthenticator",{enumerable:!0,get:function(){return h.buildAuthenticator}}),Object.defineProperty(e,"checkOptions",{enumerable:!0,get:function(){return h.checkOptions}}),Object.defineProperty(e,"checkUnsupportedOption",{enumerable:!0,get:function(){return h.checkUnsupportedOption}});var g=Qf();Object.defineProperty(e,"RequestOne",{enumerable:!0,get:function(){return g.RequestOne}});var _=Jf();Object.defineProperty(e,"credsAuthenticator",{enumerable:!0,get:function(){return _.credsAuthenticator}}),Object.defineProperty(e,"jwtAuthenticator",{enumerable:!0,get:function(){return _.jwtAuthenticator}}),Object.defineProperty(e,"nkeyAuthenticator",{enumerable:!0,get:function(){return _.nkeyAuthenticator}}),Object.defineProperty(e,"tokenAuthenticator",{enumerable:!0,get:function(){return _.tokenAuthenticator}}),Object.defineProperty(e,"usernamePasswordAuthenticator",{enumerable:!0,get:function(){return _.usernamePasswordAuthenticator}});var v=Of();Object.defineProperty(e,"JSONCodec",{enumerable:!0,get:function(){return v.JSONCodec}}),Object.defineProperty(e,"StringCodec",{enumerable:!0,get:function(){return v.StringCodec}}),i(qf(),e);var y=Ef();Object.defineProperty(e,"QueuedIteratorImpl",{enumerable:!0,get:function(){return y.QueuedIteratorImpl}});var b=Nf();Object.defineProperty(e,"Kind",{enumerable:!0,get:function(){return b.Kind}}),Object.defineProperty(e,"Parser",{enumerable:!0,get:function(){return b.Parser}}),Object.defineProperty(e,"State",{enumerable:!0,get:function(){return b.State}});var x=Mf();Object.defineProperty(e,"DenoBuffer",{enumerable:!0,get:function(){return x.DenoBuffer}}),Object.defineProperty(e,"MAX_SIZE",{enumerable:!0,get:function(){return x.MAX_SIZE}}),Object.defineProperty(e,"readAll",{enumerable:!0,get:function(){return x.readAll}}),Object.defineProperty(e,"writeAll",{enumerable:!0,get:function(){return x.writeAll}});var S=xp();Object.defineProperty(e,"Bench",{enumerable:!0,get:function(){return S.Bench}}),Object.defineProperty(e,"Metric",{enumerable:!0,get:function(){return S.Metric}});var C=yf();Object.defineProperty(e,"TD",{enumerable:!0,get:function(){return C.TD}}),Object.defineProperty(e,"TE",{enumerable:!0,get:function(){return C.TE}});var w=wf();Object.defineProperty(e,"isIP",{enumerable:!0,get:function(){return w.isIP}}),Object.defineProperty(e,"parseIP",{enumerable:!0,get:function(){return w.parseIP}});var T=sp();Object.defineProperty(e,"TypedSubscription",{enumerable:!0,get:function(){return T.TypedSubscription}});var E=mp();Object.defineProperty(e,"Base64KeyCodec",{enumerable:!0,get:function(){return E.Base64KeyCodec}}),Object.defineProperty(e,"Bucket",{enumerable:!0,get:function(){return E.Bucket}}),Object.defineProperty(e,"defaultBucketOpts",{enumerable:!0,get:function(){return E.defaultBucketOpts}}),Object.defineProperty(e,"NoopKvCodecs",{enumerable:!0,get:function(){return E.NoopKvCodecs}});var D=Pf();Object.defineProperty(e,"compare",{enumerable:!0,get:function(){return D.compare}}),Object.defineProperty(e,"parseSemVer",{enumerable:!0,get:function(){return D.parseSemVer}});var O=Zf();Object.defineProperty(e,"Empty",{enumerable:!0,get:function(){return O.Empty}});var k=Cf();Object.defineProperty(e,"extractProtocolMessage",{enumerable:!0,get:function(){return k.extractProtocolMessage}});var A=$();Object.defineProperty(e,"createInbox",{enumerable:!0,get:function(){return A.createInbox}}),Object.defineProperty(e,"DebugEvents",{enumerable:!0,get:function(){return A.DebugEvents}}),Object.defineProperty(e,"ErrorCode",{enumerable:!0,get:function(){return A.ErrorCode}}),Object.defineProperty(e,"Events",{enumerable:!0,get:function(){return A.Events}}),Object.defineProperty(e,"isNatsError",{enumerable:!0,get:function(){return A.isNatsError}}),Object.defineProperty(e,"Match",{enumerable:!0,get:function(){return A.Match}}),Object.defineProperty(e,"NatsError",{enumerable:!0,get:function(){return A.NatsError}}),Object.defineProperty(e,"RequestStrategy",{enumerable:!0,get:function(){return A.RequestStrategy}}),Object.defineProperty(e,"ServiceError",{enumerable:!0,get:function(){return A.ServiceError}}),Object.defineProperty(e,"ServiceErrorCodeHeader",{enumerable:!0,get:function(){return A.ServiceErrorCodeHeader}}),Object.defineProperty(e,"ServiceErrorHeader",{enumerable:!0,get:function(){return A.ServiceErrorHeader}}),Object.defineProperty(e,"ServiceResponseType",{enumerable:!0,get:function(){return A.ServiceResponseType}}),Object.defineProperty(e,"ServiceVerb",{enumerable:!0,get:function(){return A.ServiceVerb}}),Object.defineProperty(e,"syncIterator",{enumerable:!0,get:function(){return A.syncIterator}});var j=Xf();Object.defineProperty(e,"SubscriptionImpl",{enumerable:!0,get:function(){return j.SubscriptionImpl}}),Object.defineProperty(e,"Subscriptions",{enumerable:!0,get:function(){return j.Subscriptions}})})),Cp=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.ConsumerEvents=e.ConsumerDebugEvents=e.StoreCompression=e.StorageType=e.RetentionPolicy=e.ReplayPolicy=e.DiscardPolicy=e.DeliverPolicy=e.AckPolicy=e.RepublishHeaders=e.KvWatchInclude=e.JsHeaders=e.isConsumerOptsBuilder=e.DirectMsgHeaders=e.consumerOpts=e.AdvisoryKind=e.isHeartbeatMsg=e.isFlowControlMsg=e.checkJsError=void 0;var t=$f();Object.defineProperty(e,"checkJsError",{enumerable:!0,get:function(){return t.checkJsError}}),Object.defineProperty(e,"isFlowControlMsg",{enumerable:!0,get:function(){return t.isFlowControlMsg}}),Object.defineProperty(e,"isHeartbeatMsg",{enumerable:!0,get:function(){return t.isHeartbeatMsg}});var n=rp();Object.defineProperty(e,"AdvisoryKind",{enumerable:!0,get:function(){return n.AdvisoryKind}}),Object.defineProperty(e,"consumerOpts",{enumerable:!0,get:function(){return n.consumerOpts}}),Object.defineProperty(e,"DirectMsgHeaders",{enumerable:!0,get:function(){return n.DirectMsgHeaders}}),Object.defineProperty(e,"isConsumerOptsBuilder",{enumerable:!0,get:function(){return n.isConsumerOptsBuilder}}),Object.defineProperty(e,"JsHeaders",{enumerable:!0,get:function(){return n.JsHeaders}}),Object.defineProperty(e,"KvWatchInclude",{enumerable:!0,get:function(){return n.KvWatchInclude}}),Object.defineProperty(e,"RepublishHeaders",{enumerable:!0,get:function(){return n.RepublishHeaders}});var r=np();Object.defineProperty(e,"AckPolicy",{enumerable:!0,get:function(){return r.AckPolicy}}),Object.defineProperty(e,"DeliverPolicy",{enumerable:!0,get:function(){return r.DeliverPolicy}}),Object.defineProperty(e,"DiscardPolicy",{enumerable:!0,get:function(){return r.DiscardPolicy}}),Object.defineProperty(e,"ReplayPolicy",{enumerable:!0,get:function(){return r.ReplayPolicy}}),Object.defineProperty(e,"RetentionPolicy",{enumerable:!0,get:function(){return r.RetentionPolicy}}),Object.defineProperty(e,"StorageType",{enumerable:!0,get:function(){return r.StorageType}}),Object.defineProperty(e,"StoreCompression",{enumerable:!0,get:function(){return r.StoreCompression}});var i=hp();Object.defineProperty(e,"ConsumerDebugEvents",{enumerable:!0,get:function(){return i.ConsumerDebugEvents}}),Object.defineProperty(e,"ConsumerEvents",{enumerable:!0,get:function(){return i.ConsumerEvents}})})),wp=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__createBinding||(Object.create?(function(e,t,n,r){r===void 0&&(r=n);var i=Object.getOwnPropertyDescriptor(t,n);(!i||(`get`in i?!t.__esModule:i.writable||i.configurable))&&(i={enumerable:!0,get:function(){return t[n]}}),Object.defineProperty(e,r,i)}):(function(e,t,n,r){r===void 0&&(r=n),e[r]=t[n]})),i=n&&n.__exportStar||function(e,t){for(var n in e)n!=="default"&&!Object.prototype.hasOwnProperty.call(t,n)&&r(t,e,n)};Object.defineProperty(e,"__esModule",{value:!0}),i(Sp(),e),i(Cp(),e)})),Tp=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__await||function(e){return this instanceof i?(this.v=e,this):new i(e)},a=n&&n.__asyncGenerator||function(e,t,n){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var r=n.apply(e,t||[]),a,o=[];return a=Object.create((typeof AsyncIterator==`function`?AsyncIterator:Object).prototype),c(`next`),c(`throw`),c(`return`,s),a[Symbol.asyncIterator]=function(){return this},a;function s(e){return function(t){return Promise.resolve(t).then(e,f)}}function c(e,t){r[e]&&(a[e]=function(t){return new Promise(function(n,r){o.push([e,t,n,r])>1||l(e,t)})},t&&(a[e]=t(a[e])))}function l(e,t){try{u(r[e](t))}catch(e){p(o[0][3],e)}}function u(e){e.value instanceof i?Promise.resolve(e.value.v).then(d,f):p(o[0][2],e)}function d(e){l(`next`,e)}function f(e){l(`throw`,e)}function p(e,t){e(t),o.shift(),o.length&&l(o[0][0],o[0][1])}};Object.defineProperty(e,"__esModule",{value:!0}),e.NodeTransport=void 0,e.nodeResolveHost=m;let o=wp(),s=O(`net`),c=xf(),l=O(`tls`),{resolve:u}=O(`path`),{readFile:d,existsSync:f}=O(`fs`),p=O(`dns`);e.NodeTransport=class{constructor(){this.yields=[],this.signal=(0,o.deferred)(),this.closedNotification=(0,o.deferred)(),this.connected=!1,this.tlsName=``,this.done=!1,this.lang=`nats.js`,this.version=`2.29.3`}connect(e,t){return r(this,void 0,void 0,function*(){this.tlsName=e.tlsName,this.options=t;let{tls:n}=this.options,{handshakeFirst:r}=n||{};try{this.socket=r===!0?yield this.tlsFirst(e):yield this.dial(e);let n=yield this.peekInfo();(0,o.checkOptions)(n,t);let{tls_required:i,tls_available:a}=n,s=a===!0&&t.tls!==null;if(!r&&(i||s)&&(this.socket=yield this.startTLS()),i&&this.socket.encrypted!==!0)throw new o.NatsError(`tls`,o.ErrorCode.ServerOptionNotAvailable);return this.connected=!0,this.setupHandlers(),this.signal.resolve(),Promise.resolve()}catch(e){e||=o.NatsError.errorForCode(o.ErrorCode.ConnectionRefused,/* @__PURE__ */ Error(`node provided an undefined error!`));let{code:t}=e,n=t===`ECONNREFUSED`?o.NatsError.errorForCode(o.ErrorCode.ConnectionRefused,e):e;throw this.socket&&this.socket.destroy(),n}})}dial(e){let t=(0,o.deferred)(),n,r=(0,s.createConnection)(e.port,e.hostname,()=>{t.resolve(r),r.removeAllListeners()});return r.on(`error`,e=>{n=e}),r.on(`close`,()=>{r.removeAllListeners(),t.reject(n)}),r.setNoDelay(!0),t}get isClosed(){return this.done}close(e){return this._closed(e,!1)}peekInfo(){let e=(0,o.deferred)(),t;return this.socket.on(`data`,t=>{this.yields.push(t);let n=o.DataBuffer.concat(...this.yields),r=(0,o.extractProtocolMessage)(n);if(r!==``)try{let t=o.INFO.exec(r);if(!t)throw Error(`unexpected response from server`);let n=JSON.parse(t[1]);e.resolve(n)}catch(t){e.reject(t)}finally{this.socket.removeAllListeners()}}),this.socket.on(`error`,e=>{t=e}),this.socket.on(`close`,()=>{this.socket.removeAllListeners(),e.reject(t)}),e}loadFile(e){if(!e)return Promise.resolve();let t=(0,o.deferred)();try{e=u(e),f(e)||t.reject(/* @__PURE__ */ Error(`${e} doesn't exist`)),d(e,(e,n)=>{if(e)return t.reject(e);t.resolve(n)})}catch(e){t.reject(e)}return t}loadClientCerts(){return r(this,void 0,void 0,function*(){let e={},{certFile:t,cert:n,caFile:r,ca:i,keyFile:a,key:o}=this.options.tls;try{if(t){let n=yield this.loadFile(t);n&&(e.cert=n)}else n&&(e.cert=n);if(a){let t=yield this.loadFile(a);t&&(e.key=t)}else o&&(e.key=o);if(r){let t=yield this.loadFile(r);t&&(e.ca=[t])}else i&&(e.ca=i);return Promise.resolve(e)}catch(e){return Promise.reject(e)}})}tlsFirst(e){return r(this,void 0,void 0,function*(){let t,n={servername:this.tlsName,rejectUnauthorized:!0};if(this.socket&&(n.socket=this.socket),typeof this.options.tls==`object`)try{let e=(yield this.loadClientCerts())||{};n=(0,c.extend)(n,this.options.tls,e)}catch(e){return Promise.reject(new o.NatsError(e.message,o.ErrorCode.Tls,e))}let r=(0,o.deferred)();try{let i=(0,l.connect)(e.port,e.hostname,n,()=>{i.removeAllListeners(),r.resolve(i)});i.on(`error`,e=>{t=e}),i.on(`secureConnect`,()=>{if(n.rejectUnauthorized!==!1&&!i.authorized)throw i.authorizationError}),i.on(`close`,()=>{r.reject(t),i.removeAllListeners()}),i.setNoDelay(!0)}catch(e){r.reject(o.NatsError.errorForCode(o.ErrorCode.Tls,e))}return r})}startTLS(){return r(this,void 0,void 0,function*(){let e,t={socket:this.socket,servername:this.tlsName,rejectUnauthorized:!0};if(typeof this.options.tls==`object`)try{let e=(yield this.loadClientCerts())||{};t=(0,c.extend)(t,this.options.tls,e)}catch(e){return Promise.reject(new o.NatsError(e.message,o.ErrorCode.Tls,e))}let n=(0,o.deferred)();try{let r=(0,l.connect)(t,()=>{r.removeAllListeners(),n.resolve(r)});r.on(`error`,t=>{e=t}),r.on(`secureConnect`,()=>{if(t.rejectUnauthorized!==!1&&!r.authorized)throw r.authorizationError}),r.on(`close`,()=>{n.reject(e),r.removeAllListeners()})}catch(e){n.reject(o.NatsError.errorForCode(o.ErrorCode.Tls,e))}return n})}setupHandlers(){let e;this.socket.on(`data`,e=>(this.yields.push(e),this.signal.resolve())),this.socket.on(`error`,t=>{e=t}),this.socket.on(`end`,()=>{var e;this.socket?.destroyed||(e=this.socket)==null||e.write(/* @__PURE__ */ new Uint8Array,()=>{var e;(e=this.socket)==null||e.end()})}),this.socket.on(`close`,()=>{this._closed(e,!1)})}[Symbol.asyncIterator](){return this.iterate()}iterate(){return a(this,arguments,function*(){let e=this.options.debug;for(;;){this.yields.length===0&&(yield i(this.signal));let t=this.yields;this.yields=[];for(let n=0;n<t.length;n++)e&&console.info(`> ${(0,o.render)(t[n])}`),yield yield i(t[n]);if(this.done)break;this.yields.length===0&&(t.length=0,this.yields=t,this.signal=(0,o.deferred)())}})}discard(){}disconnect(){this._closed(void 0,!0).then().catch()}isEncrypted(){return this.socket instanceof l.TLSSocket}_send(e){if(this.isClosed||this.socket===void 0)return Promise.resolve();this.options.debug&&console.info(`< ${(0,o.render)(e)}`);let t=(0,o.deferred)();try{this.socket.write(e,n=>n?(this.options.debug&&console.error(`!!! ${(0,o.render)(e)}: ${n}`),t.reject(n)):t.resolve())}catch(n){this.options.debug&&console.error(`!!! ${(0,o.render)(e)}: ${n}`),t.reject(n)}return t}send(e){this._send(e).catch(e=>{})}_closed(e){return r(this,arguments,void 0,function*(e,t=!0){if(this.connected&&!this.done){if(this.closeError=e,!e&&this.socket&&t)try{yield this._send(new TextEncoder().encode(``))}catch(e){this.options.debug&&console.log(`transport close terminated with an error`,e)}try{this.socket&&=(this.socket.removeAllListeners(),this.socket.destroy(),void 0)}catch(e){console.log(e)}this.done=!0,this.closedNotification.resolve(this.closeError)}})}closed(){return this.closedNotification}};function m(e){return r(this,void 0,void 0,function*(){let t=(0,o.deferred)(),n=(0,o.deferred)();p.resolve4(e,(e,n)=>{e?t.resolve(e):t.resolve(n)}),p.resolve6(e,(e,t)=>{e?n.resolve(e):n.resolve(t)});let r=[],i=yield t;Array.isArray(i)&&r.push(...i);let a=yield n;return Array.isArray(a)&&r.push(...a),r.length===0&&r.push(e),r})}})),Ep=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.connect=r;let t=Tp(),n=wp();function r(e={}){return(0,n.setTransportFactory)({factory:()=>new t.NodeTransport,dnsResolveFn:t.nodeResolveHost}),n.NatsConnectionImpl.connect(e)}})),Dp=/* @__PURE__ */ D((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.consumerOpts=e.StoreCompression=e.StorageType=e.RetentionPolicy=e.RepublishHeaders=e.ReplayPolicy=e.KvWatchInclude=e.JsHeaders=e.DiscardPolicy=e.DirectMsgHeaders=e.DeliverPolicy=e.ConsumerEvents=e.ConsumerDebugEvents=e.AdvisoryKind=e.AckPolicy=e.isHeartbeatMsg=e.isFlowControlMsg=e.checkJsError=void 0;var t=Cp();Object.defineProperty(e,"checkJsError",{enumerable:!0,get:function(){return t.checkJsError}}),Object.defineProperty(e,"isFlowControlMsg",{enumerable:!0,get:function(){return t.isFlowControlMsg}}),Object.defineProperty(e,"isHeartbeatMsg",{enumerable:!0,get:function(){return t.isHeartbeatMsg}});var n=Cp();Object.defineProperty(e,"AckPolicy",{enumerable:!0,get:function(){return n.AckPolicy}}),Object.defineProperty(e,"AdvisoryKind",{enumerable:!0,get:function(){return n.AdvisoryKind}}),Object.defineProperty(e,"ConsumerDebugEvents",{enumerable:!0,get:function(){return n.ConsumerDebugEvents}}),Object.defineProperty(e,"ConsumerEvents",{enumerable:!0,get:function(){return n.ConsumerEvents}}),Object.defineProperty(e,"DeliverPolicy",{enumerable:!0,get:function(){return n.DeliverPolicy}}),Object.defineProperty(e,"DirectMsgHeaders",{enumerable:!0,get:function(){return n.DirectMsgHeaders}}),Object.defineProperty(e,"DiscardPolicy",{enumerable:!0,get:function(){return n.DiscardPolicy}}),Object.defineProperty(e,"JsHeaders",{enumerable:!0,get:function(){return n.JsHeaders}}),Object.defineProperty(e,"KvWatchInclude",{enumerable:!0,get:function(){return n.KvWatchInclude}}),Object.defineProperty(e,"ReplayPolicy",{enumerable:!0,get:function(){return n.ReplayPolicy}}),Object.defineProperty(e,"RepublishHeaders",{enumerable:!0,get:function(){return n.RepublishHeaders}}),Object.defineProperty(e,"RetentionPolicy",{enumerable:!0,get:function(){return n.RetentionPolicy}}),Object.defineProperty(e,"StorageType",{enumerable:!0,get:function(){return n.StorageType}}),Object.defineProperty(e,"StoreCompression",{enumerable:!0,get:function(){return n.StoreCompression}});var r=rp();Object.defineProperty(e,"consumerOpts",{enumerable:!0,get:function(){return r.consumerOpts}})})),Op=/* @__PURE__ */ D(((e,t,n)=>{var r=n&&n.__createBinding||(Object.create?(function(e,t,n,r){r===void 0&&(r=n);var i=Object.getOwnPropertyDescriptor(t,n);(!i||(`get`in i?!t.__esModule:i.writable||i.configurable))&&(i={enumerable:!0,get:function(){return t[n]}}),Object.defineProperty(e,r,i)}):(function(e,t,n,r){r===void 0&&(r=n),e[r]=t[n]})),i=n&&n.__exportStar||function(e,t){for(var n in e)n!=="default"&&!Object.prototype.hasOwnProperty.call(t,n)&&r(t,e,n)};if(Object.defineProperty(e,"__esModule",{value:!0}),e.connect=void 0,typeof TextEncoder>`u`){let{TextEncoder:e,TextDecoder:t}=O(`util`);global.TextEncoder=e,global.TextDecoder=t}if(globalThis.crypto===void 0){let e=O(`crypto`);global.crypto=e.webcrypto}if(globalThis.ReadableStream===void 0){let e=process.versions.node.split(`.`);if(parseInt(e[0])>=16){let e=O(`stream/web`);global.ReadableStream=e.ReadableStream}}var a=Ep();Object.defineProperty(e,"connect",{enumerable:!0,get:function(){return a.connect}}),i(ap(),e),i(Dp(),e)})),kp=/* @__PURE__ */ D(((e,t)=>{t.exports=Op()}));const Ap=2**31-1,jp={wallMs:()=>Date.now(),monotonicMs:()=>performance.now(),after:(e,t)=>{let n=setTimeout(t,Math.min(e,Ap));return{cancel:()=>clearTimeout(n)}},soon:e=>{setImmediate(e)}},Mp={below:e=>p(e),bytes:e=>new Uint8Array(f(e))},Np=e=>e.protocol;function Pp(e){Lp(e),Bp(e)}function Fp({options:e,info:t,servers:n,transport:r}){e.ignoreClusterUpdates=!1;let i=r.isEncrypted();n.update(t,i),i&&n.updateTLSName()}function Ip(e,t){let n=e.dial.bind(e);e.dial=async e=>{try{await n(e)}catch(n){throw t(String(e),n),n}}}function Lp(e){let t=e.flushPending.bind(e);e.flushPending=()=>{let{connected:n,infoReceived:r,outbound:i,transport:a}=e,{socket:o}=a;if(!n||!r||!o||!i.buffers.some(Rp)){t();return}let s=zp(i.buffers);i.reset(),o.cork();for(let e of s)a.send(e);o.uncork()}}function Rp(e){return e.length>=32768}function zp(e){let t=[],n=[];for(let r of e)Rp(r)?(n.length>0&&t.push(Buffer.concat(n)),t.push(r),n=[]):n.push(r);return n.length>0&&t.push(Buffer.concat(n)),t}function Bp(e){let t=Vp(e),n=()=>{let{parser:n}=e,r=n.parse.bind(n);n.parse=i=>{t(),r(i),Hp(n),e.heartbeats.pendings.length>0&&e.heartbeats._reset()}};n();let r=e.resetOutbound.bind(e);e.resetOutbound=()=>{r(),n()}}function Vp(e){let t=null,n=null,r=()=>{t=null,n?.resume(),n=null};return()=>{t===null?(t=performance.now(),setImmediate(r)):n===null&&performance.now()-t>10&&(n=e.transport.socket?.pause()??null)}}function Hp({ma:e,msgBuf:t}){if(t===void 0||t._off!==0||e.size>67108864)return;let{size:n}=e,r=t._buf;n<=r.buffer.byteLength||(t._buf=new Uint8Array(Buffer.allocUnsafeSlow(n).buffer,0,r.length),t._buf.set(r))}var Up=kp();const Wp=Uint8Array.of(13,10),Gp=`_INBOX`,Kp=2e3,qp=()=>f(15).toString(`base64url`);async function Jp(e){let t=Zp(e),n=await lf(e,()=>Yp(t),$p);return e.requiresInbox===!0&&await Xp(e,n),new em(e,n)}async function Yp(e){try{let t=await(0,Up.connect)({...e,ignoreClusterUpdates:!0});return Fp(Np(t)),t}catch(t){let{tls:n}=e;if(!(t instanceof Up.NatsError)||t.code!==Up.ErrorCode.Timeout||!n)throw t;let r={...n,maxVersion:`TLSv1.2`};throw await(await(0,Up.connect)({...e,tls:r})).close(),t}}async function Xp({inboxPrefix:e=Gp,servers:t},n){let r=!0,i=n.subscribe(`${e}.${qp()}`,{callback:e=>{e!==null&&(r=!1)}});if(await am(n,Kp),i.isClosed()||i.unsubscribe(),!r)throw await n.close(),W(`NOT_ALLOWED`,{message:`NATS at ${t.map(gf).join(`, `)} does not let this login receive replies on ${e}.>.`})}function Zp(e){let t=Qp(_f(e)),n=Yd(e.servers,e.tls);return{servers:e.servers.map(gf),name:e.name,...t!==null&&{authenticator:t},...e.inboxPrefix!==void 0&&{inboxPrefix:e.inboxPrefix},...n!==null&&{tls:n},timeout:Kp,maxReconnectAttempts:-1,ignoreAuthErrorAbort:!0,reconnectTimeWait:100,reconnectJitter:150,reconnectJitterTLS:150,pingInterval:2e3,maxPingOut:2,noAsyncTraces:!0,noEcho:e.noEcho??!1}}function Qp(e){let t=new TextEncoder;switch(e.kind){case`none`:return null;case`nkeySeed`:return(0,Up.nkeyAuthenticator)(t.encode(e.nkeySeed.trim()));case`credsFile`:return(0,Up.credsAuthenticator)(t.encode(e.credsFile));case`jwt`:return(0,Up.jwtAuthenticator)(e.jwt);case`password`:return(0,Up.usernamePasswordAuthenticator)(e.user,e.password);case`token`:return(0,Up.tokenAuthenticator)(e.token)}}function $p(e){return e instanceof Up.NatsError?e.isAuthError()?{kind:`notAuthenticated`}:e.code===Up.ErrorCode.Tls?{kind:`notTrusted`,detail:e.message}:e.code===Up.ErrorCode.ServerOptionNotAvailable?{kind:`notTrusted`,detail:`the server offers no TLS`}:mf(e.chainedError??e):mf(e)}var em=class{gate;createToken=qp;setTimer=jp.after;defer=queueMicrotask;options;connection;protocol;mux;listeners=[];announced=!0;problem=null;closing=!1;lastPayloadBytesMax=1048576;constructor(e,t){this.options=e,this.connection=t,this.protocol=Np(t),e.patchesLibrary===!0&&Pp(this.protocol),this.gate=new zu({publish:(e,t,n)=>this.publish(e,t,n),onDropped:e.onDropped,onFailure:e.onFailure??(e=>process.emitWarning(e instanceof Error?e:String(e)))}),this.mux=new nd(this),Ip(this.protocol,(e,t)=>this.acceptDialFailure(e,t)),this.watchStatus(),t.closed().then(()=>this.announce(!1))}get connected(){return this.announced&&!this.closing&&this.protocol.connected}get payloadBytesMax(){return this.lastPayloadBytesMax=this.connection.info?.max_payload??this.lastPayloadBytesMax,this.lastPayloadBytesMax}publish(e,t,n={}){Ru(e);let r=Hu(n.headers),i=Gd(t),a=this.obstacleTo(i+r);return a===null?(t instanceof Uint8Array||n.reply!==void 0||r>0?this.connection.publish(e,Kd(t),{...n.reply!==void 0&&{reply:n.reply},...r>0&&{headers:nm(n.headers)}}):this.protocol.sendCommand(`PUB ${e} ${i}\r\n`,...t,Wp),!0):(this.options.onDropped?.(a),!1)}obstacleTo(e){if(!this.connected)return`disconnected`;if(e>this.payloadBytesMax)return`tooLarge`;let{outbound:t,transport:n}=this.protocol;return t.byteLength+(n.socket?.writableLength??0)+e>16777216?`outboundFull`:null}subscribe(e,t,n={}){if(Ru(e),this.connection.isClosed())return{close(){},drain(){}};let r=this.connection.subscribe(e,{...n,callback:(e,n)=>{e===null&&this.gate.receive(tm(n),t)}});return{close:()=>r.unsubscribe(),drain:()=>im(r)}}request(...e){return this.mux.request(...e)}serve(e){return od(this,qp(),e)}createInbox(){return`${this.options.inboxPrefix??Gp}.${qp()}`}nowMs(){return performance.timeOrigin+performance.now()}flush(){this.protocol.flushPending()}onConnectionChange(e){this.listeners.push(e)}async close(){if(this.closing)return;let e=this.connected;this.closing=!0,e&&await am(this.connection,500),await this.connection.close(),this.mux.disconnected()}async watchStatus(){for await(let e of this.connection.status())this.acceptStatus(e)}acceptStatus(e){e.type===Up.Events.Disconnect&&this.announce(!1),e.type===Up.Events.Reconnect&&this.announce(!0),e.type===Up.Events.Error&&this.acceptError(e)}acceptError(e){let t=e.permissionContext;this.options.onError?.(rm(e)),t?.operation===`publish`&&this.mux.notAllowed(t.subject)}acceptDialFailure(e,t){if(this.closing)return;let n={...this.options,servers:[e]};this.problem=uf(n,$p(t),t).message,this.options.onConnection?.(this.problem)}announce(e){if(this.announced!==e){this.announced=e,this.problem=null,e||this.mux.disconnected(),this.closing||this.options.onConnection?.(e?null:`The connection to NATS is lost.`);for(let t of this.listeners)this.gate.run(t,e)}}};function tm(e){let{subject:t,data:n,reply:r,_msg:i,_rdata:a}=e,o=i.hdr>0?a.subarray(0,i.hdr):null;return new Uu({subject:t,payload:n,reply:r||null},o)}function nm(e={}){let t=(0,Up.headers)();for(let[n,r]of Object.entries(e))t.set(n,r);return t}function rm(e){let t=e.permissionContext;return t===void 0?String(e.data):`permissions violation: ${t.operation} to ${t.subject}`}function im(e){e.isClosed()||e.drain().catch(()=>{})}async function am(e,t){await Promise.race([e.flush().catch(()=>{}),_(t,null,{ref:!1})])}let om=!1;function sm(){om||(om=!0,Buffer.allocUnsafeSlow(33488896))}const cm=Buffer.from(`302e020100300506032b657004220420`,`hex`),lm=Buffer.from(`302a300506032b6570032100`,`hex`),um=Buffer.from(`302e020100300506032b656e04220420`,`hex`),dm=Buffer.from(`302a300506032b656e032100`,`hex`),fm={sha256:pm,sha256Into:mm,createSigner:hm,createVerifier:vm};function pm(e){let t=/* @__PURE__ */ new Uint8Array(32);return mm(e,t,0),t}function mm(e,t,n){let r=qd(`sha256`,e,`binary`);for(let e=0;e<32;e++)t[n+e]=r.charCodeAt(e)}function hm(e){if(e.length!==32)throw new q(`BAD_SEED`,`a seed has 32 bytes`);let t=gm(cm,e),n=c(`sha512`).update(e).digest().subarray(0,32),r=gm(um,n);return n.fill(0),{publicKey:ym(t),sign:e=>bm(m(null,e,t)),agree:e=>{let t=Buffer.concat([dm,Hi(e)]),n=u({key:t,format:`der`,type:`spki`});return bm(d({privateKey:r,publicKey:n}))}}}function gm(e,t){let n=Buffer.concat([e,t]),r=l({key:n,format:`der`,type:`pkcs8`});return n.fill(0),r}function _m(e){let t=Bi(e);if(t!==null)throw t;let n=Buffer.concat([lm,e]);return u({key:n,format:`der`,type:`spki`})}function vm(e){let t=_m(e);return{publicKey:Uint8Array.from(e),verify:(e,n)=>Wi(n)&&h(null,e,t,n)}}function ym(e){let t=u(e).export({format:`der`,type:`spki`});return Uint8Array.from(t.subarray(lm.length))}function bm(e){return new Uint8Array(e.buffer,e.byteOffset,e.length)}const xm=2e3;function Sm(e){let t=5;for(let{bodyBytes:n}of e)t+=n;let n=new Uint8Array(t);n[0]=1,Oe(n,1,e.length);let r=5;for(let{transaction:t}of e)r=bt(t,n,r);return Y(r===t,`a frame is filled by its transactions`),n}function Cm({roomBytes:e,bytesPerDay:t}){return e<=0?0:t===null?null:Math.floor(e/t)}function wm(e){let t=Tm(e.header(Q.diskRoomBytes));return t===null?null:{roomBytes:t,bytesPerDay:Tm(e.header(Q.diskBytesPerDay))}}const Tm=e=>e!==void 0&&/^\d{1,15}$/.test(e)?Number(e):null;function Em(e){let t=e.map(e=>e??-1/0);t.sort((e,t)=>e-t);let n=t[Math.floor((t.length-1)/2)];return n===void 0||n===-1/0?null:n}function Dm(e){let t=Math.abs(e)/1e3;if(t<120)return`${t.toFixed(1)} s`;let[n,r]=[[`days`,86400],[`hours`,3600],[`minutes`,60]].find(([,e])=>t>=2*e);return`${Math.round(t/r)} ${n}`}function Om(e){return`_INBOX.${e}`}const km={line:1024,range:520};function Am(e,t){let n=e-4096;return Math.max(1,Math.floor(n/km[t]))}const jm=[`follower`,`pre-candidate`,`candidate`,`leader`,`stopped`];function Mm(e){let t=e.header(Q.timeMs);return t!==void 0&&/^\d{1,15}$/.test(t)?Number(t):void 0}const Nm=e=>e.header(Q.drained)!==void 0,Pm=[`none`,`prepared`,`active`],Fm=6e5;function Im(e){let{channel:t,answers:n,without:r=[]}=e,i=Um(n)?.info,a=Wm(n),o=Math.max(0,...n.map(({info:e})=>e.height)),s=Math.max(0,...n.map(({info:e})=>e.certifiedHeight??0)),c=n.flatMap(({info:e})=>e.archivedHeight??[]),l=Lm(e),u={channel:t,channelId:i?.channelId??null,leader:a?.orderer??null,term:Math.max(0,...n.map(({info:e})=>e.term)),height:o,...s>0&&{certifiedHeight:s},...c.length>0&&{archivedHeight:Math.min(...c)},voters:l.length,up:l.filter(({part:e})=>e===`up`).length,quorum:Math.floor(l.length/2)+1,members:Gm(e,o),...i?.frozen===!0&&{frozen:!0}},d=i===void 0?qm(t,r):Jm(u,l,n),f=[...Ym(e,u),...d,...nh(e)];return{...u,problems:f}}function Lm(e){return(Um(e.answers)?.info.voters??[]).map(t=>({...t,part:Rm(t,e)}))}function Rm({id:e,name:t},{answers:n,without:r}){let i=n.find(({orderer:e})=>e===t)?.info;if(i===void 0)return r?.includes(t)?`lost`:`down`;if(i.state===`stopped`)return`stopped`;if(i.node!==e)return`lost`;let a=Wm(n),o=a?.info.members.some(e=>e.name===t&&!e.active);return a===null||t===a.orderer||!o||i.leader===a.orderer&&i.height>=a.info.height?`up`:`apart`}function zm(e,t){return Lm(e).some(({name:e,part:n})=>e===t&&n===`up`)}function Bm(e,t){let{up:n,quorum:r,leader:i}=Im(e);return(i!==null||n>=r)&&n<=r&&zm(e,t)}function Vm(e,t,n){let r=n.map(Im),i=r.flatMap(e=>e.members),a=/* @__PURE__ */ new Set([...t,...i.map(({name:e})=>e)]);return{nats:e.map(gf).join(`,`),orderers:[...a].sort((e,t)=>e.localeCompare(t,`en`,{numeric:!0})).map(e=>Hm(e,n)),channels:r}}function Hm(e,t){let n=t.flatMap(({answers:t})=>t.filter(({orderer:t})=>t===e)),r=n.find(e=>e.disk!=null)?.disk,i=r==null?null:Cm(r);return{name:e,up:n.length>0||t.some(({without:t})=>t?.includes(e)),...n.some(({isDrained:e})=>e)&&{drained:!0},disk:r==null?null:{...r,daysLeft:i===1/0?null:i}}}function Um(e){return e.toSorted((e,t)=>t.info.configNumber-e.info.configNumber||t.info.height-e.info.height)[0]??null}function Wm(e){return e.filter(({orderer:e,info:t})=>t.leader===e).toSorted((e,t)=>t.info.term-e.info.term)[0]??null}function Gm({answers:e,without:t},n){let r=Wm(e);return(Um(e)?.info.members??[]).map(({id:i,name:a,role:o})=>{let s=e.find(({orderer:e})=>e===a);if(s===void 0){let e=t?.includes(a)?`lost`:`down`,s=r?.info.members.find(e=>e.id===i)?.height||null;return{name:a,id:i,role:o,state:e,term:null,height:s,lag:s&&n-s}}let{term:c,height:l,state:u,kept:d=0}=s.info,f={term:c,height:l,...d>0&&{kept:d}};return s===r?{name:a,id:i,role:o,state:`leader`,...f,lag:0}:{name:a,id:i,role:o,state:u===`leader`?`follower`:u,...f,lag:n-l}})}const Km=e=>Object.entries(e).flatMap(([e,t])=>t?[{code:e,message:t}]:[]),qm=(e,t)=>Km({NOT_FOUNDED:t.length>0&&`${e} does not exist yet: ${t.join(`, `)} hold no data of it. Create it with "cairn channel create"; if it existed before, mount or restore the data directories.`,NO_ANSWER:t.length===0&&`No orderer answers for ${e}: all are down, it does not exist, or this user may not read it.`});function Jm(e,t,n){let{channel:r}=e,i=n.flatMap(Zm);return[...i.filter(Xm),...i.filter(e=>!Xm(e)),...Qm(e,t),...e.members.flatMap(n=>$m(n,e,t)),...eh(t,n),...th(e,n),...n.flatMap(({orderer:e,info:t})=>Km({OLD_BLOCKS_STAY:t.staying&&`No old block leaves ${e}: ${t.staying}`})),...Km({CHANNEL_ID_DIFFERS:new Set(n.map(({info:e})=>e.channelId)).size>1&&`Orderers serve different channels under the name ${r}: their block 0 differs.`,CHANNEL_REMOVED:n.some(({info:e})=>e.removed)&&`${r} was removed and takes no transactions: repeat "cairn channel remove -c ${r}" to delete its blocks.`})]}const Ym=({runningTwice:e=[]},{members:t})=>e.flatMap(e=>Km({RUNS_TWICE:t.some(t=>t.name===e)&&`Several processes run as ${e}, and a request by this name reaches any of them: stop all but the one with the right data directory.`})),Xm=({code:e})=>e===`CHANNEL_FORKED`;function Zm({orderer:e,info:t}){if(t.problem===null)return[];let{code:n,message:r}=t.problem,i=t.state===`stopped`,a=i?`, and it takes no part until then`:``,o=`${e} has stopped ${t.channel} (${n}): ${r}`;return Km({CHANNEL_FORKED:n===`CHANNEL_FORKED`&&`${t.channel} has forked on ${e}: ${r}`,DISK_FULL:n===`DISK_FULL`&&`The disk of ${e} is full: free some space or enlarge it${a}.`,DATA_DAMAGED:i?n===`DATA_DAMAGED`&&o:`${e} has damaged data. ${r}`,CHANNEL_STOPPED:o}).slice(0,1)}function Qm(e,t){let{channel:n,leader:r,voters:i,up:a,quorum:o}=e,s=t.filter(({part:e})=>e===`lost`).map(({name:e})=>e),c=`${a} of ${i} voters are up`;return r===null&&i-s.length<o?[{code:`MAJORITY_LOST`,message:`${`A majority of the voters of ${n} has lost its data (${s.join(`, `)}): it can no longer elect a leader, and nothing is ordered.`} ${`If their directories were only not mounted, mount them and restart these orderers. Otherwise "cairn recover -c ${n}" lets the channel go on with what the others have.`}`}]:Km({NO_LEADER:r===null&&`${n} has no leader now: nothing is ordered until one is elected. Acknowledged transactions are safe.`,NO_QUORUM:a<o&&`${c} and ${o} are needed: nothing is ordered until another starts; blocks can be read.`,NO_SPARE:a===o&&a<i&&`${c}: one more failure stops ordering.`})}function $m({id:e,name:t,role:n,state:r,lag:i},{leader:a},o){let s=a===null?`mount or restore its data directory. A channel with a leader would send it the blocks.`:`it receives them from the other members.`;return Km({MEMBER_DOWN:r===`down`&&`${t} does not answer: it is down, or disconnected from NATS.`,DATA_LOST:r===`lost`&&`${t} does not have the blocks of this channel: ${s}`,NO_VOTE:n===`voter`&&!o.some(t=>t.id===e)&&`${t} has no vote yet: it gets one when it has received all blocks. Do not stop another orderer until then.`,MEMBER_LAGS:i!==null&&i>64&&`${t} is ${i} blocks behind: it cannot replace a failed member until it has caught up.`}).slice(0,1)}function eh(e,t){let n=t.flatMap(({orderer:e,info:t})=>(t.unread??[]).map(({name:t,message:n})=>({names:[e,t],message:n}))),r=e=>n.some(({names:t})=>t.includes(e));return[...n.map(({message:e})=>({code:`RELEASES_APART`,message:e})),...e.flatMap(({name:e,part:t})=>Km({MEMBER_APART:t===`apart`&&!r(e)&&`${e} runs but takes no part: the leader gets no acknowledgement of blocks from it.`}))]}function th({channel:e,leader:t},n){let r=n.find(({orderer:e})=>e===t)?.info;return[...Km({NOT_CERTIFIED:r?.uncertified?.message}),...(r?.unproved??[]).map(({block:t,voters:n})=>{let r=Math.floor(n.length/2)+1;return{code:`EXCHANGE_UNPROVED`,message:`${`Block ${t} exchanged the voters of ${e}, and no member can prove it: proofs need a state of the channel, block 0 is not enough.`} ${`If ${r} of ${n.join(`, `)} still have their keys of that time, "cairn member add" them, wait until this message is gone, and remove them again.`}`}})]}function nh({channel:e,answers:t,ownClockMs:n}){let r=Em([n,...t.map(({clockMs:e})=>e)].filter(e=>e!=null));if(r===null)return[];let i=Math.max(0,...t.map(({info:e})=>e.newestTimestampMs))-r,a=t.flatMap(({orderer:e,clockMs:t=r})=>{let n=t-r,i=n>0?`ahead`:`behind`;return Km({CLOCK_OFF:Math.abs(n)>1e4&&`The clock of ${e} is ${Dm(n)} ${i}.`})});return[...Km({TIME_AHEAD:i>1e4&&`The timestamps of ${e} are ${Dm(i)} ahead: its blocks repeat the newest timestamp until the real time has passed it. Ordering continues.`}),...a]}function rh(e){let{wish:t,answers:n}=e;ih(e);let r=sh(e);if(r!==null)return ch(r,n);let i=oh(t.members).filter(e=>n.get(e)==null);if(i.length>0)throw fh(t.channel,i);let a=lh(e)??uh(e);return{genesis:a,isNew:!0,waiting:oh(a.config.members),lost:[],silent:i}}function ih({wish:{channel:e},kept:t,answers:n}){let r=[...n.values()].filter(e=>e!==null),i=r.filter(({removed:e})=>e).map(({orderer:e})=>e);if(i.length>0)throw W(`CHANNEL_REMOVED`,{channel:e,message:`The removal of ${e} is not finished: blocks of it are left on ${i.join(`, `)}. Repeat "cairn channel remove -c ${e}".`});let a=t===null?``:K(t.block.hash),o=r.some(({state:e})=>e===`active`);if(r.length===n.size&&!o&&r.some(({left:e})=>e.includes(a)))throw W(`CHANNEL_REMOVED`,{channel:e,message:`Channel ${e} was removed. Delete its kept block 0 (${e}.genesis) to create a new channel of this name.`})}function ah({genesis:e,channelId:t,orderer:n},r){if(e===null)return null;let i=nl(r,ze(e));if(!(i instanceof q)&&K(i.block.hash)===t)return i;throw W(`BAD_REPLY`,{message:`${n} answers with a block 0 that does not have the id it names.`})}const oh=e=>e.map(({name:e})=>e);function sh({wish:e,kept:t,answers:n,crypto:r}){let i=[...n.values()].flatMap(e=>e?.state===`active`?ah(e,r)??[]:[]),[a]=i;if(a===void 0)return t;let o=[...i,t??a].find(({block:e})=>!Z(e.hash,a.block.hash));if(o===void 0)return a;let[s,c]=[a,o].map(({block:e})=>K(e.hash));throw W(`CHANNEL_EXISTS`,{message:`There are two channels named ${e.channel}, with block 0 ${s} and ${c}.`})}function ch(e,t){let n=K(e.block.hash),{channel:r,members:i}=e.config,a=e=>[...t].flatMap(([t,r])=>r?.state===e&&r.channelId===n?[t]:[]),[o,s]=[a(`active`),a(`prepared`)],c=oh(i).filter(e=>t.get(e)==null),l=oh(i).filter(e=>s.includes(e)),u=oh(i).filter(e=>![...o,...s,...c].includes(e));if(o.length+l.length>0)return{genesis:e,isNew:!1,waiting:l,lost:u,silent:c};throw u.length===0?fh(r,c):W(`DATA_LOST`,{channel:r,message:`Channel ${r} already exists, and its data is lost on ${u.join(`, `)}: mount or restore the data directory. A channel is never created twice.`})}function lh(e){let t=({config:t})=>Z(Ca(dh(e,t.createdMs)),Ca(t));return[...e.answers.values()].flatMap(t=>(t&&ah(t,e.crypto))??[]).filter(t).sort((e,t)=>K(e.block.hash)<K(t.block.hash)?-1:1)[0]??null}function uh(e){let t=dh(e,e.nowMs);return{block:Qc(t,e.crypto),config:t}}function dh({wish:e,answers:t},n){return Zc({...e,channel:ot(e.channel),createdMs:n,members:e.members.map(({name:e,role:n,key:r})=>({name:st(e),role:n,key:r??t.get(e).key}))},e=>t.get(e).directory)}const fh=(e,t)=>W(`NO_ANSWER`,{channel:e,message:`There is no answer from ${t.join(`, `)}: all members of ${e} must be running when the channel is created.`});async function ph(e,t,n,r){for(let i=1;;i++){let a=X(JSON.stringify(n)),o=await mh(r.subjects.admin(e,t),a,r);if(o.kind===`disconnected`)throw W(`DISCONNECTED`);if(o.kind===`reply`){let e=Qu(o.message);if(e!==null)throw new U(e);return o.message}if(o.kind===`timeout`||i===5)return null;await new Promise(e=>r.clock.after(100,e))}}function mh(e,t,{bus:n,timeoutMs:r}){return new Promise(i=>{n.request(e,t,{timeoutMs:r},i),n.flush()})}const hh=(e,t,n)=>bh(e,{step:`ask`,channel:t},n),gh=(e,{channel:t,channelId:n},r)=>bh(e,{step:`expect`,channel:t,channelId:n},r);async function _h(e,t){let{crypto:n,clock:r}=t,i=t.kept===null?null:J(nl(n,t.kept)),a=await vh(e,i,t),o=rh({wish:e,answers:a,crypto:n,nowMs:r.wallMs(),kept:i}),{genesis:s,isNew:c,waiting:l,lost:u}=o;c&&await yh(s,a,t),(c||i===null)&&t.keep(s.block.bytes);let{channel:d}=s.config,f={step:`begin`,channel:d,channelId:K(s.block.hash)},p=l.map(async e=>(await bh(e,f,t))?.state===`active`?[]:[e]),m=[...o.silent,...(await Promise.all(p)).flat()];return{genesis:s,outcome:c?`founded`:l.length>0?`finished`:`existed`,lost:u,silent:m}}async function vh({channel:e,members:t},n,r){let i=/* @__PURE__ */ new Map,a=new Set([...t,...n?.config.members??[]].map(({name:e})=>`${e}`));for(;a.size>0;){let t=[...a].map(async t=>{let n=await hh(t,e,r);return i.set(t,n),(n&&ah(n,r.crypto)?.config.members)??[]}),n=(await Promise.all(t)).flat().map(({name:e})=>`${e}`);a=new Set(n.filter(e=>!i.has(e)))}return i}async function yh({block:e,config:t},n,r){let i=Re(e.bytes),a=K(e.hash),o=t.members.map(async({name:e})=>{let o=n.get(e)?.channelId??null;if((await bh(e,{step:`prepare`,genesis:i,instead:o},r))?.channelId!==a)throw W(`NO_ANSWER`,{message:`${e} did not answer, so channel ${t.channel} has not started on any member: run the command again.`})});await Promise.all(o)}async function bh(e,t,n){let r=await ph(e,`join`,t,n);return r&&Sh(e,r)}async function xh(e,t,n,r){let i=await ph(e,`leave`,{channel:t,ended:r},n);return i&&Sh(e,i)}function Sh(e,t){let n=Yu(t);if(Ch(n)&&n.orderer===e)return n;throw W(`BAD_REPLY`,{message:`The reply for ${e} is not from a Cairn orderer.`})}function Ch(e){if(typeof e!=`object`||!e)return!1;let{orderer:t,key:n,directory:r,channel:i,channels:a,removed:o,left:s,...c}=e,{state:l,channelId:u,genesis:d}=c;return typeof t==`string`&&typeof n==`string`&&typeof r==`number`&&typeof i==`string`&&typeof a==`number`&&typeof o==`boolean`&&Array.isArray(s)&&Pm.some(e=>e===l)&&[u,d].every(e=>e===null||typeof e==`string`)}function wh(e,t){let n=[...e].sort(([e,t],[n,r])=>t-r||e.localeCompare(n,`en`,{numeric:!0})).slice(0,t).map(([e])=>e);for(let t of n)e.set(t,e.get(t)+1);return n.sort()}const Th={RUNS_TWICE:`Look for a forgotten process, or a copied configuration: every orderer has a login of its own.`,NO_ANSWER:`Start its orderers ("cairn up" starts a whole local cluster), or correct the name.`,NO_LEADER:`Start more members; if enough are running, check their logs and NATS.`,NO_QUORUM:`Start the members that are down; "cairn up" starts all of a local cluster.`,MAJORITY_LOST:`Read "Recover" in docs/maintain.md before you change anything.`,NO_SPARE:`Start the others.`,NO_VOTE:`Wait while the channel has a leader.`,NOT_FOUNDED:`Create it with "cairn channel create", or mount the data directories.`,DATA_LOST:`Wait while the channel has a leader; otherwise mount or restore its data directory.`,MEMBER_DOWN:`Read the end of its log, and start it.`,MEMBER_APART:`Check its disk, the NATS permissions of its user, and the end of its log.`,RELEASES_APART:`Read docs/upgrade.md.`,NOT_CERTIFIED:`Read CairnNotCertified in docs/alerts.md.`,EXCHANGE_UNPROVED:`If their keys are lost, give auditors a state: "cairn channel info -c CHANNEL --state".`,MEMBER_LAGS:`Wait; if it does not catch up, check its disk.`,CHANNEL_ID_DIFFERS:`Give all members the same genesis file.`,TIME_AHEAD:`A majority of the clocks was ahead, or still is: correct them. The timestamps recover by themselves.`,CLOCK_OFF:`Run a time service (chrony, systemd-timesyncd) on its machine.`,CHANNEL_REMOVED:`Start the members that are down, then repeat the removal.`,CHANNEL_FORKED:`Keep the directory of that orderer, and read CairnChannelForked in docs/alerts.md.`,CHANNEL_STOPPED:`Read CairnChannelFailed in docs/alerts.md.`,DISK_FULL:`Free some space on that disk, or enlarge it; the orderer resumes by itself.`,OLD_BLOCKS_STAY:`Read "When something fails" in docs/archive.md.`,DATA_DAMAGED:`It is repaired within seconds while other members are up; otherwise read CairnDataDamaged in docs/alerts.md.`},Eh=/^[0-9a-f]{64}$/;var Dh=class e{channel;isGiven;#e;#t=!1;#n=null;#r=0;constructor(e,t,n=t!==null){if(t!==null&&!Eh.test(t))throw W(`MALFORMED_REQUEST`,{channel:e,message:`A channel id is 64 lower-case hexadecimal characters: the hash of block 0.`});this.channel=e,this.#e=t,this.isGiven=n}get channelId(){return this.#e}get served(){return this.#t}get height(){return this.#r}hasBlock(e){e>=this.#r&&(this.#r=e+1)}get next(){if(this.#n===null)return this;let t=new e(this.channel,this.#n,!1);return t.#t=!0,t}accepts(e){let t=this.#e===null?this.#i(e):e===this.#e;return t&&(this.#t=!0),t}#i(e){return typeof e!=`string`||!Eh.test(e)?!1:(this.#e=e,!0)}giveUpFor(e){let t=typeof e==`string`&&e!==this.#e;!this.isGiven&&t&&Eh.test(e)&&(this.#n??=e)}mismatchOf(e){return new U(G(this.channel,e,String(this.#e)))}mismatch(e){if(typeof e!=`string`||!Eh.test(e)){let e=`The reply for ${this.channel} is not from a Cairn orderer: it has no channel id.`;return W(`BAD_REPLY`,{channel:this.channel,message:e})}return new U(G(this.channel,String(this.#e),e))}};function Oh({channelId:e}){return e===null?{}:{[Q.channelId]:e}}const kh=e=>e instanceof U&&e.code===`CHANNEL_MISMATCH`,Ah=/* @__PURE__ */ new Uint8Array;function jh({bus:e,clock:t}){return new Promise(n=>{let r=[],i=e.createInbox(),a=t.after(500,c),o=t.after(500,c),s=e.subscribe(i,e=>{let n=Nh(Yu(e));n!==null&&r.push(n),a.cancel(),a=t.after(100,c)});e.publish(`$SRV.PING.cairn`,Ah,{reply:i}),e.flush();function c(){a.cancel(),o.cancel(),s.close(),n(r)}})}const Mh=e=>e.channel!==void 0;function Nh(e){let{channel:t,orderer:n}=e?.metadata??{};return[t??n,n].every(e=>typeof e==`string`&&nt(e))?t===void 0?{orderer:n}:{channel:t,orderer:n}:null}const Ph=e=>typeof e==`string`,Fh=e=>typeof e==`boolean`,Ih=e=>typeof e==`string`&&nt(e),Lh=(...e)=>t=>e.includes(t),Rh=e=>t=>Array.isArray(t)&&t.every(e),zh=e=>t=>t===void 0||e(t),Bh=e=>t=>Object.entries(e).every(([e,n])=>n(Object(t)[e])),Vh=Bh({height:$u,term:$u,configNumber:$u,newestHash:Ph,settledBy:Ph,frozen:Fh,removed:Fh,leader:e=>e===null||Ih(e),state:Lh(...jm),members:Rh(Bh({id:$u,name:Ih,role:Lh(`voter`,`learner`),active:Fh,height:$u})),problem:e=>(e??null)===null||Bh({code:Ph,message:Ph})(e),newestTimestampMs:zh($u),timeAheadMs:zh($u),voters:zh(Rh(Bh({id:$u,name:Ih}))),node:zh($u),certifiedHeight:zh($u),unread:zh(Rh(Bh({name:Ih,message:Ph}))),kept:zh($u),archivedHeight:zh($u),staying:zh(Ph),uncertified:zh(Bh({forMs:$u,message:Ph})),unproved:zh(Rh(Bh({block:$u,voters:Rh(Ih)})))});function Hh(e,t){let n=Kh(e,t);if(!Vh(n))throw qh(`a field of info is missing or has another form`);let r={newestTimestampMs:0,timeAheadMs:0,voters:[],node:0,problem:null,...n};return t.hasBlock(r.height-1),r}function Uh(e,t){let n=Dc(Te(e)??``);n instanceof q||t.hasBlock(n.checkpoint.size-1)}function Wh(e,t){let n=Ju(Te(e)??``)?.block;if(typeof n!=`object`||!n)return null;let{channel:r,channelId:i}=n;if(!Bh({number:$u,hash:Ph,previousHash:Ph})(n)||r!==t.channel)return null;if(!t.accepts(i))throw t.mismatch(i);return n}function Gh(e,t,n){let r=Kh(e,t),{state:i,height:a,block:o,index:s}=r;if(!(r.id===n&&$u(a)&&Lh(`committed`,`pending`,`unknown`)(i)&&(i!==`committed`||$u(o)&&$u(s))))throw qh(`a field of transaction is missing or has another form`);if(i===`unknown`&&a<t.height){let e=`The orderer that answered does not have transaction ${n}, but lacks ${t.height-a} blocks. Ask again.`;throw W(`NO_ANSWER`,{channel:t.channel,id:n,message:e})}return t.hasBlock(a-1),r}function Kh(e,t){let n=Yu(e);if(typeof n!=`object`||!n)throw qh(`the reply is not a JSON object`);let r=n;if(r.status!==200)throw qh(`the reply has no status 200`);if(r.channel!==t.channel)throw qh(`the reply is not about ${t.channel}`);if(!t.accepts(r.channelId))throw t.mismatch(r.channelId);return r}function qh(e){return W(`BAD_REPLY`,{message:`The reply is not from a Cairn orderer: ${e}. Check the subject prefix and the versions.`})}const Jh=/* @__PURE__ */ new Uint8Array;function Yh(e){return e===null?-3:e===`NOT_FOUNDED`?-2:e.info.state===`stopped`?-1:e.info.height}async function Xh(e,t,n){let r=await jh(e),i=r.filter(Mh),a=ng(r),o=tg(i,n.channels).map(t=>{let r=i.filter(e=>e.channel===t);return Zh(e,t,[...n.orderers,...r.map(({orderer:e})=>e)],a)});return Vm(t,[.../* @__PURE__ */ new Set([...n.orderers,...i.map(({orderer:e})=>e)])],await Promise.all(o))}async function Zh(e,t,n,r=[]){let{clock:i,subjects:a,isOrderer:o=!1}=e,s=(await rg(e,t))?.members??[],c=[.../* @__PURE__ */ new Set([...s.map(({name:e})=>e),...n])],l=await Promise.all(c.map(async n=>{let i=r.includes(n)?10:1,o=Array.from({length:i},()=>ig(e,t,a.infoFrom(t,n)));return(await Promise.all(o)).sort((e,t)=>Yh(t)-Yh(e))[0]??null}));return{channel:t,answers:l.flatMap((e,t)=>e===null||e===`NOT_FOUNDED`?[]:[{orderer:c[t],...e}]),without:c.filter((e,t)=>l[t]===`NOT_FOUNDED`),...r.length>0&&{runningTwice:r},...!o&&{ownClockMs:i.wallMs()}}}async function Qh(e,t){let n=tg((await jh(e)).filter(Mh),t);return(await Promise.all(n.map(t=>rg(e,t)))).filter(e=>e!==null)}async function $h(e){return tg((await jh(e)).filter(Mh),[])}async function eg(e){return[...new Set((await jh(e)).map(({orderer:e})=>e))].sort()}function tg(e,t){return[.../* @__PURE__ */ new Set([...t,...e.map(({channel:e})=>e)])].sort()}function ng(e){let t=e.filter(e=>!Mh(e)).map(({orderer:e})=>e);return[...new Set(t.filter((e,n)=>t.indexOf(e)!==n))].sort()}async function rg(e,t){let n=await ig(e,t,e.subjects.info(t));return n===null||n===`NOT_FOUNDED`?null:n.info}async function ig(e,t,n){let r=await mh(n,Jh,e);if(r.kind!==`reply`)return null;let{message:i}=r,a=Qu(i);if(a!==null)return a.error.code===`NOT_FOUNDED`?`NOT_FOUNDED`:null;try{return{info:Hh(i,new Dh(t,null)),clockMs:Mm(i),isDrained:Nm(i),disk:wm(i)}}catch{return null}}function ag(e,t,n){if(n!==null)return n+e.below(Math.ceil(n/4)+1);let r=Math.min(500,50*2**Math.min(t,10));return 50+e.below(r-50+1)}const og=4096,sg=1e4,cg=1e3,lg=2e3;function ug(e){return v(0,e),e}function dg(e,t){if(t===void 0)return{signal:e,release:()=>{}};let n=new AbortController,r=[e,t],i=()=>{n.abort(r.find(({aborted:e})=>e)?.reason)};for(let e of r)ug(e).addEventListener(`abort`,i);return(e.aborted||t.aborted)&&i(),{signal:ug(n.signal),release:()=>{for(let e of r)e.removeEventListener(`abort`,i)}}}async function*fg(e,t,n){let r=dg(e,t);try{yield*n(r.signal)}catch(t){if(!e.aborted||t!==e.reason)throw t}finally{r.release()}}function pg(e,t){return e.aborted?Promise.resolve():new Promise(n=>{let r=()=>{e.removeEventListener(`abort`,i),n()},i=()=>{a.cancel(),r()};e.addEventListener(`abort`,i);let a=t(r)})}const mg=`$SRV.PING.${id}`;var hg=class{#e;#t;#n;#r=[];constructor(e,t,n){this.#e=e,this.#t=t.info(n.channel),this.#n=n}ask(e){if(this.#r.push(e),this.#r.length>1)return;let{channel:t}=this.#n,n={timeoutMs:cg};this.#e.bus.request(this.#t,/* @__PURE__ */ new Uint8Array,n,({kind:e})=>{let n=e===`noResponders`;if(!n||this.#n.served)return this.#i(gg(t,n),!0);_g(this.#e,t,(e,t)=>this.#i(e,t))}),this.#e.bus.flush()}#i(e,t){let n=this.#r;this.#r=[];for(let r of n)r(e,t)}};function gg(e,t){return L(`NO_LEADER`,{channel:e,leader:null,message:t?`No orderer serves channel ${e} any longer: it was removed, or its orderers are down. See \`cairn status\`.`:`Channel ${e} has no leader; if this persists, see \`cairn status\`.`})}function _g({bus:e,clock:t},n,r){let i={timeoutMs:cg},a=()=>r(yg(n),!1),o=e=>r(bg(n),e),s=e.request(mg,/* @__PURE__ */ new Uint8Array,i,({kind:r})=>{if(r===`noResponders`)return a();if(r!==`reply`)return o(!1);jh({bus:e,clock:t}).then(e=>e.some(e=>e.channel===n)?a():o(!0),()=>o(!1))});return e.flush(),s}const vg=({channel:e,served:t})=>t?yg(e):bg(e);function yg(e){return L(`NO_ANSWER`,{channel:e,message:`No orderer of channel ${e} answers; if this persists, see \`cairn status\`.`})}function bg(e){return L(`CHANNEL_NOT_FOUND`,{channel:e,message:`No orderer serves a channel named ${e}. \`cairn status\` lists the channels and the running orderers.`})}async function xg(e,t,n){let{signal:r,release:i}=dg(e.closed,n);try{return await Sg(e,{...t,signal:r})}finally{i()}}async function Sg(e,t){let{clock:n,random:r,timeoutMs:i=sg}=e,a=n.monotonicMs()+(t.timeoutMs??i),o=0;for(let i=1;;i++){let s=a-n.monotonicMs(),c=Cg(t,i),l=await wg(e,t,Math.max(1,s),c);if(t.signal.throwIfAborted(),l.kind===`answer`)return l.value;if(l.kind===`strange`&&++o<3)continue;let{error:u}=l.refusal,d=ag(r,i,u.retryAfterMs??null),f=n.monotonicMs()+d>=a,p=t.isNamed===!0&&u.code===`DATA_DAMAGED`,m=t.isKnown===!0&&u.code===`BLOCK_NOT_FOUND`,h=u.code!==t.finalCode;if(!(m||u.retryable&&!p&&h)||f)throw u.code===`CHANNEL_MISMATCH`&&t.pin.giveUpFor(l.refusal.channelId),new U(l.refusal);await pg(t.signal,e=>n.after(d,e)),t.signal.throwIfAborted()}}function Cg(e,t){let{attemptTimeoutMs:n=lg,isPrompt:r,isNamed:i}=e;return r!==!0||i===!0?n:Math.min(n,500*2**(t-1))}async function wg(e,t,n,r){if(await Dg(e,n,t.signal),!e.connection.connected)return Ag(jg(e.connection));let i=await Eg(e.bus,t,Math.min(r,n));switch(i.kind){case`reply`:return Og(t,i.message);case`noResponders`:return Ag(await Tg(e,t));case`timeout`:return Ag(Mg(t.subject));case`disconnected`:return Ag(jg(e.connection))}}async function Tg(e,t){let{unserved:n,signal:r,pin:i}=t;if(n.error.code!==`CHANNEL_NOT_FOUND`)return n;let a=n;return await pg(r,t=>_g(e,i.channel,e=>{a=e,t()})),a}async function Eg(e,t,n){let{subject:r,payload:i,headers:a={},signal:o}=t,s={kind:`disconnected`};return await pg(o,t=>{let o=e.request(r,i,{timeoutMs:n,headers:a},e=>{s=e,t()});return Pg(e),o}),s}function Dg({clock:e,connection:t},n,r){return pg(r,r=>{let i=e.after(n,()=>{a.cancel(),r()}),a=t.whenConnected(()=>{i.cancel(),r()});return{cancel:()=>{i.cancel(),a.cancel()}}})}function Og({pin:e,id:t,read:n},r){let i=Qu(r);if(i!==null){let{channel:n,channelId:r}=e;return qu(i,{channel:n,channelId:r,...t!==void 0&&{id:t}})&&i.error.code!==`BAD_REPLY`?Ag(i):{kind:`strange`,refusal:kg(e,i)}}try{return{kind:`answer`,value:n(r)}}catch(e){if(!(e instanceof U))throw e;return{kind:`strange`,refusal:e.refusal}}}function kg(e,t){let{channel:n,channelId:r,error:i}=t;return i.code===`BAD_REPLY`?t:r!==void 0&&!qu({channelId:r},e)&&n===e.channel?e.mismatch(r).refusal:L(`BAD_REPLY`,{channel:e.channel})}function Ag(e){return{kind:`refused`,refusal:e}}const jg=({whyNot:e})=>L(`DISCONNECTED`,{message:e});function Mg(e){return L(`NO_ANSWER`,{message:`No reply arrived on ${e} in time. Retry; if it persists, see \`cairn status\`.`})}const Ng=/* @__PURE__ */ new WeakSet;function Pg(e){Ng.has(e)||(Ng.add(e),queueMicrotask(()=>{Ng.delete(e),e.flush()}))}function Fg(e,t){let{config:n}=J(ka(t.transactions[0].payload));return{block:t.number,settledBy:e,config:n}}async function Ig(e,{subjects:t,pin:n},r,i){let{approvals:a=[],settledBy:o,dryRun:s=!1,force:c=!1,timeoutMs:l}=i,{channel:u}=n,d={config:Ta(r),approvals:a,settledBy:o,dryRun:s,force:c},f=`Channel ${u} has no leader that takes changes; see \`cairn status\`.`;return await xg(e,{pin:n,subject:t.configure(u),payload:X(JSON.stringify(d)),unserved:L(`NO_LEADER`,{channel:u,leader:null,message:f}),attemptTimeoutMs:5e3,read:e=>Lg(e,n),timeoutMs:l},i.signal)}function Lg(e,t){let n=Kh(e,t);if(n.dryRun===!0)return null;if(Xu(n))return n;throw qh(`the reply is no receipt`)}function Rg(e,t){let n=[],r=Array.from({length:t.length+1},(e,t)=>t);for(let i=1;i<=e.length;i++){let a=[i];for(let o=1;o<=t.length;o++){let s=e[i-1]===t[o-1],c=e[i-1]===t[o-2]&&e[i-2]===t[o-1],l=Math.min(r[o]+1,a[o-1]+1,r[o-1]+ +!s);a.push(c?Math.min(l,n[o-2]+1):l)}[n,r]=[r,a]}return r[t.length]}function zg(e,t){return e.length>64?null:t.map(t=>({name:t,edits:Rg(e.toLowerCase(),t.toLowerCase())})).filter(({name:e,edits:t})=>t<=Math.max(1,Math.floor(e.length/3))).sort((e,t)=>e.edits-t.edits)[0]?.name??null}const Bg=(e,t)=>n=>e(n)?null:t,Vg=Bg(e=>typeof e==`string`&&e!==``,`text`),Hg=Bg(e=>typeof e==`boolean`,`true or false`),Ug=Bg(e=>e instanceof Uint8Array,`bytes (a Uint8Array)`),Wg=Bg(e=>typeof e==`number`&&e>=0&&e<1/0,`a number of milliseconds`),Gg=Bg(e=>e instanceof AbortSignal,`an AbortSignal`),Kg=(e,t)=>Bg(t=>typeof Reflect.get(Object(t),e)==`function`,t),qg=Bg(e=>typeof e==`string`&&e!==``||typeof Reflect.get(Object(e),`sign`)==`function`,`a user of the local cluster, the path of a file with a signing seed, or a signer`),Jg={channelId:Vg,genesis:Ug,state:Vg,verify:Hg,author:qg},Yg=(e,t)=>e instanceof Uint8Array&&e.length===t,Xg={id:()=>null,timeoutMs:Wg,signal:Gg,author:qg,authorship:Bg(e=>Yg(Reflect.get(Object(e),`author`),32)&&Yg(Reflect.get(Object(e),`signature`),64),`{ author, signature }: Uint8Arrays of 32 and 64 bytes`),certified:Hg,trace:Bg(e=>typeof Reflect.get(Object(e),`traceparent`)==`string`,`headers of W3C Trace Context: { traceparent, tracestate? }`)},Zg={timeoutMs:Wg,concurrency:Bg(e=>typeof e==`number`&&!Number.isNaN(e),`a whole number, or Infinity`),untilCommitted:Hg},Qg={timeoutMs:Wg,signal:Gg},$g={...Qg,state:Vg},e_={...Qg,waitMs:Wg,certified:Hg},t_={...Qg,settledBy:Vg,approvals:Bg(Array.isArray,`a list of approvals`),dryRun:Hg,force:Hg},n_=(...e)=>Bg(t=>typeof t==`number`||e.includes(t),`a block number or one of ${e.join(`, `)}`),r_=(...e)=>Bg(t=>i_(t)||n_(...e)(t)===null,`a block number or one of ${e.join(`, `)}, or { number, hash } of the last block processed`);function i_(e){let{number:t,hash:n,channelId:r}=Object(e),i=e=>typeof e==`string`&&/^[0-9a-f]{64}$/.test(e);return $u(t)&&i(n)&&(r===void 0||i(r))}const a_=Bg(e=>e===`data`||e===`config`,`data or config`),o_={from:r_(`oldest`,`newest`),to:n_(`newest`),stallTimeoutMs:Wg,kind:a_,signal:Gg},s_={from:r_(`oldest`,`newest`,`next`),kind:a_,until:Gg,signal:Gg,onConnectionChange:Bg(e=>typeof e==`function`,`a function`)};function c_(e,t,n){if(typeof t!=`object`||!t)throw f_(`${e} takes its options as an object, not ${p_(t)}.`);for(let r in t){let i=t[r];if(i===void 0)continue;let a=n[r];if(a===void 0){u_(`${e} has no option ${JSON.stringify(r)}. ${d_(r,n)}`);continue}let o=a(i);if(o!==null)throw f_(`The option ${r} of ${e} must be ${o}.`)}}const l_=/* @__PURE__ */ new Set;function u_(e){l_.has(e)||l_.size>=100||(l_.add(e),process.emitWarning(e,{code:`UNKNOWN_OPTION`}))}function d_(e,t){let n=Object.keys(t),r=zg(e,n);return r===null?`It has ${n.join(`, `)}.`:`Did you mean ${r}?`}const f_=e=>W(`MALFORMED_REQUEST`,{message:e});function p_(e){return e==null?String(e):Array.isArray(e)?`an array`:e instanceof Uint8Array?`bytes`:typeof e==`object`?`an object`:`a ${typeof e}`}var m_=class extends U{evidence;constructor(e,t){super(e),this.evidence=t}};function h_(e,t,n){if(!(t instanceof q))return t;let{code:r,message:i}=t,a=r===`OLD_KEYS`||r===`BAD_STATE`?`${i[0].toUpperCase()}${i.slice(1)}.`:`${e}: ${i}.`;return t instanceof Oc?new m_(W(`FORKED`,{channel:n,message:a}).refusal,t.evidence):W(`VERIFICATION_FAILED`,{channel:n,message:a},t)}var g_=class e{crypto;#e;constructor(e,t){this.crypto=e,this.#e=t}remembering(){let t=/* @__PURE__ */ new Map;return new e(this.crypto,e=>{let n=t.get(e)??this.#e(e);return t.set(e,n),n})}async#t(e){let t=await this.#e(e);if(t!==null)return t;throw new q(`BAD_CHECKPOINT`,`there is no answer to "${e}"`)}async update(e){return J(Dc(Te(await this.#t(`update ${e}`))??``))}async proof(e){let t=Te(await this.#t(`proof ${e}`))??``;return J(Ic(this.crypto,t))}handover(e){return this.#e(`handover ${e}`).catch(v_)}async certify(e,t,n){let r=yl(this.crypto,e,t,n),i=e.trust,a=r.next();for(;a.done!==!0;){i=a.value.trust;let e=await this.handover(a.value.from);a=r.next(e&&(Te(e)??``))}return{found:a.value,last:i}}inclusion(e,t){return this.compute(t,n=>Vs(this.crypto,n,e,t))}async covers({size:e,root:t},n,r){let i=await this.inclusion(n,e),a={leaf:zs(this.crypto,r),index:n,treeSize:e,root:t};return i!==null&&ss(this.crypto,{...a,proof:i})}async blockHashes(t,n){let{crypto:r}=this,i=Ys(t.size,{level:`entries`,index:n}),a=await this.#e(Js({level:`entries`,index:n,width:i})),o=a&&Xs(a,i);if(o===null)return null;let s=ge(...o.map(e=>zs(r,e))),c=Js({level:0,index:n,width:i});return await new e(r,async e=>e===c?s:this.#e(e)).covers(t,n*256+i-1,o.at(-1))?o:null}async beginning(e,{size:t,root:n}){let{crypto:r}=this,i=await this.compute(t,n=>({root:Bs(r,n,e),proof:Hs(r,n,e,t)})),a=i&&{oldSize:e,oldRoot:i.root,newSize:t,newRoot:n};return a&&us(r,{...a,proof:i.proof})?i:null}async compute(e,t){let n=/* @__PURE__ */ new Map,r=(t,n)=>{let r=Math.floor(n/256);return Js({level:t,index:r,width:Ys(e,{level:t,index:r})})};t((e,t,i)=>(n.set(r(e,t),/* @__PURE__ */ new Uint8Array),new Uint8Array(i*32)));let i=[...n.keys()].map(async e=>n.set(e,await this.#t(e)));await Promise.all(i);let a=!0,o=t((e,t,i)=>{let o=t%256*32,s=o+i*32,c=n.get(r(e,t));return c!==void 0&&c.length>=s?c.subarray(o,s):(a=!1,new Uint8Array(i*32))});return a?o:null}};function __(e,t){let{content:n}=t;if(n.kind===`config`)return J(hl(e,t));let{header:r}=n;return{header:J(js(r)),hash:Is(e,r)}}function v_(e){if(e instanceof U&&e.code===`BLOCK_NOT_FOUND`)return null;throw e}async function y_(e,t,n){let{crypto:r}=e,i=e.remembering(),a=[],o=async e=>{let t=__(r,await i.proof(e)),o=`body`in t,s=!o&&e<n.size-1;if(t.header.number!==e||!(s||await i.covers(n,e,t.hash)))throw x_(`block ${e} is not the one that the checkpoint covers`);return o&&a.unshift(t),t},s=e=>{if(Z(e.hash,t.channelId))return J(lu(r,e));throw x_(`it begins with another block 0`)},c=await o(n.size-1),l=hu({crypto:r,begin:s,known:()=>void 0},c.header.number,c),u=l.next();for(;u.done!==!0;)u=l.next(await o(u.value));let d=u.value;if(!d.ok)throw x_(`block ${d.number}: ${d.message}`);let f=a.findLast(b_)?.hash??t.channelId,p=gc({channel:t.config.channel,history:f});if(n.origin!==p)throw x_(`it is one of ${n.origin}, not of ${p}`);return{trust:J(sl(r,{...t,origin:p},a.at(-1))),blocks:a}}const b_=e=>J(tl(e)).recovered===!0,x_=e=>new q(`BAD_CHECKPOINT`,`the checkpoint does not follow from block 0: ${e}`);function S_(e,t){return C_(t instanceof Uint8Array,`genesis is the bytes of block 0 (a Uint8Array)`),w_(`The given block 0 is not valid`,()=>ol(e,t))}function C_(e,t){if(!e)throw W(`MALFORMED_REQUEST`,{message:`Wrong input: ${t}.`})}function w_(e,t){try{let e=t();if(!(e instanceof q))return e;throw e}catch(t){throw h_(e,t)}}function T_({trust:e,checkpoint:t}){let n={version:1,channelId:K(e.channelId),configBlock:e.number===0?null:Re(e.block.bytes),checkpoint:t===null?null:E_(t)};return JSON.stringify(n)}const E_=e=>e.signatures.length===0?e.text:lc(e);function D_(e,t,n){try{return O_(e,t,n)}catch(e){if(!(e instanceof q))throw e;let{channel:n}=t.config,r=`Get it again from an administrator: \`cairn channel info -c ${n} --state\``;throw new q(`BAD_STATE`,`the given state cannot be used: ${e.message}. ${r}`)}}function O_(e,t,n){let{version:r,channelId:i,configBlock:a,checkpoint:o}=k_(n);if(r!==1)throw M_(`its version is not 1`);if(i!==K(t.channelId))throw j_(`it belongs to another channel than the given block 0`);let s=o===null?null:A_(o),c=s?.origin??t.origin,l=a===null?null:J(xs(e,ze(a))),u={...t,origin:c},d=l===null?u:J(sl(e,u,l)),f=l===null?null:_l(e,d);if(f!==null)throw M_(f);if(s!==null&&s.size<=d.number)throw M_(`its tree lacks its config block`);let p=s===null||gl(e,d,s);if(p instanceof q)throw M_(p.message);return{trust:d,checkpoint:s}}function k_(e){if(e.trim()===``)throw j_(`it is empty`);let t;try{t=JSON.parse(e)}catch{throw M_(`it is cut off, or no JSON`)}let n=Object(t),r=e=>e===null||typeof e==`string`;if(r(n.configBlock)&&r(n.checkpoint))return n;throw M_(`fields are missing`)}function A_(e){let t=ic(e.trim());return t.includes(`
-
-`)?J(Sc(t)):{...J(xc(t)),text:t,signatures:[]}}const j_=e=>new q(`BAD_STATE`,e),M_=e=>j_(`it is damaged (${e})`);var N_=class{#e;#t;#n;#r;#i;#a;#o=null;#s;constructor(e){let{genesis:t,state:n=null,checkpoint:r=null,crypto:i=Qi}=e;this.#e=i,this.#t=new g_(i,e.fetch),this.#n=e.now??Date.now,this.#r=e.signatures??0,this.#i=S_(i,t),this.#a={trust:this.#i,checkpoint:null};try{n!==null&&(this.#a=D_(i,this.#i,n));let e=r===null?null:A_(r);this.#s=e!==null&&F_(e,this.#a)?e:null}catch(e){throw h_(`The given checkpoint cannot be used`,e)}}get state(){return T_(this.#a)}get checkpoint(){return this.#a.checkpoint}get trust(){return this.#a.trust}async verifyBlock(e,t){try{let n=J(Ic(this.#e,t)),{hash:r}=__(this.#e,n);if(n.number!==e||!pl(this.#e,n,r))throw L_(`it proves another block than ${e}`);let{trust:i}=await this.#p(n.checkpoint);return{hash:r,proof:n,trust:i}}catch(e){throw this.#_(e)}}async covers(e,t){let{checkpoint:n}=this.#a;return n===null||e>=n.size?!1:this.#t.covers(n,e,t).catch(e=>{throw this.#_(e)})}get certifiedTrust(){return this.#o?.trust??this.#a.trust}get tree(){return this.#t}async update({maxAgeMs:e=3e5}={}){let t=null;for(let n=0;n<5;n++)try{return await this.#c(e)}catch(e){let n=this.#_(e);if(!(n instanceof U)||!I_(n.code))throw n;(t===null||n.code!==`VERIFICATION_FAILED`)&&(t=n)}throw t}async#c(e){let t=this.#a;if(this.#s===null)return await this.#l(e);this.#a=await this.#f(this.#s);try{let t=await this.#l(e);return this.#s=null,t}catch(e){throw this.#a=t,e}}async#l(e){let t=this.#d(),{checkpoint:n,consistency:r}=await this.#t.update(t.size);if(n.size<t.size)return await this.#u(n,t);let i=await this.#p(n),a=[...this.#a.trust.cosigners,...i.trust.cosigners];await this.#m(t,n,r,a);let o=n.size===t.size&&i.trust===this.#a.trust?i.trust:await this.#h(i.trust,n),s=this.#g(n,i);this.#a={trust:o,checkpoint:n};let c=this.#n()-s.signedAtMs;if(c<=e)return s;throw this.#y(`STALE`,`no majority has signed for ${Math.round(c/1e3)} seconds`)}async#u(e,t){let{trust:n}=this.#a;ul(this.#e,n,e)instanceof q||await this.#m(e,t,null,n.cosigners);let r=`the newest checkpoint has ${e.size} blocks, fewer than the last one`;throw this.#y(`STALE`,r)}#d(){let{checkpoint:e,trust:t}=this.#a;if(e!==null)return e;let n=zs(this.#e,this.#i.channelId),r={origin:t.origin,size:1,root:n};return{...r,text:bc(r),signatures:[]}}async#f(e){return{trust:(await y_(this.#t,this.#i,e)).trust,checkpoint:e}}async#p(e){let{trust:t}=this.#a,n=lc(e),r=this.#o;if(r?.note===n&&r.before===t)return r;let{found:i,last:a}=await this.#t.certify(this.#a,e,this.#r);if(!(i instanceof q))return this.#o={...i,note:n,before:t},i;let o=i.code===`TOO_FEW_SIGNATURES`&&P_(this.#e,a,e);throw i.code===`OTHER_HISTORY`||o?this.#v(i.message):i}async#m(e,t,n,r){let i=this.#e,{size:a,root:o}=e,s=n&&{oldSize:a,newSize:t.size,newRoot:t.root,proof:n};if(s&&us(i,{...s,oldRoot:o}))return;let c=s&&ds(i,s),l=c?{root:c,proof:s.proof}:await this.#t.beginning(a,t);if(l===null)throw L_(`no proof leads from the old checkpoint to the new one`);if(Z(l.root,e.root))return;let{checkpoint:u,trust:d}=this.#a;throw u!==null&&gl(i,d,u)!==!0?vl(d,u):new Oc(i,{cosigners:r,first:e,second:t,otherRoot:mt(l.root),consistency:l.proof})}async#h(e,t){let n=this.#e,r=t.size-1,i=await this.#t.proof(r),{header:a,hash:o}=__(n,i),{inclusion:s,checkpoint:{size:c}}=i,l=cs(n,{leaf:zs(n,o),index:r,treeSize:c,proof:s});if(a.number!==r||!Z(l,t.root))throw R_(r);let{configNumber:u}=a;if(u===e.number)return e;let d=J(hl(n,await this.#t.proof(u)));if(await this.#t.covers(t,u,d.hash))return J(sl(n,e,d));throw R_(u)}#g({size:e,root:t},{cosignatures:n,trust:r}){let i=n.map(({timeS:e})=>e).sort((e,t)=>t-e)[Gc(r.cosigners.length)-1];if(i===void 0)throw this.#y(`STALE`,`no majority has signed this height again`);return{channel:r.config.channel,channelId:K(r.channelId),height:e,root:K(t),signedAtMs:i*1e3,voters:n.map(({name:e,timeS:t})=>({name:e,timestampMs:t*1e3}))}}#_(e){let{channel:t}=this.#i.config;return h_(`${t}: an answer does not verify`,e,t)}#v(e){return this.#y(`PIN_NEEDED`,`Its voters changed without a handover, as after \`cairn recover\`. Ask an administrator for the file that \`cairn channel info -c CHANNEL --state\` writes, and give it with \`--state FILE\`, or as \`state\` in a program. (${e})`)}#y(e,t){let{channel:n}=this.#i.config;return W(e,{channel:n,message:`${n}: ${t}`})}};function P_(e,{cosigners:t},{signatures:n}){let r=Qs.cosignature,i=t.map(({name:t,verifier:{publicKey:n}})=>K(dc(e,{name:t,type:r,publicKey:n})));return n.some(({name:e,keyId:t})=>yc(e)&&!i.includes(K(t)))}function F_(e,{checkpoint:t}){return t===null||e.origin!==t.origin||e.size>t.size}const I_=e=>e===`VERIFICATION_FAILED`||e===`STALE`||e===`PIN_NEEDED`,L_=e=>new q(`BAD_CHECKPOINT`,e),R_=e=>L_(`block ${e} is not the one that the checkpoint covers`);async function z_(e,t){let n=new N_({...e,state:t}),r=new g_(e.crypto,e.fetch),{checkpoint:i,trust:a}=n,o=i&&{checkpoint:i,trust:a};try{return await n.update(),{...B_(n),isProved:!0,lost:null}}catch(e){if(!await V_(r,e,o))throw e}for(let t=1;;t++)try{return await U_(e,r,o)}catch(e){if(!(e instanceof q||e instanceof U))throw e;if(t<5)continue;let{channel:n}=a.config;throw h_(`${n}: no state is made of what the orderers show`,e,n)}}const B_=e=>({state:e.state,voters:io(e.trust.config)});async function V_(e,t,n){return t instanceof U?t.code===`PIN_NEEDED`||(t.code===`STALE`||t.code===`NOT_CERTIFIED`)&&n!==null&&(await H_(e)).origin!==n.trust.origin:!1}const H_=async e=>(await e.update(1)).checkpoint;async function U_(e,t,n){let{crypto:r,genesis:i}=e,a=await H_(t),o=await y_(t,S_(r,i),a),{trust:s,blocks:c}=o;J(ul(r,s,a));let l=n&&await G_(t,n,o,a),u=new N_({...e,state:T_({trust:s,checkpoint:a})});await u.update();let d=c.findIndex(({hash:e})=>n&&Z(e,n.trust.block.hash)),f=c.slice(Math.max(0,d),-1).every(W_);return{...B_(u),isProved:f,lost:l}}const W_=e=>J(el(e)).policies.admins!==void 0;async function G_(e,{checkpoint:t,trust:n},{blocks:r},i){let{channel:a}=n.config,o=r.findIndex(({hash:e})=>gc({channel:a,history:e})===t.origin),s=r.slice(o+1).find(b_)?.header.number;if(s!==void 0&&(o<0||s<t.size))return[Math.min(s,t.size-1),t.size-1];if(r.some(({hash:e})=>Z(e,n.block.hash))&&await K_(e,t,i))return null;throw W(`VERIFICATION_FAILED`,{channel:a,message:`${a}: the orderers show another history than the state that you have, and no recovery explains it. Keep the state, and compare the members with \`cairn verify\`.`})}async function K_(e,{size:t,root:n},r){if(t>r.size)return!1;let i=await e.beginning(t,r);return i!==null&&Z(i.root,n)}function q_(e,t){let n=J(Ic(e,t)),{content:r}=n;if(r.kind===`transaction`)return{...n,content:r};throw new q(`BAD_PROOF`,`the proof is about a block, not about a transaction`)}async function J_(e,{number:t,content:n},r){let{crypto:i}=r,a={number:t,inclusion:await r.inclusion(t,e.size)??[],checkpoint:e,content:n};return pl(i,a,Is(i,n.header))?Nc(i,a):null}async function Y_(e,t,n){let{found:r}=await n.certify(e,t.checkpoint);if(!(r instanceof q)){let e={...t.content,handovers:r.handovers};return Nc(n.crypto,{...t,content:e})}let{code:i,message:a}=r;throw i!==`OTHER_HISTORY`&&i!==`TOO_FEW_SIGNATURES`?r:Z_(e,`does not lead to the present voters (${a})`)}async function X_(e,t,n){let r=q_(n.crypto,t),{checkpoint:i}=e;if(!(i!==null&&r.number<i.size)||i.signatures.length===0)return Y_(e,r,n);let a=await J_(i,{...r,content:{...r.content,handovers:[]}},n).catch(v_);if(a!==null)return a;throw r.checkpoint.origin===i.origin?new q(`FALSE_PROOF`,`the tree of the state has another block ${r.number}`):Z_(e,"has blocks that `cairn recover` has lost since")}function Z_({trust:e},t){let{channel:n}=e.config;return W(`PIN_NEEDED`,{channel:n,message:`The given state of ${n} ${t}. Get a new one from an administrator: \`cairn channel info -c ${n} --state\`.`})}const Q_=1e3,$_={waitMs:0,timeoutMs:2e3,finalCode:`NOT_CERTIFIED`};var ev=class{#e;#t;#n=null;#r=null;#i=-1/0;#a=null;#o=null;#s=null;#c=Q_;#l=null;constructor(e){this.#e=e,this.#t=new g_(e.crypto,e=>this.#m(e))}async heightFor(e){let{clock:t}=this.#e,n=this.#s;if(this.#s=null,n!==null)throw n.error;let r=e<(this.#l?.height??0),i=t.monotonicMs()-this.#i>=this.#c;!r&&i&&(this.#a??=this.#d().finally(()=>{this.#a=null,this.#i=t.monotonicMs()}));let a=this.#a;return r||a===null||(this.#l===null?await a:a!==this.#o&&(await this.#u(a),this.#a===a&&(this.#o=a))),this.#l?.height??null}#u(e){return new Promise((t,n)=>{let r=!1,i=this.#e.clock.after(200,()=>{r=!0,t()});e.finally(()=>i.cancel()).then(t,e=>{r?iv(e)&&(this.#s={error:e}):n(e)})})}async#d(){try{this.#n===null&&await this.#m(`checkpoint`);let e=await this.light(),{height:t,signedAtMs:n}=await e.update({maxAgeMs:1/0});this.#l={height:t,signedAtMs:n,configNumber:e.trust.number}}catch(e){if(!(e instanceof U)||rv(e.code))throw e;this.#c=e.code===`PIN_NEEDED`?3e4:Q_}}light(){return this.#n??=this.openLight({}).catch(e=>{throw this.#n=null,e}),this.#n}async openLight(e){return new N_({...await this.#f(),state:this.#e.state,...e})}async findState(e){return z_(await this.#f(),e)}async#f(){let{crypto:e,clock:t}=this.#e;return{genesis:await this.#p(),crypto:e,now:()=>t.wallMs(),fetch:e=>this.#m(e)}}#p(){return this.#r??=this.#e.genesis().catch(e=>{throw this.#r=null,e}),this.#r}#m(e,t=$_){let n=e.startsWith(`tile`);return this.#e.read(e,{...$_,...t,isKnown:n})}async check({header:{number:e},hash:t},{certified:n=!1,timeoutMs:r,signal:i}){let a=await this.heightFor(e);return!n&&(a===null||e>=a)?!1:(await this.requireHash(e,t,{timeoutMs:r,signal:i}),!0)}async requireHash(e,t,n={}){let{channel:r,clock:i,crypto:a,timeoutMs:o=sg}=this.#e,s=await this.light(),c=e<(this.#l?.height??0),l=async n=>{if(c)return await new g_(a,e=>this.#m(e,n)).covers(s.checkpoint,e,t);let r=await this.#v(String(e),n);return Z((await s.verifyBlock(e,r)).hash,t)},u=i.monotonicMs()+(n.timeoutMs??o);if(!await this.#h(async()=>{let e=Math.max(1,u-i.monotonicMs());return await l({...n,timeoutMs:e})||null}))throw W(`VERIFICATION_FAILED`,{channel:r,message:`Block ${e} of ${r} is not the one that a majority of the voters has certified: it has the hash ${K(t)}. Do not use it; compare the members with \`cairn verify\`.`})}async#h(e){for(let t=1;;t++){let n=t===tv;try{let t=await e();if(t!==null||n)return t}catch(e){if(n||!(e instanceof U)||!nv(e.code))throw e}}}compareHash(e,t){return this.#u(this.requireHash(e,t))}get head(){return this.#l}async prove(e,t,{state:n,...r}){let{channel:i,crypto:a}=this.#e,o=await this.#v(`${e.block} ${e.index}`,r),s=await this.#p(),[c,l]=await(n===void 0?this.#g(e.block,o):this.#_(n,s,o)),u=Tl(c,{crypto:a,genesis:s,transaction:t,state:l}),{id:d}=e;if(u instanceof q)throw W(`VERIFICATION_FAILED`,{channel:i,id:d,message:`The proof of ${d} in ${i} is not valid: ${u.message}.`});if(u.id===d&&u.index===e.index&&(e.blockHash??u.blockHash)===u.blockHash)return c;throw W(`FALSE_RECEIPT`,{channel:i,id:d,message:`An orderer said that ${d} is transaction ${e.index} of block ${e.block} of ${i}. The voters have certified ${u.id} there, in block ${u.blockHash}.`})}async#g(e,t){let{trust:n,proof:r}=await(await this.light()).verifyBlock(e,t);return[t,{trust:n,checkpoint:r.checkpoint}]}async#_(e,t,n){let{channel:r,crypto:i}=this.#e;try{let r=D_(i,S_(i,t),e);return[await X_(r,n,this.#t),r]}catch(e){throw h_(`No proof in ${r} follows from the given state`,e,r)}}async#v(e,t){let{channel:n,read:r}=this.#e,i={...t,waitMs:1e3,isKnown:!0},a=await r(`proof ${e}`,i).catch(v_);if(a===null)throw W(`NOT_CERTIFIED`,{channel:n});return Te(a)??``}async rangeFrom(e){let{channel:t}=this.#e,n=(await this.light()).checkpoint,r=Math.floor(e/256),i=r*256,a=await this.#h(()=>this.#t.blockHashes(n,r));if(a!==null)return{first:i,hashes:a};throw W(`VERIFICATION_FAILED`,{channel:t,message:`The hashes of blocks ${i} to ${Math.min(i+256,n.size)-1} of ${t} are not those that its voters certified.`})}};const tv=3,nv=e=>e===`NOT_CERTIFIED`||e===`PIN_NEEDED`||e===`VERIFICATION_FAILED`,rv=e=>e===`FORKED`||e===`CHANNEL_MISMATCH`,iv=e=>e instanceof U&&(e.code===`VERIFICATION_FAILED`||rv(e.code)),av=e=>t=>{if(!(t instanceof U)||rv(t.code))throw t;return{first:e,hashes:Array(256)}};var ov=class{#e;#t={first:0,hashes:[]};#n=0;#r={first:0,hashes:[]};constructor(e){this.#e=e}async check(e){let{number:t}=e.header,n=await this.#e.heightFor(t);if(n===null)return!1;if(t>=n)return this.#i(e),await this.#a(n),!1;let{first:r,hashes:i}=this.#t;(t<r||t>=r+i.length)&&(this.#t=await this.#e.rangeFrom(t).catch(av(t)));let a=this.#t.hashes[t-this.#t.first];return a!==void 0&&Z(a,e.hash)||await this.#e.requireHash(t,e.hash),this.#r={first:t+1,hashes:[]},!0}#i({header:{number:e},hash:t}){let{first:n,hashes:r}=this.#r;e===n+r.length&&r.length<sv?r.push(t):this.#r={first:e,hashes:[t]}}async#a(e){let{first:t,hashes:n}=this.#r,r=e-1,i=n[r-t];e===this.#n||r<t||i===void 0||(this.#n=e,await this.#e.compareHash(r,i),this.#r={first:e,hashes:n.slice(e-t)})}};const sv=1e4;async function*cv(e,t,n){let{clock:r,connection:i}=e,{from:a,to:o,signal:s,onConnectionChange:c}=t,l={next:a,atMs:r.monotonicMs(),failures:0,connected:!0,mismatches:0};for(;o===null||l.next<=o;){await pg(s,e=>i.whenConnected(e)),s.throwIfAborted();let a=yield*lv(e,t,l,n);if(a===null)return;l.mismatches=a.error.code===`CHANNEL_MISMATCH`?l.mismatches+1:0,pv(a,l,r.monotonicMs(),t),l.failures++,l.connected&&c?.(!1,new U(a)),l.connected=!1,await mv(e,s,l.failures,a)}}async function*lv(e,t,n,r){let{to:i,stallTimeoutMs:a,signal:o,onConnectionChange:s}=t,c=new _v(e,t,n.next);try{for(;i===null||n.next<=i;){let t=await uv(a,c,e.clock);if(o.throwIfAborted(),n.connected||t.kind!==`block`&&t.kind!==`heartbeat`||(n.connected=!0,s?.(!0,null)),t.kind===`heartbeat`)continue;if(t.kind!==`block`||t.number>n.next)return dv(t,n.next);if(t.number<n.next)continue;let i;try{i=await r(t.message.payload,n.next)}catch(e){if(kh(e))return e.refusal;throw e}if(i===null)return fv(`sent something else than block ${n.next}`);yield i,n.next++,n.failures=0,n.atMs=e.clock.monotonicMs()}return null}finally{c.close()}}async function uv(e,t,n){if(e===null)return await t.next();let r=Cv(`No block arrived within ${e} ms.`),i=n.after(e,()=>t.end(r));try{return await t.next()}finally{i.cancel()}}function dv(e,t){switch(e.kind){case`block`:return fv(`continued with block ${e.number} instead of ${t}`);case`end`:return fv(`ended before block ${t}`);case`broken`:return e.refusal}}const fv=e=>Cv(`The stream of blocks ${e}.`);function pv(e,{atMs:t,mismatches:n},r,{stallTimeoutMs:i}){let{code:a,retryable:o}=e.error,s=n>=3,c=o||a===`BLOCK_NOT_FOUND`||a===`CHANNEL_MISMATCH`,l=i!==null&&r-t>=i;if(!c||s||l)throw new U(e)}async function mv({clock:e,random:t},n,r,i){if(r===1)return;let a=ag(t,r,i.error.retryAfterMs??null);await pg(n,t=>e.after(a,t))}const hv=1e3,gv=/* @__PURE__ */ new Uint8Array;var _v=class{#e;#t;#n;#r;#i=()=>this.#y(jg(this.#e.connection));#a=[];#o=null;#s=null;#c=null;#l=!0;#u=null;#d=!1;#f=null;#p=0;#m=!1;constructor(e,t,n){let{subject:r,content:i,pin:a,to:o,signal:s}=t;this.#e=e,this.#r=t,s.addEventListener(`abort`,this.#i);let{bus:c,connection:l}=e,u=c.createInbox();this.#t=c.subscribe(u,e=>this.#_(e)),this.#n=l.onChange(e=>{e||this.#y(jg(l))});let d={start:n,...o!==null&&{stop:o},content:i};c.publish(r,X(JSON.stringify(d)),{reply:u,headers:Oh(a)}),c.flush(),this.#b(2500)}async next(){for(this.#h();this.#a.length===0;)await new Promise(e=>{this.#o=e});let e=this.#a.shift();return e.kind===`block`&&(this.#f=e.message,this.#p++),e}end(e){this.#y(e)}close(){this.#m=!0,this.#s?.cancel(),this.#c?.cancel(),this.#n.cancel(),this.#r.signal.removeEventListener(`abort`,this.#i),this.#t.close()}#h(){this.#f!==null&&(this.#p>=4||this.#a.length===0)&&(this.#g(this.#f),this.#f=null,this.#p=0)}#g(e){e.reply!==null&&(this.#e.bus.publish(e.reply,gv),this.#e.bus.flush())}#_(e){if(this.#m||td(e))return;this.#u??=vv(e),this.#b(4e3);let t=yv(e);t===null?this.#a.length===0&&this.#f===null&&this.#g(e):this.#v(t),t===null&&!this.#d&&this.#v({kind:`heartbeat`}),this.#d=!0}#v(e){e.kind===`block`&&this.#a.length>=64||(this.#a.push(e),this.#o?.(),this.#o=null)}#y(e){this.#v({kind:`broken`,refusal:e})}#b(e){this.#x(e,e,250)}#x(e,t,n){let r=t<=n;this.#s?.cancel(),this.#s=this.#e.clock.after(r?t:n,()=>{if(r)return this.#y(Cv(`The stream of blocks was silent for ${e} ms.`));this.#S(),this.#x(e,t-n,hv)})}#S(){if(this.#u===null||!this.#l)return;let e={timeoutMs:hv};this.#c?.cancel(),this.#c=this.#e.bus.request(this.#r.infoFrom(this.#u),gv,e,e=>{e.kind===`noResponders`&&this.#y(Cv(Sv)),e.kind===`reply`&&(this.#l=Qu(e.message)?.error.code!==`NOT_ALLOWED`)}),this.#e.bus.flush()}};function vv({reply:e}){let t=(e??``).split(`.`),[,n=``]=t;return t.length===4&&e?.startsWith(`${Om(n)}.`)&&nt(n)?n:null}function yv(e){let t=e.header(Q.block),n=e.header(Q.status);return n===`100`?null:t===void 0?n===`200`?{kind:`end`}:{kind:`broken`,refusal:xv(e,n)}:{kind:`block`,number:Number(t),message:e}}const bv=String(I(`CHANNEL_REMOVED`).status);function xv(e,t){let n=Yu(e);if(Zu(n))return n;let r=e.header(Q.error);if(r===void 0&&t===`503`)return Cv(`No orderer serves the channel now.`);if(t===bv)return L(`CHANNEL_REMOVED`,{message:r});let i=e.header(Q.refusal)??``;if(F(i)&&I(i).retryable)return L(i,{message:r});let a=`with status ${t??`none`}: ${r??`no reason given`}`;return Cv(`The stream of blocks ended ${a}`)}const Sv=`The orderer that sent the stream of blocks has ended.`,Cv=e=>L(`NO_ANSWER`,{message:e});function wv(e,t,n){let{body:r}=e,i=null;return{...vu(e,t),certified:n,bytes:e.bytes,get transactions(){return i??=Array.from({length:r.count},(e,t)=>Ko(r,t)),i},toJSON:()=>yu(e,t)}}var Tv=class{#e;#t=/* @__PURE__ */ new Map;#n=/* @__PURE__ */ new Map;constructor(e){this.#e=e}read(e,t){let{crypto:n,pin:r}=this.#e,i=xs(n,e);if(i instanceof q)throw this.#l(t,i.message);let{header:a}=i;if(t!==null&&a.number!==t)throw this.#l(t,`the block says it is number ${a.number}`);let o=K(a.number===0?i.hash:a.channelId);if(!r.accepts(o))throw r.mismatch(o);return i}checkRoot(e){let{number:t,transactionsRoot:n}=e.header;if(!Z(n,Cs(this.#e.crypto,e)))throw this.#l(t,`the transactions do not hash to transactionsRoot`,`ROOT`)}async verify(e){let{header:t}=e;if(t.number===0)return this.#r(e);if(t.kind===`config`)return this.#i(t.number,e);if(t.configNumber>=t.number)throw this.#l(t.number,`its configuration, ${t.configNumber}, is not before it`);let n=await this.#i(t.configNumber),{number:r,previousHash:i}=t,a={...n,number:ft(r-1),hash:i};return this.#c(fu(this.#e.crypto,a,e))}advance(e,t){let n=this.#c(fu(this.#e.crypto,e,t));return t.header.kind===`config`&&this.#t.set(n.number,n),n}#r(e){let{channel:t,crypto:n,pin:r}=this.#e,i=lu(n,e);if(i instanceof q)throw this.#l(0,i.message);if(K(i.channelId)!==r.channelId)throw r.mismatch(K(i.channelId));if(i.config.config.channel!==t)throw this.#l(0,`it is the block 0 of a channel named ${i.config.config.channel}`);return i}async#i(e,t){let n=this.#t.get(e)??await this.#a(e,t);if(t===void 0||Z(t.hash,n.hash))return n;throw this.#l(e,`there are two: ${K(t.hash)} and ${K(n.hash)}`)}#a(e,t){let n=this.#n.get(e);if(n!==void 0)return n;let r=this.#o(e,t).finally(()=>this.#n.delete(e));return this.#n.set(e,r),r}async#o(e,t){let n=hu({crypto:this.#e.crypto,begin:e=>this.#r(e),known:e=>this.#t.get(e)},e,t),r=n.next();for(;r.done!==!0;)r=n.next(await this.#s(r.value));let i=r.value;if(!i.ok)throw this.#l(i.number,i.message,i.reason);for(let e of i.states)this.#t.set(e.number,e);return i.states.at(-1)}async#s(e){let{genesis:t,fetch:n}=this.#e,r=e===0&&t!==null?t:await n(e);return this.read(r,e)}#c(e){if(e.ok)return e.state;throw this.#l(e.number,e.message,e.reason)}#l(e,t,n){let{channel:r}=this.#e;return W(`VERIFICATION_FAILED`,{channel:r,message:`${e===null?`A block`:`Block ${e}`} of ${r} does not verify${n?` (${n})`:``}: ${t}. Do not use it; compare the members with \`cairn verify\`.`})}};const Ev=/* @__PURE__ */ new Uint8Array;var Dv=class{#e;#t;#n;#r;constructor(e,t){this.#e=e,this.#t=t;let{channel:n,crypto:r,pin:i,genesis:a,state:o}=e,s=e=>this.#p(this.#h(`fetch`),e,{},!0);this.#r=new ev({channel:n,crypto:r,clock:t.clock,timeoutMs:t.timeoutMs,genesis:async()=>a??(await s(0)).bytes,state:o,read:(e,t)=>this.#i(e,t)});let c=async e=>{let t=await s(e);return await this.#r.check(t,{}),t.bytes};this.#n=new Tv({channel:n,crypto:r,pin:i,genesis:a,fetch:c})}async block(e,t,n){Av(e),c_(`block`,t,e_);let r=this.#h(`fetch`,n);return this.#d(await this.#p(r,e,t),t)}async knownBlock(e,t){return this.#d(await this.#p(this.#h(`fetch`),e,t,!0),t)}async info(e,t){return c_(`info`,e,Qg),this.#m(this.#h(`info`,t),{payload:Ev,read:e=>Hh(e,this.#e.pin),isPrompt:!0},e)}async transaction(e,t){let{channel:n,subjects:r,pin:i}=this.#e;if(c_(`transaction`,t,Qg),typeof e!=`string`)throw W(`BAD_ID`,{channel:n,message:`An id is text, not ${p_(e)}.`});let a={subject:r.transaction(n),unserved:vg(i)};return this.#m(a,{payload:X(e),id:e,read:t=>Gh(t,i,e),isPrompt:!0},t)}async prove(e,t){c_(`prove`,t,$g);let{channel:n}=this.#e,{timeoutMs:r,signal:i}=t,{state:a,block:o,index:s}=await this.transaction(e,{timeoutMs:r,signal:i});if(o!==void 0&&s!==void 0)return this.#r.prove({id:e,block:o,index:s},void 0,t).catch(t=>{let{code:r}=t;if(r!==`NOT_CERTIFIED`&&r!==`NO_ANSWER`)throw t;let i=`${e} is in block ${o} of ${n}, but no majority of the voters has signed the block in time. See \`cairn status\`, and ask again.`;throw W(`NOT_CERTIFIED`,{channel:n,id:e,message:i},t)});throw W(`BLOCK_NOT_FOUND`,{channel:n,id:e,message:a===`pending`?`The transaction ${e} is not in a block of ${n} yet: ask again.`:`No block of ${n} contains the transaction ${e}.`})}get certified(){return this.#r}async tree(e,t){return c_(`readTree`,t,e_),this.#i(e,{...t,waitMs:t.waitMs??1e3})}#i(e,t){let{waitMs:n,finalCode:r,isKnown:i}=t,a={[Q.waitMs]:String(n),...Oh(this.#e.pin)},o=lg+2*n,s={payload:X(e),headers:a,attemptTimeoutMs:o,read:({payload:t})=>(e.startsWith(`update`)&&Uh(t,this.#e.pin),t),finalCode:r,isKnown:i,isPrompt:i===!0||n===0};return this.#m(this.#h(`fetch`),s,t)}stream(e){return this.#a(e,`bytes`,this.#l())}headers(e){return this.#a(e,`header`,this.#u())}async*#a(e,t,n){let{channel:r,subjects:i,pin:a}=this.#e,{signal:o,release:s}=dg(this.#t.closed,e.signal);try{let s=i.deliver(r),c=e=>i.infoFrom(r,e),l=await this.#o(e),u={...e,...l,subject:s,infoFrom:c,content:t,pin:a,signal:o};for await(let t of cv(this.#t,u,n))(e.kind===void 0||t.kind===e.kind)&&(yield t)}catch(e){throw kh(e)&&a.giveUpFor(e.refusal.channelId),e}finally{s()}}async#o({from:e,to:t,signal:n}){typeof e==`number`&&Av(e),typeof t==`number`&&Av(t);let r=await this.#s(n),i={oldest:0,newest:r-1,next:r},a=t===`newest`?i.newest:t;return typeof e==`string`?{from:i[e],to:a}:typeof e==`object`?(await this.#c(e,{signal:n}),{from:e.number+1,to:a}):(e>r&&await this.requireBlock(e-1,{signal:n}),{from:e,to:a})}async#s(e){let{leader:t,state:n}=await this.info({signal:e});return t!==null&&n!==`leader`&&await this.info({signal:e,timeoutMs:500},t).catch(()=>e?.throwIfAborted()),this.#e.pin.height}async#c({number:e,hash:t,channelId:n},r){let{pin:i,channel:a}=this.#e;if(n!==void 0&&i.channelId!==n)throw i.mismatchOf(n);let o=await this.requireBlock(e,r).then(()=>this.knownBlock(e,r)).catch(v_);if(o?.hash===t)return;let s=`This place is in another ledger: block ${e} has the hash ${t} there, and ${o===null?`does not exist`:`has the hash ${o.hash}`} in ${a} with the channel id ${i.channelId}. Read from block 0, or check the server address.`;throw W(`CHANNEL_MISMATCH`,{channel:a,channelId:i.channelId,message:s})}async requireBlock(e,t){let n=await this.info(t);if(e<n.height||n.leader===null)return;let{height:r}=n.state===`leader`?n:await this.info(t,n.leader);if(e<r)return;let{channel:i,channelId:a}=n;throw W(`BLOCK_NOT_FOUND`,{channel:i,channelId:a,height:r,message:`${i} has ${r} blocks, so no reader can have seen block ${e} of it: the channel was probably removed and created again. Its id is ${a}. Read from block 0, or check the server address.`})}#l(){let e=null,t=new ov(this.#r);return async(n,r)=>{let i=this.#n.read(n,r);return this.#e.verify?(e=e===null?await this.#n.verify(i):this.#n.advance(e,i),this.#f(i,e,await t.check(i))):this.#d(i,{})}}#u(){let e=null;return async(t,n)=>{let r=Wh(t,this.#e.pin);return r===null||r.number!==n||e!==null&&r.previousHash!==e?null:(e=r.hash,r)}}async#d(e,t){if(!this.#e.verify)return this.#n.checkRoot(e),this.#f(e,null,!1);let n=await this.#n.verify(e);return this.#f(e,n,await this.#r.check(e,t))}#f(e,t,n){let{channel:r,pin:i}=this.#e;return wv(e,{channel:ot(r),channelId:mt(Fe(i.channelId)),nameOf:e=>t===null?null:oo(t.config.config,e)},n)}#p(e,t,n,r=!1){let{waitMs:i=1e3}=n,a=typeof t==`number`&&t<this.#e.pin.height,o=r||a&&e.isNamed!==!0,s=e=>{let n=this.#n.read(Ov(e),typeof t==`number`?t:null);if(t!==`config`||n.header.kind===`config`)return n;throw qh(`the newest config block is not one`)},c={[Q.accept]:Au.bytes,[Q.waitMs]:String(i),...Oh(this.#e.pin)},l=1e3+i,u=o||typeof t!=`number`,d={payload:X(String(t)),headers:c,attemptTimeoutMs:l,read:s,isKnown:o,isPrompt:u};return this.#m(e,d,n)}#m(e,t,{timeoutMs:n,signal:r}){let{pin:i}=this.#e;return xg(this.#t,{...e,...t,pin:i,timeoutMs:n},r)}#h(e,t){let{channel:n,subjects:r,pin:i}=this.#e;if(t===void 0)return{subject:r[e](n),unserved:vg(i)};if(!nt(t))throw W(`MALFORMED_REQUEST`,{channel:n,message:`${JSON.stringify(t)} is not the name of an orderer.`});return{subject:e===`fetch`?r.fetchFrom(n,t):r.infoFrom(n,t),unserved:L(`NOT_FOUND`,{channel:n,message:`Orderer ${t} does not serve ${n}, or is not running. See \`cairn status\`.`}),isNamed:!0}}};function Ov(e){if(e.header(Q.contentType)===Au.bytes)return e.payload;throw qh(`the reply is not a block in binary form`)}const kv=[`newest`,`oldest`,`config`];function Av(e){if(!(typeof e==`number`?$u(e):kv.includes(e)))throw W(`BAD_NUMBER`,{message:`${typeof e==`object`||typeof e==`bigint`?p_(e):JSON.stringify(e)} is not a block number. Request newest, oldest, config or a whole number from 0.`})}function jv(e,t,n,{headers:r=null,hasNewId:i=!1}={}){return{id:e.id,hasNewId:i,transaction:e,bodyBytes:5+_t(e),deadlineMs:t,headers:r,done:n,outcome:null,settled:!1,inFlight:!1,mayBeOrdered:!1,lastRefusal:null,isRefusalOfId:!1,firstSentMs:null,heightThen:0}}function Mv(e){return e.status===200}function Nv(e,t,n){if(t.inFlight||t.mayBeOrdered)return Pv(e,t);let r=t.lastRefusal??n,{cause:i,message:a}=r.error;return t.hasNewId?i===void 0?r:L(i,{channel:e,id:t.id,message:a}):t.isRefusalOfId?r:V(r,e,t.id)}function Pv(e,t){let n=t.lastRefusal?.status===504?void 0:t.lastRefusal?.error.message;return L(`OUTCOME_UNKNOWN`,{channel:e,id:t.id,message:`Transaction ${t.id} may or may not be in a block: an attempt has had no reply. Submit it again under the same id, which is always safe.${n?` Last error: ${n}`:``}`})}var Fv=class{#e=/* @__PURE__ */ new Map;#t=!1;mayBeOrdered(e){return this.#t||this.#e.get(e)?.isUnknown===!0}otherLedgerOf(e,t){let n=this.#e.size===0?void 0:this.#e.get(e);return n===void 0||n.pin===t?null:n.pin}add(e,t,n){let r=this.#e.get(e);r===void 0&&this.#e.size>=1e5?this.#t||=n:this.#e.set(e,{pin:t,isUnknown:n||r?.isUnknown===!0})}note(e,t){let{id:n}=e;if(n===void 0)return;if(Mv(e)||e.error.code===`CHANNEL_MISMATCH`){this.#e.size>0&&this.#e.delete(n);return}let r=e.error.code===`OUTCOME_UNKNOWN`;(r||e.error.retryable)&&this.add(n,t,r)}};const Iv=4*xm,Lv=32*xm;var Rv=class{#e;#t=Iv;#n=!1;#r=-1;#i=1/0;#a=1/0;#o=!1;#s=16;constructor(e){this.#e=e}get max(){return this.#t}hasRoom(e,t){return e<this.#t&&t<this.#t*1048.576}measuring(e){if(this.#n)return e;this.#n=!0;let t=this.#e.monotonicMs();return n=>{this.#n=!1,Mv(n)&&!n.duplicate&&this.#c(this.#e.monotonicMs()-t),e()}}#c(e){this.#r++,this.#r<=0||(this.#i=Math.min(Math.max(1,e),this.#i),this.#r<(this.#o?this.#s:3)||(this.#o?(this.#s=100,this.#a=1/0,this.#u(Iv,!1)):this.#l(this.#i)))}#l(e){this.#a=Math.min(this.#a,e),!(e>1.4*this.#a)&&this.#t<Lv?this.#u(2*this.#t,!1):this.#u(1.2*this.#a*this.#t/e,!0)}#u(e,t){this.#t=Math.min(Lv,Math.max(Iv,Math.round(e))),this.#o=t,this.#r=-1,this.#i=1/0}},zv=class{#e;#t;#n=null;#r=0;#i=!1;#a=!1;#o=null;constructor(e,t){this.#e=e,this.#t=t}report(){let e=this.#o;if(this.#o=null,e!==null)throw e;this.#s()}listening(e){return this.#a?e:(this.#a=!0,t=>{this.#a=!1,this.received(t),e(t)})}received(e){this.#s();let t=this.#e.monotonicMs();this.#n!==null||t<this.#r||!Mv(e)||(this.#n={receipt:e,missedAtMs:null},this.#r=t+1e3)}#s(){let e=this.#n;e===null||this.#i||this.#e.monotonicMs()<this.#r||(this.#i=!0,this.#l(e).then(e=>this.#c(e),e=>{e instanceof U&&Bv(e)&&(this.#o=e),this.#c(null)}))}#c(e){this.#i=!1,this.#n=e,this.#r=this.#e.monotonicMs()+5e3}async#l({receipt:e,missedAtMs:t}){let n=await this.#t.heightFor(e.block);if(n===null)return null;if(e.block<n)return await this.#t.prove(e,void 0,{}),null;let{signedAtMs:r}=this.#t.head,i=t??r;if(r-i<3e4)return{receipt:e,missedAtMs:i};let{channel:a,id:o,block:s}=e;throw W(`FALSE_RECEIPT`,{channel:a,id:o,message:`The receipt for ${o} in block ${s} of ${a} is false: since then, its voters have certified ${n} blocks.`})}};const Bv=({code:e})=>e===`FALSE_RECEIPT`||e===`FORKED`,Vv=`.cairn`,Hv=`./${Vv}`,Uv=`cluster.json`;function Wv(e){let t=a(e,{throwIfNoEntry:!1})?.uid,n=process.getuid?.();return t===void 0||n===void 0||t===n||t===0?null:`${e} belongs to another user (${t}); choose a directory of your own`}function Gv(e,t=process.cwd()){let n=Cd(e,`CAIRN_DIR`);if(n!==void 0)return n;for(let e=t;;e=x(e)){let n=S(e,Vv),i=e===t;if(r(S(n,Uv))&&(i||Wv(n)===null))return i?Hv:C(t,n);if(e===x(e))return Hv}}function Kv(e,t){if(!nt(e)||r(e))return e;let n=S(Gv(t),`keys`,`${e}.signing.nk`);if(r(n))return n;throw W(`CREDENTIALS_INVALID`,{message:`There is no file ${e}, and no user of this name has a signing seed in ${x(n)}: "cairn user add ${e}" makes one.`})}function qv(e){let t=w(e),n=S(t,Uv);if(!r(n))return null;let i=Wv(t);if(i!==null)throw W(`CREDENTIALS_INVALID`,{message:`${i} with CAIRN_DIR.`});try{let{nats:e,creds:r}=JSON.parse(_d(n));if(typeof e==`string`&&typeof r==`string`)return{directory:t,nats:e,seedFile:r}}catch{}throw W(`CREDENTIALS_INVALID`,{message:`${n} is not a cluster file; remove it and run "cairn init" to create it again.`})}const Jv=e=>W(`CREDENTIALS_INVALID`,{message:e}),Yv=e=>({credentials:e,user:null,from:null});function Xv(e){try{return _d(e)}catch(t){throw t instanceof hd?Jv(t.message):Jv(`Cannot read ${Vd(e)}: ${tf(t)}.`)}}function Zv(e){let t=zd(e),n=Rd(t);return n===null||qe(n)instanceof q?null:e.includes(`BEGIN NATS USER JWT`)?{kind:`credsFile`,credsFile:t}:{kind:`nkeySeed`,nkeySeed:n}}function Qv(e){let t=Xv(e),n=Ud(e);if(n!==null)throw Jv(n);let r=Zv(t),[,i=null]=/(?:^|[\\/])([a-z][a-z0-9-]*)\.nk$/.exec(e)??[];if(r!==null)return{credentials:r,user:i,from:e};throw Jv(`${e} holds neither the seed of a NATS user (SU...) nor a .creds file.`)}function $v(e){if(e===null||!e.endsWith(`.nk`))return;let t=`${e.slice(0,-3)}.signing.nk`;return r(t)?t:void 0}function ey(e,t){if(typeof e!=`string`){if(Yg(e.publicKey,32))return e;throw ry(e.publicKey)}let n=Kv(e,process.env),r=Xv(n),[i,a]=[Rd(r),$v(n)];if(a!==void 0||Zv(r)?.kind===`credsFile`)throw Jv(`${n} holds a key for the login to NATS, which signs nothing else. Sign with ${a??`a signing seed: "cairn user add" makes one`}.`);let o=Ud(n);if(o!==null)throw Jv(o);if(i!==null)return t.createSigner(J(qe(i)));throw Jv(`${n} holds no signing seed (SU...); "cairn user add" makes one.`)}function ty(e,t,n,{id:r,payload:i}){let a=jt(e,t,mt(Fe(n)),{id:r,payload:i});if(!Yg(a.signature,64))throw iy(a.signature);return a}const ny=e=>e instanceof Uint8Array?`${e.length} bytes`:p_(e);function ry(e){return f_(`The publicKey of an author is a Uint8Array of 32 bytes, not ${ny(e)}. Of a KeyObject they are the last 32 bytes of export({ format: 'der', type: 'spki' }).`)}function iy(e){let t=e instanceof Promise,n=t?" Sign before you submit, and pass the signature as `authorship`; docs/reference/format.md says what is signed.":``;return f_(`The sign function of an author returns a Uint8Array of 64 bytes, not ${t?`a promise`:ny(e)}.${n}`)}function ay(e){if(typeof e==`object`&&e){if(Symbol.asyncIterator in e)return e[Symbol.asyncIterator]();if(Symbol.iterator in e)return e[Symbol.iterator]()}throw f_(`submitMany takes an iterable of { payload, id? }, not ${p_(e)}.`)}function oy(e,t){let n=ay(t),r=()=>n.next(),i=!1;e.then(()=>{i=!0},()=>{});let a={next:()=>i?r():e.then(r),return:async()=>await n.return?.()??{done:!0,value:void 0}};return{[Symbol.asyncIterator]:()=>a}}var sy=class{#e;#t;#n;#r=()=>this.#g();#i=[];#a=0;#o=0;#s=[];#c=!1;#l=!1;#u=null;constructor(e,t,n){this.#e=t,this.#t=n,this.#n=ay(e)}[Symbol.asyncIterator](){return this}next(){let e=(this.#s.length===0?this.#_():null)??new Promise(e=>this.#s.push(e));return this.#d(),e}async return(e){return this.#b(),{done:!0,value:e}}async throw(e){throw this.#b(),e}#d(){if(!this.#c){this.#c=!0;try{for(;this.#h();){let e=this.#n.next();if(`then`in e)return void this.#f(e);this.#p(e)}}catch(e){this.#m(e)}this.#c=!1,this.#g()}}async#f(e){try{this.#p(await e)}catch(e){this.#m(e)}this.#c=!1,this.#d()}#p(e){if(!this.#l){if(e.done===!0)this.#l=!0;else try{let t=this.#e(e.value,this.#r);this.#i.push(t),this.#o+=t.bodyBytes}catch(e){this.#m(e),this.#x()}}}#m(e){this.#l||(this.#l=!0,this.#u={error:e})}#h(){let e=this.#i.length-this.#a;return this.#l||this.#o>=16777216?!1:this.#t(e,this.#o)}#g(){let e=!1;for(;this.#s.length>0;){let t=this.#_();if(t===null)break;this.#s.shift()(t),e=!0}e&&queueMicrotask(()=>this.#d())}#_(){let e=this.#i[this.#a];return e==null?this.#l?this.#y():null:e.outcome===null?null:(this.#v(e),Promise.resolve({done:!1,value:{id:e.id,outcome:e.outcome}}))}#v(e){this.#o-=e.bodyBytes,this.#i[this.#a++]=null,this.#a<4e3||(this.#i=this.#i.slice(this.#a),this.#a=0)}#y(){let e=this.#u;return this.#u=null,e===null?Promise.resolve({done:!0,value:void 0}):Promise.reject(e.error)}#b(){let e=!this.#l;this.#l=!0,this.#u=null,this.#i=[],this.#a=0,this.#g(),e&&this.#x()}#x(){(async()=>this.#n.return?.())().catch(()=>{})}};function cy({clock:e,random:t},n,r){let i=null,a=1,o=s=>{Mv(s)||!s.error.retryable?(i=s,r(s)):e.after(ag(t,a++,s.error.retryAfterMs??null),()=>n(o))},{id:s,bodyBytes:c}=n(o);return{id:s,bodyBytes:c,get outcome(){return i}}}function ly(e,t){if(e.kind===`receipt`)return{kind:`settled`,outcome:e.receipt};let{kind:n,refusal:r}=e;return n===`silence`?{kind:`again`,refusal:r,inDoubt:!0,isOfId:!1}:r.error.retryable?{kind:`again`,refusal:r,inDoubt:t,isOfId:n===`refusal`}:t&&!dy(r)?{kind:`unknown`,refusal:r}:{kind:`settled`,outcome:r}}function uy(e){let{code:t,cause:n,proposed:r}=e.error;return n===void 0?{kind:e.status===504&&r!==!1||t===`OUTCOME_UNKNOWN`?`silence`:`refusal`,refusal:e}:{kind:`obstacle`,refusal:e}}function dy({error:{code:e}}){return e===`ID_CONFLICT`||e===`CHANNEL_MISMATCH`||e===`CHANNEL_REMOVED`}function fy(e,t,n){let{channel:r}=e,i=wy(n.payload);if(i===null)return _y(t,Cy(r,`the reply is not UTF-8`));let a=i.map(Ju);return n.header(Q.errorCode)!==void 0&&i.length===1?_y(t,yy(e,a[0])):i.length===1&&py(a[0])?my(e,t,a[0]):i.length===t.length?t.map((t,n)=>vy(e,t,a[n])):_y(t,Cy(r,`the reply has ${`${i.length} lines for ${t.length} transactions`}`))}function py(e){return typeof e==`object`&&!!e&&`ranges`in e}function my(e,t,{channel:n,channelId:r,ranges:i}){let a=[],o=Array.isArray(i)?i.map(e=>e?.count):[];if(!(o.every($u)&&hy(o)===t.length))return _y(t,Cy(e.channel,`its ranges are not those of the frame`));for(let{count:o,...s}of i){let i={status:200,channel:n,channelId:r,...s},c=a.length,l=vy(e,t[c]??``,i);for(let e=0;e<o;e++)a.push(gy(l,e,t[c+e]))}return a}const hy=e=>e.reduce((e,t)=>e+t,0);function gy(e,t,n){if(e.kind!==`receipt`)return{kind:e.kind,refusal:{...e.refusal,id:n}};let{status:r,channel:i,channelId:a,block:o,index:s,blockHash:c,duplicate:l}=e.receipt;return{kind:`receipt`,receipt:{status:r,channel:i,channelId:a,id:n,block:o,index:s+t,blockHash:c,duplicate:l}}}function _y(e,t){return e.map(()=>t)}function vy(e,t,n){let{channel:r}=e;if(Xu(n))return qu(n,{channel:r,channelId:null,id:t})?e.accepts(n.channelId)?(e.hasBlock(n.block),{kind:`receipt`,receipt:n}):Sy(e,n):Cy(r,`received a receipt for ${`${n.id} of ${n.channel}`} instead of ${t}`);if(!Zu(n))return Cy(r,`a line is neither receipt nor refusal`);if(!qu(n,{channel:r,channelId:null,id:t}))return Cy(r,`received another refusal instead of one for ${t}`);let i=xy(e,n);return n.id!==void 0||i.kind!==`refusal`||i.refusal!==n?i:{kind:`obstacle`,refusal:n}}function yy(e,t){let{channel:n}=e;if(!Zu(t))return Cy(n,`a service error without a refusal`);if(!qu(t,{channel:n,channelId:null}))return Cy(n,`a refusal for ${t.channel}`);let r=xy(e,t);return r.kind===`receipt`||r.refusal!==t||t.id!==void 0?r:{kind:by(t)?`silence`:`obstacle`,refusal:t}}function by({status:e,error:t}){return e===504||!t.retryable&&t.code!==`NOT_ALLOWED`}function xy(e,t){let{status:n,channelId:r,error:i}=t;if(r===void 0||e.accepts(r))return uy(t);let{refusal:a}=e.mismatch(r);return n===504&&i.proposed!==!1||a.error.code===`BAD_REPLY`?{kind:`silence`,refusal:a}:(e.giveUpFor(r),{kind:`refusal`,refusal:a})}function Sy(e,t){let{channelId:n,id:r,block:i}=t,{refusal:a}=e.mismatch(n);if(a.error.code===`BAD_REPLY`)return{kind:`silence`,refusal:a};if(e.giveUpFor(n),!e.isGiven)return{kind:`receipt`,receipt:t};let o=`${a.error.message} An orderer of an older release has ordered ${r} there, in block ${i}.`;return{kind:`refusal`,refusal:{...a,error:{...a.error,message:o}}}}function Cy(e,t){return{kind:`silence`,refusal:L(`BAD_REPLY`,{channel:e,message:`The reply for ${e} is not from a Cairn orderer: ${t}.`})}}function wy(e){let t=Te(e);if(t===null)return null;let n=t.split(`
-`);return n.at(-1)===``&&n.pop(),n}var Ty=class{#e;#t;#n=/* @__PURE__ */ new Set;#r=null;#i=1/0;constructor(e,t){this.#e=e,this.#t=t}get open(){return this.#n}add(e){this.#n.add(e),e.deadlineMs<this.#i&&this.#a(e.deadlineMs)}remove(e){this.#n.delete(e)&&this.#n.size===0&&this.#o()}#a(e){this.#r?.cancel(),this.#i=e;let t=Math.max(0,e-this.#e.monotonicMs());this.#r=this.#e.after(t,()=>this.#s())}#o(){this.#r?.cancel(),this.#r=null,this.#i=1/0}#s(){this.#o();let e=this.#e.monotonicMs();for(let t of[...this.#n])t.deadlineMs<=e&&this.#t(t);let t=1/0;for(let e of this.#n)t=Math.min(t,e.deadlineMs);t<this.#i&&this.#a(t)}},Ey=class{#e;#t;#n;#r=/* @__PURE__ */ new Set;#i=null;#a=50;#o={atMs:0,startMs:0};#s=null;#c=null;#l=null;constructor(e,t,n){this.#e=e,this.#t=t.info(n.channel),this.#n=n}get known(){return this.#l?.name??null}add(e){this.#r.add(e),this.#d(Math.max(e.patienceMs,this.#a))}remove(e){this.#r.delete(e)&&this.#r.size===0&&this.#u()}answered(e){this.#a=50,this.#o={atMs:this.#e.clock.monotonicMs(),startMs:e.startMs},this.remove(e)}close(){this.#r.clear(),this.#u(),this.#s=null,this.#c?.cancel()}#u(){this.#i?.timer.cancel(),this.#i=null}#d(e){let{clock:t}=this.#e,n=t.monotonicMs()+e;this.#i!==null&&this.#i.atMs<=n||(this.#i?.timer.cancel(),this.#i={atMs:n,timer:t.after(e,()=>this.#f())})}#f(){this.#i=null;let e=[...this.#r].map(e=>this.#p(e)+e.patienceMs),t=Math.min(...e)-this.#e.clock.monotonicMs();if(t>0)return this.#d(t);this.ask(e=>this.#m(e)),this.#d(this.#a),this.#a=Math.min(200,Math.round(this.#a*1.5))}#p({startMs:e}){return this.#o.startMs<=e?Math.max(e,this.#o.atMs):e}#m(e){let t=e?.sinceMs??null;if(e!==null&&t!==null)for(let n of[...this.#r]){let r=n.leaderThen!==null&&n.leaderThen!==e.name;n.startMs>=t&&!r||(this.remove(n),n.outlived(e))}}ask(e){if(this.#s!==null)return void this.#s.asking.push(e);let t={asking:[e],silent:0};this.#s=t,this.#h(t,1)}#h(e,t){let{bus:n,clock:r}=this.#e,i=r.monotonicMs();n.request(this.#t,/* @__PURE__ */ new Uint8Array,{timeoutMs:250},t=>{if(this.#s!==e||t.kind===`timeout`&&++e.silent<5)return;this.#s=null,this.#c?.cancel();let n=this.#g(t,i);for(let t of e.asking)t(n)}),n.flush(),t!==5&&(this.#c=r.after(50,()=>this.#h(e,t+1)))}#g(e,t){if(e.kind!==`reply`)return null;try{let n=Hh(e.message,this.#n).leader,r=Dy(e.message,t);return n===null||r===null?n===null?null:{name:n,sinceMs:r}:((this.#l?.sinceMs??r)<=r&&(this.#l={name:n,sinceMs:r}),this.#l)}catch{return null}}};function Dy(e,t){let n=e.header(Q.leaderForMs)??``;return/^\d{1,15}$/.test(n)?t-Number(n):null}function Oy(e){return{bodyBytesMax:Math.min(524288,e-og)-5,transactionsMax:Math.min(xm,Am(e,`range`))}}function ky({subjects:e,pin:t},n,r,i){let{channel:a}=t,[o]=n,s={[Q.timeoutMs]:String(Math.min(Fm,Math.max(1,Math.ceil(r.timeoutMs)))),...Oh(t),...r.sentWithinMs!==null&&{[Q.sentWithinMs]:String(r.sentWithinMs)},...o?.headers};if(o!==void 0&&o.bodyBytes>r.bodyBytesMax)return{subject:i===null?e.submit(a):e.submitTo(a,i),payload:o.transaction.payload,headers:{...s,...Ay(o.transaction)}};let c=i===null?e.batch(a):e.batchTo(a,i),l={...s,[Q.accept]:Au.ranges};return{subject:c,payload:Sm(n),headers:l}}function Ay({id:e,author:t,signature:n}){let r={[Q.transactionId]:e};return t===void 0||n===void 0?r:{...r,[Q.author]:Ge(t),[Q.signature]:K(n)}}var jy=class{#e=[];#t=0;#n=0;get bytes(){return this.#n}get isEmpty(){return this.#t===this.#e.length}get isFrameFull(){return this.#n>=524288||this.#e.length-this.#t>=2e3}push(e){this.#e.push(e),this.#n+=e.bodyBytes}takeFrame({bodyBytesMax:e,transactionsMax:t}){let n=[],r=0;for(;;){let i=this.#e[this.#t];if(i===void 0||n.length===t||!i.settled&&n.length>0&&(i.headers!==null||n[0].headers!==null||r+i.bodyBytes>e))break;this.#t++,this.#n-=i.bodyBytes,i.settled||(n.push(i),r+=i.bodyBytes)}return this.#r(),n}#r(){this.#t*2<this.#e.length||(this.#e=this.#e.slice(this.#t),this.#t=0)}},My=class{#e=0;#t=0;#n=32;#r=0;get isOpen(){return this.#e<Math.floor(this.#n)&&this.#t<16777216}get shrunk(){return this.#r}enter(e){this.#e++,this.#t+=e}leave(e){this.#e--,this.#t-=e}answered(){this.#n=Math.min(32,this.#n+1/this.#n)}timedOut(e){e===this.#r&&(this.#n=Math.max(1,this.#n/2),this.#r++)}},Ny=class{#e;#t;#n;#r;#i;#a=new jy;#o=/* @__PURE__ */ new Set;#s=new My;#c;#l=null;#u=0;#d=1/0;#f=!1;#p=!1;constructor(e,t){this.#e=e,this.#t=t;let{subjects:n,pin:r}=e;this.#n=r.channel,this.#r=new hg(t,n,r),this.#c=new Ey(t,n,r),this.#i=new Ty(t.clock,e=>this.#V(e))}add(e){let{pin:t,openIds:n}=this.#e,r=this.#n,i=n.otherLedgerOf(e.id,t);if(i!==null){let[n,a]=[String(i.channelId),String(t.channelId)];this.#H(e,G(r,n,a));return}let a=this.#m(e);if(a!==null){let t=this.#U(a,e),{id:i}=e,o=n.mayBeOrdered(i)?V(t,r,i):t;if(a!==`OVERLOADED`)return this.#H(e,o);this.#t.clock.after(10,()=>{e.settled||this.#H(e,o)})}else this.#i.add(e),this.#a.push(e),this.#a.isFrameFull&&this.#s.isOpen?this.#h():this.#_()}#m({bodyBytes:e}){return this.#p?`CLIENT_CLOSED`:e>this.#t.bus.payloadBytesMax-4096?`TRANSACTION_TOO_LARGE`:this.#a.bytes+e>67108864?`OVERLOADED`:null}abandon(e){e.settled=!0,this.#i.remove(e),this.#e.openIds.add(e.id,this.#e.pin,!0)}close(){this.#p=!0;for(let e of[...this.#i.open]){let t=this.#U(`CLIENT_CLOSED`,e);this.#H(e,Nv(this.#n,e,t))}for(let{timer:e}of this.#o)e.cancel();this.#c.close()}#h(){this.#g(),this.#t.bus.flush(),this.#a.isEmpty||this.#_()}#g(){let e=this.#a.takeFrame(this.#y);e.length>0&&this.#b(e)}#_(){this.#f||(this.#f=!0,this.#t.clock.soon(()=>this.#v()))}#v(){for(this.#f=!1;!this.#a.isEmpty&&this.#s.isOpen;)this.#g();this.#t.bus.flush()}get#y(){let{bodyBytesMax:e,transactionsMax:t}=Oy(this.#t.bus.payloadBytesMax);return{bodyBytesMax:e,transactionsMax:Math.min(t,this.#d)}}#b(e,t=0){let n=zy(e);this.#s.enter(n),this.#S({members:e,bytes:n,attempts:t,timeouts:0})}#x(e){this.#s.leave(e.bytes),this.#a.isEmpty||this.#_()}#S(e){let t=e.members.filter(e=>!e.settled);if(t.length===0)this.#x(e);else if(!this.#t.connection.connected)this.#O(e,t);else if(this.#C(t))this.#T(e,t);else if(t.length>1)this.#w(e,t);else{let n=this.#U(`TRANSACTION_TOO_LARGE`,t[0]);this.#I(e,t,[{kind:`obstacle`,refusal:n}],`jitter`)}}#C(e){let{payloadBytesMax:t}=this.#t.bus;if(e.length===1)return e[0].bodyBytes<=t-og;let{bodyBytesMax:n,transactionsMax:r}=this.#y;return e.length<=r&&zy(e)<=n}#w(e,t){this.#s.leave(e.bytes);let n=new jy;for(let e of t)n.push(e);for(;!n.isEmpty;)this.#b(n.takeFrame(this.#y),e.attempts)}#T(e,t){let{bus:n,clock:r}=this.#t,i=this.#l,{bodyBytesMax:a}=Oy(n.payloadBytesMax),{earliestMs:o,latestMs:s}=By(t),c=r.monotonicMs(),l=Vy(e.timeouts,s-c,this.#u),u=this.#E(t,c,l),d={bodyBytesMax:a,timeoutMs:o-c,sentWithinMs:u},{subject:f,payload:p,headers:m}=ky(this.#e,t,d,i);e.attempts++;for(let e of t)e.inFlight=!0,e.firstSentMs===null&&(e.firstSentMs=c,e.heightThen=this.#e.pin.height);let h={frame:e,open:t,timeoutMs:l,orderer:i,shrunk:this.#s.shrunk,isOver:!1,startMs:c,leaderThen:this.#c.known,patienceMs:150,outlived:e=>this.#F(h,e)};n.request(f,p,{timeoutMs:l,headers:m},e=>this.#D(h,e)),this.#c.add(h)}#E(e,t,n){if(!e.some(({mayBeOrdered:e})=>e))return null;let r=Math.min(...e.map(({firstSentMs:e})=>e??t));return Math.ceil(t-r+n)}#D(e,t){if(e.isOver)return this.#P(e,t);t.kind===`reply`?this.#c.answered(e):this.#c.remove(e);try{this.#k(e,t)}catch(t){for(let t of e.open)t.mayBeOrdered=!0;throw this.#R(e.frame,`jitter`,null),t}}#O(e,t){for(let e of t)e.lastRefusal=this.#U(`DISCONNECTED`,e),e.isRefusalOfId=!1;this.#t.connection.whenConnected(()=>this.#B(e))}#k(e,t){let{frame:n,open:r,shrunk:i}=e;for(let e of r)e.inFlight=!1;switch(t.kind){case`reply`:this.#j(e,t.message);break;case`timeout`:for(let e of r)e.mayBeOrdered=!0;this.#s.timedOut(i),this.#c.ask(t=>this.#N(t?.name??null,e));break;case`disconnected`:this.#d=1/0,this.#I(n,r,_y(r,Iy(`DISCONNECTED`,Fy)),`jitter`);break;case`noResponders`:this.#d=1/0,this.#l=null,this.#r.ask((e,t)=>{this.#I(n,r,this.#A(r,e,t),`leader`)})}}#A(e,t,n){if(t.error.code!==`CHANNEL_NOT_FOUND`)return _y(e,{kind:`obstacle`,refusal:t});let r=this.#n;return e.map(e=>e.hasNewId?{kind:`obstacle`,refusal:t}:n?(this.#H(e,V(t,r,e.id)),{kind:`obstacle`,refusal:t}):{kind:`obstacle`,refusal:yg(r)})}#j({frame:e,open:t,startMs:n},r){e.timeouts=0;let i=this.#t.clock.monotonicMs()-n;this.#u=Math.max(i,this.#u*Ly),this.#s.answered(),r.header(Q.errorCode)!==void 0&&(this.#l=null);let a=t.map(({id:e})=>e),o=fy(this.#e.pin,a,r);if(t.length>1&&o.every(Hy))return this.#M(e,t);this.#I(e,t,o,`asked`)}#M(e,t){for(let e of t)e.mayBeOrdered=!0;let n=Math.max(1,Math.floor(t.length/2));this.#d=Math.min(n,this.#d),this.#w(e,t),this.#t.bus.flush()}#N(e,{frame:t,open:n,timeoutMs:r,orderer:i}){t.timeouts=e===i?t.timeouts+1:0,this.#l=e,this.#I(t,n,_y(n,Iy(`OUTCOME_UNKNOWN`,`No reply arrived within ${r} ms.`)),`none`)}#P({open:e},t){if(t.kind!==`reply`)return;let n=e.map(({id:e})=>e);for(let[r,i]of fy(this.#e.pin,n,t.message).entries()){let t=e[r];i.kind===`receipt`&&!t.settled&&this.#H(t,i.receipt)}}#F(e,{name:t}){e.isOver=!0;for(let t of e.open)t.inFlight=!1,t.mayBeOrdered=!0;this.#N(t,e)}#I(e,t,n,r){let i=null;for(let e=0;e<t.length;e++){let r=t[e];if(r.settled)continue;let a=ly(n[e],r.mayBeOrdered);this.#L(r,a),a.kind===`again`&&(i=Uy(i,a.refusal.error.retryAfterMs))}e.members.every(e=>e.settled)?this.#x(e):this.#R(e,r,i)}#L(e,t){switch(t.kind){case`settled`:this.#H(e,t.outcome);break;case`unknown`:e.lastRefusal=t.refusal,this.#H(e,Pv(this.#n,e));break;case`again`:e.lastRefusal=t.refusal,e.mayBeOrdered=t.inDoubt,e.isRefusalOfId=t.isOfId}}#R(e,t,n){let{clock:r,random:i}=this.#t,a=t===`asked`?n:null,o=t===`none`?0:ag(i,e.attempts,a),s={frame:e,timer:r.after(o,()=>this.#z(s)),startMs:r.monotonicMs(),leaderThen:this.#c.known,patienceMs:50,outlived:({name:e})=>{this.#l=e,this.#z(s)}};this.#o.add(s),t===`leader`&&this.#c.add(s)}#z(e){e.timer.cancel(),this.#o.delete(e),this.#c.remove(e),this.#B(e.frame)}#B(e){this.#S(e),this.#t.bus.flush()}#V(e){let t=this.#U(`DEADLINE_PASSED`,e);this.#H(e,Nv(this.#n,e,t))}#H(e,t){e.settled=!0,this.#i.remove(e);let{openIds:n,pin:r}=this.#e;e.outcome=Mv(t)?Py(t,e,r):{...t,id:e.id},n.note(e.outcome,r),e.done(e.outcome)}#U(e,t){let n=this.#n,r=e===`DISCONNECTED`?this.#t.connection.whyNot:Ry[e];return L(e,{channel:n,id:t.id,message:r})}};function Py(e,{mayBeOrdered:t,heightThen:n},r){let i=e.channelId===r.channelId;return t&&i&&e.block<n&&!e.duplicate?{...e,duplicate:!0}:e}const Fy=`The connection to NATS was lost before a reply arrived.`,Iy=(e,t)=>({kind:`silence`,refusal:L(e,{message:t})}),Ly=.95,Ry={CLIENT_CLOSED:`The client was closed before the transaction was sent. Submit it with a new client.`,OVERLOADED:`Too many transactions are waiting in this client. Wait for receipts before submitting more, or use submitMany.`,TRANSACTION_TOO_LARGE:`The transaction exceeds the max_payload of this NATS server. Submit its hash instead.`,DEADLINE_PASSED:`The timeout expired before the transaction was sent: it will never be in a block. Submit it again.`};function zy(e){return e.reduce((e,{bodyBytes:t})=>e+t,0)}function By(e){let t=1/0,n=0;for(let{deadlineMs:r}of e)t=Math.min(t,r),n=Math.max(n,r);return{earliestMs:t,latestMs:n}}function Vy(e,t,n){let r=Math.max(cg,3*n),i=Math.min(r*2**e,4e3);return Math.max(cg,Math.min(i,t))}const Hy=e=>e.kind!==`receipt`&&e.refusal.error.code===`BATCH_TOO_LARGE`;function Uy(e,t){return t===void 0?e:Math.max(e??0,t)}function Wy(e,t,n,r=!1){Gy(t);let{id:i,payload:a}=t,o=i===void 0?n():lt(i);if(o instanceof q)return L(o.code===`RESERVED_ID`?`RESERVED_ID`:`BAD_ID`,{channel:e,id:i,message:`The id ${JSON.stringify(i)} cannot be used: ${o.message}. \`transactionIdOf\` makes an id of any text.`});let s={id:o,payload:typeof a==`string`?X(a):a};if(s.payload.length===0)return L(`EMPTY_TRANSACTION`,{channel:e,id:o,message:`A payload needs at least one byte.`});let c=_t(s)+(r?96:0);return c<=655149?s:L(`TRANSACTION_TOO_LARGE`,{channel:e,id:o,message:`The transaction has ${c} bytes; no channel takes more than ${He}. Submit its hash instead.`})}function Gy(e){if(!(typeof e==`object`&&e)||e instanceof Uint8Array)throw f_(`A submission is an object { payload, id? }, not ${p_(e)}.`);let{id:t,payload:n}=e;if(t!==void 0&&typeof t!=`string`)throw W(`BAD_ID`,{message:`An id is text, not ${p_(t)}.`});if(typeof n==`string`&&/\p{Surrogate}/u.test(n))throw f_(`The payload has half a character (a lone surrogate), which UTF-8 cannot hold.`);if(!(typeof n==`string`||n instanceof Uint8Array))throw f_(`A payload is text or bytes (a Uint8Array), not ${p_(n)}. JSON.stringify makes text of an object.`)}function Ky(e){return`payload`in e}var qy=class{#e;#t;#n=/* @__PURE__ */ new Uint8Array;#r=0;#i=0;#a=0;constructor(e,t){this.#e=e,this.#t=t}next(){this.#r===this.#n.length&&(this.#n=this.#t.bytes(8e3),this.#r=0);let e=this.#r;return this.#r+=10,this.#o(Math.floor(this.#e.wallMs()),e),Tu(this.#i,this.#n,e)}#o(e,t){let n=this.#n;e>this.#i?(this.#i=e,this.#a=(n[t]&7)<<8|n[t+1]):this.#a<4095?this.#a+=1:(this.#i+=1,this.#a=0),n[t]=this.#a>>>8,n[t+1]=this.#a&255}};const Jy=/^sha256-[\w-]{43}$/;function Yy(e){return!(lt(e)instanceof q)&&!Jy.test(e)?e:`sha256-${c(`sha256`).update(e).digest(`base64url`)}`}var Xy=class{name;#e;#t;#n;#r=new Fv;#i;constructor(e,t){this.name=e.channel,this.#e=e,this.#t=t,this.#n=Ft(e.crypto),this.#i=this.#a(e.pin)}#a(e){let t={...this.#e,pin:e,openIds:this.#r},n=new Ny(t,this.#t);this.#t.closed.addEventListener(`abort`,()=>n.close(),{once:!0});let r=new Dv(t,this.#t);return{pin:e,submitter:n,reader:r,audit:new zv(this.#t.clock,r.certified)}}get#o(){let{pin:e}=this.#i,{next:t}=e;return t!==e&&(this.#i=this.#a(t)),this.#i}get#s(){return this.#o.reader}get channelId(){return this.#o.pin.channelId}async submit(e,t={}){let{ids:n}=this.#e,{pin:r,submitter:i,reader:a,audit:o}=this.#o;c_(`submit`,t,Xg),o.report(),t.signal?.throwIfAborted();let s=this.#u(t),c=s!==null||t.authorship!==void 0,l={id:t.id,payload:e},u=Wy(this.name,l,()=>n.next(),c);if(!Ky(u))throw new U(u);let{timeoutMs:d=sg}=this.#t,f=this.#t.clock.monotonicMs()+(t.timeoutMs??d),p=s===null?{...u,...t.authorship}:await this.#l(r,u,s,t),m=await this.#d(i,p,f,t);if(!Mv(m))throw new U(m);if(t.certified!==!0)return o.received(m),m;let h=Math.max(1,f-this.#t.clock.monotonicMs()),{signal:g}=t;try{let e=await a.certified.prove(m,p,{timeoutMs:h,signal:g});return{...m,proof:e}}catch(e){if(!(e instanceof U&&e.retryable))throw e;let{channel:t,id:n,block:r}=m;throw W(`NOT_CERTIFIED`,{channel:t,id:n,message:`${n} is in block ${r} of ${t}, but no proof of it has arrived in time. Call \`prove\` with its id.`},e)}}submitMany(e,t={}){c_(`submitMany`,t,Zg),sm();let{ids:n}=this.#e,{clock:r}=this.#t,{pin:i,submitter:a,audit:o}=this.#o,{author:s,crypto:c}=this.#e,{channelId:l}=i,{concurrency:u}=t,d=t.untilCommitted===!0,f=d?Fm:t.timeoutMs??1e4,p=new Rv(r),m=()=>n.next(),h=(e,t)=>{let n=Wy(this.name,e,m,s!==null);if(!Ky(n))return{id:n.id??``,bodyBytes:0,outcome:n};let i=s===null?n:ty(c,s,l,n),u=e.id===void 0,h=e=>{let t=r.monotonicMs()+f,n=jv(i,t,e,{hasNewId:u});return a.add(n),n},g=o.listening(p.measuring(t));return d?cy(this.#t,h,g):h(g)},g=u===void 0?(e,t)=>p.hasRoom(e,t):e=>e<Math.max(1,u);return s===null||l!==null?new sy(e,h,g):new sy(oy(this.info({timeoutMs:f}).then(e=>{l=e.channelId}),e),h,g)}async block(e,t={}){let{audit:n,reader:r}=this.#o;return n.report(),r.block(e,t)}prove(e,t={}){return this.#s.prove(e,t)}blockOf(e,t,n={}){return this.#s.block(t,n,e)}light(e={}){return this.#s.certified.openLight(e)}findState(e=null){return this.#s.certified.findState(e)}readTree(e,t={}){return this.#s.tree(e,t)}blocks(e={}){return c_(`blocks`,e,o_),this.#s.stream({from:e.from??`oldest`,to:e.to??`newest`,stallTimeoutMs:e.stallTimeoutMs??3e4,kind:e.kind,signal:e.signal})}follow(e={}){c_(`follow`,e,s_);let t=this.#s;return Zy(e,e=>t.stream(e))}followHeaders(e={}){c_(`followHeaders`,e,s_);let t=this.#s;return Zy(e,e=>t.headers(e))}requireBlock(e,t={}){return this.#s.requireBlock(e,t)}info(e={}){return this.#s.info(e)}infoOf(e,t={}){return this.#s.info(t,e)}async configuration(e={}){let{configNumber:t,settledBy:n}=await this.info(e),r=await this.#s.knownBlock(t,e),i=this.#s.certified.head?.configNumber??0;return Fg(n,i>t?await this.#s.knownBlock(i,e):r)}configure(e,t){c_(`configure`,t,t_);let n={subjects:this.#e.subjects,pin:this.#o.pin};return t.approvals!==void 0||this.#e.administrator===null?Ig(this.#t,n,e,t):this.#c(e,t).then(r=>Ig(this.#t,n,e,{...t,approvals:r}))}async#c(e,t){let{timeoutMs:n,signal:r,settledBy:i}=t,{administrator:a,crypto:o}=this.#e,[{config:s},{channelId:c}]=await Promise.all([this.configuration({timeoutMs:n,signal:r}),this.info({timeoutMs:n,signal:r})]),l=Po(s,e);if(a===null||l.length===0)return[];let u=ey(a,o);return l.includes(Ge(u.publicKey))?[To(o,u,{channelId:mt(Fe(c)),settledBy:mt(Fe(i))},e)]:[]}transaction(e,t={}){return this.#s.transaction(e,t)}isSignedByAuthor(e){let{channelId:t}=this;return t!==null&&this.#n.isSigned(e,mt(Fe(t)))}async#l(e,t,n,r){let{timeoutMs:i,signal:a}=r,o=e.channelId??(await this.info({timeoutMs:i,signal:a})).channelId;return ty(this.#e.crypto,n,o,t)}#u({author:e,authorship:t}){return e===void 0?t===void 0?this.#e.author:null:ey(e,this.#e.crypto)}#d(e,t,n,{id:r,signal:i,trace:a}){let o={headers:Qy(a),hasNewId:r===void 0};return new Promise((r,a)=>{let s=jv(t,n,e=>{i?.removeEventListener(`abort`,c),r(e)},o),c=()=>{e.abandon(s),a(i?.reason)};i!==void 0&&ug(i).addEventListener(`abort`,c),e.add(s)})}};function Zy({from:e=`next`,kind:t,signal:n,until:r,onConnectionChange:i},a){let o={from:e,to:null,stallTimeoutMs:null,kind:t,onConnectionChange:i};return r===void 0?a({...o,signal:n}):fg(r,n,e=>a({...o,signal:e}))}function Qy(e){if(e===void 0)return null;let{traceparent:t,tracestate:n}=e;return{[Q.traceparent]:t,...n!==void 0&&{[Q.tracestate]:n}}}const $y=e=>{let t=Array.isArray(e)?e:[e];return t.length>0&&t.every(e=>typeof e==`string`&&/^\s*[^\s,]+\s*$/.test(e))?null:`an address such as nats://127.0.0.1:4222, or a list of them`},eb=e=>typeof e!=`string`||e===``?`the path of a seed file or .creds file, { nkeySeed } or { credsFile }`:/^SU[A-Z2-7]{20}/.test(e.trim())?`{ nkeySeed } for a seed itself, or its path`:e.includes(`
-`)?`{ credsFile } for the text of a file, or its path`:null,tb={servers:$y,credentials:e=>{if(typeof e!=`object`||!e)return eb(e);let{nkeySeed:t,credsFile:n}=e;return typeof t==`string`?Zv(t)?.kind===`nkeySeed`?null:`a path, or { nkeySeed } with the seed of a NATS user (SU...) itself`:typeof n==`string`?Zv(n)?.kind===`credsFile`?null:`a path, or { credsFile } with the text of a .creds file`:eb(null)},context:Vg,user:Vg,inboxPrefix:Vg,prefix:Vg,name:Vg,crypto:Kg(`sha256`,`an implementation of Crypto`),tls:e=>{let t=[`caFile`,`certFile`,`keyFile`];return(typeof e!=`object`||!e?null:Object.entries(e))?.every(([e,n])=>e===`handshakeFirst`?[`boolean`,`undefined`].includes(typeof n):t.includes(e)&&typeof n==`string`)?null:`an object with paths of PEM files: ${t.join(`, `)}`},connectTimeoutMs:Wg};async function nb(e,t){let{inboxPrefix:n}=e;try{return await rb(e,t,n)}catch(r){if(!(r instanceof U))throw r;if(r.code===`NOT_ALLOWED`&&n===void 0){let n=await rb(e,t,Om(`client`)).catch(()=>null);if(n!==null)return n}throw ib(r,e,t.optionNames)}}function rb({servers:e,credentials:t,tls:n},{name:r,signal:i,connectTimeoutMs:a=0},o){return Jp({servers:e,credentials:t,name:r,connectTimeoutMs:a,requiresInbox:!0,...i!==void 0&&{signal:i},...o!==void 0&&{inboxPrefix:o},...n!==void 0&&{tls:n}})}function ib(e,t,n){let{credentials:r,tls:i,addressFrom:a,loginFrom:o}=t,s=[e.message],c=r.kind!==`none`||i!==void 0;return e.code===`NOT_AUTHENTICATED`&&!c&&s.push(`Give one with ${n.credentials}.`),e.code===`NOT_ALLOWED`&&s.push(`Name its NATS user with ${n.user}.`),o!==null&&e.status<500&&s.push(`The login is from ${o}.`),s.push(a===null?`The address is the default, because no local cluster was found here; CAIRN_DIR names the directory of one elsewhere.`:`The address is from ${a}.`),W(e.code,{message:s.join(` `)},ab(e))}function ab(e){let{cause:t,chainedError:n}=e,r=n??t;return r instanceof Error?ab(r):e}const ob=`NONE`;async function sb(e,t,n){return n===null?null:await cb(e,ju(t,n).info(ob))?n:await cb(e,ju(t).info(ob))?null:n}function cb(e,t){return new Promise(n=>{e.request(t,/* @__PURE__ */ new Uint8Array,{timeoutMs:2e3},e=>n(!lb(e))),e.flush()})}const lb=e=>e.kind===`reply`&&Qu(e.message)?.error.code===`NOT_ALLOWED`;var ub=class{#e;#t=/* @__PURE__ */ new Set;#n=/* @__PURE__ */ new Set;constructor(e){this.#e=e,e.onConnectionChange(e=>this.#r(e))}get connected(){return this.#e.connected}get whyNot(){return`There is no connection to NATS. ${this.#e.problem??`Check the server.`} The client reconnects by itself.`}whenConnected(e){return this.#e.connected?e():this.#t.add(e),{cancel:()=>this.#t.delete(e)}}onChange(e){return this.#n.add(e),{cancel:()=>this.#n.delete(e)}}#r(e){for(let t of[...this.#n])t(e);if(!e)return;let t=[...this.#t];this.#t.clear();for(let e of t)e()}};const db=[`url`,`token`,`user`,`password`,`inbox_prefix`,`nsc`,`user_jwt`,`user_seed`],fb=[`creds`,`nkey`,`cert`,`key`,`ca`];function pb(e,t){let{HOME:n=E(),XDG_CONFIG_HOME:r=S(n,`.config`)}=t;return S(r,`nats`,`context`,`${e}.json`)}function mb(e,t){let n=pb(e,t),r=Xv(n),{HOME:i=E()}=t;try{let e=Object(JSON.parse(r)),a=[...db,...fb].flatMap(t=>{let n=e[t];if(n==null||n===``)return[];if(typeof n!=`string`)throw TypeError(t);return[[t,fb.includes(t)?n.replace(/^~(?=\/)/,i):n]]}),o=e.tls_first===!0||void 0;return hb(Object.fromEntries(a),o,n,t)}catch{throw Jv(`${n} is not a context of the nats tool.`)}}function hb(e,t,n,r){let{ca:i,cert:a,key:o}=e,s=null,c=e.creds?.startsWith(`nsc://`)?e.creds:e.nsc,l=()=>(c!==void 0&&(s??=Sb(c,r)),s);return{servers:()=>{if(e.url!==void 0||c===void 0)return e.url??null;let t=l()?.servers??``;if(t!==``)return t;throw Jv(`${n} has no "url", and ${c} names no server.`)},login:()=>gb(e,l,r),inboxPrefix:e.inbox_prefix,tls:bb({caFile:i,certFile:a,keyFile:o,handshakeFirst:t})}}function gb(e,t,n){let{creds:r,nkey:i,nsc:a,token:o,user:s,password:c=``,user_jwt:l,user_seed:u}=e,d=e=>Cb(e,n)??e;if(r?.startsWith(`nsc://`)||r===void 0&&a!==void 0)return _b(t()?.credsFile??``,n);if(r!==void 0)return _b(r,n);if(l!==void 0){let e=u===void 0?vb(i,n):d(u);return Yv(yb(d(l),e))}return i===void 0?o===void 0?s===void 0?null:Yv({kind:`password`,user:s,password:d(c)}):Yv({kind:`token`,token:d(o)}):_b(i,n)}function _b(e,t){let n=Cb(e,t);if(n===null)return Qv(e.replace(/^file:\/\//,``));let r=Zv(n);if(r!==null)return Yv(r);throw Jv(`${e.slice(0,20)} holds neither a seed (SU...) nor a .creds file.`)}function vb(e,t){return e===void 0?null:Cb(e,t)??Xv(e.replace(/^file:\/\//,``))}function yb(e,t){if(t===null)return{kind:`jwt`,jwt:e.trim()};let n=(e,t)=>`-----BEGIN ${e}-----\n${t.trim()}\n------END ${e}------\n`,r=Zv(n(`NATS USER JWT`,e)+n(`USER NKEY SEED`,t));if(r!==null)return r;throw Jv(`The seed for "user_jwt" in the context is none of a NATS user (SU...).`)}const bb=e=>e.caFile??e.certFile??e.handshakeFirst?e:void 0;function xb(e,t,n){let{status:r,stdout:i,stderr:a,error:o}=T(e,t,{env:n,encoding:`utf8`,timeout:6e4});if(r===0)return i;let s=o?.code===`ENOENT`?`there is no program ${e} in PATH`:`"${e} ${t.join(` `)}" failed: ${a?.trim()||o?.message||r}`;throw Jv(`The login of this context cannot be read: ${s}.`)}function Sb(e,t){let n=e.startsWith(`nsc://`)?e:`nsc://${e}`,r=xb(`nsc`,[`generate`,`profile`,n],t);try{let{user_creds:e,operator:t}=JSON.parse(r);if(typeof e!=`string`||e===``)throw TypeError(`user_creds`);return{credsFile:e,servers:[t?.service??[]].flat().join(`,`)}}catch{throw Jv(`nsc names no .creds file for ${n}: name a user, as nsc://operator/account/user.`)}}function Cb(e,t){let[,n,r=``]=/^(env:\/\/|op:\/\/|data:;base64,)(.*)$/s.exec(e)??[];if(n===void 0)return null;if(n===`op://`)return xb(`op`,[`read`,e],t);if(n!==`env://`)return Buffer.from(r,`base64`).toString(`utf8`);let i=t[r];if(i!==void 0&&i!==``)return i;throw Jv(`The variable ${r}, which the context names, is not set.`)}const wb=`nats://127.0.0.1:4222`,Tb={servers:[`CAIRN_NATS_URL`,`NATS_URL`],creds:[`CAIRN_CREDS`,`NATS_CREDS`],nkey:[`CAIRN_NKEY`,`NATS_NKEY`],context:[`CAIRN_CONTEXT`,`NATS_CONTEXT`],user:[`CAIRN_USER`],caFile:[`CAIRN_NATS_TLS_CA_FILE`,`NATS_CA`],certFile:[`CAIRN_NATS_TLS_CERT_FILE`,`NATS_CERT`],keyFile:[`CAIRN_NATS_TLS_KEY_FILE`,`NATS_KEY`]};function Eb(e,t,n){let r=(e,n)=>kb(n,Tb[e],t),i=r(`context`,e.context),a=i&&mb(i.text,t),o=`the context ${i?.text}`,s=e.directory??Gv(t),c=qv(s),l=r(`servers`,e.servers?.toString())??Db(a?.servers()??null,o)??Db(c?.nats??null,`the local cluster in ${s}`);l===null&&e.directory===void 0&&Ob(t);let u=(l?.text??`nats://127.0.0.1:4222`).split(`,`).map(Ib),d=u.find(e=>!Lb(e));if(d!==void 0)throw W(`MALFORMED_REQUEST`,{message:`${JSON.stringify(gf(d))} is not the address of a NATS server, such as ${wb}.`});let f=c!==null&&u.every(e=>Rb(e,c.nats)),p=r(`user`,e.user)?.text??null,m=jb(e.credentials,r,n)??Ab(a,o)??(c===null||u.some(zb)?null:Mb(c,p,f)),h=p??m?.user??null;return{servers:u,credentials:m?.credentials??{kind:`none`},user:h!==null&&nt(h)?h:null,inboxPrefix:e.inboxPrefix??a?.inboxPrefix??(h===null?void 0:Om(h)),tls:e.tls??Nb(r)??a?.tls,cluster:f?c:null,addressFrom:l===null?null:l.from??n.servers,loginFrom:m?.from??null}}const Db=(e,t)=>e===null?null:{text:e,from:t};function Ob(e){let t=Cd(e,`CAIRN_DIR`);if(t!==void 0)throw W(`NO_NATS`,{message:`There is no cluster in ${t}, which CAIRN_DIR names: "cairn up" creates one there, CAIRN_NATS_URL or \`servers\` names another server.`})}function kb(e,t,n){let r=t.find(e=>Cd(n,e)!==void 0),i=r===void 0?void 0:Cd(n,r),a=e??i;return a===void 0?null:{text:a,from:a===i&&r!==void 0?r:null}}function Ab(e,t){let n=e?.login()??null;return n&&{...n,from:t}}function jb(e,t,n){if(typeof e==`object`){let t=`nkeySeed`in e?e.nkeySeed:e.credsFile;return Yv(Zv(t)??{kind:`none`})}let i=e??t(`creds`)?.text??t(`nkey`)?.text;if(i===void 0)return null;if(!nt(i)||r(i))return Qv(i);throw Jv(`There is no file ${i}. A user of the local cluster is named with ${n.user}.`)}function Mb({directory:e,seedFile:t},n,i){if(n===null)return i?Qv(t):null;let a=S(x(t),`${n}.nk`);if(r(a))return Qv(a);if(!i)return null;throw Jv(`There is no user "${n}" in ${e}; "cairn user add ${n}" adds it.`)}const Nb=e=>bb({caFile:e(`caFile`)?.text,certFile:e(`certFile`)?.text,keyFile:e(`keyFile`)?.text}),Pb=/^(localhost|127\.0\.0\.1|0\.0\.0\.0)$/;function Fb(e){let t=gf(e.trim()).replace(/^(nats|tls):\/\//i,``);if(/[\s/](?!$)/.test(t))return null;try{let{hostname:e}=new URL(`http://${t}`),n=/:(\d+)\/?$/.exec(t)?.[1]??`4222`;return{host:Pb.test(e)?`localhost`:e,port:String(Number(n))}}catch{return null}}function Ib(e){let[,t=``,n=``]=/^["'`<(]*(.*?)(["'`>),;.]*)$/s.exec(xd(e))??[];return n.startsWith(`.`)&&/[a-z]$/i.test(t)?`${t}.`:t}const Lb=e=>Fb(e)!==null;function Rb(e,t){let[n,r]=[Fb(e),Fb(t)];return n!==null&&r!==null&&n.host===r.host&&n.port===r.port}const zb=e=>e.includes(`@`),Bb={servers:"`servers`",credentials:"`credentials`",user:"`user`"};async function Vb(e={}){c_(`connect`,e,tb);let{crypto:t=fm,prefix:n,name:r=`cairn-client`}=e,{connectTimeoutMs:i=5e3}=e;Gb(n),Kb(e.user);let a=Eb(e,process.env,Bb),o=await nb(a,{name:r,optionNames:Bb,connectTimeoutMs:i}),s=await sb(o,n??`cairn`,a.user),c={clock:jp,random:Mp,crypto:t,prefix:n},l=$v(a.loginFrom);return Hb(o,{...c,user:s??void 0,administrator:l})}function Hb(e,t){return Gb(t.prefix),Kb(t.user),new Ub(e,t)}var Ub=class{#e;#t;#n;#r;#i=new AbortController;#a=/* @__PURE__ */ new Map;constructor(e,t){this.#e=e,this.#t=t,this.#n=new ub(e),this.#r=new qy(t.clock,t.random),ug(this.#i.signal)}get connected(){return this.#e.connected}channel(e,t={}){qb(e),c_(`channel`,t,Jg);let n=this.#c(e,t),r=t.author===void 0?null:ey(t.author,this.#t.crypto),i=r===null?``:K(r.publicKey),a=[e,n??``,t.verify!==!1,i,t.state??``].join(` `),o=this.#a.get(a);if(o!==void 0)return o;let s=new Xy({...this.#o(e,n,t),author:r},this.#s());return this.#a.set(a,s),s}info(e,t={}){return qb(e),new Dv(this.#o(e,null,{}),this.#s()).info(t)}async close(){this.#i.signal.aborted||(this.#i.abort(W(`CLIENT_CLOSED`,{message:`The client was closed. Connect again to continue.`})),await this.#e.close())}#o(e,t,n){let{crypto:r,prefix:i,user:a}=this.#t;return{channel:e,subjects:ju(i??`cairn`,a),pin:new Dh(e,t),crypto:r,genesis:n.genesis??null,state:n.state??null,verify:n.verify!==!1,author:null,administrator:this.#t.administrator??null,ids:this.#r}}#s(){let{clock:e,random:t,timeoutMs:n}=this.#t,{signal:r}=this.#i;return{bus:this.#e,connection:this.#n,clock:e,random:t,timeoutMs:n,closed:r}}#c(e,{channelId:t,genesis:n}){if(n===void 0)return t??null;let r=nl(this.#t.crypto,n);if(r instanceof q)throw W(`VERIFICATION_FAILED`,{channel:e,message:`The genesis block given for ${e} is not one: ${r.message}.`});let i=K(r.block.hash);if(t===void 0||t===i)return i;throw W(`CHANNEL_MISMATCH`,{channel:e,message:`The genesis block given for ${e} has the hash ${i}, not the channel id given.`})}};function Wb(e,t,n){if(!e)throw f_(`${JSON.stringify(t)} ${n}`)}function Gb(e){Wb(e===void 0||Ou(e),e,`cannot be the first token of subjects: use letters, digits, - and _.`)}function Kb(e){Wb(e===void 0||nt(e),e,`is not the name of a user: use a-z, 0-9 and -, a letter first.`)}function qb(e){Wb(typeof e==`string`&&nt(e),e,`is not the name of a channel: use a-z, 0-9 and -, a letter first.`)}const Jb=({payload:e})=>Te(e)??void 0,Yb=({payload:e})=>Ju(Te(e)??``);export{U as CairnError,Xy as ChannelClient,Ub as Client,wb as SERVER_DEFAULT,ph as administer,gh as announceChannel,hh as askOrderer,Im as channelStatus,Vm as clusterStatus,Vb as connect,nb as connectTarget,Hb as createClient,$h as discoverChannels,eg as discoverOrderers,Eb as findTarget,Wv as foreignOwnerOf,_h as foundChannel,zb as hasLogin,zm as hasVote,Xm as isFork,Bm as isNeeded,Mv as isReceipt,Yb as jsonOf,xh as leaveChannel,Qh as listChannels,Gv as localClusterDirectory,zg as nearestOf,sb as permittedUser,wh as placeChannel,jp as realClock,Mp as realRandom,Th as remedies,Zh as surveyChannel,Xh as surveyCluster,Tb as targetVariables,Jb as textOf,Yy as transactionIdOf};
+// Cairn, Apache-2.0. Generated by deploy/release/keep-library.js. Do not edit.
+// Requires @noble/curves 2.4.0
+// Requires @noble/hashes 2.4.0
+// Requires nats 2.29.3
+import { bytesToHex as toHex, concatBytes } from "@noble/hashes/utils.js";
+import { ed25519, x25519 } from "@noble/curves/ed25519.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { Buffer as Buffer$1, isUtf8 } from "node:buffer";
+import { existsSync, readFileSync, statSync } from "node:fs";
+import * as crypto from "node:crypto";
+import { X509Certificate, createHash, createPrivateKey, createPublicKey, diffieHellman, randomBytes, randomInt, sign, verify } from "node:crypto";
+import * as zlib from "node:zlib";
+import { setTimeout as setTimeout$1 } from "node:timers/promises";
+import { setMaxListeners } from "node:events";
+import { isIP } from "node:net";
+import { checkServerIdentity } from "node:tls";
+import { ErrorCode, Events, NatsError, connect as connect$1, credsAuthenticator, headers, jwtAuthenticator, nkeyAuthenticator, tokenAuthenticator, usernamePasswordAuthenticator } from "nats";
+import { dirname, join, relative, resolve } from "node:path";
+import { spawnSync } from "node:child_process";
+import { homedir } from "node:os";
+// packages/client/dist/node-version.js
+const NODE_VERSION_MIN = "20.19";
+const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
+const [majorMin = 0, minorMin = 0] = NODE_VERSION_MIN.split(".").map(Number);
+if (major < majorMin || major === majorMin && minor < minorMin) throw new Error(`@cairn/client needs Node.js ${NODE_VERSION_MIN} or newer; this is ${process.versions.node}.`);
+// packages/transport/dist/protocol/error-table.js
+const errorTable = {
+	MALFORMED_REQUEST: {
+		status: 400,
+		refusesSubmissions: true,
+		meaning: "The request is malformed for this subject or route.",
+		whatToDo: "Compare the request with the reference page of that subject or route."
+	},
+	MALFORMED_TRANSACTION: {
+		status: 400,
+		refusesSubmissions: true,
+		meaning: "The bytes are not a transaction in canonical form.",
+		whatToDo: "Encode transactions with the client library, or send a bare payload to submit."
+	},
+	EMPTY_TRANSACTION: {
+		status: 400,
+		refusesSubmissions: true,
+		meaning: "A transaction needs at least one byte of payload.",
+		whatToDo: "Send a payload."
+	},
+	BAD_ID: {
+		status: 400,
+		refusesSubmissions: true,
+		meaning: "The transaction id is not 1 to 64 printable ASCII characters without spaces.",
+		whatToDo: "Choose another id, a UUID for example. `transactionIdOf` of the client library makes one of any text."
+	},
+	RESERVED_ID: {
+		status: 400,
+		refusesSubmissions: true,
+		meaning: "The transaction id begins with a reserved prefix.",
+		whatToDo: "Choose another id."
+	},
+	BAD_HEADER: {
+		status: 400,
+		refusesSubmissions: true,
+		meaning: "A request header has an invalid value.",
+		whatToDo: "Correct the header that the message names."
+	},
+	BAD_NUMBER: {
+		status: 400,
+		meaning: "The block number is neither newest, oldest, config nor a whole number.",
+		whatToDo: "Request newest, oldest, config or a number from 0."
+	},
+	NO_CHANGE: {
+		status: 400,
+		meaning: "The channel has these settings already.",
+		whatToDo: "Nothing is to be done."
+	},
+	CREDENTIALS_INVALID: {
+		status: 400,
+		meaning: "A file with credentials or certificates cannot be used.",
+		whatToDo: "Mend the file or the option that the message names."
+	},
+	NOT_AUTHENTICATED: {
+		status: 401,
+		meaning: "The request is not authenticated.",
+		whatToDo: "Send valid credentials."
+	},
+	NOT_SIGNED: {
+		status: 401,
+		refusesSubmissions: true,
+		meaning: "The channel names its writers, and the transaction has no valid signature.",
+		whatToDo: "Sign it with the key of a writer: `cairn submit --author NAME`, or `author` in the client library."
+	},
+	NOT_ALLOWED: {
+		status: 403,
+		meaning: "The sender has no permission for this request.",
+		whatToDo: "Ask a channel administrator for the permission."
+	},
+	NOT_A_WRITER: {
+		status: 403,
+		refusesSubmissions: true,
+		meaning: "The author of the transaction is not among the writers of the channel.",
+		whatToDo: "Ask an administrator to add the key with `cairn writer add`, or sign with the key of a writer."
+	},
+	NOT_APPROVED: {
+		status: 403,
+		meaning: "Too few administrators of the channel have signed this change.",
+		whatToDo: "Collect signatures with `cairn channel config sign`."
+	},
+	CHANNEL_NOT_FOUND: {
+		status: 404,
+		meaning: "No orderer serves a channel with this name.",
+		whatToDo: "Check the name with `cairn status`, which lists the channels, or create it with `cairn channel create`."
+	},
+	BLOCK_NOT_FOUND: {
+		status: 404,
+		meaning: "The channel has no block with this number yet.",
+		whatToDo: "Retry when the height exceeds the number, or follow the channel."
+	},
+	NOT_CERTIFIED: {
+		status: 503,
+		retryAfterMs: 200,
+		meaning: "No majority of the voters has signed this part of the channel yet.",
+		whatToDo: "Retry; if it persists, see `cairn status`: a majority of the orderers has to run, with a release that signs checkpoints."
+	},
+	NOT_FOUND: {
+		status: 404,
+		meaning: "No route matches this path.",
+		whatToDo: "See /openapi.json for the routes."
+	},
+	METHOD_NOT_ALLOWED: {
+		status: 405,
+		meaning: "The route does not have this HTTP method.",
+		whatToDo: "Use a method that the header Allow names."
+	},
+	MAJORITY_ANSWERS: {
+		status: 409,
+		meaning: "A majority of the voters answers, so the channel needs no recovery.",
+		whatToDo: "Wait a few seconds for a leader; `cairn doctor` says what keeps it from being elected."
+	},
+	BACKUP_FAILED: {
+		status: 503,
+		meaning: "The data directory could not be copied.",
+		whatToDo: "Mend what the message names, mostly free space on the disk, and repeat the backup."
+	},
+	NOT_FOUNDED: {
+		status: 503,
+		meaning: "This orderer has no data for the channel and does not take part in it.",
+		whatToDo: "Wait a few seconds if the channel exists: its leader sends it to every member. Create a new channel with `cairn channel create`."
+	},
+	CHANNEL_EXISTS: {
+		status: 409,
+		meaning: "The orderer already has a channel with this name and a different block 0.",
+		whatToDo: "Choose another name, or use the block 0 of the existing channel."
+	},
+	DATA_LOST: {
+		status: 409,
+		meaning: "The channel exists, but no majority of its voters has its data.",
+		whatToDo: "Mount or restore the data directories. With those of a majority, the other members receive the blocks by themselves. A channel is never created twice."
+	},
+	CONFIG_STALE: {
+		status: 409,
+		meaning: "The settings of the channel have changed since this change was made.",
+		whatToDo: "Read the settings again, repeat the change on them, and collect new signatures."
+	},
+	CHANGE_IN_PROGRESS: {
+		status: 409,
+		retryAfterMs: 500,
+		meaning: "Another change of this channel is not finished yet.",
+		whatToDo: "Repeat the same change: it is made once."
+	},
+	QUORUM_AT_RISK: {
+		status: 409,
+		meaning: "After this change no majority of the voters would be up.",
+		whatToDo: "Start the members that are down first, or remove those instead."
+	},
+	ORDERER_TOO_OLD: {
+		status: 409,
+		meaning: "The change uses a field that the release of a member does not know.",
+		whatToDo: "Upgrade all members of the channel, then repeat the change."
+	},
+	NOT_A_VOTER: {
+		status: 409,
+		meaning: "Only a voter of the channel can lead it, and this orderer is none.",
+		whatToDo: "Choose a voter: `cairn status` lists them."
+	},
+	ID_CONFLICT: {
+		status: 409,
+		refusesSubmissions: true,
+		meaning: "The channel already has a transaction with this id and other bytes.",
+		whatToDo: "Use a new id for a new transaction. Repeat an id only with the same bytes."
+	},
+	TRANSACTION_TOO_LARGE: {
+		status: 413,
+		refusesSubmissions: true,
+		meaning: "The encoded transaction is larger than the channel's maxTransactionBytes.",
+		whatToDo: "Submit a smaller payload, or store the data elsewhere and submit its hash."
+	},
+	BATCH_TOO_LARGE: {
+		status: 413,
+		refusesSubmissions: true,
+		meaning: "The batch exceeds the transaction or byte limit of one frame.",
+		whatToDo: "Split the batch: at most 2,000 transactions and 512 KiB per frame."
+	},
+	REPLY_TOO_LARGE: {
+		status: 413,
+		meaning: "The JSON reply exceeds the maximum size of a NATS message.",
+		whatToDo: "Send the header Accept: application/octet-stream. A block in binary form always fits."
+	},
+	UNSUPPORTED_MEDIA_TYPE: {
+		status: 415,
+		meaning: "The body is compressed or a multipart form. Cairn orders the body as it is and decodes neither.",
+		whatToDo: "Send the payload itself, without Content-Encoding and not as a multipart form."
+	},
+	HOST_NOT_ALLOWED: {
+		status: 421,
+		meaning: "The Host header names a host that this HTTP listener does not accept.",
+		whatToDo: "Use the IP address, or add the name to the orderer setting `hosts`."
+	},
+	THROTTLED: {
+		status: 429,
+		retryAfterMs: 1e3,
+		refusesSubmissions: true,
+		meaning: "This user has reached its share while other users are waiting.",
+		whatToDo: "Wait retryAfterMs, then retry; submit under the same id. Each user has its own share."
+	},
+	NOT_LEADER: {
+		status: 503,
+		retryAfterMs: 200,
+		refusesSubmissions: true,
+		meaning: "This orderer is not the leader of the channel.",
+		whatToDo: "Submit again under the same id. The field leader names the leader, if it is known."
+	},
+	NO_LEADER: {
+		status: 503,
+		retryAfterMs: 500,
+		meaning: "The channel has no leader.",
+		whatToDo: "Retry under the same id. If the error persists, run `cairn status`: a majority may be down."
+	},
+	OVERLOADED: {
+		status: 503,
+		retryAfterMs: 200,
+		refusesSubmissions: true,
+		meaning: "The queue of the leader is full.",
+		whatToDo: "Wait retryAfterMs, then submit again under the same id, at a lower rate."
+	},
+	STOPPING: {
+		status: 503,
+		retryAfterMs: 200,
+		refusesSubmissions: true,
+		meaning: "This orderer is stopping.",
+		whatToDo: "Retry under the same id. Another orderer answers."
+	},
+	DISK_FULL: {
+		status: 507,
+		retryAfterMs: 5e3,
+		refusesSubmissions: true,
+		meaning: "A majority of the orderers is out of disk space. Blocks can be read, but no transactions are ordered.",
+		whatToDo: "Submit again under the same id when space is free. Operators: enlarge the disks that `cairn status` names."
+	},
+	FROZEN: {
+		status: 503,
+		retryAfterMs: 5e3,
+		refusesSubmissions: true,
+		meaning: "The channel is frozen: it serves blocks but accepts no transactions.",
+		whatToDo: "Wait until an administrator unfreezes the channel."
+	},
+	CHANNEL_REMOVED: {
+		status: 410,
+		refusesSubmissions: true,
+		meaning: "The channel was removed: it never accepts a transaction again.",
+		whatToDo: "Use another channel. A transaction that has a receipt was ordered before."
+	},
+	STILL_A_MEMBER: {
+		status: 409,
+		meaning: "This orderer is a member of the channel, so it must keep the blocks.",
+		whatToDo: "Remove it from the channel first with `cairn member remove`, or the channel with `cairn channel remove`."
+	},
+	CHANNEL_FAILED: {
+		status: 503,
+		retryAfterMs: 1e3,
+		refusesSubmissions: true,
+		meaning: "The channel has stopped on this orderer because a protocol rule was violated.",
+		whatToDo: "Retry under the same id: another orderer may answer. Operators: see `cairn status`."
+	},
+	CHANNEL_FORKED: {
+		status: 503,
+		retryAfterMs: 1e3,
+		refusesSubmissions: true,
+		meaning: "This orderer committed another block than the majority committed. The channel has stopped here.",
+		whatToDo: "Retry under the same id: another orderer answers. Operators: see the alert CairnChannelForked."
+	},
+	DATA_DAMAGED: {
+		status: 503,
+		retryAfterMs: 200,
+		refusesSubmissions: true,
+		meaning: "The requested data is damaged on the disk of this orderer.",
+		whatToDo: "Retry: another orderer answers. Operators: see the alert CairnDataDamaged."
+	},
+	ARCHIVE_UNREACHABLE: {
+		status: 503,
+		retryAfterMs: 1e3,
+		meaning: "The block lies in an archive, and this orderer could not read it there in time.",
+		whatToDo: "Retry: newer blocks and submissions are not affected. Operators: `cairn status` names a file that the archive has lost, and `cairn doctor` an archive that does not answer."
+	},
+	DISCONNECTED: {
+		status: 503,
+		retryAfterMs: 200,
+		meaning: "The connection to NATS is down.",
+		whatToDo: "Retry under the same id. The client reconnects by itself."
+	},
+	NO_NATS: {
+		status: 503,
+		retryAfterMs: 1e3,
+		meaning: "No NATS server answers at the given address.",
+		whatToDo: "Check the address (--server, CAIRN_NATS_URL) and that nats-server or `cairn up` is running."
+	},
+	NATS_NOT_TRUSTED: {
+		status: 503,
+		meaning: "The TLS certificate of the NATS server cannot be verified.",
+		whatToDo: "Set the certificate authority: `tls.caFile` in the client library, `--tls-ca-file`, `nats.tls.caFile` of an orderer, or `ca` in a context of the nats tool."
+	},
+	NO_ANSWER: {
+		status: 503,
+		retryAfterMs: 200,
+		meaning: "No orderer answered in time.",
+		whatToDo: "Retry. If the error persists, run `cairn status`."
+	},
+	OUTCOME_UNKNOWN: {
+		status: 504,
+		retryAfterMs: 200,
+		refusesSubmissions: true,
+		meaning: "The transaction may or may not be in a block: no answer arrived in time, or an earlier request under its id may still be ordered.",
+		whatToDo: "Submit again under the same id, which is always safe, or look the transaction up."
+	},
+	DEADLINE_PASSED: {
+		status: 504,
+		retryAfterMs: 200,
+		refusesSubmissions: true,
+		meaning: "The timeout expired before the transaction was cut into a block: it will never be in one.",
+		whatToDo: "Submit again under the same id, with a longer timeout."
+	},
+	BAD_REPLY: {
+		status: 500,
+		meaning: "The reply is not a valid Cairn reply.",
+		whatToDo: "Check the subject prefix and the versions of client and orderers."
+	},
+	VERIFICATION_FAILED: {
+		status: 500,
+		meaning: "A hash, signature or channel id does not match: the received data is not what was ordered.",
+		whatToDo: "Keep the evidence, do not use the data, and compare members with `cairn verify`."
+	},
+	FALSE_RECEIPT: {
+		status: 500,
+		meaning: "An orderer has sent a receipt that the voters of the channel contradict.",
+		whatToDo: "Submit the transaction again under its id, and compare the members with `cairn verify`."
+	},
+	FORKED: {
+		status: 500,
+		meaning: "A majority of the voters signed two histories of the channel that differ.",
+		whatToDo: "Stop relying on the channel, keep the evidence, and judge it with `cairn verify --evidence`."
+	},
+	STALE: {
+		status: 503,
+		retryAfterMs: 1e3,
+		meaning: "No majority of the voters has signed the newest blocks lately.",
+		whatToDo: "Retry; if it persists, see `cairn status`: a majority of the orderers has to run."
+	},
+	PIN_NEEDED: {
+		status: 409,
+		meaning: "The voters of the channel changed in a way that the known ones did not certify.",
+		whatToDo: "After `cairn recover`, ask an administrator for the file that `cairn channel info -c CHANNEL --state` writes, and give it with `--state FILE`, or as `state` in a program."
+	},
+	CHANNEL_MISMATCH: {
+		status: 409,
+		refusesSubmissions: true,
+		meaning: "The channel of this name is another one: its channel id is not the one that the request is for.",
+		whatToDo: "The old channel was removed, or another cluster has it. Use the new channel id and read from block 0, or check the server address."
+	},
+	ARCHIVE_CONTRADICTS: {
+		status: 409,
+		meaning: "The archive has valid blocks that are not those of the channel.",
+		whatToDo: "After `cairn recover`, move the files that the message names elsewhere, and run `cairn archive` again. Otherwise keep them, and compare the members with `cairn verify`."
+	},
+	CLIENT_CLOSED: {
+		status: 503,
+		meaning: "The client was closed before the request was sent: the transaction will never be in a block.",
+		whatToDo: "Submit again under the same id with a new client."
+	},
+	INTERNAL: {
+		status: 500,
+		meaning: "Internal error: this is a bug.",
+		whatToDo: "Please report it with the surrounding log lines."
+	}
+};
+Object.keys(errorTable);
+function isErrorCode(text) {
+	return Object.hasOwn(errorTable, text);
+}
+function errorRow(code) {
+	const row = errorTable[code];
+	return {
+		...row,
+		retryable: row.retryAfterMs !== void 0
+	};
+}
+// packages/transport/dist/protocol/refusals.js
+function refusal(code, details = {}) {
+	const { channel, channelId, id } = details;
+	const { status } = errorRow(code);
+	return {
+		status,
+		...given({
+			channel,
+			channelId,
+			id
+		}),
+		error: refusalError(code, details)
+	};
+}
+const given = (fields) => Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== void 0));
+const lastingCauses = new Set(["CLIENT_CLOSED", "CHANNEL_NOT_FOUND"]);
+function refusalError(code, details) {
+	const row = errorRow(code);
+	const { leader, height, cause } = details;
+	const retryable = row.retryable && !lastingCauses.has(cause);
+	const retryAfterMs = retryable ? details.retryAfterMs ?? row.retryAfterMs : void 0;
+	const proposed = details.proposed ?? (code === "DEADLINE_PASSED" ? false : void 0);
+	return {
+		code,
+		message: details.message ?? row.meaning,
+		retryable,
+		...given({
+			retryAfterMs,
+			leader,
+			height,
+			proposed,
+			cause
+		})
+	};
+}
+function unknownBecauseOf({ error }, channel, id) {
+	const cause = error.cause ?? error.code;
+	const submit = lastingCauses.has(cause) ? "once this is mended, submit" : "submit";
+	return refusal("OUTCOME_UNKNOWN", {
+		channel,
+		id,
+		cause,
+		leader: error.leader,
+		message: `${whatHappened(error)} An earlier submission of ${id} may still be in a block: ${submit} it again under the same id, which is always safe.`
+	});
+}
+const whatHappened = ({ message }) => message.replace(/: (?:it|the transaction) will never be in (?:one|a block)\..*$/s, ".");
+function adviceFor({ code, message }) {
+	if (!isErrorCode(code)) return "";
+	const { meaning, whatToDo } = errorRow(code);
+	return message === meaning ? ` ${whatToDo}` : "";
+}
+var CairnError = class extends Error {
+	name = "CairnError";
+	code;
+	#refusal;
+	constructor(answer, options) {
+		super(`${answer.error.message}${adviceFor(answer.error)}`, options);
+		this.code = answer.error.code;
+		this.#refusal = answer;
+	}
+	get refusal() {
+		return this.#refusal;
+	}
+	get status() {
+		return this.refusal.status;
+	}
+	get retryable() {
+		return this.refusal.error.retryable;
+	}
+	toJSON() {
+		const { name, code, refusal } = this;
+		return {
+			name,
+			code,
+			refusal
+		};
+	}
+};
+function cairnError(code, details = {}, cause) {
+	return new CairnError(refusal(code, details), cause === void 0 ? void 0 : { cause });
+}
+function channelMismatch(channel, wanted, found) {
+	return refusal("CHANNEL_MISMATCH", {
+		channel,
+		channelId: found,
+		message: `Here, the channel ${channel} has the id ${found}, not ${wanted}: the old channel was removed, or another cluster has it. Use the new id and read from block 0, or check the server address.`
+	});
+}
+// packages/ledger/dist/errors.js
+var LedgerError = class extends Error {
+	name = "LedgerError";
+	code;
+	constructor(code, message) {
+		super(message);
+		this.code = code;
+	}
+};
+const errorsOf = (code, beginning = "") => (rule) => new LedgerError(code, beginning + rule);
+function orThrow(result) {
+	if (result instanceof LedgerError) throw new LedgerError(result.code, result.message);
+	return result;
+}
+function attempt(read) {
+	try {
+		return read();
+	} catch (error) {
+		if (error instanceof LedgerError) return error;
+		throw error;
+	}
+}
+function assert(condition, sentence) {
+	if (!condition) throw new LedgerError("ASSERTION", sentence);
+}
+// packages/ledger/dist/bytes.js
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", {
+	fatal: true,
+	ignoreBOM: true
+});
+function utf8(text) {
+	return encoder.encode(text);
+}
+function utf8Decode(bytes) {
+	try {
+		return decoder.decode(bytes);
+	} catch {
+		return null;
+	}
+}
+function readAscii(bytes, start, length) {
+	return decoder.decode(bytes.subarray(start, start + length));
+}
+function readU32(bytes, offset) {
+	return (bytes[offset] << 24 | bytes[offset + 1] << 16 | bytes[offset + 2] << 8 | bytes[offset + 3]) >>> 0;
+}
+function writeU32(target, offset, value) {
+	assert(Number.isInteger(value) && value >= 0 && value <= 4294967295, "a u32 must fit 32 bits");
+	target[offset] = value >>> 24;
+	target[offset + 1] = value >>> 16;
+	target[offset + 2] = value >>> 8;
+	target[offset + 3] = value;
+}
+const TWO_POW_32 = 4294967296;
+function viewOf(bytes, start, end) {
+	assert(start >= 0 && start <= end && end <= bytes.length, "a view lies within its bytes");
+	return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
+}
+function readU64(bytes, offset) {
+	const value = readU32(bytes, offset) * TWO_POW_32 + readU32(bytes, offset + 4);
+	return Number.isSafeInteger(value) ? value : NaN;
+}
+function writeU64(target, offset, value) {
+	assert(Number.isSafeInteger(value) && value >= 0, "a u64 must be a safe, non-negative integer");
+	writeU32(target, offset, Math.floor(value / TWO_POW_32));
+	writeU32(target, offset + 4, value % TWO_POW_32);
+}
+function equalBytes(left, right) {
+	if (left.length !== right.length) return false;
+	for (let i = 0; i < left.length; i++) if (left[i] !== right[i]) return false;
+	return true;
+}
+function compareSlices(left, leftStart, leftLength, right, rightStart, rightLength) {
+	const length = Math.min(leftLength, rightLength);
+	for (let i = 0; i < length; i++) {
+		const difference = left[leftStart + i] - right[rightStart + i];
+		if (difference !== 0) return difference;
+	}
+	return leftLength - rightLength;
+}
+function isZero(bytes) {
+	return bytes.every((byte) => byte === 0);
+}
+function fromHex(text) {
+	if (text.length % 2 !== 0 || !/^[0-9a-f]*$/.test(text)) throw new LedgerError("BAD_HEX", "hex must be an even number of the characters 0-9a-f");
+	const bytes = new Uint8Array(text.length / 2);
+	for (let i = 0; i < bytes.length; i++) bytes[i] = Number.parseInt(text.slice(2 * i, 2 * i + 2), 16);
+	return bytes;
+}
+function digitsOf(alphabet, width) {
+	const codes = utf8(alphabet);
+	const mask = codes.length - 1;
+	const values = new Map([...codes].map((code, value) => [code, value]));
+	return {
+		write(bytes) {
+			const text = new Uint8Array(Math.ceil(bytes.length * 8 / width));
+			let buffered = 0;
+			let bits = 0;
+			let offset = 0;
+			for (let i = 0; i < bytes.length; i++) {
+				buffered = buffered << 8 | bytes[i];
+				for (bits += 8; bits >= width;) {
+					bits -= width;
+					text[offset++] = codes[buffered >>> bits & mask];
+				}
+			}
+			if (bits > 0) text[offset] = codes[buffered << width - bits & mask];
+			return decoder.decode(text);
+		},
+		read(text) {
+			const bytes = new Uint8Array(Math.floor(text.length * width / 8));
+			let buffered = 0;
+			let bits = 0;
+			let offset = 0;
+			for (let i = 0; i < text.length; i++) {
+				const value = values.get(text.charCodeAt(i));
+				if (value === void 0) return null;
+				buffered = (buffered << width | value) & 65535;
+				bits += width;
+				if (bits < 8) continue;
+				bits -= 8;
+				bytes[offset++] = buffered >>> bits;
+			}
+			return (buffered & (1 << bits) - 1) === 0 ? bytes : null;
+		}
+	};
+}
+const base64 = digitsOf("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/", 6);
+const toBase64 = (bytes) => base64.write(bytes).padEnd(4 * Math.ceil(bytes.length / 3), "=");
+function fromBase64(text) {
+	const bytes = text.length % 4 === 0 ? base64.read(text.replace(/={1,2}$/, "")) : null;
+	if (bytes !== null) return bytes;
+	throw new LedgerError("BAD_BASE64", "not canonical base64 (RFC 4648 section 4)");
+}
+// packages/ledger/dist/limits.js
+const BLOCK_BYTES_MAX = 655360;
+const TRANSACTIONS_MAX = 5e3;
+const TRANSACTION_BYTES_MAX = 655149;
+const CONFIG_BYTES_MAX = 65536;
+const TIMESTAMP_MS_MAX = 0xe677d21fdbff;
+const U32_MAX = 4294967295;
+assert(true, "a block must fit one NATS message");
+assert(true, "a config document must fit one block");
+// packages/ledger/dist/nkey.js
+const base32 = digitsOf("ABCDEFGHIJKLMNOPQRSTUVWXYZ234567", 5);
+const PREFIX_USER = 160;
+function encodeKey(publicKey) {
+	if (publicKey.length !== 32) throw new LedgerError("BAD_KEY", "a key has 32 bytes");
+	return encodeChecked([PREFIX_USER], publicKey);
+}
+function decodeKey(text) {
+	const body = decodeChecked(text, 33);
+	if (body !== null && body[0] === PREFIX_USER) return body.subarray(1);
+	return new LedgerError("BAD_KEY", "not a user nkey: expected U and 55 base32 characters");
+}
+function decodeSeed(text) {
+	const body = decodeChecked(text, 34);
+	const [first, second] = seedPrefix();
+	if (body !== null && body[0] === first && body[1] === second) return body.subarray(2);
+	return new LedgerError("BAD_SEED", "not a user nkey seed: expected SU and 56 base32 characters");
+}
+function seedPrefix() {
+	return [149, 0];
+}
+function encodeChecked(prefix, key) {
+	const body = concatBytes(Uint8Array.from(prefix), key);
+	const checksum = crc16(body);
+	return base32.write(concatBytes(body, Uint8Array.of(checksum & 255, checksum >>> 8)));
+}
+function decodeChecked(text, bodyLength) {
+	const bytes = text.length === Math.ceil((bodyLength + 2) * 8 / 5) ? base32.read(text) : null;
+	if (bytes === null) return null;
+	const body = bytes.subarray(0, bodyLength);
+	return crc16(body) === (bytes[bodyLength] | bytes[bodyLength + 1] << 8) ? body : null;
+}
+function crc16(bytes) {
+	let checksum = 0;
+	for (const byte of bytes) {
+		checksum ^= byte << 8;
+		for (let bit = 0; bit < 8; bit++) checksum = checksum & 32768 ? (checksum << 1 ^ 4129) & 65535 : checksum << 1;
+	}
+	return checksum;
+}
+// packages/ledger/dist/names.js
+const RESERVED_NAMES = [
+	"submit",
+	"batch",
+	"fetch",
+	"deliver",
+	"transaction",
+	"info",
+	"events",
+	"state",
+	"watch",
+	"configure",
+	"raft",
+	"heartbeat",
+	"admin",
+	"members",
+	"any"
+];
+const NAME_PATTERN$1 = /^[a-z][a-z0-9-]{0,62}$/;
+const ID_PATTERN = /^[\x21-\x7e]{1,64}$/;
+const CONFIG_ID_PREFIX = "config-";
+function isName(text) {
+	return NAME_PATTERN$1.test(text) && !RESERVED_NAMES.includes(text);
+}
+const checkName = (code, kind) => (text) => {
+	if (isName(text)) return text;
+	return new LedgerError(code, `${JSON.stringify(text.slice(0, 64))} is not ${kind} name: ${`it has up to 63 characters a-z, 0-9 and -, begins with a letter, and is none of ${RESERVED_NAMES.join(", ")}`}`);
+};
+const checkChannelName$1 = checkName("BAD_CHANNEL_NAME", "a channel");
+const checkOrdererName = checkName("BAD_ORDERER_NAME", "an orderer");
+const parseChannelName = (text) => orThrow(checkChannelName$1(text));
+const parseOrdererName = (text) => orThrow(checkOrdererName(text));
+function checkTxId(text) {
+	if (ID_PATTERN.test(text)) return text;
+	return new LedgerError("BAD_TX_ID", "a transaction id has 1 to 64 printable ASCII characters and no spaces");
+}
+function checkClientTxId(text) {
+	const id = checkTxId(text);
+	if (id instanceof LedgerError || !isReservedId(id)) return id;
+	return new LedgerError("RESERVED_ID", `ids beginning with ${CONFIG_ID_PREFIX} are reserved`);
+}
+function isReservedId(id) {
+	return id.startsWith(CONFIG_ID_PREFIX);
+}
+function configTxId(number) {
+	return `${CONFIG_ID_PREFIX}${number}`;
+}
+function parseBlockNumber(value) {
+	if (Number.isSafeInteger(value) && value >= 0) return value;
+	throw new LedgerError("BAD_BLOCK_NUMBER", "a block number is a non-negative safe integer");
+}
+const numberIn = (text) => /^(0|[1-9][0-9]{0,15})$/.test(text) ? Number(text) : NaN;
+function asHash(bytes) {
+	if (bytes.length === 32) return bytes;
+	throw new LedgerError("BAD_HASH", `a hash is 32 bytes, not ${bytes.length}`);
+}
+const ZERO_HASH = asHash(new Uint8Array(32));
+const AUTHORSHIP_BYTES = 96;
+const SIGNING_DOMAIN$1 = utf8("cairn-transaction-v1\0");
+function encodedTransactionBytes(transaction) {
+	const authorship = transaction.author === void 0 ? 0 : AUTHORSHIP_BYTES;
+	return 3 + transaction.id.length + authorship + transaction.payload.length;
+}
+function encodeTransaction(transaction) {
+	const bytes = new Uint8Array(encodedTransactionBytes(transaction));
+	writeTransaction(transaction, bytes, 0);
+	return bytes;
+}
+function encodeBodyTransaction(transaction) {
+	const bytes = new Uint8Array(5 + encodedTransactionBytes(transaction));
+	writeBodyTransaction(transaction, bytes, 0);
+	return bytes;
+}
+function writeBodyTransaction(transaction, target, start) {
+	const length = encodedTransactionBytes(transaction);
+	writeU32(target, start, length);
+	target[start + 4] = 0;
+	writeTransaction(transaction, target, start + 5);
+	return start + 5 + length;
+}
+function writeTransaction(transaction, target, start) {
+	checkEncodable(transaction);
+	const { id, author, signature, payload } = transaction;
+	target[start] = 1;
+	target[start + 1] = author === void 0 ? 0 : 1;
+	target[start + 2] = id.length;
+	let offset = start + 3;
+	writeId(target, offset, id);
+	offset += id.length;
+	if (author !== void 0 && signature !== void 0) {
+		target.set(author, offset);
+		target.set(signature, offset + 32);
+		offset += AUTHORSHIP_BYTES;
+	}
+	target.set(payload, offset);
+	offset += payload.length;
+	assert(offset === start + encodedTransactionBytes(transaction), "a transaction fills its bytes");
+}
+function writeId(target, start, id) {
+	for (let i = 0; i < id.length; i++) {
+		const code = id.charCodeAt(i);
+		if (code < 33 || code > 126) orThrow(faults.badId);
+		target[start + i] = code;
+	}
+}
+function checkEncodable(transaction) {
+	const { id, author, signature, payload } = transaction;
+	if (id.length < 1 || id.length > 64) orThrow(faults.badId);
+	if (payload.length === 0) orThrow(faults.emptyPayload);
+	if (encodedTransactionBytes(transaction) > 655149) throw tooLarge$2(TRANSACTION_BYTES_MAX);
+	const authorOk = author === void 0 || author.length === 32;
+	const signatureOk = signature === void 0 || signature.length === 64;
+	if (!authorOk || !signatureOk || author === void 0 !== (signature === void 0)) throw new LedgerError("TX_SIGNATURE", "author (32 bytes) and signature (64 bytes) are given together or not at all");
+}
+function decodeTransaction(bytes) {
+	return checkTransaction(bytes, 0, bytes.length) ?? readTransaction(bytes, 0, bytes.length);
+}
+const faults = {
+	truncated: new LedgerError("TX_TRUNCATED", "the bytes end inside a transaction"),
+	version: new LedgerError("TX_VERSION", "a transaction begins with version 0x01"),
+	flags: new LedgerError("TX_FLAGS", "only bit 0 of a transaction's flags may be set"),
+	badId: new LedgerError("TX_ID", "a transaction id has 1 to 64 printable ASCII characters and no spaces"),
+	emptyPayload: new LedgerError("TX_PAYLOAD_EMPTY", "a payload has at least one byte")
+};
+function checkTransaction(bytes, start, end, bytesMax = TRANSACTION_BYTES_MAX) {
+	if (end - start > bytesMax) return tooLarge$2(bytesMax);
+	if (end - start < 3) return faults.truncated;
+	if (bytes[start] !== 1) return faults.version;
+	const flags = bytes[start + 1];
+	if ((flags & -2) !== 0) return faults.flags;
+	const idStart = start + 3;
+	const idEnd = idStart + bytes[start + 2];
+	if (idEnd > end) return faults.truncated;
+	if (idEnd === idStart || idEnd - idStart > 64) return faults.badId;
+	for (let i = idStart; i < idEnd; i++) if (bytes[i] < 33 || bytes[i] > 126) return faults.badId;
+	const payloadStart = idEnd + flags * AUTHORSHIP_BYTES;
+	if (payloadStart > end) return faults.truncated;
+	return payloadStart === end ? faults.emptyPayload : null;
+}
+function readTransaction(bytes, start, end) {
+	const idStart = start + 3;
+	const idEnd = idStart + bytes[start + 2];
+	const id = readAscii(bytes, idStart, idEnd - idStart);
+	if (bytes[start + 1] !== 1) return {
+		id,
+		payload: bytes.subarray(idEnd, end)
+	};
+	const authorEnd = idEnd + 32;
+	const signatureEnd = authorEnd + 64;
+	return {
+		id,
+		author: bytes.subarray(idEnd, authorEnd),
+		signature: bytes.subarray(authorEnd, signatureEnd),
+		payload: bytes.subarray(signatureEnd, end)
+	};
+}
+function authorAt(bytes, start) {
+	if (bytes[start + 1] !== 1) return null;
+	const authorStart = start + 3 + bytes[start + 2];
+	return bytes.subarray(authorStart, authorStart + 32);
+}
+function leafHash(crypto, transactionBytes) {
+	return asHash(crypto.sha256(concatBytes(Uint8Array.of(0), transactionBytes)));
+}
+function transactionSigningBytes(crypto, channelId, author, content) {
+	assert(author.length === 32, "an author is a 32-byte public key");
+	assert(channelId.length === 32, "a channel id is a 32-byte hash");
+	const unsigned = encodeTransaction({
+		id: content.id,
+		payload: content.payload
+	});
+	return concatBytes(SIGNING_DOMAIN$1, channelId, author, leafHash(crypto, unsigned));
+}
+function signTransaction(crypto, signer, channelId, content) {
+	const message = transactionSigningBytes(crypto, channelId, signer.publicKey, content);
+	return {
+		...content,
+		author: signer.publicKey,
+		signature: signer.sign(message)
+	};
+}
+function tooLarge$2(bytesMax) {
+	return new LedgerError("TX_TOO_LARGE", `an encoded transaction has at most ${bytesMax} bytes`);
+}
+// packages/ledger/dist/authors.js
+const VERIFIERS_MAX = 1e4;
+var AuthorVerifier = class {
+	#crypto;
+	#verifiers = new Map();
+	ofOrderers = new Map();
+	constructor(crypto) {
+		this.#crypto = crypto;
+	}
+	isSigned(transaction, channelId) {
+		const { author, signature } = transaction;
+		if (author === void 0 || signature === void 0) return false;
+		const message = transactionSigningBytes(this.#crypto, channelId, author, transaction);
+		return this.verify({
+			author,
+			message,
+			signature
+		});
+	}
+	verify({ author, message, signature }) {
+		const verifier = this.verifierOf(author);
+		return !(verifier instanceof LedgerError) && verifier.verify(message, signature);
+	}
+	verifierOf(publicKey) {
+		const key = toHex(publicKey);
+		const known = this.#verifiers.get(key);
+		if (known !== void 0) return known;
+		const made = attempt(() => this.#crypto.createVerifier(publicKey));
+		if (this.#verifiers.size >= VERIFIERS_MAX) {
+			this.#verifiers.clear();
+			this.ofOrderers.clear();
+		}
+		this.#verifiers.set(key, made);
+		return made;
+	}
+};
+const known = new WeakMap();
+function authorsOf(crypto) {
+	const found = known.get(crypto) ?? new AuthorVerifier(crypto);
+	known.set(crypto, found);
+	return found;
+}
+function verifierOf(crypto, key) {
+	const authors = authorsOf(crypto);
+	const verifier = authors.ofOrderers.get(key) ?? orThrow(authors.verifierOf(orThrow(decodeKey(key))));
+	authors.ofOrderers.set(key, verifier);
+	return verifier;
+}
+// packages/ledger/dist/byte-writer.js
+const FIRST_BYTES = 256;
+const SHARED_BYTES = 32768;
+let shared = new Uint8Array(SHARED_BYTES);
+let sharedUsed = 0;
+function memoryOf(count) {
+	if (count > SHARED_BYTES / 8) return new Uint8Array(count);
+	if (sharedUsed + count > SHARED_BYTES) {
+		shared = new Uint8Array(SHARED_BYTES);
+		sharedUsed = 0;
+	}
+	sharedUsed += count;
+	return viewOf(shared, sharedUsed - count, sharedUsed);
+}
+var ByteWriter = class {
+	length = 0;
+	#bytes;
+	constructor(expectedBytes = FIRST_BYTES) {
+		this.#bytes = memoryOf(expectedBytes);
+	}
+	reserve(count) {
+		const needed = this.length + count;
+		if (needed > this.#bytes.length) this.#grow(needed);
+		return this;
+	}
+	#grow(size) {
+		const larger = memoryOf(size);
+		larger.set(this.#bytes.subarray(0, this.length));
+		this.#bytes = larger;
+	}
+	#take(count) {
+		const start = this.length;
+		const end = start + count;
+		if (end > this.#bytes.length) this.#grow(2 * end);
+		this.length = end;
+		return start;
+	}
+	u8(value) {
+		assert(Number.isInteger(value) && value >= 0 && value <= 255, "a byte is from 0 to 255");
+		const at = this.#take(1);
+		this.#bytes[at] = value;
+		return this;
+	}
+	u16(value) {
+		return this.u8(value >>> 8).u8(value & 255);
+	}
+	u32(value) {
+		const at = this.#take(4);
+		writeU32(this.#bytes, at, value);
+		return this;
+	}
+	u64(value) {
+		const at = this.#take(8);
+		writeU64(this.#bytes, at, value);
+		return this;
+	}
+	put(bytes) {
+		const at = this.#take(bytes.length);
+		this.#bytes.set(bytes, at);
+		return this;
+	}
+	ascii(text) {
+		const at = this.#take(text.length);
+		for (let i = 0; i < text.length; i++) this.#bytes[at + i] = text.charCodeAt(i);
+		return this;
+	}
+	finish() {
+		return viewOf(this.#bytes, 0, this.length);
+	}
+};
+// packages/ledger/dist/canonical-json.js
+function canonicalJson(value) {
+	if (value === null || typeof value === "boolean") return String(value);
+	if (typeof value === "number") return canonicalInteger(value);
+	if (typeof value === "string") return canonicalString(value);
+	if (isArray(value)) return `[${value.map(canonicalJson).join(",")}]`;
+	return `{${Object.keys(value).sort().map((key) => `${canonicalString(key)}:${canonicalJson(value[key])}`).join(",")}}`;
+}
+function canonicalInteger(value) {
+	if (Number.isSafeInteger(value)) return String(value === 0 ? 0 : value);
+	throw new LedgerError("CONFIG_FIELD", "numbers are safe integers");
+}
+function canonicalString(value) {
+	if (!/\p{Surrogate}/u.test(value)) return JSON.stringify(value);
+	throw new LedgerError("CONFIG_FIELD", "strings are well-formed Unicode");
+}
+function isArray(value) {
+	return Array.isArray(value);
+}
+// packages/ledger/dist/crypto.js
+const soundKeys = new Set();
+const SOUND_KEYS_MAX = 1e4;
+function checkPublicKey(publicKey) {
+	if (publicKey.length !== 32) return badKey(`has ${publicKey.length} bytes, not 32`);
+	const text = toHex(publicKey);
+	if (soundKeys.has(text)) return null;
+	const problem = problemOfPoint(publicKey);
+	if (problem !== null) return problem;
+	if (soundKeys.size >= SOUND_KEYS_MAX) soundKeys.clear();
+	soundKeys.add(text);
+	return null;
+}
+function problemOfPoint(publicKey) {
+	const point = decodePoint(publicKey);
+	if (point === null) return badKey("is not the canonical encoding of a point");
+	if (point.isSmallOrder()) return badKey("is of small order");
+	if (!point.isTorsionFree()) return badKey("has a torsion component");
+	return null;
+}
+function agreementKeyOf(publicKey) {
+	const refusal = checkPublicKey(publicKey);
+	if (refusal !== null) throw refusal;
+	return ed25519.utils.toMontgomery(publicKey);
+}
+function isTorsionFreeR(signature) {
+	return decodePoint(signature.subarray(0, 32))?.isTorsionFree() ?? false;
+}
+function isCanonicalSignature(signature) {
+	return signature.length === 64 && isBelow(signature, 32, ORDER_LITTLE_ENDIAN, 255) && isBelow(signature, 0, PRIME_LITTLE_ENDIAN, 127) && !isNegativeZero(signature);
+}
+const ORDER_LITTLE_ENDIAN = Uint8Array.from([
+	237,
+	211,
+	245,
+	92,
+	26,
+	99,
+	18,
+	88,
+	214,
+	156,
+	247,
+	162,
+	222,
+	249,
+	222,
+	20,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	16
+]);
+const PRIME_LITTLE_ENDIAN = Uint8Array.from([
+	237,
+	...new Array(30).fill(255),
+	127
+]);
+function isBelow(bytes, offset, bound, topByteMask) {
+	for (let i = 31; i >= 0; i--) {
+		const byte = bytes[offset + i] & (i === 31 ? topByteMask : 255);
+		if (byte !== bound[i]) return byte < bound[i];
+	}
+	return false;
+}
+function isNegativeZero(encodedPoint) {
+	if ((encodedPoint[31] & 128) === 0) return false;
+	return isY(encodedPoint, 1, 0, 0) || isY(encodedPoint, 236, 255, 127);
+}
+function isY(encodedPoint, first, middle, last) {
+	if (encodedPoint[0] !== first || (encodedPoint[31] & 127) !== last) return false;
+	for (let i = 1; i < 31; i++) if (encodedPoint[i] !== middle) return false;
+	return true;
+}
+function decodePoint(bytes) {
+	try {
+		return ed25519.Point.fromBytes(bytes, false);
+	} catch {
+		return null;
+	}
+}
+function badKey(why) {
+	return new LedgerError("BAD_KEY", `this Ed25519 public key ${why}`);
+}
+const nobleCrypto = {
+	sha256: (data) => sha256(data),
+	sha256Into: (data, target, offset) => target.set(sha256(data), offset),
+	createSigner: createSigner$1,
+	createVerifier: createVerifier$1
+};
+function createSigner$1(seed) {
+	if (seed.length !== 32) throw new LedgerError("BAD_SEED", "a seed has 32 bytes");
+	const secret = Uint8Array.from(seed);
+	return {
+		publicKey: ed25519.getPublicKey(secret),
+		sign: (message) => ed25519.sign(message, secret),
+		agree: (publicKey) => x25519.getSharedSecret(ed25519.utils.toMontgomerySecret(secret), agreementKeyOf(publicKey))
+	};
+}
+function createVerifier$1(publicKey) {
+	const refusal = checkPublicKey(publicKey);
+	if (refusal !== null) throw refusal;
+	const key = Uint8Array.from(publicKey);
+	return {
+		publicKey: key,
+		verify: (message, signature) => isCanonicalSignature(signature) && ed25519.verify(signature, message, key, { zip215: false }) && isTorsionFreeR(signature)
+	};
+}
+// packages/ledger/dist/fields.js
+const wrongField = errorsOf("CONFIG_FIELD");
+function object(fields, ...optional) {
+	const readers = Object.entries(fields);
+	return (value, what) => {
+		if (typeof value !== "object" || value === null || Array.isArray(value)) throw wrongField(`${what} is an object`);
+		const found = Object.keys(value);
+		const stranger = found.find((key) => !Object.hasOwn(fields, key));
+		if (stranger !== void 0) {
+			const shown = JSON.stringify(stranger.slice(0, 64));
+			throw wrongField(`${what} has an unknown field ${shown}`);
+		}
+		const given = value;
+		const present = readers.filter(([key]) => !optional.includes(key) || given[key] !== void 0);
+		const missing = present.find(([key]) => !found.includes(key));
+		if (missing !== void 0) throw wrongField(`${what} lacks the field ${missing[0]}`);
+		return Object.fromEntries(present.map(([key, read]) => [key, read(given[key], key)]));
+	};
+}
+const checked = (read, check) => (value, what) => {
+	const found = read(value, what);
+	check(found);
+	return found;
+};
+const list = (item, of) => (value, what) => {
+	if (!Array.isArray(value)) throw wrongField(`${what} is a list`);
+	return value.map((each) => item(each, of ?? what));
+};
+const integer = (min, max) => (value, what) => {
+	if (Number.isInteger(value) && value >= min && value <= max) return value;
+	const range = min === max ? `${min}` : `an integer from ${min} to ${max}`;
+	throw wrongField(`${what} is ${range}`);
+};
+const oneOf = (...values) => (value, what) => {
+	const found = values.find((each) => each === value);
+	if (found !== void 0) return found;
+	throw wrongField(`${what} is ${values.map((each) => JSON.stringify(each)).join(" or ")}`);
+};
+// packages/ledger/dist/first-config.js
+const asItIs = (value) => value;
+const text$2 = (value, what) => {
+	if (typeof value === "string") return value;
+	throw wrongField(`${what} is a text`);
+};
+const documentIn = object({
+	version: asItIs,
+	channel: asItIs,
+	createdMs: asItIs,
+	batch: asItIs,
+	raft: asItIs,
+	policies: object({}),
+	members: list(object({
+		id: asItIs,
+		name: asItIs,
+		key: text$2,
+		role: asItIs
+	}), "member"),
+	nextMemberId: asItIs,
+	outgoing: asItIs
+});
+const RESERVED_LATER = [
+	"state",
+	"watch",
+	"configure",
+	"any"
+];
+const isFirstName = (text) => isName(text) || RESERVED_LATER.includes(text);
+const isFirstDocument = (value) => typeof value === "object" && value !== null && value.version === 1;
+function withTodaysFields(document) {
+	const { version, members, nextMemberId, raft, ...others } = documentIn(document, "configuration");
+	return {
+		...others,
+		version: 2,
+		frozen: false,
+		raft: withinLimits(raft),
+		nextNodeId: nextMemberId,
+		members: members.map(({ name, key, role }) => ({
+			name,
+			key,
+			role
+		})).sort((left, right) => String(left.name) < String(right.name) ? -1 : 1),
+		nodes: members.map(({ id, name, key, role }) => ({
+			id,
+			name,
+			key,
+			directory: directoryOfKey(key),
+			votes: role === "voter"
+		}))
+	};
+}
+function directoryOfKey(key) {
+	const bytes = orThrow(decodeKey(key));
+	const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+	return view.getUint32(0) % 2 ** 21 * 2 ** 32 + view.getUint32(4) || 1;
+}
+function withinLimits(raft) {
+	const { tickMs, electionTicks, heartbeatTicks, ...others } = Object(raft);
+	if (![
+		tickMs,
+		electionTicks,
+		heartbeatTicks
+	].every((value) => Number.isSafeInteger(value) && value > 0) || heartbeatTicks >= electionTicks) return raft;
+	const tick = between(10, tickMs, 5e3);
+	const fewest = Math.max(2, Math.ceil(100 / tick));
+	const ticks = between(fewest, electionTicks, Math.floor(6e4 / tick));
+	const heartbeat = Math.min(heartbeatTicks, ticks - 1);
+	return {
+		...others,
+		tickMs: tick,
+		electionTicks: ticks,
+		heartbeatTicks: heartbeat
+	};
+}
+const between = (least, value, most) => Math.min(Math.max(value, least), most);
+// packages/ledger/dist/config.js
+const notJson = errorsOf("CONFIG_NOT_JSON");
+const defaultBatch = {
+	maxTransactions: 2e3,
+	preferredBytes: 524288,
+	maxTransactionBytes: 262144,
+	timeoutMs: 100
+};
+const defaultRaft = {
+	tickMs: 100,
+	electionTicks: 10,
+	heartbeatTicks: 2
+};
+const SETTINGS_BYTES_MAX = 57344;
+const WRITERS_ABOUT = 900;
+const TIMER_MS_MAX$1 = 2 ** 31 - 1;
+const TICK_MS_MIN = 10;
+const TICK_MS_MAX = 5e3;
+const ELECTION_MS_MIN = 100;
+const ELECTION_MS_MAX = 6e4;
+const TICKS_MAX = ELECTION_MS_MAX / TICK_MS_MIN;
+function bodyBytesMax(batch) {
+	return Math.max(batch.preferredBytes, batch.maxTransactionBytes + 5);
+}
+function encodeConfig(config, approvals = [], recovered) {
+	const bytes = utf8(canonical({
+		approvals,
+		config,
+		...recovered && { recovered }
+	}));
+	orThrow(parseConfig(bytes));
+	return bytes;
+}
+const canonical = (value) => canonicalJson(value);
+function settingsOf(config) {
+	const { version, channel, createdMs, frozen, removed, members, batch, raft, policies } = config;
+	const settings = {
+		version,
+		channel,
+		createdMs,
+		frozen,
+		members,
+		batch,
+		raft,
+		policies
+	};
+	return removed === void 0 ? settings : {
+		...settings,
+		removed
+	};
+}
+const settingsText = (config) => canonical(settingsOf(config));
+const sameSettings = (left, right) => settingsText(left) === settingsText(right);
+const sameConfig = (left, right) => canonical(left) === canonical(right);
+function parseConfig(bytes) {
+	if (bytes.length > 65536) return notJson(`a configuration has at most ${CONFIG_BYTES_MAX} bytes`);
+	let value;
+	try {
+		value = JSON.parse(utf8Decode(bytes) ?? "");
+	} catch {
+		return notJson("a configuration is one JSON document in UTF-8");
+	}
+	const isFirst = isFirstDocument(value);
+	const document = attempt(() => isFirst ? readFirstDocument(value) : readDocument(value, "document"));
+	if (document instanceof LedgerError) return document;
+	if (equalBytes(utf8(canonical(isFirst ? value : document)), bytes)) return document;
+	return new LedgerError("CONFIG_NOT_CANONICAL", "a configuration is canonical JSON (RFC 8785)");
+}
+function readSettings(value) {
+	return attempt(() => {
+		const settings = settingsIn(withSortedLists(value), "configuration");
+		const { length } = settingsText(settings);
+		if (length <= SETTINGS_BYTES_MAX) return settings;
+		throw new LedgerError("CONFIG_LIMITS", `the settings have ${length} bytes; at most ${SETTINGS_BYTES_MAX} are allowed, enough for some ${WRITERS_ABOUT} writers`);
+	});
+}
+function withSortedLists(value) {
+	if (Array.isArray(value)) return value.toSorted((left, right) => sortedBy(left) < sortedBy(right) ? -1 : 1);
+	if (typeof value !== "object" || value === null) return value;
+	const entries = Object.entries(value).map(([key, item]) => [key, withSortedLists(item)]);
+	return Object.fromEntries(entries);
+}
+function sortedBy(item) {
+	const { name, key = item } = Object(item);
+	const text = name ?? key;
+	return typeof text === "string" ? text : "";
+}
+const name = (isAllowed) => (value, what) => {
+	if (typeof value === "string" && isAllowed(value)) return value;
+	throw wrongField(`${what} is not a valid name`);
+};
+const spelledKey = (value) => {
+	if (typeof value !== "string") throw new LedgerError("BAD_KEY", "a key is a text");
+	orThrow(decodeKey(value));
+	return value;
+};
+const publicKey = (value, what) => {
+	const key = spelledKey(value, what);
+	const refusal = checkPublicKey(orThrow(decodeKey(key)));
+	if (refusal !== null) throw refusal;
+	return key;
+};
+function checkRaft({ tickMs, electionTicks, heartbeatTicks }) {
+	if (electionTicks <= heartbeatTicks) throw wrongField("electionTicks is above heartbeatTicks, so that a heartbeat can arrive before");
+	const electionMs = tickMs * electionTicks;
+	if (electionMs >= ELECTION_MS_MIN && electionMs <= ELECTION_MS_MAX) return;
+	throw wrongField(`the election timeout, tickMs times electionTicks, is ${`from ${ELECTION_MS_MIN} to ${ELECTION_MS_MAX} ms`}, not ${electionMs} ms`);
+}
+function checkAdmins({ keys, required }) {
+	checkKeys(keys, "administrator");
+	mustHold(keys.length > 0, "at least one administrator has a key");
+	integer(1, keys.length)(required, "required");
+}
+function checkWriters({ keys }) {
+	checkKeys(keys, "writer");
+	mustHold(keys.length > 0, "at least one writer has a key; \"frozen\" ends all writing");
+}
+const settingsFields = (isAllowed) => ({
+	version: integer(2, 2),
+	channel: name(isAllowed),
+	createdMs: integer(0, TIMESTAMP_MS_MAX),
+	frozen: oneOf(true, false),
+	removed: oneOf(true),
+	members: list(object({
+		name: name(isAllowed),
+		key: publicKey,
+		role: oneOf("voter", "learner")
+	}), "member"),
+	batch: object({
+		maxTransactions: integer(1, TRANSACTIONS_MAX),
+		preferredBytes: integer(1, BLOCK_BYTES_MAX),
+		maxTransactionBytes: integer(5, BLOCK_BYTES_MAX),
+		timeoutMs: integer(1, TIMER_MS_MAX$1)
+	}),
+	raft: checked(object({
+		heartbeatTicks: integer(1, 5999),
+		tickMs: integer(TICK_MS_MIN, TICK_MS_MAX),
+		electionTicks: integer(2, TICKS_MAX)
+	}), checkRaft),
+	policies: object({
+		admins: checked(object({
+			keys: list(publicKey),
+			required: integer(1, Number.MAX_SAFE_INTEGER)
+		}), checkAdmins),
+		writers: checked(object({ keys: list(spelledKey) }), checkWriters)
+	}, "admins", "writers")
+});
+function checkSettings({ members, batch }) {
+	checkMembers(members);
+	const largest = 206 + bodyBytesMax(batch);
+	if (largest <= 655360) return;
+	throw new LedgerError("CONFIG_LIMITS", `the largest block could have ${largest} bytes; at most ${BLOCK_BYTES_MAX} are allowed`);
+}
+const settingsIn = checked(object(settingsFields(isName), "removed"), checkSettings);
+const nodeId = integer(1, U32_MAX);
+const configWith = (isAllowed) => checked(object({
+	...settingsFields(isAllowed),
+	nodes: list(object({
+		id: nodeId,
+		name: name(isAllowed),
+		key: publicKey,
+		directory: integer(1, Number.MAX_SAFE_INTEGER),
+		votes: oneOf(true, false)
+	}), "node"),
+	nextNodeId: integer(2, U32_MAX),
+	outgoing: list(nodeId)
+}, "removed"), (config) => {
+	checkSettings(config);
+	checkNodes(config);
+});
+const SIGNATURE_PATTERN = new RegExp(`^[0-9a-f]{128}$`);
+const signature = (value) => {
+	if (typeof value === "string" && SIGNATURE_PATTERN.test(value)) return value;
+	throw wrongField(`a signature is 64 bytes in hex`);
+};
+const approvalsIn = checked(list(object({
+	key: publicKey,
+	signature
+}), "approval"), (approvals) => {
+	const keys = approvals.map(({ key }) => key);
+	const twice = repeatedIn(keys);
+	if (twice !== void 0) throw wrongField(`${twice} has approved the change twice`);
+	if (!isAscending(keys)) throw wrongField("approvals are sorted by key, each key once");
+});
+const signatureOf$2 = ({ signature }) => fromHex(signature);
+const readDocument = object({
+	approvals: approvalsIn,
+	config: configWith(isName),
+	recovered: oneOf(true)
+}, "recovered");
+const firstConfigIn = configWith(isFirstName);
+function readFirstDocument(value) {
+	const fields = withTodaysFields(value);
+	const config = firstConfigIn({
+		...fields,
+		outgoing: []
+	}, "configuration");
+	const outgoing = list(nodeId)(fields.outgoing, "outgoing");
+	mustHold(isAscending(outgoing) && outgoing.every((id) => id < config.nextNodeId), "outgoing is sorted, each id once, below nextMemberId");
+	return {
+		approvals: [],
+		config: {
+			...config,
+			outgoing
+		},
+		isFirstVersion: true
+	};
+}
+function checkKeys(keys, whose) {
+	const twice = repeatedIn(keys);
+	mustHold(twice === void 0, `the ${whose}'s key ${twice} is there twice`);
+	mustHold(isAscending(keys), `keys of ${whose}s are sorted`);
+}
+function checkMembers(members) {
+	const names = members.map((member) => member.name);
+	const twice = repeatedIn(names);
+	mustHold(twice === void 0, `the member ${twice} is there twice`);
+	mustHold(isAscending(names), "members are sorted by name");
+	const key = repeatedIn(members.map((member) => member.key));
+	const sharing = members.filter((member) => member.key === key).map(({ name }) => name);
+	mustHold(key === void 0, `${sharing.join(" and ")} have the same key`);
+	mustHold(members.some((member) => member.role === "voter"), "at least one member is a voter");
+}
+function checkNodes({ members, nodes, outgoing, nextNodeId }) {
+	const ids = nodes.map((node) => node.id);
+	mustHold(isAscending(ids), "nodes are sorted by id, each id once");
+	mustHold(isAscending(outgoing), "outgoing is sorted, each id once");
+	mustHold(ids.every((id) => id < nextNodeId), "ids lie below nextNodeId");
+	mustHold(outgoing.every((id) => ids.includes(id)), "outgoing voters are nodes");
+	mustHold(nodes.some((node) => node.votes), "at least one node votes");
+	mustHold(isUnique(nodes.map((node) => node.directory)), "each node has a directory of its own");
+	const keys = new Map(members.map((member) => [member.name, member.key]));
+	for (const node of nodes) {
+		const key = keys.get(node.name) ?? node.key;
+		mustHold(key === node.key, `the key of ${node.name} cannot be changed: remove this member first, and add it again with its new key and an empty data directory`);
+		keys.set(node.name, key);
+	}
+	mustHold(isUnique([...keys.values()]), "no two orderers have the same key");
+}
+function mustHold(condition, rule) {
+	if (!condition) throw new LedgerError("CONFIG_MEMBERS", rule);
+}
+function isAscending(values) {
+	return values.every((value, i) => i === 0 || values[i - 1] < value);
+}
+function repeatedIn(values) {
+	const seen = new Set();
+	return values.find((value) => seen.size === seen.add(value).size);
+}
+function isUnique(values) {
+	return new Set(values).size === values.length;
+}
+// packages/ledger/dist/membership.js
+const refuse$4 = errorsOf("CONFIG_CHANGE");
+const votersOf$1 = ({ nodes }) => nodes.filter((node) => node.votes);
+function proposersOf({ nodes, outgoing }) {
+	return nodes.filter((node) => node.votes || outgoing.includes(node.id));
+}
+function nodeNameOf({ nodes }, id) {
+	return nodes.find((node) => node.id === id)?.name ?? null;
+}
+function nodeOf({ nodes }, name) {
+	return nodes.findLast((node) => node.name === name);
+}
+function isWanted(config, node) {
+	return nodeOf(config, node.name) === node && config.members.some(({ name }) => name === node.name);
+}
+const idsOf$1 = (nodes) => nodes.map((node) => node.id);
+function recoveredConfig(config, { name, directory }) {
+	const before = proposersOf(config).find((node) => node.name === name) ?? config.nodes.find((node) => node.name === name);
+	if (before === void 0) throw refuse$4(`its newest configuration has no node of ${name}`);
+	if (config.outgoing.length > 0) throw refuse$4("an exchange of voters is finished first");
+	const node = {
+		id: config.nextNodeId,
+		name: before.name,
+		key: before.key,
+		directory,
+		votes: true
+	};
+	return {
+		...config,
+		nodes: [...config.nodes.map((each) => ({
+			...each,
+			votes: false
+		})), node],
+		nextNodeId: node.id + 1,
+		outgoing: idsOf$1(votersOf$1(config))
+	};
+}
+function checkRecovery(previous, next) {
+	const [voter] = votersOf$1(next);
+	if (voter === void 0) return refuse$4("one node votes after a recovery");
+	const expected = attempt(() => recoveredConfig(previous, voter));
+	if (expected instanceof LedgerError) return expected;
+	return sameConfig(expected, next) ? null : refuse$4("a recovery changes nothing but the voters");
+}
+function finishExchange(config) {
+	const nodes = config.nodes.filter((node) => node.votes || isWanted(config, node));
+	return {
+		...config,
+		nodes,
+		outgoing: []
+	};
+}
+const voterNamesOf = ({ members }) => members.filter(({ role }) => role === "voter").map(({ name }) => name);
+function checkSuccession(previous, next) {
+	if (next.channel !== previous.channel || next.createdMs !== previous.createdMs) return refuse$4("channel and createdMs never change");
+	if (sameConfig(next, previous)) return refuse$4("the configuration is the one already in force");
+	if (previous.outgoing.length > 0) return sameConfig(next, finishExchange(previous)) ? null : refuse$4("while voters are exchanged, the exchange is finished first");
+	if (!sameSettings(previous, next)) {
+		if (previous.removed === true && !hasFewerMembers(previous, next)) return refuse$4("a channel that was removed stays removed: its members can only leave it");
+		const { nodes, nextNodeId, outgoing } = previous;
+		return sameConfig({
+			...next,
+			nodes,
+			nextNodeId,
+			outgoing
+		}, next) ? null : refuse$4("a change of settings leaves the nodes as they are");
+	}
+	return checkIds(previous, next) ?? checkVotes(previous, next);
+}
+function hasFewerMembers(previous, next) {
+	const kept = previous.members.filter(({ name }) => next.members.some((member) => member.name === name));
+	return sameSettings({
+		...previous,
+		members: kept
+	}, next);
+}
+function checkIds(previous, next) {
+	const added = next.nodes.filter(({ id }) => id >= previous.nextNodeId);
+	if (next.nextNodeId !== previous.nextNodeId + added.length) return refuse$4("ids are given one after the other");
+	for (const node of next.nodes) {
+		const known = previous.nodes.find(({ id }) => id === node.id);
+		if (known === void 0 && !added.includes(node)) return refuse$4(`node id ${node.id} was used before; ids are never reused`);
+		if (!(known === void 0 || known.name === node.name && known.directory === node.directory)) return refuse$4(`node ${node.id} is that of ${known.name} and its data directory`);
+		if (known === void 0 && (node.votes || !isWanted(next, node))) return refuse$4(`node ${node.id} is new: it fills a member and has no vote yet`);
+	}
+	return previous.nodes.filter(({ id }) => !next.nodes.some((node) => node.id === id)).every((node) => !node.votes && !isWanted(next, node)) ? null : refuse$4("a node is dropped only without a vote and without a member");
+}
+function checkVotes(previous, next) {
+	const [before, after] = [idsOf$1(votersOf$1(previous)), idsOf$1(votersOf$1(next))];
+	if (next.outgoing.length === 0) return sameIds(before, after) ? null : refuse$4("a change of voters names the previous ones in `outgoing`");
+	if (!sameIds(before, next.outgoing)) return refuse$4("`outgoing` names exactly the previous voters");
+	if (!sameIds(idsOf$1(previous.nodes), idsOf$1(next.nodes))) return refuse$4("no node comes or goes while voters change");
+	const fewest = Math.min(before.length, voterNamesOf(next).length);
+	return after.length >= fewest ? null : refuse$4(`at least ${fewest} nodes vote`);
+}
+const sameIds = (left, right) => left.length === right.length && left.every((id, at) => id === right[at]);
+// packages/ledger/dist/approvals.js
+const refuse$3 = errorsOf("CONFIG_APPROVAL");
+const SETTINGS_DOMAIN = utf8("cairn-config-v1\0");
+const NODE_DOMAIN = utf8("cairn-lost-v1\0");
+const RECOVERY_DOMAIN = utf8("cairn-recover-v1\0");
+function settingsSigningBytes(crypto, { channelId, settledBy }, settings) {
+	const hash = crypto.sha256(utf8(settingsText(settings)));
+	return concatBytes(SETTINGS_DOMAIN, channelId, settledBy, hash);
+}
+function approveSettings(crypto, signer, at, settings) {
+	return approvalOf(signer, settingsSigningBytes(crypto, at, settings));
+}
+const approvalOf = (signer, message) => ({
+	key: encodeKey(signer.publicKey),
+	signature: toHex(signer.sign(message))
+});
+function nodeSigningBytes(channelId, { replaced, directory }) {
+	return new ByteWriter().put(NODE_DOMAIN).put(channelId).u32(replaced).u64(directory).finish();
+}
+function recoverySigningBytes(place) {
+	const { channelId, previousHash, orderer } = place;
+	return concatBytes(RECOVERY_DOMAIN, channelId, previousHash, utf8(orderer));
+}
+function checkRecoveryApprovals(crypto, settings, place, approvals) {
+	return checkSigned(crypto, policiesFor(settings, settings), approvals, recoverySigningBytes(place));
+}
+function checkSettingsApprovals(crypto, channelId, { config, settledBy }, { settings, approvals }) {
+	const message = settingsSigningBytes(crypto, {
+		channelId,
+		settledBy
+	}, settings);
+	return checkSigned(crypto, policiesFor(config, settings), approvals, message);
+}
+function checkSigned(crypto, policies, approvals, message) {
+	const stranger = approvals.find(({ key }) => !policies.some(({ keys }) => keys.includes(key)));
+	if (stranger !== void 0) return refuse$3(`${stranger.key} signed the change and is not an administrator's key`);
+	const refusal = policies.map((policy) => lackingIn(policy, approvals)).find((sentence) => sentence !== null);
+	return refusal === void 0 ? firstFalse(crypto, approvals, () => message) : refuse$3(refusal);
+}
+function checkApprovals(crypto, channelId, before, { config, approvals }) {
+	if (!sameSettings(before.config, config)) return checkSettingsApprovals(crypto, channelId, before, {
+		settings: config,
+		approvals
+	});
+	const added = config.nodes.filter(({ id }) => id >= before.config.nextNodeId);
+	if (!(approvals.length === added.length && added.every((node) => approvals.some(({ key }) => key === node.key)))) return refuse$3("each new node is approved by its own orderer, and nothing else");
+	return firstFalse(crypto, approvals, ({ key }) => {
+		const node = added.find((each) => each.key === key);
+		return nodeSigningBytes(channelId, {
+			replaced: replacedBy(before, node),
+			directory: node.directory
+		});
+	});
+}
+function policiesFor({ policies: { admins: before } }, { policies: { admins: after } }) {
+	const isSame = before?.required === after?.required && before?.keys.join() === after?.keys.join();
+	return [...before === void 0 ? [] : [{
+		...before,
+		isNew: false
+	}], ...after === void 0 || isSame ? [] : [{
+		...after,
+		isNew: true
+	}]];
+}
+function approversOf(before, after) {
+	return [...new Set(policiesFor(before, after).flatMap(({ keys }) => keys))];
+}
+const KEYS_NAMED_MAX = 5;
+function lackingIn({ keys, required, isNew }, approvals) {
+	const unsigned = keys.filter((key) => !approvals.some((approval) => approval.key === key));
+	const signed = keys.length - unsigned.length;
+	if (signed >= required) return null;
+	const others = unsigned.length - KEYS_NAMED_MAX;
+	const named = unsigned.slice(0, KEYS_NAMED_MAX).join(", ");
+	const missing = others > 0 ? `${named} and ${others} others` : named;
+	return `${isNew ? "the new policy takes effect only if its own administrators sign the change" : "administrators have to sign the change"}: ${signed} of ${required} signatures are there, missing are those of ${missing}`;
+}
+const replacedBy = ({ config }, { name }) => nodeOf(config, name)?.id ?? 0;
+function firstFalse(crypto, approvals, messageFor) {
+	for (const approval of approvals) {
+		if (verifierOf(crypto, approval.key).verify(messageFor(approval), signatureOf$2(approval))) continue;
+		return refuse$3(`the signature of ${approval.key} is not one of this change`);
+	}
+	return null;
+}
+// packages/ledger/dist/body.js
+const RESERVED_START = utf8(CONFIG_ID_PREFIX);
+function scanBody(bytes, offset, end, count) {
+	assert(offset >= 0 && offset <= end && end <= bytes.length, "a body lies within its buffer");
+	const refusal = checkCount$1(count, end - offset);
+	if (refusal !== null) return refusal;
+	const body = {
+		bytes,
+		count,
+		starts: new Uint32Array(count),
+		ends: new Uint32Array(count),
+		idStarts: new Uint32Array(count),
+		idLengths: new Uint8Array(count),
+		ids: void 0,
+		idOrder: void 0
+	};
+	let position = offset;
+	for (let i = 0; i < count; i++) {
+		const start = position + 5;
+		if (start > end) return truncated();
+		const transactionEnd = start + readU32(bytes, position);
+		const problem = checkAt(bytes, start, transactionEnd, end);
+		if (problem !== null) return problem;
+		body.starts[i] = start;
+		body.ends[i] = transactionEnd;
+		body.idStarts[i] = start + 3;
+		body.idLengths[i] = bytes[start + 2];
+		position = transactionEnd;
+	}
+	if (position === end) return body;
+	return new LedgerError("BODY_TRAILING_BYTES", "bytes follow the last transaction");
+}
+function checkAt(bytes, start, transactionEnd, end) {
+	if (transactionEnd > end) return truncated();
+	if (bytes[start - 1] !== 0) return new LedgerError("TX_PREFIX", "a transaction in a body is preceded by 0x00");
+	return checkTransaction(bytes, start, transactionEnd);
+}
+function checkCount$1(count, bodyBytes) {
+	if (!Number.isInteger(count) || count < 1 || count > 5e3) return new LedgerError("BODY_COUNT", `a body has ${`1 to ${TRANSACTIONS_MAX}`} transactions, not ${count}`);
+	return bodyBytes < count * 10 ? truncated() : null;
+}
+function countTransactions(bytes, offset, end, countMax) {
+	let count = 0;
+	for (let position = offset; position < end && count <= countMax; count++) {
+		position += 5;
+		if (position <= end) position += readU32(bytes, position - 5);
+	}
+	return count;
+}
+function idAt(body, index) {
+	assert(index >= 0 && index < body.count, "a transaction index lies within its body");
+	return readAscii(body.bytes, body.idStarts[index], body.idLengths[index]);
+}
+function idsOf(body) {
+	body.ids ??= Array.from({ length: body.count }, (_, index) => idAt(body, index));
+	return body.ids;
+}
+function idOrderOf(body) {
+	body.idOrder ??= orderIds(body);
+	return body.idOrder;
+}
+function transactionAt(body, index) {
+	assert(index >= 0 && index < body.count, "a transaction index lies within its body");
+	return readTransaction(body.bytes, body.starts[index], body.ends[index]);
+}
+function hasReservedId(body) {
+	for (let i = 0; i < body.count; i++) if (isReservedAt(body, i)) return true;
+	return false;
+}
+function isReservedAt({ bytes, idStarts, idLengths }, index) {
+	const { length } = RESERVED_START;
+	if (idLengths[index] < length) return false;
+	return compareSlices(bytes, idStarts[index], length, RESERVED_START, 0, length) === 0;
+}
+function duplicateId(body) {
+	if (idOrderOf(body).isDistinct) return null;
+	const seen = new Set();
+	for (const id of idsOf(body)) {
+		if (seen.has(id)) return id;
+		seen.add(id);
+	}
+	return null;
+}
+function truncated() {
+	return new LedgerError("TX_TRUNCATED", "the bytes end inside a transaction");
+}
+function orderIds(ids) {
+	const positions = Uint32Array.from({ length: ids.count }, (_, position) => position);
+	const isAscending = ascends(ids);
+	let isDistinct = true;
+	if (!isAscending) positions.sort((one, other) => {
+		const order = compareAt(ids, one, other);
+		if (order === 0) isDistinct = false;
+		return order;
+	});
+	return {
+		positions,
+		isAscending,
+		isDistinct
+	};
+}
+function ascends(ids) {
+	for (let i = 1; i < ids.count; i++) if (compareAt(ids, i - 1, i) >= 0) return false;
+	return true;
+}
+function compareAt({ bytes, idStarts, idLengths }, one, other) {
+	return compareSlices(bytes, idStarts[one], idLengths[one], bytes, idStarts[other], idLengths[other]);
+}
+// packages/ledger/dist/merkle.js
+const NODE_PREFIX = 1;
+const PAIR_BYTES = 64;
+const NODE_INPUT_BYTES = 65;
+function merkleLeaves(crypto, bytes, body) {
+	const leaves = new Uint8Array(body.count * 32);
+	for (let i = 0; i < body.count; i++) {
+		const slice = bytes.subarray(body.starts[i] - 1, body.ends[i]);
+		crypto.sha256Into(slice, leaves, i * 32);
+	}
+	return leaves;
+}
+function merkleRoot(crypto, leaves, count) {
+	assert(leaves.length === count * 32, "leaves are 32 bytes each");
+	if (count === 0) return asHash(crypto.sha256(leaves));
+	if (count === 1) return asHash(leaves.slice());
+	const buffer = new Uint8Array(NODE_INPUT_BYTES + leaves.length);
+	buffer[0] = NODE_PREFIX;
+	buffer.set(leaves, NODE_INPUT_BYTES);
+	const input = buffer.subarray(0, NODE_INPUT_BYTES);
+	for (let width = count; width > 1; width = width + 1 >>> 1) halve(crypto, buffer, input, width);
+	return asHash(buffer.slice(NODE_INPUT_BYTES, 97));
+}
+function halve(crypto, buffer, input, width) {
+	const pairs = width >>> 1;
+	for (let i = 0; i < pairs; i++) {
+		const left = NODE_INPUT_BYTES + i * PAIR_BYTES;
+		buffer.copyWithin(1, left, left + PAIR_BYTES);
+		crypto.sha256Into(input, buffer, NODE_INPUT_BYTES + i * 32);
+	}
+	if (width % 2 === 0) return;
+	const last = NODE_INPUT_BYTES + (width - 1) * 32;
+	buffer.copyWithin(NODE_INPUT_BYTES + pairs * 32, last, last + 32);
+}
+function nodeHash(crypto, left, right) {
+	assert(left.length === 32 && right.length === 32, "tree nodes are hashes");
+	return asHash(crypto.sha256(concatBytes(Uint8Array.of(NODE_PREFIX), left, right)));
+}
+function inclusionRanges(index, size) {
+	if (!isSize(index) || !isSize(size) || index >= size) throw badRange();
+	return wayTo(index, size, ({ start, end }) => end - start === 1).beside;
+}
+function consistencyRanges(oldSize, size) {
+	if (!isSize(oldSize) || !isSize(size) || oldSize < 1 || oldSize > size) throw badRange();
+	const { beside, rest } = wayTo(oldSize - 1, size, ({ end }) => end === oldSize);
+	return rest.start > 0 ? [rest, ...beside] : beside;
+}
+function wayTo(index, size, isRest) {
+	const beside = [];
+	let rest = {
+		start: 0,
+		end: size
+	};
+	while (!isRest(rest)) {
+		const { start, end } = rest;
+		const split = start + largestPowerOfTwoBelow(end - start);
+		const isBefore = index >= split;
+		const [left, right] = [{
+			start,
+			end: split
+		}, {
+			start: split,
+			end
+		}];
+		beside.unshift({
+			...isBefore ? left : right,
+			isBefore
+		});
+		rest = isBefore ? right : left;
+	}
+	return {
+		beside,
+		rest
+	};
+}
+function verifyInclusion(crypto, claim) {
+	const { leaf, index, treeSize, proof, root } = claim;
+	if (!isSize(index) || !isSize(treeSize) || index >= treeSize) return false;
+	if (![
+		leaf,
+		root,
+		...proof
+	].every(isHash)) return false;
+	const ranges = inclusionRanges(index, treeSize);
+	return ranges.length === proof.length && equalBytes(climb(crypto, leaf, ranges, proof)[1], root);
+}
+function rootEndingWith(crypto, claim) {
+	const { leaf, index, treeSize, proof } = claim;
+	return climb(crypto, leaf, inclusionRanges(index, treeSize), proof)[0];
+}
+function climb(crypto, from, beside, siblings) {
+	let [ending, whole] = [from, from];
+	for (const [at, sibling] of siblings.entries()) {
+		const { isBefore } = beside[at];
+		if (isBefore) ending = nodeHash(crypto, sibling, ending);
+		whole = isBefore ? nodeHash(crypto, sibling, whole) : nodeHash(crypto, whole, sibling);
+	}
+	return [ending, whole];
+}
+function verifyConsistency(crypto, claim) {
+	const roots = rootsIn(crypto, claim, claim.oldRoot);
+	return roots !== null && equalBytes(roots[0], claim.oldRoot) && equalBytes(roots[1], claim.newRoot);
+}
+function oldRootIn(crypto, claim) {
+	const { oldSize, newSize, newRoot } = claim;
+	const roots = rootsIn(crypto, claim, oldSize === newSize ? newRoot : null);
+	return roots !== null && equalBytes(roots[1], newRoot) ? roots[0] : null;
+}
+function rootsIn(crypto, { oldSize, newSize, proof, newRoot }, oldRoot) {
+	if (!isSize(oldSize) || !isSize(newSize) || oldSize > newSize) return null;
+	if (oldSize === 0 && newSize > 0) return null;
+	const { beside, rest } = wayTo(oldSize - 1, newSize, ({ end }) => end === oldSize);
+	const path = rest.start > 0 ? proof : oldRoot && [oldRoot, ...proof];
+	const [from, ...siblings] = path ?? [];
+	const isWhole = siblings.length === beside.length && [newRoot, ...path ?? []].every(isHash);
+	return from !== void 0 && isWhole ? climb(crypto, from, beside, siblings) : null;
+}
+function largestPowerOfTwoBelow(count) {
+	let power = 1;
+	while (power * 2 < count) power *= 2;
+	return power;
+}
+function isSize(value) {
+	return Number.isSafeInteger(value) && value >= 0;
+}
+function isHash(bytes) {
+	return bytes.length === 32;
+}
+function badRange() {
+	return new LedgerError("BAD_PROOF_RANGE", "the index or size lies outside the tree");
+}
+// packages/ledger/dist/block.js
+const HEAD_ROOM = new Uint8Array(206);
+function buildBlock({ crypto, signer, header: fields, parts }) {
+	assert(signer === null === (fields.number === 0), "exactly block 0 is unsigned");
+	const bytes = concatBytes(HEAD_ROOM, ...parts);
+	if (bytes.length > 655360) throw tooLarge$1(bytes.length);
+	const count = countTransactions(bytes, 206, bytes.length, TRANSACTIONS_MAX);
+	const body = orThrow(scanBody(bytes, 206, bytes.length, count));
+	const leaves = merkleLeaves(crypto, bytes, body);
+	const transactionsRoot = merkleRoot(crypto, leaves, count);
+	const bodyBytes = bytes.length - 206;
+	bytes.set(encodeHeader({
+		...fields,
+		transactionsRoot,
+		transactionCount: count,
+		bodyBytes
+	}));
+	const headerBytes = viewOf(bytes, 0, 142);
+	const header = orThrow(decodeHeader(headerBytes));
+	const hash = blockHash(crypto, headerBytes);
+	if (signer !== null) bytes.set(signer.sign(signingBytes(hash)), 142);
+	return {
+		header,
+		hash,
+		signature: signatureOf$1(bytes),
+		bytes,
+		body,
+		leaves
+	};
+}
+function decodeBlockHead(crypto, bytes) {
+	if (bytes.length > 655360) return tooLarge$1(bytes.length);
+	if (bytes.length < 206) return new LedgerError("HEADER_LENGTH", `a block has at least 206 bytes`);
+	const headerBytes = viewOf(bytes, 0, 142);
+	const header = decodeHeader(headerBytes);
+	if (header instanceof LedgerError) return header;
+	return {
+		header,
+		hash: blockHash(crypto, headerBytes),
+		signature: signatureOf$1(bytes)
+	};
+}
+function decodeBlockBody(head, bytes) {
+	const { bodyBytes, transactionCount } = head.header;
+	if (bodyBytes !== bytes.length - 206) return new LedgerError("BLOCK_BODY_BYTES", `the header says ${bodyBytes} bytes of body, there are ${bytes.length - 206}`);
+	const body = scanBody(bytes, 206, bytes.length, transactionCount);
+	if (body instanceof LedgerError) return body;
+	return {
+		...head,
+		bytes,
+		body,
+		leaves: void 0
+	};
+}
+function decodeBlock(crypto, bytes) {
+	const head = decodeBlockHead(crypto, bytes);
+	return head instanceof LedgerError ? head : decodeBlockBody(head, bytes);
+}
+function leavesOf(crypto, block) {
+	block.leaves ??= merkleLeaves(crypto, block.bytes, block.body);
+	return block.leaves;
+}
+function rootOf(crypto, block) {
+	return merkleRoot(crypto, leavesOf(crypto, block), block.body.count);
+}
+function verifySignature(head, verifier) {
+	return verifier.verify(signingBytes(head.hash), head.signature);
+}
+function signatureOf$1(bytes) {
+	return viewOf(bytes, 142, 206);
+}
+function tooLarge$1(length) {
+	return new LedgerError("BLOCK_TOO_LARGE", `a block has at most ${BLOCK_BYTES_MAX} bytes, not ${length}`);
+}
+const BLOCK_HASH_PREFIX = Uint8Array.of(2);
+const SIGNING_DOMAIN = utf8("cairn-block-v1\0");
+const OFFSET = {
+	version: 0,
+	kind: 1,
+	channelId: 2,
+	number: 34,
+	previousHash: 42,
+	transactionsRoot: 74,
+	transactionCount: 106,
+	bodyBytes: 110,
+	timestampMs: 114,
+	term: 122,
+	proposer: 130,
+	configNumber: 134
+};
+assert(OFFSET.configNumber + 8 === 142, "the header layout fills the header");
+function encodeHeader(header) {
+	const bytes = new ByteWriter(142).u8(1).u8(header.kind === "config" ? 1 : 0).put(header.channelId).u64(header.number).put(header.previousHash).put(header.transactionsRoot).u32(header.transactionCount).u32(header.bodyBytes).u64(header.timestampMs).u64(header.term).u32(header.proposer).u64(header.configNumber).finish();
+	assert(bytes.length === 142, "a hash in a header has 32 bytes");
+	return bytes;
+}
+function decodeHeader(bytes) {
+	if (bytes.length !== 142) return new LedgerError("HEADER_LENGTH", `a header has 142 bytes`);
+	if (bytes[OFFSET.version] !== 1) return new LedgerError("HEADER_VERSION", "a header begins with version 0x01");
+	if (bytes[OFFSET.kind] > 1) return new LedgerError("HEADER_KIND", "the kind of a block is 0 (data) or 1 (config)");
+	const header = readFields(bytes);
+	return checkNumbers(header) ?? checkCount(header) ?? header;
+}
+function readFields(bytes) {
+	return {
+		kind: bytes[OFFSET.kind] === 1 ? "config" : "data",
+		channelId: readHash(bytes, OFFSET.channelId),
+		number: readU64(bytes, OFFSET.number),
+		previousHash: readHash(bytes, OFFSET.previousHash),
+		transactionsRoot: readHash(bytes, OFFSET.transactionsRoot),
+		transactionCount: readU32(bytes, OFFSET.transactionCount),
+		bodyBytes: readU32(bytes, OFFSET.bodyBytes),
+		timestampMs: readU64(bytes, OFFSET.timestampMs),
+		term: readU64(bytes, OFFSET.term),
+		proposer: readU32(bytes, OFFSET.proposer),
+		configNumber: readU64(bytes, OFFSET.configNumber)
+	};
+}
+function checkNumbers(header) {
+	const { number, term, configNumber, timestampMs } = header;
+	if (Number.isSafeInteger(number) && Number.isSafeInteger(term) && Number.isSafeInteger(configNumber) && timestampMs <= 0xe677d21fdbff) return null;
+	return new LedgerError("HEADER_NUMBER_RANGE", "number, term and configNumber lie below 2^53 and timestampMs before the year 10000");
+}
+function checkCount({ kind, transactionCount }) {
+	if (transactionCount < 1) return new LedgerError("HEADER_COUNT", "there are no empty blocks");
+	if (kind === "data" || transactionCount === 1) return null;
+	return new LedgerError("HEADER_CONFIG_COUNT", "a config block holds exactly one transaction");
+}
+function readHash(bytes, offset) {
+	return asHash(viewOf(bytes, offset, offset + 32));
+}
+function blockHash(crypto, headerBytes) {
+	assert(headerBytes.length === 142, "a block hash is taken of exactly one header");
+	return asHash(crypto.sha256(concatBytes(BLOCK_HASH_PREFIX, headerBytes)));
+}
+const signingBytes = (hash) => concatBytes(SIGNING_DOMAIN, hash);
+const TILE_HEIGHT = 8;
+const ENTRY_BYTES = 34;
+const LEAF_PREFIX = Uint8Array.of(0);
+function blockLeaf(crypto, hash) {
+	assert(hash.length === 32, "the entries of a tree are block hashes");
+	return asHash(crypto.sha256(concatBytes(LEAF_PREFIX, hash)));
+}
+function treeRoot(crypto, read, size) {
+	return joined(crypto, rootsOfComplete(crypto, read, {
+		start: 0,
+		end: size
+	}));
+}
+function blockInclusion(crypto, read, number, size) {
+	return inclusionRanges(number, size).map((range) => rootOfRange(crypto, read, range));
+}
+function blockConsistency(crypto, read, oldSize, size) {
+	if (oldSize === 0) return [];
+	return consistencyRanges(oldSize, size).map((range) => rootOfRange(crypto, read, range));
+}
+function rootOfRange(crypto, read, range) {
+	return joined(crypto, rootsOfComplete(crypto, read, range));
+}
+function rootsOfComplete(crypto, read, range) {
+	const roots = [];
+	let { start } = range;
+	while (start < range.end) {
+		const height = heightWithin(range.end - start);
+		roots.push(rootOfSubtree(crypto, read, start, height));
+		start += 2 ** height;
+	}
+	return roots;
+}
+function heightWithin(count) {
+	let height = 0;
+	while (2 ** (height + 1) <= count) height++;
+	return height;
+}
+function rootOfSubtree(crypto, read, start, height) {
+	const level = Math.floor(height / TILE_HEIGHT);
+	const count = 2 ** (height % TILE_HEIGHT);
+	const first = start / 2 ** (level * TILE_HEIGHT);
+	assert(Number.isInteger(first), "a complete subtree begins at a multiple of its size");
+	return merkleRoot(crypto, read(level, first, count), count);
+}
+function joined(crypto, roots) {
+	if (roots.length === 0) return asHash(crypto.sha256(new Uint8Array(0)));
+	return roots.reduceRight((right, left) => nodeHash(crypto, left, right));
+}
+function tilePath({ level, index, width }) {
+	const digits = String(index);
+	const groups = digits.padStart(Math.ceil(digits.length / 3) * 3, "0").match(/\d{3}/g);
+	return `tile/${level}/${groups.map((group, at) => at < groups.length - 1 ? `x${group}` : group).join("/")}${width === 256 ? "" : `.p/${width}`}`;
+}
+function tileWidthAt(size, { level, index }) {
+	const hashes = Math.floor(size / 256 ** (level === "entries" ? 0 : level));
+	return Math.max(0, Math.min(256, hashes - index * 256));
+}
+function hashesInEntryTile(tile, width) {
+	if (tile.length !== width * ENTRY_BYTES) return null;
+	return Array.from({ length: width }, (_, at) => tile.subarray(at * ENTRY_BYTES + 2, (at + 1) * ENTRY_BYTES));
+}
+// packages/ledger/dist/certified/note.js
+const badNote = errorsOf("BAD_NOTE", "this is not a signed note: ");
+const NOTE_CHARACTERS_MAX = 131072;
+const NOTE_SIGNATURES_MAX = 1e3;
+const SIGNATURE_CHARACTERS_MAX = 8192;
+const KEY_ID_BYTES = 4;
+const signatureTypes = {
+	log: 1,
+	cosignature: 4
+};
+const FORBIDDEN = /[^\n -\ud7ff\ue000-\u{10ffff}]/u;
+const NAME = String.raw`[^\s\u0085+]+`;
+const NAME_PATTERN = new RegExp(`^${NAME}$`, "u");
+const LINE_PATTERN = new RegExp(`^\u2014 (${NAME}) ([A-Za-z0-9+/]+=*)$`, "u");
+const OTHER_DASH_PATTERN = new RegExp(`^[^\\s\u2014]{1,6} ${NAME} [A-Za-z0-9+/]+=*$`, "u");
+function tidied(text) {
+	return `${text.replace(/^\ufeff/, "").replace(/\r\n?/g, "\n").replace(/[ \t]+$/gm, "").replace(/^\n+|\n+$/g, "")}\n`;
+}
+function parseNote(note) {
+	if (note.length > 131072) return badNote(`it has over ${NOTE_CHARACTERS_MAX} characters`);
+	if (FORBIDDEN.test(note)) return badNote("it contains a character that no text has");
+	const end = note.lastIndexOf("\n\n");
+	if (end < 1) return badNote("no empty line separates the text from its signatures");
+	if (!note.endsWith("\n")) return badNote("its last line is cut off");
+	const lines = note.slice(end + 2, -1).split("\n");
+	if (lines.length > 1e3) return badNote(`it has over ${NOTE_SIGNATURES_MAX} signatures`);
+	return attempt(() => ({
+		text: note.slice(0, end + 1),
+		signatures: lines.map(parseSignature)
+	}));
+}
+function parseSignature(line) {
+	const [, name, base64] = LINE_PATTERN.exec(line) ?? [];
+	if (OTHER_DASH_PATTERN.test(line)) throw badNote("another character stands for the dash before a signature. Its text was changed or not saved as UTF-8");
+	if (name === void 0 || base64 === void 0 || base64.length > SIGNATURE_CHARACTERS_MAX) throw badNote(`"${line.slice(0, 40)}" is not a line with a signature`);
+	const bytes = base64In(base64);
+	if (bytes === null || bytes.length <= KEY_ID_BYTES) throw badNote(`the signature of ${name.slice(0, 100)} is not in base64`);
+	return {
+		name,
+		keyId: bytes.subarray(0, KEY_ID_BYTES),
+		signature: bytes.subarray(KEY_ID_BYTES)
+	};
+}
+function base64In(text) {
+	const bytes = attempt(() => fromBase64(text));
+	return bytes instanceof LedgerError ? null : bytes;
+}
+const HASHES_MAX = 63;
+function hashesIn(lines) {
+	const hashes = lines.slice(0, 64).map(base64In);
+	const isHash = (bytes) => bytes?.length === 32;
+	return hashes.length <= HASHES_MAX && hashes.every(isHash) ? hashes : null;
+}
+function formatNote({ text, signatures }) {
+	return `${text}\n${signatures.map(signatureLine).join("")}`;
+}
+function signatureLine({ name, keyId, signature }) {
+	return `\u2014 ${name} ${toBase64(concatBytes(keyId, signature))}\n`;
+}
+function keyIdOf(crypto, { name, type, publicKey }) {
+	return crypto.sha256(concatBytes(utf8(`${name}\n`), Uint8Array.of(type), publicKey)).subarray(0, KEY_ID_BYTES);
+}
+function formatNoteKey(crypto, key) {
+	const material = toBase64(concatBytes(Uint8Array.of(key.type), key.publicKey));
+	return `${key.name}+${toHex(keyIdOf(crypto, key))}+${material}`;
+}
+function parseNoteKey(crypto, text) {
+	const [name = "", id = "", ...rest] = text.split("+");
+	const material = base64In(rest.join("+"));
+	if (!(material !== null && material.length === 33) || !NAME_PATTERN.test(name)) return new LedgerError("BAD_KEY", "a key is written as name+id+base64 (C2SP signed-note)");
+	const key = {
+		name,
+		type: material[0],
+		publicKey: material.subarray(1)
+	};
+	if (toHex(keyIdOf(crypto, key)) === id) return key;
+	return new LedgerError("BAD_KEY", `the id of the key of ${name.slice(0, 100)} is not its own`);
+}
+// packages/ledger/dist/certified/checkpoint.js
+const badCheckpoint = errorsOf("BAD_CHECKPOINT", "this is not a checkpoint of Cairn: ");
+const TIME_BYTES = 8;
+const ORIGIN_PATTERN = /^cairn\/([a-z][a-z0-9-]{0,62})\/([0-9a-f]{64})$/;
+const formatOrigin = ({ channel, history }) => `cairn/${channel}/${toHex(history)}`;
+function parseOrigin(text) {
+	const [, channel, history] = ORIGIN_PATTERN.exec(text) ?? [];
+	if (channel === void 0 || history === void 0) return badCheckpoint("its first line is not cairn/<channel>/<block hash>");
+	return {
+		channel,
+		history: asHash(fromHex(history))
+	};
+}
+const cosignerName = (orderer) => `cairn/${orderer}`;
+const isCosignerName = (name) => /^cairn\/[^/]+$/.test(name);
+function checkpointText({ origin, size, root }) {
+	return `${origin}\n${size}\n${toBase64(root)}\n`;
+}
+function parseCheckpointText(text) {
+	const [origin = "", digits = "", base64 = "", ...rest] = text.split("\n");
+	const size = numberIn(digits);
+	const root = base64In(base64);
+	if (origin === "" || rest.length !== 1 || rest[0] !== "") return badCheckpoint("its text has three lines: origin, size and root");
+	if (!Number.isSafeInteger(size)) return badCheckpoint("its second line is not a size");
+	if (root?.length !== 32) return badCheckpoint("its third line is not a root in base64");
+	return {
+		origin,
+		size,
+		root: asHash(root)
+	};
+}
+function parseCheckpoint(note) {
+	const signed = parseNote(note);
+	if (signed instanceof LedgerError) return signed;
+	const checkpoint = parseCheckpointText(signed.text);
+	return checkpoint instanceof LedgerError ? checkpoint : {
+		...checkpoint,
+		...signed
+	};
+}
+function cosigningBytes(checkpoint, timeS) {
+	return utf8(`cosignature/v1\ntime ${timeS}\n${checkpointText(checkpoint)}`);
+}
+function verifyCosignature(verifier, checkpoint, { timeS, signature }) {
+	return verifier.verify(cosigningBytes(checkpoint, timeS), signature);
+}
+function cosignaturesOf(crypto, checkpoint, cosigners) {
+	const found = [];
+	for (const { name, verifier } of cosigners) {
+		const { publicKey } = verifier;
+		if (found.some((each) => equalBytes(each.publicKey, publicKey))) continue;
+		const keyId = keyIdOf(crypto, {
+			name,
+			type: signatureTypes.cosignature,
+			publicKey
+		});
+		const line = checkpoint.signatures.find((each) => each.name === name && equalBytes(each.keyId, keyId));
+		if (line === void 0) continue;
+		const cosignature = readCosignature(line, publicKey);
+		if (cosignature === null || !verifyCosignature(verifier, checkpoint, cosignature)) return new LedgerError("BAD_COSIGNATURE", `the signature of ${name} does not verify`);
+		found.push(cosignature);
+	}
+	return found;
+}
+function readCosignature({ name, signature }, publicKey) {
+	if (signature.length !== 72) return null;
+	const timeS = readU64(signature, 0);
+	if (Number.isNaN(timeS)) return null;
+	return {
+		name,
+		publicKey,
+		timeS,
+		signature: signature.subarray(TIME_BYTES)
+	};
+}
+function parseUpdate(text) {
+	const end = text.indexOf("\n\n");
+	const [first = "", ...lines] = text.slice(0, Math.max(end, 0)).split("\n");
+	const oldSize = numberIn(/^old (.*)$/.exec(first)?.[1] ?? "");
+	const consistency = hashesIn(lines);
+	if (!Number.isSafeInteger(oldSize) || consistency === null) return new LedgerError("BAD_CHECKPOINT", "an update begins with `old`, a size and hashes");
+	const checkpoint = parseCheckpoint(text.slice(end + 2));
+	return checkpoint instanceof LedgerError ? checkpoint : {
+		oldSize,
+		consistency,
+		checkpoint
+	};
+}
+const FIRST_LINE$1 = "cairn/evidence@v1";
+var TwoHistoriesError = class extends LedgerError {
+	evidence;
+	constructor(crypto, fork) {
+		const where = `that differ within the first ${fork.first.size} blocks`;
+		super("TWO_HISTORIES", `a majority of its voters signed two histories ${where}. Keep the evidence`);
+		this.evidence = formatFork(crypto, fork);
+	}
+};
+function formatFork(crypto, fork) {
+	const { cosigners, first, second, otherRoot, consistency } = fork;
+	const keys = cosigners.map(({ name, verifier }) => keyLine(crypto, name, verifier.publicKey));
+	const hashes = consistency.map((hash) => `${toBase64(hash)}\n`);
+	return `${`${FIRST_LINE$1}\nfork\n${keys.join("")}root ${toBase64(otherRoot)}\n${hashes.join("")}`}\n${formatNote(first)}\n${formatNote(second)}`;
+}
+function keyLine(crypto, name, publicKey) {
+	const type = signatureTypes.cosignature;
+	return `key ${formatNoteKey(crypto, {
+		name,
+		type,
+		publicKey
+	})}\n`;
+}
+// packages/ledger/dist/certified/proof-file.js
+const FIRST_LINE = "c2sp.org/tlog-proof@v1";
+const CHARACTERS_MAX = 16777216;
+const OWN_NAMES = "cairn/";
+const CHECK_BYTES = 4;
+function formatProof(crypto, proof) {
+	const { number, inclusion, checkpoint, content } = proof;
+	const data = encodeContent(content);
+	const check = checkOf(crypto, data, checkpoint.signatures);
+	const extra = concatBytes(Uint8Array.of(kinds[content.kind]), check, data);
+	const hashes = inclusion.map((hash) => `${toBase64(hash)}\n`).join("");
+	return `${FIRST_LINE}\nextra ${toBase64(extra)}\nindex ${number}\n${hashes}\n${formatNote(checkpoint)}`;
+}
+const GET_AGAIN = "Get the file again, as an attachment";
+const badFile = (why) => new LedgerError("BAD_PROOF", `this is no whole proof of Cairn: ${why}. ${GET_AGAIN}`);
+const parseProof = (crypto, text) => attempt(() => readProof(crypto, text));
+function readProof(crypto, text) {
+	if (text.length > CHARACTERS_MAX) throw badFile(`it has over ${CHARACTERS_MAX} characters`);
+	const tidy = tidied(text);
+	const end = tidy.indexOf("\n\n");
+	const [first, extra = "", index = "", ...hashes] = tidy.slice(0, Math.max(end, 0)).split("\n");
+	if (first !== FIRST_LINE) throw badFile(`it does not begin with the line ${FIRST_LINE}, or has no empty line`);
+	const number = numberIn(/^index (.*)$/.exec(index)?.[1] ?? "");
+	if (!extra.startsWith("extra ") || !Number.isSafeInteger(number)) throw badFile("its second and third line are not `extra` with data and `index` with a number");
+	const inclusion = hashesIn(hashes);
+	if (inclusion === null) throw badFile("a line between `index` and the checkpoint is not a hash in base64");
+	const checkpoint = parseCheckpoint(tidy.slice(end + 2));
+	if (checkpoint instanceof LedgerError) {
+		const { code, message } = checkpoint;
+		throw new LedgerError(code, `it is cut off or was changed: ${message}. ${GET_AGAIN}`);
+	}
+	return {
+		number,
+		inclusion,
+		checkpoint,
+		content: readExtra(crypto, base64In(extra.slice(6)) ?? new Uint8Array(0), checkpoint)
+	};
+}
+const kinds = {
+	transaction: 1,
+	config: 2,
+	header: 3
+};
+function checkOf(crypto, data, signatures) {
+	const lines = utf8(signatures.filter(({ name }) => name.startsWith(OWN_NAMES)).map(signatureLine).join(""));
+	return crypto.sha256(concatBytes(data, lines)).subarray(0, CHECK_BYTES);
+}
+function readExtra(crypto, bytes, { signatures }) {
+	const { take, u8 } = partsOf(bytes);
+	const [kind, check, data] = [
+		u8(),
+		take(CHECK_BYTES),
+		take()
+	];
+	if (equalBytes(check, checkOf(crypto, data, signatures))) return readContent(kind, data);
+	throw badFile("the data after `extra`, or a line with a signature, is damaged or missing");
+}
+function partsOf(bytes) {
+	let at = 0;
+	const take = (length = bytes.length - at) => {
+		if (at + length > bytes.length) throw badFile("the data after `extra` is cut off");
+		at += length;
+		return viewOf(bytes, at - length, at);
+	};
+	return {
+		take,
+		u8: () => take(1)[0],
+		u32: () => readU32(take(4), 0)
+	};
+}
+function encodeContent(content) {
+	if (content.kind === "config") return content.block;
+	assert(content.header.length === 142, "a proof contains one whole header");
+	if (content.kind === "header") return content.header;
+	const { header, position, path, handovers, transaction } = content;
+	const bytes = new ByteWriter().put(header).u32(position).u8(path.length);
+	for (const hash of path) bytes.put(hash);
+	bytes.u8(handovers.length);
+	for (const text of handovers.map(utf8)) bytes.u32(text.length).put(text);
+	if (transaction !== null) bytes.put(transaction);
+	return bytes.finish();
+}
+function readContent(kind, bytes) {
+	if (kind === kinds.transaction) return readTransactionContent(bytes);
+	if (kind === kinds.config && bytes.length <= 655360) return {
+		kind: "config",
+		block: bytes
+	};
+	if (kind === kinds.header && bytes.length === 142) return {
+		kind: "header",
+		header: bytes
+	};
+	throw badFile("the data after `extra` is not what Cairn writes");
+}
+function readTransactionContent(bytes) {
+	const parts = partsOf(bytes);
+	const header = parts.take(142);
+	const position = parts.u32();
+	const path = Array.from({ length: parts.u8() }, () => asHash(parts.take(32)));
+	const handovers = Array.from({ length: parts.u8() }, () => {
+		const text = utf8Decode(parts.take(parts.u32()));
+		if (text) return text;
+		throw badFile("a handover in the data after `extra` is no text");
+	});
+	const rest = parts.take();
+	return {
+		kind: "transaction",
+		header,
+		position,
+		path,
+		handovers,
+		transaction: rest.length === 0 ? null : rest
+	};
+}
+// packages/ledger/dist/certified/quorum.js
+const majorityOf = (count) => Math.floor(count / 2) + 1;
+function votingGroups(config) {
+	const outgoing = config.nodes.filter(({ id }) => config.outgoing.includes(id));
+	return outgoing.length === 0 ? [votersOf$1(config)] : [votersOf$1(config), outgoing];
+}
+const hasMajority = (group, cosignatures) => signersIn(group, cosignatures) >= majorityOf(group.length);
+function signersIn(nodes, cosignatures) {
+	return [...new Set(nodes.map(({ key }) => key))].map((key) => orThrow(decodeKey(key))).filter((key) => cosignatures.some(({ publicKey }) => equalBytes(key, publicKey))).length;
+}
+// packages/ledger/dist/genesis.js
+const GENESIS_NUMBER = parseBlockNumber(0);
+function initialSettings(definition) {
+	const { channel, createdMs, members, batch, raft, policies = {} } = definition;
+	return orThrow(readSettings({
+		version: 2,
+		channel,
+		createdMs,
+		frozen: false,
+		members: members.map(({ name, key, role }) => ({
+			name,
+			key,
+			role
+		})),
+		batch: {
+			...defaultBatch,
+			...batch
+		},
+		raft: {
+			...defaultRaft,
+			...raft
+		},
+		policies
+	}));
+}
+function initialConfig(definition, directoryOf) {
+	const { members } = definition;
+	const nodes = members.map(({ name, key, role }, at) => {
+		const directory = directoryOf(name);
+		return {
+			id: at + 1,
+			name,
+			key,
+			directory,
+			votes: role === "voter"
+		};
+	});
+	const nextNodeId = nodes.length + 1;
+	return orThrow(parseConfig(encodeConfig({
+		...initialSettings(definition),
+		nodes,
+		nextNodeId,
+		outgoing: []
+	}))).config;
+}
+function genesisBlock(config, crypto = nobleCrypto) {
+	const block = buildBlock({
+		crypto,
+		signer: null,
+		header: {
+			kind: "config",
+			channelId: ZERO_HASH,
+			number: GENESIS_NUMBER,
+			previousHash: ZERO_HASH,
+			timestampMs: config.createdMs,
+			term: 1,
+			proposer: 0,
+			configNumber: GENESIS_NUMBER
+		},
+		parts: [configBlockPart(GENESIS_NUMBER, config)]
+	});
+	orThrow(checkGenesis(crypto, block));
+	return block;
+}
+function configBlockPart(number, config, approvals = [], recovered) {
+	return encodeBodyTransaction({
+		id: configTxId(number),
+		payload: encodeConfig(config, approvals, recovered)
+	});
+}
+function configOf$1(block) {
+	const document = documentOf(block);
+	return document instanceof LedgerError ? document : document.config;
+}
+function documentOf(block) {
+	if (block.header.kind !== "config") return new LedgerError("CONFIG_FIELD", "a data block holds no configuration");
+	const { id, author, payload } = transactionAt(block.body, 0);
+	const expected = configTxId(block.header.number);
+	if (id !== expected || author !== void 0) return new LedgerError("CONFIG_FIELD", `its transaction has id ${expected} and no author`);
+	return parseConfig(payload);
+}
+function decodeGenesis(crypto, bytes) {
+	const block = decodeBlock(crypto, bytes);
+	if (block instanceof LedgerError) return block;
+	const config = checkGenesis(crypto, block);
+	return config instanceof LedgerError ? config : {
+		block,
+		config
+	};
+}
+function checkGenesis(crypto, block) {
+	const document = documentOf(block);
+	if (document instanceof LedgerError) return document;
+	const { config } = document;
+	const broken = brokenGenesisRule(crypto, block, document);
+	return broken === null ? config : new LedgerError("BAD_GENESIS", `this is no valid block 0, which ${broken}`);
+}
+function brokenGenesisRule(crypto, block, { config, approvals, recovered }) {
+	const { header, signature } = block;
+	if (header.number !== GENESIS_NUMBER) return "has number 0";
+	if (header.configNumber !== GENESIS_NUMBER) return "has configNumber 0";
+	if (header.term !== 1) return "has term 1";
+	if (header.proposer !== 0) return "has proposer 0";
+	if (!isZero(header.channelId)) return "has a channel id of zeros";
+	if (!isZero(header.previousHash)) return "has a previous hash of zeros";
+	if (!isZero(signature)) return "has a signature of zeros";
+	if (header.timestampMs !== config.createdMs) return "has createdMs as its time";
+	if (approvals.length > 0) return "has no approvals";
+	if (recovered) return "recovers nothing";
+	if (config.outgoing.length > 0) return "has no outgoing voters";
+	if (config.removed) return "does not remove its channel";
+	if (!hasFirstNodes(config)) return "has one node for each member, numbered 1 to n";
+	return equalBytes(header.transactionsRoot, rootOf(crypto, block)) ? null : "has the root of its own transactions";
+}
+function hasFirstNodes({ members, nodes, nextNodeId }) {
+	return nodes.every(({ id }, at) => id === at + 1) && nextNodeId === nodes.length + 1 && nodes.length === members.length && members.every(({ name, role }) => {
+		return nodes.find((each) => each.name === name)?.votes === (role === "voter");
+	});
+}
+// packages/ledger/dist/certified/trust.js
+function trustGenesis(crypto, bytes) {
+	const genesis = decodeGenesis(crypto, bytes);
+	if (genesis instanceof LedgerError) return genesis;
+	const { block, config } = genesis;
+	const origin = formatOrigin({
+		channel: config.channel,
+		history: block.hash
+	});
+	return {
+		channelId: block.hash,
+		origin,
+		...votersAt(crypto, block, config)
+	};
+}
+function trustAfter(crypto, trust, block) {
+	const config = configOf$1(block);
+	return config instanceof LedgerError ? config : {
+		...trust,
+		...votersAt(crypto, block, config)
+	};
+}
+const votersAt = (crypto, block, config) => ({
+	block,
+	number: block.header.number,
+	config,
+	cosigners: cosignersAmong(crypto, votersOf$1(config))
+});
+const cosignersAmong = (crypto, nodes) => nodes.map(({ name, key }) => ({
+	name: cosignerName(name),
+	verifier: verifierOf(crypto, key)
+}));
+function certifiersOf(crypto, trust, checkpoint, needed = majorityOf(trust.cosigners.length)) {
+	if (checkpoint.origin !== trust.origin) return new LedgerError("OTHER_HISTORY", `the checkpoint is one of ${checkpoint.origin.slice(0, 150)}, not of ${trust.origin}`);
+	const cosignatures = cosignaturesOf(crypto, checkpoint, trust.cosigners);
+	if (cosignatures instanceof LedgerError) return cosignatures;
+	if (!isLogSignatureSound(crypto, trust, checkpoint)) return new LedgerError("BAD_COSIGNATURE", "the signature of the answering orderer is false");
+	if (cosignatures.length >= needed) return cosignatures;
+	return new LedgerError("TOO_FEW_SIGNATURES", `${cosignatures.length} of the ${trust.cosigners.length} voters of block ${trust.number} signed the checkpoint, not ${needed}`);
+}
+function isLogSignatureSound(crypto, { cosigners }, { origin, text, signatures }) {
+	return signatures.every(({ name, keyId, signature }) => {
+		if (name !== origin) return true;
+		return cosigners.find(({ verifier: { publicKey } }) => {
+			return equalBytes(keyIdOf(crypto, {
+				name,
+				type: signatureTypes.log,
+				publicKey
+			}), keyId);
+		})?.verifier.verify(utf8(text), signature) ?? true;
+	});
+}
+const badHandover = errorsOf("BAD_HANDOVER", "a handover to new voters is false: ");
+function isInTree(crypto, proof, blockHash) {
+	const { number, inclusion, checkpoint } = proof;
+	return verifyInclusion(crypto, {
+		leaf: blockLeaf(crypto, blockHash),
+		index: number,
+		treeSize: checkpoint.size,
+		proof: inclusion,
+		root: checkpoint.root
+	});
+}
+function successorsOf(crypto, trust, handover) {
+	const block = configBlockIn(crypto, handover);
+	if (block instanceof LedgerError) return block;
+	if (handover.number <= trust.number) return null;
+	const certifiers = certifiersOf(crypto, trust, handover.checkpoint);
+	if (!(certifiers instanceof LedgerError)) return trustAfter(crypto, trust, block);
+	return certifiers.code === "TOO_FEW_SIGNATURES" ? null : certifiers;
+}
+function configBlockIn(crypto, proof) {
+	const { content, number } = proof;
+	if (content.kind !== "config") return badHandover("it contains no config block");
+	const block = decodeBlock(crypto, content.block);
+	if (block instanceof LedgerError) return block;
+	if (block.header.number !== number) return badHandover("its config block has another number");
+	if (!equalBytes(block.header.transactionsRoot, rootOf(crypto, block))) return badHandover("the configuration does not hash to the root in its block");
+	return isInTree(crypto, proof, block.hash) ? block : badHandover("its tree has another block there");
+}
+function isSignedState(crypto, trust, checkpoint) {
+	const cosigners = cosignersAmong(crypto, trust.config.nodes);
+	const found = certifiersOf(crypto, {
+		...trust,
+		cosigners
+	}, checkpoint, 0);
+	if (found instanceof LedgerError) return found;
+	if (found.length === 0 && checkpoint.signatures.some(({ name }) => isCosignerName(name))) return new LedgerError("TOO_FEW_SIGNATURES", "none of its signatures is that of a voter in its configuration");
+	return votingGroups(trust.config).some((group) => hasMajority(group, found));
+}
+function faultOfConfigBlock(crypto, { block, config }) {
+	const { transactionsRoot, proposer } = block.header;
+	if (!equalBytes(transactionsRoot, rootOf(crypto, block))) return "the configuration does not hash to the root in its block";
+	const node = config.nodes.find(({ id }) => id === proposer);
+	return node === void 0 || verifySignature(block, verifierOf(crypto, node.key)) ? null : "the signature of its config block does not verify";
+}
+function otherThanVouched(trust, { size }) {
+	return new LedgerError("BAD_STATE", `the given state has another tree of ${size} blocks than the voters signed, and no majority of them signed that of the state, so it may be damaged. Get it again from an administrator: \`cairn channel info -c ${trust.config.channel} --state\``);
+}
+const USELESS_MAX = 255;
+function* walkHandovers(crypto, root, checkpoint, signatures = 0) {
+	const isOwn = isSameTree(root.checkpoint, checkpoint);
+	let { trust } = root;
+	let weakest = trust;
+	const handovers = [];
+	for (let useless = 0, from = trust.number + 1;;) {
+		const needed = isOwn ? signatures : Math.max(signatures, keysOf(trust));
+		const cosignatures = certifiersOf(crypto, trust, checkpoint, needed);
+		if (!(cosignatures instanceof LedgerError)) return contradictionOf(crypto, root, trust, checkpoint) ?? {
+			trust,
+			cosignatures,
+			weakest: isOwn ? null : weakest,
+			handovers
+		};
+		if (cosignatures.code !== "TOO_FEW_SIGNATURES") return cosignatures;
+		let next = null;
+		while (next === null) {
+			const text = useless > USELESS_MAX ? null : yield {
+				trust,
+				from
+			};
+			if (text === null) return cosignatures;
+			const handover = parseProof(crypto, text);
+			if (handover instanceof LedgerError) return handover;
+			const successors = successorsOf(crypto, trust, handover);
+			if (successors instanceof LedgerError) return successors;
+			from = Math.max(from, handover.number + 1);
+			if (successors === null) useless++;
+			else handovers.push(text);
+			next = successors;
+		}
+		trust = next;
+		if (keysOf(trust) < keysOf(weakest)) weakest = trust;
+	}
+}
+const keysOf = ({ cosigners }) => majorityOf(cosigners.length);
+const isSameTree = (known, { origin, size, root }) => known?.origin === origin && known.size === size && equalBytes(known.root, root);
+function walkThrough(handovers, way) {
+	const texts = handovers.values();
+	let step = way.next();
+	while (step.done !== true) step = way.next(texts.next().value ?? null);
+	return step.value;
+}
+function contradictionOf(crypto, root, { cosigners: later }, second) {
+	const { trust, checkpoint: first } = root;
+	const { size, root: otherRoot } = second;
+	if (first?.size !== size || equalBytes(first.root, otherRoot)) return null;
+	if (isSignedState(crypto, trust, first) !== true) return otherThanVouched(trust, first);
+	return new TwoHistoriesError(crypto, {
+		cosigners: [...new Set([...trust.cosigners, ...later])],
+		first,
+		second,
+		otherRoot,
+		consistency: []
+	});
+}
+// packages/ledger/dist/certified/verify-proof.js
+const isFalse = errorsOf("FALSE_PROOF");
+const checkProof = (text, options) => attempt(() => check(text, options));
+function check(text, options) {
+	const { crypto, genesis, witnesses = [] } = options;
+	const first = orThrow(trustGenesis(crypto, genesis));
+	const proof = orThrow(parseProof(crypto, text));
+	const { content, checkpoint } = proof;
+	if (content.kind !== "transaction") throw isFalse("it is about a block, not about a transaction");
+	const { bytes, transaction } = transactionIn(content, options.transaction);
+	const place = placeOf$1(crypto, proof, content, bytes, first);
+	const certified = certify(options, first, content.handovers, checkpoint, transaction);
+	const seen = witnessesOf(crypto, proof, witnesses);
+	const { id, payload, author } = transaction;
+	const isSigned = authorsOf(crypto).isSigned(transaction, first.channelId);
+	return {
+		channel: first.config.channel,
+		channelId: toHex(first.channelId),
+		id,
+		...place,
+		existedAtMs: existedAtMs(certified),
+		payload,
+		author: author && isSigned ? encodeKey(author) : null,
+		height: checkpoint.size,
+		voters: certified.cosignatures.map(signatureOf),
+		witnesses: seen.map(signatureOf),
+		restsOn: certified.weakest && keysIn(certified.weakest)
+	};
+}
+function transactionIn({ transaction: bytes }, given) {
+	const expected = given && encodeTransaction(given);
+	if (bytes !== null) {
+		if (expected === void 0 || equalBytes(bytes, expected)) return {
+			bytes,
+			transaction: orThrow(decodeTransaction(bytes))
+		};
+		throw isFalse("it contains another transaction than the given one");
+	}
+	if (given !== void 0 && expected !== void 0) return {
+		bytes: expected,
+		transaction: given
+	};
+	throw isFalse("the transaction is left out of this file, and has to be given beside it");
+}
+function placeOf$1(crypto, proof, { header: bytes, position, path }, transaction, trust) {
+	const header = orThrow(decodeHeader(bytes));
+	if (!verifyInclusion(crypto, {
+		leaf: leafHash(crypto, transaction),
+		index: position,
+		treeSize: header.transactionCount,
+		proof: path,
+		root: header.transactionsRoot
+	})) throw isFalse(`the transaction is not in block ${header.number}`);
+	if (header.number !== proof.number) throw isFalse(`it names block ${proof.number}, but contains the header of ${header.number}`);
+	const hash = blockHash(crypto, bytes);
+	const belongs = isZero(header.channelId) ? hash : header.channelId;
+	if (!equalBytes(belongs, trust.channelId)) throw isElsewhere(proof, belongs, trust);
+	if (!isInTree(crypto, proof, hash)) throw isFalse(`the checkpoint covers another block ${header.number}`);
+	const { number: block, timestampMs } = header;
+	return {
+		block,
+		index: position,
+		blockHash: toHex(hash),
+		timestampMs
+	};
+}
+function certify({ crypto, signatures, state }, genesis, handovers, checkpoint, { id }) {
+	const from = (root) => walkThrough(handovers, walkHandovers(crypto, root, checkpoint, signatures));
+	const first = {
+		trust: genesis,
+		checkpoint: null
+	};
+	const certified = from(state ?? first);
+	if (!(certified instanceof LedgerError)) return certified;
+	const isOfState = certified.code === "TWO_HISTORIES" || certified.code === "BAD_STATE";
+	if (state === void 0 || isOfState || from(first) instanceof LedgerError) throw certified;
+	throw new LedgerError("OLD_KEYS", `your state does not lead to the keys that signed this. If they were replaced, it may be forged. Renew it: \`${`cairn prove ${/^\w[\w.:-]*$/.test(id) ? id : "ID"} -c ${genesis.config.channel} --state FILE --out FILE`}\``);
+}
+function existedAtMs({ trust: { cosigners }, cosignatures }) {
+	const timeS = cosignatures.map(({ timeS }) => timeS).sort((left, right) => left - right)[majorityOf(cosigners.length) - 1];
+	return timeS === void 0 ? null : (timeS + 1) * 1e3;
+}
+const keysIn = ({ cosigners: { length }, number }) => ({
+	keys: majorityOf(length),
+	voters: length,
+	block: number
+});
+function witnessesOf(crypto, { checkpoint }, witnesses) {
+	const cosigners = witnesses.map((text) => {
+		const { name, type, publicKey } = orThrow(parseNoteKey(crypto, text));
+		if (type === signatureTypes.cosignature) return {
+			name,
+			verifier: crypto.createVerifier(publicKey)
+		};
+		throw new LedgerError("BAD_KEY", `the key of ${name} is not one of a witness`);
+	});
+	const found = orThrow(cosignaturesOf(crypto, checkpoint, cosigners));
+	const missing = cosigners.find(({ name }) => !found.some((each) => each.name === name));
+	if (missing === void 0) return found;
+	throw new LedgerError("TOO_FEW_SIGNATURES", `the witness ${missing.name} has not signed it`);
+}
+const signatureOf = ({ name, timeS }) => ({
+	name,
+	timestampMs: timeS * 1e3
+});
+function isElsewhere(proof, id, { channelId, config }) {
+	const origin = parseOrigin(proof.checkpoint.origin);
+	const channel = origin instanceof LedgerError ? "another channel" : origin.channel;
+	return isFalse(`it is about ${channel} with the channel id ${toHex(id)}, and the given block 0 is that of ${config.channel} with the id ${toHex(channelId)}. Use block 0 of that channel`);
+}
+// packages/ledger/dist/first-changes.js
+const refuse$2 = errorsOf("CONFIG_CHANGE");
+function withOutgoingNodes(before, config) {
+	const missing = config.outgoing.filter((id) => !config.nodes.some((node) => node.id === id));
+	const leaving = before.nodes.filter(({ id }) => missing.includes(id));
+	if (leaving.length === 0) return config;
+	const nodes = [...config.nodes, ...leaving.map((node) => leavingNode(config, node))];
+	return {
+		...config,
+		nodes: nodes.sort((left, right) => left.id - right.id)
+	};
+}
+function leavingNode({ nodes }, node) {
+	const isTaken = nodes.some(({ directory }) => directory === node.directory);
+	return {
+		...node,
+		votes: false,
+		directory: isTaken ? node.directory + node.id : node.directory
+	};
+}
+function checkFirstSuccession(previous, next) {
+	if (next.channel !== previous.channel || next.createdMs !== previous.createdMs) return refuse$2("channel and createdMs never change");
+	if (next.nextNodeId < previous.nextNodeId) return refuse$2("nextMemberId never decreases");
+	for (const node of next.nodes) {
+		const known = previous.nodes.find(({ id }) => id === node.id);
+		if (known === void 0 && node.id < previous.nextNodeId) return refuse$2(`member id ${node.id} was given before; ids are never reused`);
+		if (known !== void 0 && known.name !== node.name) return refuse$2(`member ${node.id} is named ${known.name}; a new name needs a new id`);
+	}
+	if (next.outgoing.length > 0) {
+		const voters = votersOf$1(previous).map(({ id }) => id);
+		return previous.outgoing.length === 0 && voters.join() === next.outgoing.join() ? null : refuse$2("`outgoing` names exactly the previous voters");
+	}
+	if (previous.outgoing.length > 0 && !sameSettings(previous, next)) return refuse$2("during a change of members only `outgoing` is dropped");
+	return sameMembers(previous, next) ? null : refuse$2("a change of members names the previous voters in `outgoing`");
+}
+function sameMembers(previous, next) {
+	const textOf = (config) => JSON.stringify([config.nextNodeId, config.nodes.filter((node) => config.members.some(({ name }) => name === node.name)).filter((node) => nodeOf(config, node.name) === node).map(({ id, key, votes }) => [
+		id,
+		key,
+		votes
+	])]);
+	return textOf(previous) === textOf(next);
+}
+// packages/ledger/dist/write-rules.js
+const REMOVED$1 = {
+	isClosed: true,
+	code: "CHANNEL_REMOVED",
+	fault: "REMOVED",
+	message: "a channel that was removed takes no transactions"
+};
+const FROZEN = {
+	isClosed: true,
+	code: "FROZEN",
+	fault: "FROZEN",
+	message: "a frozen channel takes no transactions"
+};
+const NOT_SIGNED = {
+	isClosed: false,
+	code: "NOT_SIGNED",
+	fault: "AUTHOR",
+	message: "a transaction is not signed, although the channel names its writers"
+};
+const FALSE_SIGNATURE = {
+	isClosed: false,
+	code: "NOT_SIGNED",
+	details: { message: "The signature is not the author's for this channel, id and payload. Sign the transaction anew." },
+	fault: "AUTHOR",
+	message: "the signature of a transaction is not that of its author"
+};
+const NOT_A_WRITER = {
+	isClosed: false,
+	code: "NOT_A_WRITER",
+	fault: "AUTHOR",
+	message: "the author of a transaction is not among the writers of the channel"
+};
+function brokenWriteRule({ batch, frozen, removed, policies: { writers } }, bytes, start, end, isAuthentic) {
+	if (removed) return REMOVED$1;
+	if (frozen) return FROZEN;
+	if (end - start > batch.maxTransactionBytes) return tooLarge(batch.maxTransactionBytes);
+	if (writers === void 0) return null;
+	const author = authorAt(bytes, start);
+	if (author === null) return NOT_SIGNED;
+	if (!mayWrite(writers, author)) return NOT_A_WRITER;
+	return isAuthentic(bytes, start, end) ? null : FALSE_SIGNATURE;
+}
+const decoded = new WeakMap();
+function mayWrite(writers, author) {
+	return (decoded.get(writers) ?? decodeKeys(writers)).get(readU32(author, 0))?.some((key) => equalBytes(key, author)) ?? false;
+}
+function decodeKeys(writers) {
+	const keys = new Map();
+	for (const text of writers.keys) {
+		const key = orThrow(decodeKey(text));
+		const start = readU32(key, 0);
+		keys.set(start, [...keys.get(start) ?? [], key]);
+	}
+	decoded.set(writers, keys);
+	return keys;
+}
+function tooLarge(bytesMax) {
+	return {
+		isClosed: false,
+		code: "TRANSACTION_TOO_LARGE",
+		details: { message: `An encoded transaction has at most ${bytesMax} bytes. Submit a smaller payload, or the hash of data that is stored elsewhere.` },
+		fault: "LIMITS",
+		message: `a transaction has over ${bytesMax} bytes`
+	};
+}
+// packages/ledger/dist/verify.js
+const OK = { ok: true };
+function verifyBlock(block, expectations) {
+	const signed = verifyProposer(block, expectations.verifierOf);
+	return signed.ok ? verifyBlockRules(block, expectations) : signed;
+}
+function verifyProposer(head, verifierOf) {
+	const { proposer, kind } = head.header;
+	const verifier = verifierOf(proposer, kind);
+	if (verifier === void 0) return fault("PROPOSER", `node ${proposer} may not propose here`);
+	if (verifySignature(head, verifier)) return OK;
+	return fault("SIGNATURE", `the signature is not that of node ${proposer}`);
+}
+function verifyBlockRules(block, expectations) {
+	return brokenLink(block, expectations) ?? brokenOrder(block.header, expectations.state, expectations.entryTerm) ?? brokenLimit(block, expectations.state.config.config) ?? brokenContent(block, expectations) ?? OK;
+}
+function brokenLink({ header }, { state }) {
+	const number = state.number + 1;
+	if (header.number !== number) return fault("NUMBER", `number ${header.number} instead of ${number}`);
+	if (!equalBytes(header.channelId, state.channelId)) return fault("CHANNEL_ID", "the block belongs to another channel");
+	if (!equalBytes(header.previousHash, state.hash)) return fault("PREVIOUS_HASH", "the block does not contain the hash of the previous block");
+	const configNumber = header.kind === "config" ? header.number : state.config.number;
+	if (header.configNumber === configNumber) return null;
+	return fault("CONFIG_NUMBER", `configNumber ${header.configNumber}, not ${configNumber}`);
+}
+function brokenOrder({ term, timestampMs }, before, entryTerm = term) {
+	if (term !== entryTerm) return fault("TERM", `term ${term} in an entry of term ${entryTerm}`);
+	if (term < before.term) return fault("TERM", `term ${term} after term ${before.term}`);
+	if (timestampMs >= before.timestampMs) return null;
+	return fault("TIME", `time ${timestampMs} after ${before.timestampMs}`);
+}
+function brokenLimit(block, config) {
+	const { batch } = config;
+	const { kind, bodyBytes } = block.header;
+	if (bodyBytes !== block.bytes.length - 206) return fault("BODY_BYTES", `bodyBytes ${bodyBytes} is not the size of the body`);
+	if (kind === "config") return null;
+	if (block.body.count > batch.maxTransactions || block.body.count > 5e3) return fault("LIMITS", `${block.body.count} transactions, at most ${batch.maxTransactions}`);
+	if (bodyBytes > bodyBytesMax(batch)) return fault("LIMITS", `${bodyBytes} bytes of body, at most ${bodyBytesMax(batch)}`);
+	return null;
+}
+function brokenContent(block, expected) {
+	if (!equalBytes(block.header.transactionsRoot, rootOf(expected.crypto, block))) return fault("ROOT", "the transactions do not hash to transactionsRoot");
+	if (block.header.kind === "config") return brokenConfig(block, expected);
+	return brokenIds(block) ?? brokenWrite(block, expected);
+}
+function brokenIds({ body }) {
+	const twice = duplicateId(body);
+	if (twice !== null) return fault("DUPLICATE_ID", `id ${twice} occurs in the block twice`);
+	return hasReservedId(body) ? fault("RESERVED_ID", "a config- id in a data block") : null;
+}
+function brokenWrite({ body }, expected) {
+	const { crypto, state } = expected;
+	const isAuthentic = expected.isAuthentic ?? ((bytes, start, end) => authorsOf(crypto).isSigned(readTransaction(bytes, start, end), state.channelId));
+	for (let i = 0; i < body.count; i++) {
+		const [start, end] = [body.starts[i], body.ends[i]];
+		const broken = brokenWriteRule(state.config.config, body.bytes, start, end, isAuthentic);
+		if (broken !== null) return fault(broken.fault, broken.message);
+	}
+	return null;
+}
+function brokenConfig(block, expected) {
+	const { crypto, state } = expected;
+	const { channelId, config: inForce } = state;
+	const next = documentOf(block);
+	if (next instanceof LedgerError) return fault("CONFIG_SHAPE", next.message);
+	const { proposer } = block.header;
+	const hasVote = proposersOf(inForce.config).some(({ id }) => id === proposer);
+	const isOwnRecovery = next.recovered && votersOf$1(next.config)[0]?.name === nodeNameOf(inForce.config, proposer);
+	if (!hasVote && !isOwnRecovery) return fault("PROPOSER", `node ${proposer} has no vote: it may only go on alone`);
+	if (next.recovered) return brokenRecovery(next, expected);
+	if (next.isFirstVersion && !inForce.isFirstVersion) return fault("CONFIG_CHANGE", "a configuration of version 1 follows only one of version 1");
+	const refusal = next.isFirstVersion ? checkFirstSuccession(inForce.config, next.config) : checkSuccession(inForce.config, next.config);
+	if (refusal !== null) return fault("CONFIG_CHANGE", refusal.message);
+	if (next.isFirstVersion) return null;
+	const unapproved = checkApprovals(crypto, channelId, inForce, next);
+	return unapproved === null ? null : fault("CONFIG_APPROVAL", unapproved.message);
+}
+function brokenRecovery({ config, approvals }, { crypto, state: { channelId, hash: previousHash, config: inForce } }) {
+	const refusal = checkRecovery(inForce.config, config);
+	if (refusal !== null) return fault("CONFIG_CHANGE", refusal.message);
+	const place = {
+		channelId,
+		previousHash,
+		orderer: votersOf$1(config)[0].name
+	};
+	const unapproved = checkRecoveryApprovals(crypto, inForce.config, place, approvals);
+	return unapproved === null ? null : fault("CONFIG_APPROVAL", unapproved.message);
+}
+function fault(reason, message) {
+	return {
+		ok: false,
+		reason,
+		message
+	};
+}
+// packages/ledger/dist/chain.js
+function startChain(crypto, genesis) {
+	const config = checkGenesis(crypto, genesis);
+	if (config instanceof LedgerError) return config;
+	return resumeChain(genesis.hash, genesis, configAfter(null, genesis, config));
+}
+function resumeChain(channelId, { header: { number, timestampMs, term }, hash }, config) {
+	return {
+		channelId,
+		number,
+		hash,
+		timestampMs,
+		term,
+		config
+	};
+}
+function expectationsOf(crypto, state, entryTerm) {
+	const { config } = state.config;
+	const proposerOf = (proposer, kind) => {
+		const node = (kind === "config" ? config.nodes : proposersOf(config)).find(({ id }) => id === proposer);
+		return node && verifierOf(crypto, node.key);
+	};
+	return {
+		crypto,
+		state,
+		verifierOf: proposerOf,
+		entryTerm
+	};
+}
+function advanceChain(crypto, state, block) {
+	const verdict = verifyBlock(block, expectationsOf(crypto, state));
+	if (verdict.ok) return {
+		ok: true,
+		state: stepOver(state, block)
+	};
+	return refuse$1(parseBlockNumber(state.number + 1), verdict.reason, verdict.message);
+}
+function stepOver(state, block) {
+	const { header, hash } = block;
+	if (header.kind === "config") {
+		const config = configAfter(state.config, block, orThrow(configOf$1(block)));
+		return resumeChain(state.channelId, block, config);
+	}
+	const { number, timestampMs, term } = header;
+	return {
+		...state,
+		number,
+		hash,
+		timestampMs,
+		term
+	};
+}
+function configAfter(before, block, held) {
+	const { number } = block.header;
+	const settledBy = before !== null && sameSettings(before.config, held) ? before.settledBy : block.hash;
+	const isFirstVersion = (before?.isFirstVersion ?? true) && orThrow(documentOf(block)).isFirstVersion;
+	if (!isFirstVersion) return {
+		number,
+		config: held,
+		settledBy
+	};
+	return {
+		number,
+		config: before === null ? held : withOutgoingNodes(before.config, held),
+		settledBy,
+		isFirstVersion
+	};
+}
+function* walkConfigs({ crypto, begin, known }, number, given) {
+	const path = [];
+	let at = number;
+	let state = known(at);
+	let isConfig = given === void 0;
+	while (state === void 0) {
+		const block = path.length === 0 && given ? given : yield at;
+		const { kind, configNumber } = block.header;
+		if (kind === "config" ? !("body" in block) : isConfig) return refuse$1(at, "CONFIG_NUMBER", "it is not a config block");
+		if (kind === "data" && configNumber >= at) return refuse$1(at, "CONFIG_NUMBER", `its configuration, ${configNumber}, is not before it`);
+		if (at === GENESIS_NUMBER) state = begin(block);
+		else {
+			path.push(block);
+			isConfig = kind === "data";
+			at = isConfig ? configNumber : parseBlockNumber(at - 1);
+			state = known(at);
+		}
+	}
+	const states = [state];
+	for (const block of path.toReversed()) {
+		const isWhole = block.header.kind === "config" && "body" in block;
+		const next = isWhole ? advanceChain(crypto, state, block) : stepOverHeader(state, block);
+		if (!next.ok) return next;
+		state = next.state;
+		if (isWhole) states.push(state);
+	}
+	return {
+		ok: true,
+		states
+	};
+}
+function stepOverHeader(state, { header, hash }) {
+	const { number, channelId, timestampMs, term } = header;
+	if (!equalBytes(channelId, state.channelId)) return refuse$1(number, "CHANNEL_ID", "the block belongs to another channel");
+	const broken = brokenOrder(header, state);
+	if (broken !== null) return refuse$1(number, broken.reason, broken.message);
+	return {
+		ok: true,
+		state: {
+			...state,
+			number,
+			hash,
+			timestampMs,
+			term
+		}
+	};
+}
+const refuse$1 = (number, reason, message) => ({
+	ok: false,
+	number,
+	reason,
+	message
+});
+// packages/ledger/dist/json.js
+function jsonOfHeader({ header, hash, signature }, naming) {
+	return {
+		channel: naming.channel,
+		channelId: toHex(naming.channelId),
+		number: header.number,
+		kind: header.kind,
+		hash: toHex(hash),
+		previousHash: toHex(header.previousHash),
+		transactionsRoot: toHex(header.transactionsRoot),
+		transactionCount: header.transactionCount,
+		bodyBytes: header.bodyBytes,
+		timestamp: new Date(header.timestampMs).toISOString(),
+		timestampMs: header.timestampMs,
+		term: header.term,
+		proposer: naming.nameOf(header.proposer),
+		proposerId: header.proposer,
+		configNumber: header.configNumber,
+		signature: toHex(signature)
+	};
+}
+function jsonOfBlock(block, naming) {
+	const transactions = Array.from({ length: block.body.count }, (_, i) => jsonOfTransaction(transactionAt(block.body, i)));
+	return {
+		...jsonOfHeader(block, naming),
+		transactions
+	};
+}
+function jsonOfTransaction(transaction) {
+	const { id, payload, author, signature } = transaction;
+	const json = {
+		id,
+		payload: toBase64(payload)
+	};
+	if (author === void 0 || signature === void 0) return json;
+	return {
+		...json,
+		author: encodeKey(author),
+		signature: toHex(signature)
+	};
+}
+// packages/ledger/dist/uuid.js
+const TIME_MS_MAX = 2 ** 48 - 1;
+const RANDOM_BYTES$1 = 10;
+const DIGITS = utf8("0123456789abcdef");
+const text$1 = utf8("00000000-0000-7000-8000-000000000000");
+let writtenMs = 0;
+function txIdUuidV7(nowMs, randomBytes, start = 0) {
+	if (start < 0 || start + RANDOM_BYTES$1 > randomBytes.length) throw new LedgerError("BAD_TX_ID", `a UUIDv7 takes ${RANDOM_BYTES$1} random bytes`);
+	if (nowMs !== writtenMs) writeTime(nowMs);
+	writeHex(14, 112 | randomBytes[start] & 15);
+	writeHex(16, randomBytes[start + 1]);
+	writeHex(19, 128 | randomBytes[start + 2] & 63);
+	writeHex(21, randomBytes[start + 3]);
+	for (let i = 4; i < RANDOM_BYTES$1; i++) writeHex(16 + 2 * i, randomBytes[start + i]);
+	return readAscii(text$1, 0, text$1.length);
+}
+function writeTime(nowMs) {
+	if (!Number.isInteger(nowMs) || nowMs < 0 || nowMs > TIME_MS_MAX) throw new LedgerError("BAD_TIME", "a UUIDv7 takes whole milliseconds of 48 bits");
+	const digits = utf8(nowMs.toString(16).padStart(12, "0"));
+	text$1.set(digits.subarray(0, 8), 0);
+	text$1.set(digits.subarray(8), 9);
+	writtenMs = nowMs;
+}
+function writeHex(offset, byte) {
+	text$1[offset] = DIGITS[byte >>> 4];
+	text$1[offset + 1] = DIGITS[byte & 15];
+}
+// packages/transport/dist/protocol/subjects.js
+const isSubjectPrefix = (prefix) => /^[A-Za-z0-9_-]{1,64}$/.test(prefix);
+const defaultSubjectPrefix = "cairn";
+const MEMBERS = "members";
+const headerNames = {
+	transactionId: "Nats-Msg-Id",
+	channelId: "Cairn-Channel-Id",
+	timeoutMs: "Cairn-Timeout-Ms",
+	waitMs: "Cairn-Wait-Ms",
+	sentWithinMs: "Cairn-Sent-Within-Ms",
+	author: "Cairn-Author",
+	signature: "Cairn-Signature",
+	accept: "Accept",
+	contentType: "Content-Type",
+	block: "Cairn-Block",
+	sequence: "Cairn-Sequence",
+	status: "Status",
+	errorCode: "Nats-Service-Error-Code",
+	error: "Nats-Service-Error",
+	refusal: "Cairn-Refusal",
+	timeMs: "Cairn-Time-Ms",
+	drained: "Cairn-Drained",
+	leaderForMs: "Cairn-Leader-For-Ms",
+	logHeight: "Cairn-Log-Height",
+	diskRoomBytes: "Cairn-Disk-Room-Bytes",
+	diskBytesPerDay: "Cairn-Disk-Bytes-Per-Day",
+	damagedOn: "Cairn-Damaged-On",
+	traceparent: "traceparent",
+	tracestate: "tracestate"
+};
+const contentTypes = {
+	bytes: "application/octet-stream",
+	json: "application/json",
+	ranges: "application/vnd.cairn.ranges+json"
+};
+function subjectsOf(prefix = defaultSubjectPrefix, user = null) {
+	const toAny = user === null ? "" : `.any.${user}`;
+	const from = user === null ? "" : `.${user}`;
+	const request = (verb) => (channel) => `${prefix}.${channel}.${verb}${toAny}`;
+	const requestTo = (verb) => (channel, orderer) => `${prefix}.${channel}.${verb}.${orderer}${from}`;
+	return {
+		prefix,
+		user,
+		submit: request("submit"),
+		submitTo: requestTo("submit"),
+		batch: request("batch"),
+		batchTo: requestTo("batch"),
+		fetch: request("fetch"),
+		fetchFrom: requestTo("fetch"),
+		deliver: request("deliver"),
+		transaction: request("transaction"),
+		info: request("info"),
+		infoFrom: requestTo("info"),
+		events: (channel) => `${prefix}.${channel}.events`,
+		state: (channel, orderer) => `${prefix}.${channel}.state.${orderer}`,
+		watch: (channel) => `${prefix}.${channel}.watch`,
+		configure: (channel) => `${prefix}.${channel}.configure`,
+		raft: ({ channel, to, from }) => `${prefix}.${channel}.raft.${to}.${from}`,
+		raftToMembers: (channel, from) => `${prefix}.${channel}.raft.${MEMBERS}.${from}`,
+		raftForMembers: (channel) => `${prefix}.${channel}.raft.${MEMBERS}.*`,
+		raftFor: (channel, to) => `${prefix}.${channel}.raft.${to}.*`,
+		heartbeat: ({ to, from }) => `${prefix}.heartbeat.${to}.${from}`,
+		heartbeatFor: (to) => `${prefix}.heartbeat.${to}.*`,
+		admin: (orderer, verb) => `${prefix}.admin.${orderer}.${verb}`,
+		parseRaft: remembered((subject) => parseRaft(prefix, subject)),
+		parseHeartbeat: remembered((subject) => parseHeartbeat(prefix, subject))
+	};
+}
+const REMEMBERED_MAX = 1e4;
+function remembered(parse) {
+	const known = new Map();
+	return (subject) => {
+		const before = known.get(subject);
+		if (before !== void 0) return before;
+		const address = parse(subject);
+		if (address === null) return null;
+		if (known.size >= REMEMBERED_MAX) known.clear();
+		known.set(subject, address);
+		return address;
+	};
+}
+function parseRaft(prefix, subject) {
+	const [first, channel, verb, to, from, ...rest] = subject.split(".");
+	if (first !== prefix || verb !== "raft" || rest.length > 0) return null;
+	if (!isNameToken(channel) || !isNameToken(from)) return null;
+	return to === "members" || isNameToken(to) ? {
+		channel,
+		to,
+		from
+	} : null;
+}
+function parseHeartbeat(prefix, subject) {
+	const [first, verb, to, from, ...rest] = subject.split(".");
+	if (first !== prefix || verb !== "heartbeat" || rest.length > 0) return null;
+	if (!isNameToken(to) || !isNameToken(from)) return null;
+	return {
+		to,
+		from
+	};
+}
+function isNameToken(token) {
+	return token !== void 0 && isName(token);
+}
+const HEADER_BLOCK_BYTES_MAX = 4096;
+const replyPattern = /^(?:_INBOX|_R_)(?:\.[!-)+,\-/-=?-~]+)+$/;
+function isReplySubject(subject) {
+	return subject.length <= 256 && replyPattern.test(subject);
+}
+function assertSubject(subject) {
+	if (subject === "" || /\s/.test(subject)) throw new RangeError(`${JSON.stringify(subject)} is not a NATS subject`);
+}
+var ArrivalGate = class {
+	#ports;
+	constructor(ports) {
+		this.#ports = ports;
+	}
+	receive(message, handle) {
+		const { reply, headerBytes } = message;
+		if (reply !== null && !isReplySubject(reply)) this.drop("badReply");
+		else if (headerBytes > 4096) this.#refuseHeaders(reply, headerBytes);
+		else this.run(handle, message);
+	}
+	#refuseHeaders(reply, headerBytes) {
+		this.drop("longHeaders");
+		if (reply === null) return;
+		const { payload, headers } = refusalMessage("BAD_HEADER", `${`The headers have ${headerBytes} bytes`}; at most ${HEADER_BLOCK_BYTES_MAX} are allowed.`);
+		this.#ports.publish(reply, payload, { headers });
+	}
+	drop(reason) {
+		this.#ports.onDropped?.(reason);
+	}
+	run(handle, value) {
+		try {
+			handle(value);
+		} catch (error) {
+			this.fail(error);
+		}
+	}
+	fail(error) {
+		this.drop("handlerFailed");
+		this.#ports.onFailure(error);
+	}
+};
+function refusalMessage(code, message) {
+	const answer = refusal(code, { message });
+	return {
+		status: answer.status,
+		payload: new TextEncoder().encode(JSON.stringify(answer)),
+		headers: {
+			[headerNames.errorCode]: String(answer.status),
+			[headerNames.error]: answer.error.message
+		}
+	};
+}
+// packages/transport/dist/bus/headers.js
+const namePattern = /^[!-9;-~]+$/;
+const lineEnd$1 = "\r\n";
+function headerBytesOf(headers) {
+	if (headers === void 0) return 0;
+	let bytes = 0;
+	for (const name of Object.keys(headers)) {
+		const value = headers[name];
+		if (!namePattern.test(name) || /[\r\n]/.test(value)) throw new RangeError(`${JSON.stringify(name)} cannot be sent as a header`);
+		bytes += name.length + 2 + Buffer$1.byteLength(value) + 2;
+	}
+	return bytes === 0 ? 0 : bytes + 8 + 4;
+}
+var ReceivedMessage = class {
+	subject;
+	payload;
+	reply;
+	#headerBlock;
+	#text = null;
+	constructor({ subject, payload, reply }, headerBlock) {
+		this.subject = subject;
+		this.payload = payload;
+		this.reply = reply;
+		this.#headerBlock = headerBlock;
+	}
+	get headerBytes() {
+		return this.#headerBlock?.length ?? 0;
+	}
+	header(name) {
+		if (this.#headerBlock === null) return void 0;
+		const { buffer, byteOffset, length } = this.#headerBlock;
+		this.#text ??= Buffer$1.from(buffer, byteOffset, length).toString("latin1");
+		const value = valueIn(this.#text, name);
+		return value === void 0 && name === headerNames.status ? statusIn(this.#text) : value;
+	}
+};
+function valueIn(text, name) {
+	const lineStart = `${lineEnd$1}${name}:`;
+	const found = text.indexOf(lineStart);
+	if (found < 0) return void 0;
+	const start = found + lineStart.length;
+	const end = text.indexOf(lineEnd$1, start);
+	const value = text.slice(start, end < 0 ? void 0 : end);
+	return (isAscii(value) ? value : Buffer$1.from(value, "latin1").toString("utf8")).trim();
+}
+function statusIn(text) {
+	return /^NATS\/1\.0 +([1-9][0-9]{2})(?![0-9])/.exec(text)?.[1];
+}
+function isAscii(text) {
+	for (let at = 0; at < text.length; at++) if (text.charCodeAt(at) > 127) return false;
+	return true;
+}
+// packages/transport/dist/protocol/reply-checks.js
+function isAbout({ channel, channelId, id }, asked) {
+	return (channel === void 0 || channel === asked.channel) && (channelId === void 0 || asked.channelId === null || channelId === asked.channelId) && (id === void 0 || asked.id === void 0 || id === asked.id);
+}
+function parseJson(text) {
+	try {
+		return JSON.parse(text);
+	} catch {
+		return;
+	}
+}
+function jsonIn({ payload }) {
+	return parseJson(utf8Decode(payload) ?? "");
+}
+function isReceipt$1(value) {
+	if (typeof value !== "object" || value === null) return false;
+	const { status, id, block, index, blockHash, channel, channelId } = value;
+	return status === 200 && typeof id === "string" && isCount(block) && isCount(index) && typeof blockHash === "string" && typeof channel === "string" && typeof channelId === "string";
+}
+function isRefusal(value) {
+	if (typeof value !== "object" || value === null) return false;
+	const { status, error } = value;
+	return isCount(status) && status >= 400 && status < 600 && typeof error === "object" && error !== null && typeof error.code === "string" && typeof error.message === "string" && typeof error.retryable === "boolean";
+}
+function refusalIn(message) {
+	const code = message.header(headerNames.errorCode);
+	if (code === void 0) return null;
+	const value = jsonIn(message);
+	if (isRefusal(value)) return value;
+	return refusal("BAD_REPLY", { message: `The reply is not from a Cairn orderer: status ${code}, ${message.header(headerNames.error) ?? "no reason given"}.` });
+}
+function isCount(value) {
+	return Number.isSafeInteger(value) && value >= 0;
+}
+// packages/transport/dist/bus/publish-acknowledgements.js
+const BYTES_MAX = 1024;
+const beginnings = ["{\"stream\":", "{\"error\":{"];
+function isPublishAcknowledgement({ payload }) {
+	if (payload.length > BYTES_MAX) return false;
+	const beginning = String.fromCharCode(...payload.subarray(0, 10));
+	if (!beginnings.includes(beginning)) return false;
+	const value = parseJson(new TextDecoder().decode(payload));
+	const { stream, seq, status } = Object(value);
+	return typeof stream === "string" && Number.isInteger(seq) && status === void 0;
+}
+// packages/transport/dist/bus/request-mux.js
+var RequestMux = class {
+	#core;
+	#pending = new Map();
+	#inbox = null;
+	constructor(core) {
+		this.#core = core;
+	}
+	request(subject, payload, { timeoutMs, headers }, done) {
+		this.#inbox ??= this.#openInbox();
+		const token = this.#core.createToken();
+		const timer = this.#core.setTimer(timeoutMs, () => this.#settle(token, { kind: "timeout" }));
+		this.#pending.set(token, {
+			subject,
+			done,
+			timer
+		});
+		const cancel = () => {
+			if (this.#pending.delete(token)) timer.cancel();
+		};
+		try {
+			const reply = `${this.#inbox}.${token}`;
+			if (!this.#core.publish(subject, payload, headers ? {
+				reply,
+				headers
+			} : { reply })) this.#core.defer(() => this.#settle(token, { kind: "disconnected" }));
+		} catch (error) {
+			cancel();
+			throw error;
+		}
+		return { cancel };
+	}
+	disconnected() {
+		for (const token of [...this.#pending.keys()]) this.#settle(token, { kind: "disconnected" });
+	}
+	notAllowed(subject) {
+		const { payload, headers } = refusalMessage("NOT_ALLOWED", `NATS does not allow this user to publish to ${subject}.`);
+		for (const [token, request] of [...this.#pending]) {
+			if (request.subject !== subject) continue;
+			const header = (name) => headers[name];
+			const message = {
+				subject: `${this.#inbox}.${token}`,
+				payload,
+				reply: null,
+				header
+			};
+			this.#settle(token, {
+				kind: "reply",
+				message
+			});
+		}
+	}
+	#openInbox() {
+		const inbox = this.#core.createInbox();
+		this.#core.subscribe(`${inbox}.*`, (message) => {
+			if (isPublishAcknowledgement(message)) return;
+			const token = message.subject.slice(inbox.length + 1);
+			if (this.#pending.has(token)) this.#settle(token, outcomeOf(message));
+			else this.#core.gate.drop("unexpectedReply");
+		});
+		return inbox;
+	}
+	#settle(token, outcome) {
+		const request = this.#pending.get(token);
+		if (request === void 0) return;
+		this.#pending.delete(token);
+		request.timer.cancel();
+		this.#core.gate.run(request.done, outcome);
+	}
+};
+function outcomeOf(message) {
+	return message.payload.length === 0 && message.header(headerNames.status) === "503" ? { kind: "noResponders" } : {
+		kind: "reply",
+		message
+	};
+}
+// packages/transport/dist/bus/services.js
+const serviceName = "cairn";
+const DISCOVERY_PER_SECOND_MAX = 500;
+const verbs = [
+	"PING",
+	"INFO",
+	"STATS"
+];
+const ERROR_LENGTH_MAX = 512;
+function startService(core, id, { version, metadata, description, endpoints }) {
+	const started = new Date(core.nowMs()).toISOString();
+	const running = endpoints.map((endpoint) => ({
+		endpoint,
+		statistics: {
+			num_requests: 0,
+			num_errors: 0,
+			last_error: "",
+			processing_time: 0
+		}
+	}));
+	const describe = (verb) => ({
+		type: `io.nats.micro.v1.${verb.toLowerCase()}_response`,
+		name: serviceName,
+		id,
+		version,
+		metadata,
+		...verb === "INFO" && {
+			description,
+			endpoints: running.map(infoOf)
+		},
+		...verb === "STATS" && {
+			started,
+			endpoints: running.map(statisticsOf)
+		}
+	});
+	const subscriptions = [...verbs.flatMap((verb) => subscribeVerb(core, id, verb, describe)), ...running.map((each) => subscribeEndpoint(core, each))];
+	return { close() {
+		for (const subscription of subscriptions) subscription.drain();
+	} };
+}
+function infoOf({ endpoint: { name, subject, metadata } }) {
+	return {
+		name,
+		subject,
+		queue_group: "q",
+		...metadata !== void 0 && { metadata }
+	};
+}
+function statisticsOf({ endpoint: { name, subject }, statistics }) {
+	const { num_requests: requests, processing_time: time } = statistics;
+	const average = requests === 0 ? 0 : Math.round(time / requests);
+	return {
+		name,
+		subject,
+		queue_group: "q",
+		...statistics,
+		average_processing_time: average
+	};
+}
+function subscribeVerb(core, id, verb, describe) {
+	let secondOfLast = 0;
+	let answers = 0;
+	const answersTo = new Map();
+	const mayAnswer = (asker) => {
+		const second = Math.floor(core.nowMs() / 1e3);
+		if (second !== secondOfLast) {
+			answers = 0;
+			answersTo.clear();
+		}
+		secondOfLast = second;
+		const own = (answersTo.get(asker) ?? 0) + 1;
+		const askers = answersTo.size + (own === 1 ? 1 : 0);
+		if (answers >= DISCOVERY_PER_SECOND_MAX && own > DISCOVERY_PER_SECOND_MAX / askers) return false;
+		answers += 1;
+		answersTo.set(asker, own);
+		return true;
+	};
+	const answer = (message) => {
+		if (message.reply === null || !mayAnswer(askerOf(message.reply))) return;
+		core.publish(message.reply, new TextEncoder().encode(JSON.stringify(describe(verb))));
+	};
+	const subject = `$SRV.${verb}`;
+	return [
+		subject,
+		`${subject}.${serviceName}`,
+		`${subject}.${serviceName}.${id}`
+	].map((name) => core.subscribe(name, answer));
+}
+const askerOf = (reply) => reply.split(".", 2).join(".");
+function subscribeEndpoint(core, running) {
+	const { endpoint, statistics } = running;
+	const bytesMax = endpoint.payloadBytesMax ?? 1024;
+	const accept = (message) => {
+		statistics.num_requests += 1;
+		const request = new Request(core, statistics, message);
+		const { length } = message.payload;
+		if (length > bytesMax) {
+			core.gate.drop("longRequest");
+			refuse(request, "MALFORMED_REQUEST", `The request has ${length} bytes; ${endpoint.name} takes at most ${bytesMax}.`);
+		} else handle(core, endpoint, request);
+	};
+	return core.subscribe(endpoint.subject, accept, { queue: "q" });
+}
+function handle(core, endpoint, request) {
+	try {
+		endpoint.handle(request);
+	} catch (error) {
+		core.gate.fail(error);
+		refuse(request, "INTERNAL", "Internal error: this request cannot be answered. This is a bug.");
+	}
+}
+function refuse(request, code, message) {
+	const { status, payload } = refusalMessage(code, message);
+	request.respondError(status, message, payload);
+}
+var Request = class {
+	reply;
+	#core;
+	#statistics;
+	#startedMs;
+	#message;
+	constructor(core, statistics, message) {
+		this.reply = message.reply;
+		this.#core = core;
+		this.#statistics = statistics;
+		this.#message = message;
+		this.#startedMs = core.nowMs();
+	}
+	get #received() {
+		if (this.#message === null) throw new Error("a released request is read no more");
+		return this.#message;
+	}
+	get subject() {
+		return this.#received.subject;
+	}
+	get payload() {
+		return this.#received.payload;
+	}
+	header(name) {
+		return this.#received.header(name);
+	}
+	release() {
+		this.#message = null;
+	}
+	respond(payload, headers) {
+		if (payload.length + headerBytesOf(headers) > this.#core.payloadBytesMax) return false;
+		const tookMs = this.#core.nowMs() - this.#startedMs;
+		this.#statistics.processing_time += Math.round(tookMs * 1e6);
+		if (this.reply !== null) this.#core.publish(this.reply, payload, headers === void 0 ? {} : { headers });
+		return true;
+	}
+	respondError(status, text, payload, headers) {
+		const oneLine = text.slice(0, ERROR_LENGTH_MAX).replaceAll(/[\r\n]+/g, " ");
+		this.#statistics.num_errors += 1;
+		this.#statistics.last_error = oneLine;
+		this.respond(payload, {
+			...headers,
+			[headerNames.errorCode]: String(status),
+			[headerNames.error]: oneLine
+		});
+	}
+};
+// packages/transport/dist/files/text.js
+var TextError = class extends Error {
+	name = "TextError";
+	code = "TEXT_INVALID";
+	exitCode = 2;
+};
+const LINE_FEED = 10;
+const DOS_END = "";
+function decodeText(bytes, source) {
+	const marked = encodingOf(bytes, source);
+	const content = viewFrom(bytes, marked.markBytes);
+	if (marked.encoding === "utf-8") requireUtf8(content, source, 1);
+	const text = marked.encoding === "utf-8" ? content.toString("utf8") : wellFormed(fromUtf16(content, marked.encoding), source, 1);
+	const nul = text.indexOf("\0");
+	if (nul < 0) return (text.endsWith(DOS_END) ? text.slice(0, -1) : text).replace(/\r\n?/g, "\n");
+	const line = text.slice(0, nul).split("\n").length;
+	throw new TextError(`${source} is not text: line ${line} contains a zero byte.`);
+}
+const readTextFile = (path) => decodeText(readFileSync(path), path);
+const INVISIBLE = String.raw`[\s\u0000-\u001f\u00ad\u180e\u200b-\u200f\u202a-\u202e\u2060-\u2064\ufeff]`;
+const atEnds = new RegExp(`^${INVISIBLE}+|${INVISIBLE}+$`, "g");
+const anywhere = new RegExp(INVISIBLE, "g");
+const trimmed = (text) => text.replace(atEnds, "");
+const withoutSpaces = (text) => text.replace(anywhere, "");
+function variableIn(environment, name) {
+	const value = trimmed(environment[name] ?? "");
+	return value === "" ? void 0 : value;
+}
+function wholeUnits(bytes, encoding) {
+	const even = bytes.length - bytes.length % 2;
+	return ((even === 0 ? 0 : bytes[encoding === "utf-16le" ? even - 1 : even - 2]) & 252) === 216 ? even - 2 : even;
+}
+function fromUtf16(bytes, encoding) {
+	const even = bytes.subarray(0, bytes.length - bytes.length % 2);
+	return (encoding === "utf-16le" ? even : Buffer.from(even).swap16()).toString("utf16le") + (even.length < bytes.length ? "\ud800" : "");
+}
+function wellFormed(text, source, firstLine) {
+	const lone = /[\ud800-\udbff](?![\udc00-\udfff])|(?<![\ud800-\udbff])[\udc00-\udfff]/.exec(text);
+	if (lone === null) return text;
+	throw cutOff(source, firstLine + text.slice(0, lone.index).split("\n").length - 1);
+}
+const cutOff = (source, line) => new TextError(`${source} is damaged UTF-16 text: line ${line} contains half a character.`);
+const viewFrom = ({ buffer, byteOffset, length }, start) => Buffer.from(buffer, byteOffset + start, length - start);
+const foreignContents = [
+	["PK", "a ZIP archive, or a document such as .xlsx"],
+	["", "gzip data"],
+	["BZh91AY&SY", "bzip2 data"],
+	["ý7zXZ\0", "xz data"],
+	["(µ/ý", "Zstandard data"],
+	["7z¼¯'", "a 7-Zip archive"],
+	["ÐÏà¡±á", "a document such as .xls or .doc"],
+	["{\\rtf1", "a document with formatting (RTF)"],
+	["%PDF-", "a PDF document"],
+	["bplist0", "a binary property list"],
+	["ÿþ\0\0", "text in UTF-32"],
+	["\0\0þÿ", "text in UTF-32"]
+];
+function encodingOf(bytes, source) {
+	const head = String.fromCharCode(...bytes.subarray(0, 10));
+	const foreign = foreignContents.find(([begins]) => head.startsWith(begins))?.[1];
+	if (foreign !== void 0) throw new TextError(`${source} is not text but ${foreign}: save it as plain text in UTF-8.`);
+	const [first, second, third] = bytes;
+	if (first === 239 && second === 187 && third === 191) return {
+		encoding: "utf-8",
+		markBytes: 3
+	};
+	if (first === 255 && second === 254) return {
+		encoding: "utf-16le",
+		markBytes: 2
+	};
+	if (first === 254 && second === 255) return {
+		encoding: "utf-16be",
+		markBytes: 2
+	};
+	return {
+		encoding: unmarkedUtf16(bytes) ?? "utf-8",
+		markBytes: 0
+	};
+}
+const SAMPLE_BYTES = 4096;
+const impossible = /(?![\t\n\f\r])[\p{Cc}\p{Cn}\p{Co}\p{Cs}]/u;
+function unmarkedUtf16(bytes) {
+	const sample = viewFrom(bytes, 0).subarray(0, SAMPLE_BYTES);
+	if (!sample.includes(0)) return null;
+	const isMaybeUtf8 = isUtf8(withoutCutCharacter(sample));
+	for (const encoding of ["utf-16le", "utf-16be"]) {
+		const text = fromUtf16(sample.subarray(0, wholeUnits(sample, encoding)), encoding);
+		const ascii = text.replace(/[^\0-\u007f]+/g, "").length;
+		if (ascii > 1 && !impossible.test(text) && (!isMaybeUtf8 || ascii > text.length / 2)) return encoding;
+	}
+	return null;
+}
+function withoutCutCharacter(bytes) {
+	for (let count = 1; count < 4 && count <= bytes.length; count++) {
+		const byte = bytes[bytes.length - count];
+		if ((byte & 192) === 128) continue;
+		return (byte >= 240 ? 4 : byte >= 224 ? 3 : byte >= 192 ? 2 : 1) > count ? bytes.subarray(0, -count) : bytes;
+	}
+	return bytes;
+}
+function requireUtf8(bytes, source, firstLine) {
+	if (isUtf8(bytes)) return;
+	let line = firstLine;
+	let start = 0;
+	for (let end = 0;; start = end + 1, line++) {
+		end = bytes.indexOf(LINE_FEED, start);
+		if (end < 0) end = bytes.length;
+		if (!isUtf8(bytes.subarray(start, end))) break;
+	}
+	const at = firstInvalid(bytes, start);
+	const value = bytes[at].toString(16).toUpperCase().padStart(2, "0");
+	const where = `line ${line}, byte ${at - start + 1} (0x${value})`;
+	if (bytes.length - at < 4 && isBeginningOfCharacter(bytes.subarray(at))) throw new TextError(`${source} ends in the middle of a character: ${where}. It was cut off.`);
+	throw new TextError(`${source} is not UTF-8 text: ${where}. Save it as UTF-8.`);
+}
+function characterBytes(first) {
+	if (first < 128) return 1;
+	if (first < 194 || first > 244) return 0;
+	return first < 224 ? 2 : first < 240 ? 3 : 4;
+}
+function firstInvalid(bytes, start) {
+	for (let at = start;;) {
+		const length = characterBytes(bytes[at]);
+		if (length === 0 || !isUtf8(bytes.subarray(at, at + length))) return at;
+		at += length;
+	}
+}
+const isBeginningOfCharacter = (bytes) => characterBytes(bytes[0]) > bytes.length && bytes.subarray(1).every((byte) => byte >> 6 === 2);
+// packages/transport/dist/files/key-files.js
+function seedIn(text) {
+	const seeds = text.split("\n").map(withoutSpaces).filter((line) => /^SU[A-Z2-7]{56}$/.test(line));
+	return new Set(seeds).size === 1 ? seeds[0] : null;
+}
+const credsIn = (text) => text.split(/[\r\n]+/).map(trimmed).filter((line) => line !== "").map((line) => `${line}\n`).join("");
+const SEED_LIKE = /^S[A-Z][A-Z2-7]{30,}$/;
+const shownPath = (path) => SEED_LIKE.test(path.trim()) ? "the file (a seed was given instead of its path)" : path;
+// packages/transport/dist/files/secret-file.js
+function isExposed({ mode, uid }) {
+	const isOwn = uid === process.getuid?.();
+	return process.platform !== "win32" && (mode & (isOwn ? 63 : 23)) !== 0;
+}
+function exposureOf(path, stats = statSync(path)) {
+	if (!isExposed(stats)) return null;
+	return `The key file ${path} can be read by other users (mode ${(stats.mode & 511).toString(8)}); run: chmod 600 ${path}`;
+}
+const wasReplaced = (path) => statSync(path, { throwIfNoEntry: false })?.nlink === 0;
+// packages/transport/dist/pieces.js
+function bytesIn$1(payload) {
+	if (payload instanceof Uint8Array) return payload.length;
+	return payload.reduce((bytes, piece) => bytes + piece.length, 0);
+}
+function whole(payload) {
+	if (payload instanceof Uint8Array) return payload;
+	return payload.length === 1 ? payload[0] : Buffer.concat(payload);
+}
+// packages/transport/dist/node/newer-node.js
+const { hash } = crypto;
+const { crc32 } = zlib;
+// packages/transport/dist/nats/tls.js
+function tlsOptionsOf(servers, tls = {}) {
+	const { caFile, certFile, keyFile, handshakeFirst = false } = tls;
+	if (!(handshakeFirst || servers.some((server) => /^\s*tls:/i.test(server))) && caFile === void 0 && certFile === void 0 && keyFile === void 0) return null;
+	checkFiles(tls);
+	return {
+		...caFile !== void 0 && { caFile },
+		...certFile !== void 0 && { certFile },
+		...keyFile !== void 0 && { keyFile },
+		...handshakeFirst && { handshakeFirst },
+		...identityCheck(servers.map(hostOf).filter((host) => isIP(host) !== 0))
+	};
+}
+const hostOf = (server) => server.trim().replace(/^[a-z]+:\/\//i, "").replace(/^.*@/, "").replace(/\/$/, "").replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
+function identityCheck(addresses) {
+	if (addresses.length === 0) return {};
+	return { checkServerIdentity: (host, certificate) => {
+		const errors = (host === "localhost" ? addresses : [host]).map((name) => checkServerIdentity(name, certificate));
+		return errors.includes(void 0) ? void 0 : errors[0];
+	} };
+}
+function checkFiles({ caFile, certFile, keyFile }) {
+	if (certFile === void 0 !== (keyFile === void 0)) throw invalid$1("A client certificate needs both files: certificate and key.");
+	if (caFile !== void 0) read(caFile, "certificate", (pem) => new X509Certificate(pem));
+	if (certFile === void 0 || keyFile === void 0) return;
+	const certificate = read(certFile, "certificate", (pem) => new X509Certificate(pem));
+	const key = read(keyFile, "private key", createPrivateKey);
+	if (!certificate.checkPrivateKey(key)) throw invalid$1(`The key in ${keyFile} does not belong to the certificate in ${certFile}.`);
+}
+function read(path, what, parse) {
+	const pem = readOrThrow(path);
+	try {
+		return parse(pem);
+	} catch {
+		const advice = pem[0] < 128 ? "" : ": save it as plain text without a byte order mark";
+		throw invalid$1(`${path} holds no ${what} in PEM format${advice}.`);
+	}
+}
+function readOrThrow(path) {
+	try {
+		return readFileSync(path);
+	} catch (error) {
+		throw invalid$1(`Cannot read ${shownPath(path)}: ${systemReasonOf(error)}.`);
+	}
+}
+const systemReasonOf = ({ message }) => /^[A-Z]+: ([^,]+)/.exec(message)?.[1] ?? message;
+const invalid$1 = (message) => cairnError("CREDENTIALS_INVALID", { message });
+// packages/transport/dist/nats/expiry.js
+const NEVER = Number.POSITIVE_INFINITY;
+function credentialsExpireMs(credentials) {
+	const token = credentials.kind === "jwt" ? credentials.jwt : credentials.kind === "credsFile" ? /-----BEGIN NATS USER JWT-----\s+([\w.=-]+)/.exec(credentials.credsFile)?.[1] : void 0;
+	const claims = Buffer.from(token?.split(".")[1] ?? "", "base64url").toString("utf8");
+	const seconds = Number(/"exp":\s*(\d+)/.exec(claims)?.[1] ?? 0);
+	return seconds > 0 ? seconds * 1e3 : NEVER;
+}
+function certificateFileExpiresMs(path) {
+	try {
+		const parts = readFileSync(path, "utf8").match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
+		return Math.min(NEVER, ...parts.map((part) => Date.parse(new X509Certificate(part).validTo)));
+	} catch {
+		return NEVER;
+	}
+}
+function whatHasExpired({ credentials, tls }, nowMs) {
+	const login = credentialsExpireMs(credentials);
+	if (login <= nowMs) return `Its credentials expired on ${dayOf(login)}: create new ones.`;
+	const path = tls?.certFile;
+	const certificate = path === void 0 ? NEVER : certificateFileExpiresMs(path);
+	if (certificate > nowMs) return null;
+	const remedy = wasReplaced(path) ? "a new one was put in its place, but only the old file is mounted here: mount its directory" : "renew it";
+	return `The client certificate ${path} expired on ${dayOf(certificate)}: ${remedy}.`;
+}
+const dayOf = (timeMs) => new Date(timeMs).toISOString().slice(0, 10);
+// packages/transport/dist/nats/connect.js
+const connectTimeoutMsDefault = 5e3;
+const retryDelayMs = 150;
+const slowTimeoutMs = 15e3;
+async function dialUntilConnected(options, dial, failureOf) {
+	const startMs = performance.now();
+	const timeoutMs = options.connectTimeoutMs ?? connectTimeoutMsDefault;
+	let lastReported = null;
+	for (;;) {
+		try {
+			return await dial();
+		} catch (error) {
+			const failure = failureOf(error);
+			const patienceMs = failure.kind === "unreachable" && failure.isSlow === true ? Math.max(timeoutMs, slowTimeoutMs) : timeoutMs;
+			const isFinal = failure.kind !== "unreachable" || performance.now() + retryDelayMs > startMs + patienceMs;
+			const final = connectError(options, failure, error);
+			if (options.signal?.aborted || isFinal) throw final;
+			if (failure.kind !== lastReported) options.onError?.(final.message);
+			lastReported = failure.kind;
+		}
+		await setTimeout$1(retryDelayMs, null, { signal: options.signal }).catch(() => {});
+	}
+}
+function connectError(options, failure, cause) {
+	const expired = whatHasExpired({
+		...options,
+		credentials: credentialsOf(options)
+	}, Date.now());
+	const why = expired === null ? "" : ` ${expired}`;
+	const where = options.servers.map(withoutSecrets).join(", ");
+	switch (failure.kind) {
+		case "notAuthenticated": return cairnError("NOT_AUTHENTICATED", { message: `NATS at ${where} refuses ${credentialsOf(options).kind === "none" ? "a client without a login" : "this login"}.${why}` }, cause);
+		case "certificateRefused": return cairnError("NOT_AUTHENTICATED", { message: options.tls?.certFile === void 0 ? `NATS at ${where} requires a client certificate.` : `NATS at ${where} refuses the client certificate ${options.tls.certFile}: ${failure.detail}.${why}` }, cause);
+		case "notTrusted": return cairnError("NATS_NOT_TRUSTED", { message: `${`The TLS connection to NATS at ${where} cannot be verified: ${failure.detail}.`}${failure.isAuthorityUnknown ? ` ${errorRow("NATS_NOT_TRUSTED").whatToDo}` : ""}` }, cause);
+		case "unreachable": return cairnError("NO_NATS", { message: `No NATS server answers at ${where} (${failure.detail}): is nats-server or \`cairn up\` running there?${why}` }, cause);
+	}
+}
+const REFUSAL_CODES = /ALERT_.*(CERT|UNKNOWN_CA|ACCESS_DENIED)/;
+const CERTIFICATE_CODES = /CERT|^UNABLE_TO_|^ERR_TLS_/;
+const reasons = {
+	ECONNREFUSED: "no process listens there",
+	ENOTFOUND: "the host name is unknown",
+	EAI_AGAIN: "the host name cannot be resolved now",
+	EHOSTUNREACH: "there is no route to the host",
+	ENETUNREACH: "there is no route to the host",
+	ECONNRESET: "the connection was closed at once",
+	ETIMEDOUT: "the connection timed out",
+	TIMEOUT: "the connection timed out"
+};
+function dialFailureOf(error) {
+	const { code = "", message, reason = message } = error;
+	if (REFUSAL_CODES.test(code)) return {
+		kind: "certificateRefused",
+		detail: reason.replace(/^.*alert /, "")
+	};
+	if (CERTIFICATE_CODES.test(code)) return {
+		kind: "notTrusted",
+		detail: message,
+		isAuthorityUnknown: /SELF_SIGNED|^UNABLE_TO_/.test(code)
+	};
+	const isSlow = code === "TIMEOUT" || code === "ETIMEDOUT";
+	return {
+		kind: "unreachable",
+		detail: reasons[code] ?? message,
+		isSlow
+	};
+}
+const beforeHost = /^([a-z][a-z0-9+.-]*:\/\/)?(.*)@/i;
+function withoutSecrets(server) {
+	return server.replace(beforeHost, "$1");
+}
+function credentialsOf(options) {
+	if (options.credentials.kind !== "none") return options.credentials;
+	for (const server of options.servers) {
+		const userInfo = beforeHost.exec(server)?.[2] ?? "";
+		if (userInfo !== "") return credentialsIn(userInfo);
+	}
+	return options.credentials;
+}
+function credentialsIn(userInfo) {
+	const [user = "", password] = userInfo.split(":").map(decodeURIComponent);
+	return password === void 0 ? {
+		kind: "token",
+		token: user
+	} : {
+		kind: "password",
+		user,
+		password
+	};
+}
+// packages/transport/dist/surroundings.js
+const TIMER_MS_MAX = 2 ** 31 - 1;
+const realClock = {
+	wallMs: () => Date.now(),
+	monotonicMs: () => performance.now(),
+	after: (delayMs, callback) => {
+		const timer = setTimeout(callback, Math.min(delayMs, TIMER_MS_MAX));
+		return { cancel: () => clearTimeout(timer) };
+	},
+	soon: (callback) => {
+		setImmediate(callback);
+	}
+};
+const realRandom = {
+	below: (limit) => randomInt(limit),
+	bytes: (count) => new Uint8Array(randomBytes(count))
+};
+// packages/transport/dist/nats/internals.js
+const protocolOf = (connection) => connection.protocol;
+const largeBytes = 32768;
+const messageBytesMax = 67108864;
+const readingMsMax = 10;
+function patchNatsLibrary(protocol) {
+	sendLargeBuffersUncopied(protocol);
+	readWithShortcuts(protocol);
+}
+function followCluster({ options, info, servers, transport }) {
+	options.ignoreClusterUpdates = false;
+	const isEncrypted = transport.isEncrypted();
+	servers.update(info, isEncrypted);
+	if (isEncrypted) servers.updateTLSName();
+}
+function watchDials(protocol, failed) {
+	const dial = protocol.dial.bind(protocol);
+	protocol.dial = async (server) => {
+		try {
+			await dial(server);
+		} catch (error) {
+			failed(String(server), error);
+			throw error;
+		}
+	};
+}
+function sendLargeBuffersUncopied(protocol) {
+	const flushPending = protocol.flushPending.bind(protocol);
+	protocol.flushPending = () => {
+		const { connected, infoReceived, outbound, transport } = protocol;
+		const { socket } = transport;
+		if (!connected || !infoReceived || !socket || !outbound.buffers.some(isLarge)) {
+			flushPending();
+			return;
+		}
+		const pieces = packSmallBuffers(outbound.buffers);
+		outbound.reset();
+		socket.cork();
+		for (const piece of pieces) transport.send(piece);
+		socket.uncork();
+	};
+}
+function isLarge(buffer) {
+	return buffer.length >= largeBytes;
+}
+function packSmallBuffers(buffers) {
+	const pieces = [];
+	let small = [];
+	for (const buffer of buffers) {
+		if (!isLarge(buffer)) {
+			small.push(buffer);
+			continue;
+		}
+		if (small.length > 0) pieces.push(Buffer.concat(small));
+		pieces.push(buffer);
+		small = [];
+	}
+	if (small.length > 0) pieces.push(Buffer.concat(small));
+	return pieces;
+}
+function readWithShortcuts(protocol) {
+	const takeTurn = turnsOf(protocol);
+	const prepareParser = () => {
+		const { parser } = protocol;
+		const parse = parser.parse.bind(parser);
+		parser.parse = (chunk) => {
+			takeTurn();
+			parse(chunk);
+			makeRoomForMessage(parser);
+			if (protocol.heartbeats.pendings.length > 0) protocol.heartbeats._reset();
+		};
+	};
+	prepareParser();
+	const resetOutbound = protocol.resetOutbound.bind(protocol);
+	protocol.resetOutbound = () => {
+		resetOutbound();
+		prepareParser();
+	};
+}
+function turnsOf(protocol) {
+	let startedAtMs = null;
+	let paused = null;
+	const end = () => {
+		startedAtMs = null;
+		paused?.resume();
+		paused = null;
+	};
+	return () => {
+		if (startedAtMs === null) {
+			startedAtMs = performance.now();
+			setImmediate(end);
+		} else if (paused === null && performance.now() - startedAtMs > readingMsMax) paused = protocol.transport.socket?.pause() ?? null;
+	};
+}
+function makeRoomForMessage({ ma, msgBuf }) {
+	if (msgBuf === void 0 || msgBuf._off !== 0 || ma.size > messageBytesMax) return;
+	const { size } = ma;
+	const read = msgBuf._buf;
+	if (size <= read.buffer.byteLength) return;
+	msgBuf._buf = new Uint8Array(Buffer.allocUnsafeSlow(size).buffer, 0, read.length);
+	msgBuf._buf.set(read);
+}
+// packages/transport/dist/nats/nats-bus.js
+const lineEnd = Uint8Array.of(13, 10);
+const inboxPrefixDefault = "_INBOX";
+const outboundBytesMax = 16777216;
+const payloadBytesMaxDefault = 1048576;
+const handshakeTimeoutMs = 2e3;
+const reconnectWaitMs = 100;
+const reconnectJitterMs = 150;
+const pingIntervalMs = 2e3;
+const pingsOutMax = 2;
+const uniqueToken = () => randomBytes(15).toString("base64url");
+const closeFlushMs = 500;
+async function connectNatsBus(options) {
+	const natsOptions = natsOptionsOf(options);
+	const connection = await dialUntilConnected(options, () => dial(natsOptions), failureOf);
+	if (options.requiresInbox === true) await requireInbox(options, connection);
+	return new NatsBus(options, connection);
+}
+async function dial(options) {
+	try {
+		const connection = await connect$1({
+			...options,
+			ignoreClusterUpdates: true
+		});
+		followCluster(protocolOf(connection));
+		return connection;
+	} catch (error) {
+		const { tls } = options;
+		if (!(error instanceof NatsError) || error.code !== ErrorCode.Timeout || !tls) throw error;
+		const older = {
+			...tls,
+			maxVersion: "TLSv1.2"
+		};
+		await (await connect$1({
+			...options,
+			tls: older
+		})).close();
+		throw error;
+	}
+}
+async function requireInbox({ inboxPrefix = inboxPrefixDefault, servers }, connection) {
+	let isAllowed = true;
+	const probe = connection.subscribe(`${inboxPrefix}.${uniqueToken()}`, { callback: (error) => {
+		if (error !== null) isAllowed = false;
+	} });
+	await flushWithin(connection, handshakeTimeoutMs);
+	if (!probe.isClosed()) probe.unsubscribe();
+	if (isAllowed) return;
+	await connection.close();
+	throw cairnError("NOT_ALLOWED", { message: `NATS at ${servers.map(withoutSecrets).join(", ")} does not let this login receive replies on ${inboxPrefix}.>.` });
+}
+function natsOptionsOf(options) {
+	const authenticator = authenticatorOf(credentialsOf(options));
+	const tls = tlsOptionsOf(options.servers, options.tls);
+	return {
+		servers: options.servers.map(withoutSecrets),
+		name: options.name,
+		...authenticator !== null && { authenticator },
+		...options.inboxPrefix !== void 0 && { inboxPrefix: options.inboxPrefix },
+		...tls !== null && { tls },
+		timeout: handshakeTimeoutMs,
+		maxReconnectAttempts: -1,
+		ignoreAuthErrorAbort: true,
+		reconnectTimeWait: reconnectWaitMs,
+		reconnectJitter: reconnectJitterMs,
+		reconnectJitterTLS: reconnectJitterMs,
+		pingInterval: pingIntervalMs,
+		maxPingOut: pingsOutMax,
+		noAsyncTraces: true,
+		noEcho: options.noEcho ?? false
+	};
+}
+function authenticatorOf(credentials) {
+	const encoder = new TextEncoder();
+	switch (credentials.kind) {
+		case "none": return null;
+		case "nkeySeed": return nkeyAuthenticator(encoder.encode(credentials.nkeySeed.trim()));
+		case "credsFile": return credsAuthenticator(encoder.encode(credentials.credsFile));
+		case "jwt": return jwtAuthenticator(credentials.jwt);
+		case "password": return usernamePasswordAuthenticator(credentials.user, credentials.password);
+		case "token": return tokenAuthenticator(credentials.token);
+	}
+}
+function failureOf(error) {
+	if (!(error instanceof NatsError)) return dialFailureOf(error);
+	if (error.isAuthError()) return { kind: "notAuthenticated" };
+	if (error.code === ErrorCode.Tls) return {
+		kind: "notTrusted",
+		detail: error.message
+	};
+	if (error.code === ErrorCode.ServerOptionNotAvailable) return {
+		kind: "notTrusted",
+		detail: "the server offers no TLS"
+	};
+	return dialFailureOf(error.chainedError ?? error);
+}
+var NatsBus = class {
+	gate;
+	createToken = uniqueToken;
+	setTimer = realClock.after;
+	defer = queueMicrotask;
+	options;
+	connection;
+	protocol;
+	mux;
+	listeners = [];
+	announced = true;
+	problem = null;
+	closing = false;
+	lastPayloadBytesMax = payloadBytesMaxDefault;
+	constructor(options, connection) {
+		this.options = options;
+		this.connection = connection;
+		this.protocol = protocolOf(connection);
+		if (options.patchesLibrary === true) patchNatsLibrary(this.protocol);
+		this.gate = new ArrivalGate({
+			publish: (subject, payload, publishing) => this.publish(subject, payload, publishing),
+			onDropped: options.onDropped,
+			onFailure: options.onFailure ?? ((error) => process.emitWarning(error instanceof Error ? error : String(error)))
+		});
+		this.mux = new RequestMux(this);
+		watchDials(this.protocol, (server, error) => this.acceptDialFailure(server, error));
+		this.watchStatus();
+		connection.closed().then(() => this.announce(false));
+	}
+	get connected() {
+		return this.announced && !this.closing && this.protocol.connected;
+	}
+	get payloadBytesMax() {
+		this.lastPayloadBytesMax = this.connection.info?.max_payload ?? this.lastPayloadBytesMax;
+		return this.lastPayloadBytesMax;
+	}
+	publish(subject, payload, options = {}) {
+		assertSubject(subject);
+		const headerBytes = headerBytesOf(options.headers);
+		const bytes = bytesIn$1(payload);
+		const obstacle = this.obstacleTo(bytes + headerBytes);
+		if (obstacle !== null) {
+			this.options.onDropped?.(obstacle);
+			return false;
+		}
+		if (payload instanceof Uint8Array || options.reply !== void 0 || headerBytes > 0) this.connection.publish(subject, whole(payload), {
+			...options.reply !== void 0 && { reply: options.reply },
+			...headerBytes > 0 && { headers: natsHeaders(options.headers) }
+		});
+		else this.protocol.sendCommand(`PUB ${subject} ${bytes}\r\n`, ...payload, lineEnd);
+		return true;
+	}
+	obstacleTo(bytes) {
+		if (!this.connected) return "disconnected";
+		if (bytes > this.payloadBytesMax) return "tooLarge";
+		const { outbound, transport } = this.protocol;
+		return outbound.byteLength + (transport.socket?.writableLength ?? 0) + bytes > outboundBytesMax ? "outboundFull" : null;
+	}
+	subscribe(subject, handle, options = {}) {
+		assertSubject(subject);
+		if (this.connection.isClosed()) return {
+			close() {},
+			drain() {}
+		};
+		const native = this.connection.subscribe(subject, {
+			...options,
+			callback: (error, message) => {
+				if (error === null) this.gate.receive(receivedOf(message), handle);
+			}
+		});
+		return {
+			close: () => native.unsubscribe(),
+			drain: () => drainQuietly(native)
+		};
+	}
+	request(...asked) {
+		return this.mux.request(...asked);
+	}
+	serve(definition) {
+		return startService(this, uniqueToken(), definition);
+	}
+	createInbox() {
+		return `${this.options.inboxPrefix ?? inboxPrefixDefault}.${uniqueToken()}`;
+	}
+	nowMs() {
+		return performance.timeOrigin + performance.now();
+	}
+	flush() {
+		this.protocol.flushPending();
+	}
+	onConnectionChange(handle) {
+		this.listeners.push(handle);
+	}
+	async close() {
+		if (this.closing) return;
+		const wasConnected = this.connected;
+		this.closing = true;
+		if (wasConnected) await flushWithin(this.connection, closeFlushMs);
+		await this.connection.close();
+		this.mux.disconnected();
+	}
+	async watchStatus() {
+		for await (const status of this.connection.status()) this.acceptStatus(status);
+	}
+	acceptStatus(status) {
+		if (status.type === Events.Disconnect) this.announce(false);
+		if (status.type === Events.Reconnect) this.announce(true);
+		if (status.type === Events.Error) this.acceptError(status);
+	}
+	acceptError(status) {
+		const context = status.permissionContext;
+		this.options.onError?.(errorTextOf(status));
+		if (context?.operation === "publish") this.mux.notAllowed(context.subject);
+	}
+	acceptDialFailure(server, error) {
+		if (this.closing) return;
+		const options = {
+			...this.options,
+			servers: [server]
+		};
+		this.problem = connectError(options, failureOf(error), error).message;
+		this.options.onConnection?.(this.problem);
+	}
+	announce(connected) {
+		if (this.announced === connected) return;
+		this.announced = connected;
+		this.problem = null;
+		if (!connected) this.mux.disconnected();
+		if (!this.closing) this.options.onConnection?.(connected ? null : "The connection to NATS is lost.");
+		for (const listener of this.listeners) this.gate.run(listener, connected);
+	}
+};
+function receivedOf(native) {
+	const { subject, data: payload, reply, _msg, _rdata } = native;
+	const headerBlock = _msg.hdr > 0 ? _rdata.subarray(0, _msg.hdr) : null;
+	return new ReceivedMessage({
+		subject,
+		payload,
+		reply: reply || null
+	}, headerBlock);
+}
+function natsHeaders(record = {}) {
+	const headers$1 = headers();
+	for (const [name, value] of Object.entries(record)) headers$1.set(name, value);
+	return headers$1;
+}
+function errorTextOf(status) {
+	const context = status.permissionContext;
+	return context === void 0 ? String(status.data) : `permissions violation: ${context.operation} to ${context.subject}`;
+}
+function drainQuietly(subscription) {
+	if (subscription.isClosed()) return;
+	subscription.drain().catch(() => {});
+}
+async function flushWithin(connection, limitMs) {
+	await Promise.race([connection.flush().catch(() => {}), setTimeout$1(limitMs, null, { ref: false })]);
+}
+// packages/transport/dist/node/freed-memory.js
+const BYTES = 33488896;
+let isKept = false;
+function keepFreedMemory() {
+	if (isKept) return;
+	isKept = true;
+	Buffer.allocUnsafeSlow(BYTES);
+}
+// packages/transport/dist/node/node-crypto.js
+const HASH_BYTES = 32;
+const PKCS8_PREFIX = Buffer.from("302e020100300506032b657004220420", "hex");
+const SPKI_PREFIX = Buffer.from("302a300506032b6570032100", "hex");
+const AGREEMENT_PKCS8_PREFIX = Buffer.from("302e020100300506032b656e04220420", "hex");
+const AGREEMENT_SPKI_PREFIX = Buffer.from("302a300506032b656e032100", "hex");
+const nodeCrypto = {
+	sha256: sha256$1,
+	sha256Into,
+	createSigner,
+	createVerifier
+};
+function sha256$1(data) {
+	const target = new Uint8Array(HASH_BYTES);
+	sha256Into(data, target, 0);
+	return target;
+}
+function sha256Into(data, target, offset) {
+	const text = hash("sha256", data, "binary");
+	for (let i = 0; i < HASH_BYTES; i++) target[offset + i] = text.charCodeAt(i);
+}
+function createSigner(seed) {
+	if (seed.length !== 32) throw new LedgerError("BAD_SEED", "a seed has 32 bytes");
+	const key = privateKeyOf(PKCS8_PREFIX, seed);
+	const scalar = createHash("sha512").update(seed).digest().subarray(0, HASH_BYTES);
+	const privateKey = privateKeyOf(AGREEMENT_PKCS8_PREFIX, scalar);
+	scalar.fill(0);
+	return {
+		publicKey: publicBytes(key),
+		sign: (message) => plain(sign(null, message, key)),
+		agree: (other) => {
+			const der = Buffer.concat([AGREEMENT_SPKI_PREFIX, agreementKeyOf(other)]);
+			const publicKey = createPublicKey({
+				key: der,
+				format: "der",
+				type: "spki"
+			});
+			return plain(diffieHellman({
+				privateKey,
+				publicKey
+			}));
+		}
+	};
+}
+function privateKeyOf(prefix, secret) {
+	const der = Buffer.concat([prefix, secret]);
+	const key = createPrivateKey({
+		key: der,
+		format: "der",
+		type: "pkcs8"
+	});
+	der.fill(0);
+	return key;
+}
+function keyObjectOf(publicKey) {
+	const refusal = checkPublicKey(publicKey);
+	if (refusal !== null) throw refusal;
+	const der = Buffer.concat([SPKI_PREFIX, publicKey]);
+	return createPublicKey({
+		key: der,
+		format: "der",
+		type: "spki"
+	});
+}
+function createVerifier(publicKey) {
+	const key = keyObjectOf(publicKey);
+	return {
+		publicKey: Uint8Array.from(publicKey),
+		verify: (message, signature) => isCanonicalSignature(signature) && verify(null, message, key, signature)
+	};
+}
+function publicBytes(key) {
+	const der = createPublicKey(key).export({
+		format: "der",
+		type: "spki"
+	});
+	return Uint8Array.from(der.subarray(SPKI_PREFIX.length));
+}
+function plain(buffer) {
+	return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length);
+}
+// packages/transport/dist/protocol/batch-frame.js
+const BATCH_TRANSACTIONS_MAX = 2e3;
+const BATCH_BYTES_MAX = 524288;
+const VERSION = 1;
+function encodeBatch(members) {
+	let length = 5;
+	for (const { bodyBytes } of members) length += bodyBytes;
+	const frame = new Uint8Array(length);
+	frame[0] = VERSION;
+	writeU32(frame, 1, members.length);
+	let offset = 5;
+	for (const { transaction } of members) offset = writeBodyTransaction(transaction, frame, offset);
+	assert(offset === length, "a frame is filled by its transactions");
+	return frame;
+}
+// packages/transport/dist/protocol/disk-outlook.js
+function diskDaysLeft({ roomBytes, bytesPerDay }) {
+	if (roomBytes <= 0) return 0;
+	return bytesPerDay === null ? null : Math.floor(roomBytes / bytesPerDay);
+}
+function diskIn(reply) {
+	const roomBytes = countIn(reply.header(headerNames.diskRoomBytes));
+	if (roomBytes === null) return null;
+	return {
+		roomBytes,
+		bytesPerDay: countIn(reply.header(headerNames.diskBytesPerDay))
+	};
+}
+const countIn = (text) => text !== void 0 && /^\d{1,15}$/.test(text) ? Number(text) : null;
+function medianClock(clocksMs) {
+	const sorted = clocksMs.map((clockMs) => clockMs ?? Number.NEGATIVE_INFINITY);
+	sorted.sort((left, right) => left - right);
+	const median = sorted[Math.floor((sorted.length - 1) / 2)];
+	return median === void 0 || median === Number.NEGATIVE_INFINITY ? null : median;
+}
+function spanText(ms) {
+	const seconds = Math.abs(ms) / 1e3;
+	if (seconds < 120) return `${seconds.toFixed(1)} s`;
+	const [name, size] = [
+		["days", 86400],
+		["hours", 3600],
+		["minutes", 60]
+	].find(([, length]) => seconds >= 2 * length);
+	return `${Math.round(seconds / size)} ${name}`;
+}
+// packages/transport/dist/protocol/permissions.js
+function inboxPrefixOf(user) {
+	return `_INBOX.${user}`;
+}
+// packages/transport/dist/protocol/replies.js
+const ANSWER_BYTES_MAX = {
+	line: 1024,
+	range: 520
+};
+const REPLY_HEADER_BYTES_MAX = 4096;
+function answersMax(payloadBytesMax, form) {
+	const room = payloadBytesMax - REPLY_HEADER_BYTES_MAX;
+	return Math.max(1, Math.floor(room / ANSWER_BYTES_MAX[form]));
+}
+const raftStates = [
+	"follower",
+	"pre-candidate",
+	"candidate",
+	"leader",
+	"stopped"
+];
+function clockIn(reply) {
+	const text = reply.header(headerNames.timeMs);
+	return text !== void 0 && /^\d{1,15}$/.test(text) ? Number(text) : void 0;
+}
+const isDrainedIn = (reply) => reply.header(headerNames.drained) !== void 0;
+const joinStates = [
+	"none",
+	"prepared",
+	"active"
+];
+// packages/transport/dist/protocol/request-headers.js
+const TIMEOUT_MS_MAX = 6e5;
+// packages/client/dist/administer/cluster-status.js
+function channelStatus(asked) {
+	const { channel, answers, without = [] } = asked;
+	const newest = newestAnswer(answers)?.info;
+	const leader = leaderAmong(answers);
+	const height = Math.max(0, ...answers.map(({ info }) => info.height));
+	const certifiedHeight = Math.max(0, ...answers.map(({ info }) => info.certifiedHeight ?? 0));
+	const archived = answers.flatMap(({ info }) => info.archivedHeight ?? []);
+	const voters = votersOf(asked);
+	const summary = {
+		channel,
+		channelId: newest?.channelId ?? null,
+		leader: leader?.orderer ?? null,
+		term: Math.max(0, ...answers.map(({ info }) => info.term)),
+		height,
+		...certifiedHeight > 0 && { certifiedHeight },
+		...archived.length > 0 && { archivedHeight: Math.min(...archived) },
+		voters: voters.length,
+		up: voters.filter(({ part }) => part === "up").length,
+		quorum: Math.floor(voters.length / 2) + 1,
+		members: membersOf(asked, height),
+		...newest?.frozen === true && { frozen: true }
+	};
+	const problems = newest === void 0 ? unanswered$1(channel, without) : problemsOf(summary, voters, answers);
+	const all = [
+		...twiceProblems(asked, summary),
+		...problems,
+		...timeProblems(asked)
+	];
+	return {
+		...summary,
+		problems: all
+	};
+}
+function votersOf(asked) {
+	return (newestAnswer(asked.answers)?.info.voters ?? []).map((voter) => ({
+		...voter,
+		part: partOf(voter, asked)
+	}));
+}
+function partOf({ id, name }, { answers, without }) {
+	const own = answers.find(({ orderer }) => orderer === name)?.info;
+	if (own === void 0) return without?.includes(name) ? "lost" : "down";
+	if (own.state === "stopped") return "stopped";
+	if (own.node !== id) return "lost";
+	const leader = leaderAmong(answers);
+	const isSilent = leader?.info.members.some((member) => member.name === name && !member.active);
+	if (leader === null || name === leader.orderer || !isSilent) return "up";
+	return own.leader === leader.orderer && own.height >= leader.info.height ? "up" : "apart";
+}
+function hasVote(asked, orderer) {
+	return votersOf(asked).some(({ name, part }) => name === orderer && part === "up");
+}
+function isNeeded(asked, orderer) {
+	const { up, quorum, leader } = channelStatus(asked);
+	return (leader !== null || up >= quorum) && up <= quorum && hasVote(asked, orderer);
+}
+function clusterStatus(servers, orderers, channels) {
+	const statuses = channels.map(channelStatus);
+	const members = statuses.flatMap((status) => status.members);
+	const names = new Set([...orderers, ...members.map(({ name }) => name)]);
+	return {
+		nats: servers.map(withoutSecrets).join(","),
+		orderers: [...names].sort((left, right) => left.localeCompare(right, "en", { numeric: true })).map((name) => ordererStatus(name, channels)),
+		channels: statuses
+	};
+}
+function ordererStatus(name, channels) {
+	const own = channels.flatMap(({ answers }) => answers.filter(({ orderer }) => orderer === name));
+	const disk = own.find((answer) => answer.disk != null)?.disk;
+	const daysLeft = disk == null ? null : diskDaysLeft(disk);
+	return {
+		name,
+		up: own.length > 0 || channels.some(({ without }) => without?.includes(name)),
+		...own.some(({ isDrained }) => isDrained) && { drained: true },
+		disk: disk == null ? null : {
+			...disk,
+			daysLeft: daysLeft === Infinity ? null : daysLeft
+		}
+	};
+}
+function newestAnswer(answers) {
+	const order = (left, right) => right.info.configNumber - left.info.configNumber || right.info.height - left.info.height;
+	return answers.toSorted(order)[0] ?? null;
+}
+function leaderAmong(answers) {
+	return answers.filter(({ orderer, info }) => info.leader === orderer).toSorted((left, right) => right.info.term - left.info.term)[0] ?? null;
+}
+function membersOf({ answers, without }, height) {
+	const leader = leaderAmong(answers);
+	return (newestAnswer(answers)?.info.members ?? []).map(({ id, name, role }) => {
+		const own = answers.find(({ orderer }) => orderer === name);
+		if (own === void 0) {
+			const state = without?.includes(name) ? "lost" : "down";
+			const known = leader?.info.members.find((member) => member.id === id)?.height || null;
+			return {
+				name,
+				id,
+				role,
+				state,
+				term: null,
+				height: known,
+				lag: known && height - known
+			};
+		}
+		const { term, height: held, state: ownState, kept = 0 } = own.info;
+		const rest = {
+			term,
+			height: held,
+			...kept > 0 && { kept }
+		};
+		if (own === leader) return {
+			name,
+			id,
+			role,
+			state: "leader",
+			...rest,
+			lag: 0
+		};
+		return {
+			name,
+			id,
+			role,
+			state: ownState === "leader" ? "follower" : ownState,
+			...rest,
+			lag: height - held
+		};
+	});
+}
+const found$2 = (table) => Object.entries(table).flatMap(([code, message]) => message ? [{
+	code,
+	message
+}] : []);
+const unanswered$1 = (channel, without) => found$2({
+	NOT_FOUNDED: without.length > 0 && `${channel} does not exist yet: ${without.join(", ")} hold no data of it. Create it with "cairn channel create"; if it existed before, mount or restore the data directories.`,
+	NO_ANSWER: without.length === 0 && `No orderer answers for ${channel}: all are down, it does not exist, or this user may not read it.`
+});
+function problemsOf(summary, voters, answers) {
+	const { channel } = summary;
+	const own = answers.flatMap(problemsOfOne);
+	return [
+		...own.filter(isFork),
+		...own.filter((problem) => !isFork(problem)),
+		...majorityProblems(summary, voters),
+		...summary.members.flatMap((member) => problemsOfMember(member, summary, voters)),
+		...apartProblems(voters, answers),
+		...certificationProblems(summary, answers),
+		...answers.flatMap(({ orderer, info }) => found$2({ OLD_BLOCKS_STAY: info.staying && `No old block leaves ${orderer}: ${info.staying}` })),
+		...found$2({
+			CHANNEL_ID_DIFFERS: new Set(answers.map(({ info }) => info.channelId)).size > 1 && `Orderers serve different channels under the name ${channel}: their block 0 differs.`,
+			CHANNEL_REMOVED: answers.some(({ info }) => info.removed) && `${channel} was removed and takes no transactions: repeat "cairn channel remove -c ${channel}" to delete its blocks.`
+		})
+	];
+}
+const twiceProblems = ({ runningTwice = [] }, { members }) => runningTwice.flatMap((name) => found$2({ RUNS_TWICE: members.some((member) => member.name === name) && `Several processes run as ${name}, and a request by this name reaches any of them: stop all but the one with the right data directory.` }));
+const isFork = ({ code }) => code === "CHANNEL_FORKED";
+function problemsOfOne({ orderer, info }) {
+	if (info.problem === null) return [];
+	const { code, message } = info.problem;
+	const hasStopped = info.state === "stopped";
+	const effect = hasStopped ? ", and it takes no part until then" : "";
+	const stopped = `${orderer} has stopped ${info.channel} (${code}): ${message}`;
+	return found$2({
+		CHANNEL_FORKED: code === "CHANNEL_FORKED" && `${info.channel} has forked on ${orderer}: ${message}`,
+		DISK_FULL: code === "DISK_FULL" && `The disk of ${orderer} is full: free some space or enlarge it${effect}.`,
+		DATA_DAMAGED: hasStopped ? code === "DATA_DAMAGED" && stopped : `${orderer} has damaged data. ${message}`,
+		CHANNEL_STOPPED: stopped
+	}).slice(0, 1);
+}
+function majorityProblems(summary, all) {
+	const { channel, leader, voters, up, quorum } = summary;
+	const lost = all.filter(({ part }) => part === "lost").map(({ name }) => name);
+	const standing = `${up} of ${voters} voters are up`;
+	if (leader === null && voters - lost.length < quorum) return [{
+		code: "MAJORITY_LOST",
+		message: `${`A majority of the voters of ${channel} has lost its data (${lost.join(", ")}): it can no longer elect a leader, and nothing is ordered.`} ${`If their directories were only not mounted, mount them and restart these orderers. Otherwise "cairn recover -c ${channel}" lets the channel go on with what the others have.`}`
+	}];
+	return found$2({
+		NO_LEADER: leader === null && `${channel} has no leader now: nothing is ordered until one is elected. Acknowledged transactions are safe.`,
+		NO_QUORUM: up < quorum && `${standing} and ${quorum} are needed: nothing is ordered until another starts; blocks can be read.`,
+		NO_SPARE: up === quorum && up < voters && `${standing}: one more failure stops ordering.`
+	});
+}
+function problemsOfMember({ id, name, role, state, lag }, { leader }, voters) {
+	const remedy = leader === null ? "mount or restore its data directory. A channel with a leader would send it the blocks." : "it receives them from the other members.";
+	return found$2({
+		MEMBER_DOWN: state === "down" && `${name} does not answer: it is down, or disconnected from NATS.`,
+		DATA_LOST: state === "lost" && `${name} does not have the blocks of this channel: ${remedy}`,
+		NO_VOTE: role === "voter" && !voters.some((voter) => voter.id === id) && `${name} has no vote yet: it gets one when it has received all blocks. Do not stop another orderer until then.`,
+		MEMBER_LAGS: lag !== null && lag > 64 && `${name} is ${lag} blocks behind: it cannot replace a failed member until it has caught up.`
+	}).slice(0, 1);
+}
+function apartProblems(voters, answers) {
+	const unread = answers.flatMap(({ orderer, info }) => (info.unread ?? []).map(({ name, message }) => ({
+		names: [orderer, name],
+		message
+	})));
+	const isExplained = (name) => unread.some(({ names }) => names.includes(name));
+	return [...unread.map(({ message }) => ({
+		code: "RELEASES_APART",
+		message
+	})), ...voters.flatMap(({ name, part }) => found$2({ MEMBER_APART: part === "apart" && !isExplained(name) && `${name} runs but takes no part: the leader gets no acknowledgement of blocks from it.` }))];
+}
+function certificationProblems({ channel, leader }, answers) {
+	const info = answers.find(({ orderer }) => orderer === leader)?.info;
+	return [...found$2({ NOT_CERTIFIED: info?.uncertified?.message }), ...(info?.unproved ?? []).map(({ block, voters }) => {
+		const needed = Math.floor(voters.length / 2) + 1;
+		return {
+			code: "EXCHANGE_UNPROVED",
+			message: `${`Block ${block} exchanged the voters of ${channel}, and no member can prove it: proofs need a state of the channel, block 0 is not enough.`} ${`If ${needed} of ${voters.join(", ")} still have their keys of that time, "cairn member add" them, wait until this message is gone, and remove them again.`}`
+		};
+	})];
+}
+function timeProblems({ channel, answers, ownClockMs }) {
+	const rightMs = medianClock([ownClockMs, ...answers.map(({ clockMs }) => clockMs)].filter((clockMs) => clockMs != null));
+	if (rightMs === null) return [];
+	const aheadMs = Math.max(0, ...answers.map(({ info }) => info.newestTimestampMs)) - rightMs;
+	const wrong = answers.flatMap(({ orderer, clockMs = rightMs }) => {
+		const offMs = clockMs - rightMs;
+		const side = offMs > 0 ? "ahead" : "behind";
+		return found$2({ CLOCK_OFF: Math.abs(offMs) > 1e4 && `The clock of ${orderer} is ${spanText(offMs)} ${side}.` });
+	});
+	return [...found$2({ TIME_AHEAD: aheadMs > 1e4 && `The timestamps of ${channel} are ${spanText(aheadMs)} ahead: its blocks repeat the newest timestamp until the real time has passed it. Ordering continues.` }), ...wrong];
+}
+// packages/client/dist/administer/founding-plan.js
+function planFounding(facts) {
+	const { wish, answers } = facts;
+	refuseRemoved(facts);
+	const existing = existingGenesis(facts);
+	if (existing !== null) return finishing(existing, answers);
+	const silent = namesOf(wish.members).filter((name) => answers.get(name) == null);
+	if (silent.length > 0) throw unanswered(wish.channel, silent);
+	const genesis = preparedGenesis(facts) ?? newGenesis(facts);
+	return {
+		genesis,
+		isNew: true,
+		waiting: namesOf(genesis.config.members),
+		lost: [],
+		silent
+	};
+}
+function refuseRemoved({ wish: { channel }, kept, answers }) {
+	const known = [...answers.values()].filter((answer) => answer !== null);
+	const still = known.filter(({ removed }) => removed).map(({ orderer }) => orderer);
+	if (still.length > 0) throw cairnError("CHANNEL_REMOVED", {
+		channel,
+		message: `The removal of ${channel} is not finished: blocks of it are left on ${still.join(", ")}. Repeat "cairn channel remove -c ${channel}".`
+	});
+	const keptId = kept === null ? "" : toHex(kept.block.hash);
+	const isAnywhere = known.some(({ state }) => state === "active");
+	if (!(known.length === answers.size) || isAnywhere || !known.some(({ left }) => left.includes(keptId))) return;
+	throw cairnError("CHANNEL_REMOVED", {
+		channel,
+		message: `Channel ${channel} was removed. Delete its kept block 0 (${channel}.genesis) to create a new channel of this name.`
+	});
+}
+function genesisIn({ genesis, channelId, orderer }, crypto) {
+	if (genesis === null) return null;
+	const decoded = decodeGenesis(crypto, fromBase64(genesis));
+	if (!(decoded instanceof LedgerError) && toHex(decoded.block.hash) === channelId) return decoded;
+	throw cairnError("BAD_REPLY", { message: `${orderer} answers with a block 0 that does not have the id it names.` });
+}
+const namesOf = (members) => members.map(({ name }) => name);
+function existingGenesis({ wish, kept, answers, crypto }) {
+	const found = [...answers.values()].flatMap((answer) => answer?.state === "active" ? genesisIn(answer, crypto) ?? [] : []);
+	const [first] = found;
+	if (first === void 0) return kept;
+	const other = [...found, kept ?? first].find(({ block }) => !equalBytes(block.hash, first.block.hash));
+	if (other === void 0) return first;
+	const [one, two] = [first, other].map(({ block }) => toHex(block.hash));
+	throw cairnError("CHANNEL_EXISTS", { message: `There are two channels named ${wish.channel}, with block 0 ${one} and ${two}.` });
+}
+function finishing(genesis, answers) {
+	const channelId = toHex(genesis.block.hash);
+	const { channel, members } = genesis.config;
+	const holders = (state) => [...answers].flatMap(([name, answer]) => answer?.state === state && answer.channelId === channelId ? [name] : []);
+	const [active, prepared] = [holders("active"), holders("prepared")];
+	const silent = namesOf(members).filter((name) => answers.get(name) == null);
+	const waiting = namesOf(members).filter((name) => prepared.includes(name));
+	const lost = namesOf(members).filter((name) => ![
+		...active,
+		...prepared,
+		...silent
+	].includes(name));
+	if (active.length + waiting.length > 0) return {
+		genesis,
+		isNew: false,
+		waiting,
+		lost,
+		silent
+	};
+	if (lost.length === 0) throw unanswered(channel, silent);
+	throw cairnError("DATA_LOST", {
+		channel,
+		message: `Channel ${channel} already exists, and its data is lost on ${lost.join(", ")}: mount or restore the data directory. A channel is never created twice.`
+	});
+}
+function preparedGenesis(facts) {
+	const fits = ({ config }) => equalBytes(encodeConfig(configOf(facts, config.createdMs)), encodeConfig(config));
+	return [...facts.answers.values()].flatMap((answer) => (answer && genesisIn(answer, facts.crypto)) ?? []).filter(fits).sort((one, other) => toHex(one.block.hash) < toHex(other.block.hash) ? -1 : 1)[0] ?? null;
+}
+function newGenesis(facts) {
+	const config = configOf(facts, facts.nowMs);
+	return {
+		block: genesisBlock(config, facts.crypto),
+		config
+	};
+}
+function configOf({ wish, answers }, createdMs) {
+	return initialConfig({
+		...wish,
+		channel: parseChannelName(wish.channel),
+		createdMs,
+		members: wish.members.map(({ name, role, key }) => ({
+			name: parseOrdererName(name),
+			role,
+			key: key ?? answers.get(name).key
+		}))
+	}, (name) => answers.get(name).directory);
+}
+const unanswered = (channel, names) => cairnError("NO_ANSWER", {
+	channel,
+	message: `There is no answer from ${names.join(", ")}: all members of ${channel} must be running when the channel is created.`
+});
+// packages/client/dist/administer/requests.js
+const ATTEMPTS_MAX = 5;
+const RETRY_MS = 100;
+async function administer(orderer, verb, body, ports) {
+	for (let attempt = 1;; attempt++) {
+		const payload = utf8(JSON.stringify(body));
+		const outcome = await requestOnce$1(ports.subjects.admin(orderer, verb), payload, ports);
+		if (outcome.kind === "disconnected") throw cairnError("DISCONNECTED");
+		if (outcome.kind === "reply") {
+			const refused = refusalIn(outcome.message);
+			if (refused !== null) throw new CairnError(refused);
+			return outcome.message;
+		}
+		if (outcome.kind === "timeout" || attempt === ATTEMPTS_MAX) return null;
+		await new Promise((resolve) => ports.clock.after(RETRY_MS, resolve));
+	}
+}
+function requestOnce$1(subject, payload, { bus, timeoutMs }) {
+	return new Promise((resolve) => {
+		bus.request(subject, payload, { timeoutMs }, resolve);
+		bus.flush();
+	});
+}
+// packages/client/dist/administer/founding.js
+const askOrderer = (orderer, channel, ports) => join$1(orderer, {
+	step: "ask",
+	channel
+}, ports);
+const announceChannel = (orderer, { channel, channelId }, ports) => join$1(orderer, {
+	step: "expect",
+	channel,
+	channelId
+}, ports);
+async function foundChannel(wish, ports) {
+	const { crypto, clock } = ports;
+	const kept = ports.kept === null ? null : orThrow(decodeGenesis(crypto, ports.kept));
+	const answers = await askAll(wish, kept, ports);
+	const plan = planFounding({
+		wish,
+		answers,
+		crypto,
+		nowMs: clock.wallMs(),
+		kept
+	});
+	const { genesis, isNew, waiting, lost } = plan;
+	if (isNew) await prepareAll(genesis, answers, ports);
+	if (isNew || kept === null) ports.keep(genesis.block.bytes);
+	const { channel } = genesis.config;
+	const begin = {
+		step: "begin",
+		channel,
+		channelId: toHex(genesis.block.hash)
+	};
+	const begun = waiting.map(async (name) => {
+		return (await join$1(name, begin, ports))?.state === "active" ? [] : [name];
+	});
+	const silent = [...plan.silent, ...(await Promise.all(begun)).flat()];
+	return {
+		genesis,
+		outcome: isNew ? "founded" : waiting.length > 0 ? "finished" : "existed",
+		lost,
+		silent
+	};
+}
+async function askAll({ channel, members }, kept, ports) {
+	const answers = new Map();
+	let next = new Set([...members, ...kept?.config.members ?? []].map(({ name }) => `${name}`));
+	while (next.size > 0) {
+		const asked = [...next].map(async (name) => {
+			const answer = await askOrderer(name, channel, ports);
+			answers.set(name, answer);
+			return (answer && genesisIn(answer, ports.crypto)?.config.members) ?? [];
+		});
+		const known = (await Promise.all(asked)).flat().map(({ name }) => `${name}`);
+		next = new Set(known.filter((name) => !answers.has(name)));
+	}
+	return answers;
+}
+async function prepareAll({ block, config }, answers, ports) {
+	const genesis = toBase64(block.bytes);
+	const channelId = toHex(block.hash);
+	const steps = config.members.map(async ({ name }) => {
+		const before = answers.get(name)?.channelId ?? null;
+		if ((await join$1(name, {
+			step: "prepare",
+			genesis,
+			instead: before
+		}, ports))?.channelId === channelId) return;
+		throw cairnError("NO_ANSWER", { message: `${name} did not answer, so channel ${config.channel} has not started on any member: run the command again.` });
+	});
+	await Promise.all(steps);
+}
+async function join$1(orderer, step, ports) {
+	const message = await administer(orderer, "join", step, ports);
+	return message && replyIn(orderer, message);
+}
+async function leaveChannel(orderer, channel, ports, ended) {
+	const message = await administer(orderer, "leave", {
+		channel,
+		ended
+	}, ports);
+	return message && replyIn(orderer, message);
+}
+function replyIn(orderer, message) {
+	const value = jsonIn(message);
+	if (isJoinReply(value) && value.orderer === orderer) return value;
+	throw cairnError("BAD_REPLY", { message: `The reply for ${orderer} is not from a Cairn orderer.` });
+}
+function isJoinReply(value) {
+	if (typeof value !== "object" || value === null) return false;
+	const { orderer, key, directory, channel, channels, removed, left, ...standing } = value;
+	const { state, channelId, genesis } = standing;
+	return typeof orderer === "string" && typeof key === "string" && typeof directory === "number" && typeof channel === "string" && typeof channels === "number" && typeof removed === "boolean" && Array.isArray(left) && joinStates.some((known) => known === state) && [channelId, genesis].every((text) => text === null || typeof text === "string");
+}
+// packages/client/dist/administer/placement.js
+function placeChannel(held, replicas) {
+	const chosen = [...held].sort(([name, count], [otherName, otherCount]) => count - otherCount || name.localeCompare(otherName, "en", { numeric: true })).slice(0, replicas).map(([name]) => name);
+	for (const name of chosen) held.set(name, held.get(name) + 1);
+	return chosen.sort();
+}
+// packages/client/dist/administer/remedies.js
+const remedies = {
+	RUNS_TWICE: "Look for a forgotten process, or a copied configuration: every orderer has a login of its own.",
+	NO_ANSWER: "Start its orderers (\"cairn up\" starts a whole local cluster), or correct the name.",
+	NO_LEADER: "Start more members; if enough are running, check their logs and NATS.",
+	NO_QUORUM: "Start the members that are down; \"cairn up\" starts all of a local cluster.",
+	MAJORITY_LOST: "Read \"Recover\" in docs/maintain.md before you change anything.",
+	NO_SPARE: "Start the others.",
+	NO_VOTE: "Wait while the channel has a leader.",
+	NOT_FOUNDED: "Create it with \"cairn channel create\", or mount the data directories.",
+	DATA_LOST: "Wait while the channel has a leader; otherwise mount or restore its data directory.",
+	MEMBER_DOWN: "Read the end of its log, and start it.",
+	MEMBER_APART: "Check its disk, the NATS permissions of its user, and the end of its log.",
+	RELEASES_APART: "Read docs/upgrade.md.",
+	NOT_CERTIFIED: "Read CairnNotCertified in docs/alerts.md.",
+	EXCHANGE_UNPROVED: "If their keys are lost, give auditors a state: \"cairn channel info -c CHANNEL --state\".",
+	MEMBER_LAGS: "Wait; if it does not catch up, check its disk.",
+	CHANNEL_ID_DIFFERS: "Give all members the same genesis file.",
+	TIME_AHEAD: "A majority of the clocks was ahead, or still is: correct them. The timestamps recover by themselves.",
+	CLOCK_OFF: "Run a time service (chrony, systemd-timesyncd) on its machine.",
+	CHANNEL_REMOVED: "Start the members that are down, then repeat the removal.",
+	CHANNEL_FORKED: "Keep the directory of that orderer, and read CairnChannelForked in docs/alerts.md.",
+	CHANNEL_STOPPED: "Read CairnChannelFailed in docs/alerts.md.",
+	DISK_FULL: "Free some space on that disk, or enlarge it; the orderer resumes by itself.",
+	OLD_BLOCKS_STAY: "Read \"When something fails\" in docs/archive.md.",
+	DATA_DAMAGED: "It is repaired within seconds while other members are up; otherwise read CairnDataDamaged in docs/alerts.md."
+};
+// packages/client/dist/pin.js
+const CHANNEL_ID = /^[0-9a-f]{64}$/;
+var ChannelPin = class ChannelPin {
+	channel;
+	isGiven;
+	#channelId;
+	#served = false;
+	#successor = null;
+	#height = 0;
+	constructor(channel, channelId, isGiven = channelId !== null) {
+		if (channelId !== null && !CHANNEL_ID.test(channelId)) throw cairnError("MALFORMED_REQUEST", {
+			channel,
+			message: "A channel id is 64 lower-case hexadecimal characters: the hash of block 0."
+		});
+		this.channel = channel;
+		this.#channelId = channelId;
+		this.isGiven = isGiven;
+	}
+	get channelId() {
+		return this.#channelId;
+	}
+	get served() {
+		return this.#served;
+	}
+	get height() {
+		return this.#height;
+	}
+	hasBlock(number) {
+		if (number >= this.#height) this.#height = number + 1;
+	}
+	get next() {
+		if (this.#successor === null) return this;
+		const next = new ChannelPin(this.channel, this.#successor, false);
+		next.#served = true;
+		return next;
+	}
+	accepts(channelId) {
+		const accepted = this.#channelId === null ? this.#pin(channelId) : channelId === this.#channelId;
+		if (accepted) this.#served = true;
+		return accepted;
+	}
+	#pin(channelId) {
+		if (typeof channelId !== "string" || !CHANNEL_ID.test(channelId)) return false;
+		this.#channelId = channelId;
+		return true;
+	}
+	giveUpFor(channelId) {
+		const isOther = typeof channelId === "string" && channelId !== this.#channelId;
+		if (!this.isGiven && isOther && CHANNEL_ID.test(channelId)) this.#successor ??= channelId;
+	}
+	mismatchOf(wanted) {
+		return new CairnError(channelMismatch(this.channel, wanted, String(this.#channelId)));
+	}
+	mismatch(channelId) {
+		if (typeof channelId !== "string" || !CHANNEL_ID.test(channelId)) {
+			const message = `The reply for ${this.channel} is not from a Cairn orderer: it has no channel id.`;
+			return cairnError("BAD_REPLY", {
+				channel: this.channel,
+				message
+			});
+		}
+		return new CairnError(channelMismatch(this.channel, String(this.#channelId), channelId));
+	}
+};
+function pinHeaders({ channelId }) {
+	return channelId === null ? {} : { [headerNames.channelId]: channelId };
+}
+const isMismatch = (error) => error instanceof CairnError && error.code === "CHANNEL_MISMATCH";
+// packages/client/dist/read/discovery.js
+const QUIET_MS = 100;
+const DISCOVERY_MS_MAX = 500;
+const NOTHING$3 = new Uint8Array(0);
+function discover({ bus, clock }) {
+	return new Promise((resolve) => {
+		const places = [];
+		const inbox = bus.createInbox();
+		let quiet = clock.after(DISCOVERY_MS_MAX, finish);
+		const longest = clock.after(DISCOVERY_MS_MAX, finish);
+		const subscription = bus.subscribe(inbox, (message) => {
+			const place = placeIn(jsonIn(message));
+			if (place !== null) places.push(place);
+			quiet.cancel();
+			quiet = clock.after(QUIET_MS, finish);
+		});
+		bus.publish("$SRV.PING.cairn", NOTHING$3, { reply: inbox });
+		bus.flush();
+		function finish() {
+			quiet.cancel();
+			longest.cancel();
+			subscription.close();
+			resolve(places);
+		}
+	});
+}
+const isOfChannel = (found) => found.channel !== void 0;
+function placeIn(value) {
+	const { channel, orderer } = value?.metadata ?? {};
+	if (![channel ?? orderer, orderer].every((name) => typeof name === "string" && isName(name))) return null;
+	return channel === void 0 ? { orderer } : {
+		channel,
+		orderer
+	};
+}
+// packages/client/dist/read/replies.js
+const isText = (value) => typeof value === "string";
+const isTruth = (value) => typeof value === "boolean";
+const isOrderer = (value) => typeof value === "string" && isName(value);
+const isOneOf = (...values) => (value) => values.includes(value);
+const isList = (isItem) => (value) => Array.isArray(value) && value.every(isItem);
+const isLeftOutOr = (is) => (value) => value === void 0 || is(value);
+const has = (fields) => (value) => Object.entries(fields).every(([name, is]) => is(Object(value)[name]));
+const isInfo = has({
+	height: isCount,
+	term: isCount,
+	configNumber: isCount,
+	newestHash: isText,
+	settledBy: isText,
+	frozen: isTruth,
+	removed: isTruth,
+	leader: (value) => value === null || isOrderer(value),
+	state: isOneOf(...raftStates),
+	members: isList(has({
+		id: isCount,
+		name: isOrderer,
+		role: isOneOf("voter", "learner"),
+		active: isTruth,
+		height: isCount
+	})),
+	problem: (value) => (value ?? null) === null || has({
+		code: isText,
+		message: isText
+	})(value),
+	newestTimestampMs: isLeftOutOr(isCount),
+	timeAheadMs: isLeftOutOr(isCount),
+	voters: isLeftOutOr(isList(has({
+		id: isCount,
+		name: isOrderer
+	}))),
+	node: isLeftOutOr(isCount),
+	certifiedHeight: isLeftOutOr(isCount),
+	unread: isLeftOutOr(isList(has({
+		name: isOrderer,
+		message: isText
+	}))),
+	kept: isLeftOutOr(isCount),
+	archivedHeight: isLeftOutOr(isCount),
+	staying: isLeftOutOr(isText),
+	uncertified: isLeftOutOr(has({
+		forMs: isCount,
+		message: isText
+	})),
+	unproved: isLeftOutOr(isList(has({
+		block: isCount,
+		voters: isList(isOrderer)
+	})))
+});
+function infoIn(message, pin) {
+	const fields = fieldsIn(message, pin);
+	if (!isInfo(fields)) throw badReply("a field of info is missing or has another form");
+	const info = {
+		newestTimestampMs: 0,
+		timeAheadMs: 0,
+		voters: [],
+		node: 0,
+		problem: null,
+		...fields
+	};
+	pin.hasBlock(info.height - 1);
+	return info;
+}
+function noteUpdate(text, pin) {
+	const update = parseUpdate(utf8Decode(text) ?? "");
+	if (!(update instanceof LedgerError)) pin.hasBlock(update.checkpoint.size - 1);
+}
+function headerIn(payload, pin) {
+	const header = parseJson(utf8Decode(payload) ?? "")?.block;
+	if (typeof header !== "object" || header === null) return null;
+	const { channel, channelId } = header;
+	if (!has({
+		number: isCount,
+		hash: isText,
+		previousHash: isText
+	})(header) || channel !== pin.channel) return null;
+	if (!pin.accepts(channelId)) throw pin.mismatch(channelId);
+	return header;
+}
+function transactionReplyIn(message, pin, id) {
+	const fields = fieldsIn(message, pin);
+	const { state, height, block, index } = fields;
+	if (!(fields.id === id && isCount(height) && isOneOf("committed", "pending", "unknown")(state) && (state !== "committed" || isCount(block) && isCount(index)))) throw badReply("a field of transaction is missing or has another form");
+	if (state === "unknown" && height < pin.height) {
+		const message = `The orderer that answered does not have transaction ${id}, but lacks ${pin.height - height} blocks. Ask again.`;
+		throw cairnError("NO_ANSWER", {
+			channel: pin.channel,
+			id,
+			message
+		});
+	}
+	pin.hasBlock(height - 1);
+	return fields;
+}
+function fieldsIn(message, pin) {
+	const value = jsonIn(message);
+	if (typeof value !== "object" || value === null) throw badReply("the reply is not a JSON object");
+	const fields = value;
+	if (fields.status !== 200) throw badReply("the reply has no status 200");
+	if (fields.channel !== pin.channel) throw badReply(`the reply is not about ${pin.channel}`);
+	if (!pin.accepts(fields.channelId)) throw pin.mismatch(fields.channelId);
+	return fields;
+}
+function badReply(why) {
+	return cairnError("BAD_REPLY", { message: `The reply is not from a Cairn orderer: ${why}. Check the subject prefix and the versions.` });
+}
+// packages/client/dist/administer/survey.js
+const ASKED_TWICE = 10;
+const NOTHING$2 = new Uint8Array(0);
+function rankOf(told) {
+	if (told === null) return -3;
+	if (told === "NOT_FOUNDED") return -2;
+	return told.info.state === "stopped" ? -1 : told.info.height;
+}
+async function surveyCluster(ports, servers, known) {
+	const found = await discover(ports);
+	const places = found.filter(isOfChannel);
+	const twice = runningTwice(found);
+	const answers = channelsOf(places, known.channels).map((channel) => {
+		const serving = places.filter((place) => place.channel === channel);
+		return surveyChannel(ports, channel, [...known.orderers, ...serving.map(({ orderer }) => orderer)], twice);
+	});
+	return clusterStatus(servers, [...new Set([...known.orderers, ...places.map(({ orderer }) => orderer)])], await Promise.all(answers));
+}
+async function surveyChannel(ports, channel, orderers, twice = []) {
+	const { clock, subjects, isOrderer = false } = ports;
+	const members = (await askAnyOrderer(ports, channel))?.members ?? [];
+	const names = [...new Set([...members.map(({ name }) => name), ...orderers])];
+	const told = await Promise.all(names.map(async (orderer) => {
+		const times = twice.includes(orderer) ? ASKED_TWICE : 1;
+		const replies = Array.from({ length: times }, () => askInfo(ports, channel, subjects.infoFrom(channel, orderer)));
+		return (await Promise.all(replies)).sort((one, other) => rankOf(other) - rankOf(one))[0] ?? null;
+	}));
+	return {
+		channel,
+		answers: told.flatMap((each, at) => each === null || each === "NOT_FOUNDED" ? [] : [{
+			orderer: names[at],
+			...each
+		}]),
+		without: names.filter((_, at) => told[at] === "NOT_FOUNDED"),
+		...twice.length > 0 && { runningTwice: twice },
+		...!isOrderer && { ownClockMs: clock.wallMs() }
+	};
+}
+async function listChannels(ports, known) {
+	const channels = channelsOf((await discover(ports)).filter(isOfChannel), known);
+	return (await Promise.all(channels.map((channel) => askAnyOrderer(ports, channel)))).filter((info) => info !== null);
+}
+async function discoverChannels(ports) {
+	return channelsOf((await discover(ports)).filter(isOfChannel), []);
+}
+async function discoverOrderers(ports) {
+	return [...new Set((await discover(ports)).map(({ orderer }) => orderer))].sort();
+}
+function channelsOf(places, known) {
+	return [...new Set([...known, ...places.map(({ channel }) => channel)])].sort();
+}
+function runningTwice(found) {
+	const processes = found.filter((each) => !isOfChannel(each)).map(({ orderer }) => orderer);
+	return [...new Set(processes.filter((name, at) => processes.indexOf(name) !== at))].sort();
+}
+async function askAnyOrderer(ports, channel) {
+	const told = await askInfo(ports, channel, ports.subjects.info(channel));
+	return told === null || told === "NOT_FOUNDED" ? null : told.info;
+}
+async function askInfo(ports, channel, subject) {
+	const outcome = await requestOnce$1(subject, NOTHING$2, ports);
+	if (outcome.kind !== "reply") return null;
+	const { message } = outcome;
+	const refusal = refusalIn(message);
+	if (refusal !== null) return refusal.error.code === "NOT_FOUNDED" ? "NOT_FOUNDED" : null;
+	try {
+		return {
+			info: infoIn(message, new ChannelPin(channel, null)),
+			clockMs: clockIn(message),
+			isDrained: isDrainedIn(message),
+			disk: diskIn(message)
+		};
+	} catch {
+		return null;
+	}
+}
+// packages/client/dist/backoff.js
+const BACKOFF_MS_MIN = 50;
+const BACKOFF_MS_MAX = 500;
+function backoffMs(random, attempt, retryAfterMs) {
+	if (retryAfterMs !== null) return retryAfterMs + random.below(Math.ceil(retryAfterMs / 4) + 1);
+	const ceilingMs = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** Math.min(attempt, 10));
+	return BACKOFF_MS_MIN + random.below(ceilingMs - BACKOFF_MS_MIN + 1);
+}
+// packages/client/dist/limits.js
+const ENVELOPE_BYTES = 4096;
+const TIMEOUT_MS_DEFAULT = 1e4;
+const ATTEMPT_TIMEOUT_MS$1 = 1e3;
+const READ_WAIT_MS = 1e3;
+const READ_ATTEMPT_TIMEOUT_MS = 2e3;
+// packages/client/dist/signals.js
+function withManyListeners(signal) {
+	setMaxListeners(0, signal);
+	return signal;
+}
+function eitherSignal(first, second) {
+	if (second === void 0) return {
+		signal: first,
+		release: () => {}
+	};
+	const either = new AbortController();
+	const sources = [first, second];
+	const abort = () => {
+		either.abort(sources.find(({ aborted }) => aborted)?.reason);
+	};
+	for (const source of sources) withManyListeners(source).addEventListener("abort", abort);
+	if (first.aborted || second.aborted) abort();
+	return {
+		signal: withManyListeners(either.signal),
+		release: () => {
+			for (const source of sources) source.removeEventListener("abort", abort);
+		}
+	};
+}
+async function* endingWith(stop, signal, open) {
+	const either = eitherSignal(stop, signal);
+	try {
+		yield* open(either.signal);
+	} catch (error) {
+		if (!stop.aborted || error !== stop.reason) throw error;
+	} finally {
+		either.release();
+	}
+}
+function untilDoneOrAborted(signal, begin) {
+	if (signal.aborted) return Promise.resolve();
+	return new Promise((resolve) => {
+		const finish = () => {
+			signal.removeEventListener("abort", abort);
+			resolve();
+		};
+		const abort = () => {
+			begun.cancel();
+			finish();
+		};
+		signal.addEventListener("abort", abort);
+		const begun = begin(finish);
+	});
+}
+// packages/client/dist/read/presence.js
+const ANY_ORDERER = `$SRV.PING.${serviceName}`;
+var Presence = class {
+	#ports;
+	#subject;
+	#pin;
+	#asking = [];
+	constructor(ports, subjects, pin) {
+		this.#ports = ports;
+		this.#subject = subjects.info(pin.channel);
+		this.#pin = pin;
+	}
+	ask(done) {
+		this.#asking.push(done);
+		if (this.#asking.length > 1) return;
+		const { channel } = this.#pin;
+		const options = { timeoutMs: ATTEMPT_TIMEOUT_MS$1 };
+		this.#ports.bus.request(this.#subject, new Uint8Array(0), options, ({ kind }) => {
+			const isGone = kind === "noResponders";
+			if (!isGone || this.#pin.served) return this.#answer(noLeader(channel, isGone), true);
+			whyAbsent(this.#ports, channel, (answer, isSure) => this.#answer(answer, isSure));
+		});
+		this.#ports.bus.flush();
+	}
+	#answer(answer, isSure) {
+		const asking = this.#asking;
+		this.#asking = [];
+		for (const done of asking) done(answer, isSure);
+	}
+};
+function noLeader(channel, isGone) {
+	return refusal("NO_LEADER", {
+		channel,
+		leader: null,
+		message: isGone ? `No orderer serves channel ${channel} any longer: it was removed, or its orderers are down. See \`cairn status\`.` : `Channel ${channel} has no leader; if this persists, see \`cairn status\`.`
+	});
+}
+function whyAbsent({ bus, clock }, channel, done) {
+	const options = { timeoutMs: ATTEMPT_TIMEOUT_MS$1 };
+	const starting = () => done(noAnswer$2(channel), false);
+	const missing = (isSure) => done(noSuchChannel(channel), isSure);
+	const request = bus.request(ANY_ORDERER, new Uint8Array(0), options, ({ kind }) => {
+		if (kind === "noResponders") return starting();
+		if (kind !== "reply") return missing(false);
+		discover({
+			bus,
+			clock
+		}).then((found) => found.some((each) => each.channel === channel) ? starting() : missing(true), () => missing(false));
+	});
+	bus.flush();
+	return request;
+}
+const notServed = ({ channel, served }) => served ? noAnswer$2(channel) : noSuchChannel(channel);
+function noAnswer$2(channel) {
+	return refusal("NO_ANSWER", {
+		channel,
+		message: `No orderer of channel ${channel} answers; if this persists, see \`cairn status\`.`
+	});
+}
+function noSuchChannel(channel) {
+	return refusal("CHANNEL_NOT_FOUND", {
+		channel,
+		message: `No orderer serves a channel named ${channel}. \`cairn status\` lists the channels and the running orderers.`
+	});
+}
+// packages/client/dist/read/asking.js
+async function ask(ports, question, ofCaller) {
+	const { signal, release } = eitherSignal(ports.closed, ofCaller);
+	try {
+		return await answerTo$1(ports, {
+			...question,
+			signal
+		});
+	} finally {
+		release();
+	}
+}
+async function answerTo$1(ports, question) {
+	const { clock, random, timeoutMs = TIMEOUT_MS_DEFAULT } = ports;
+	const deadlineMs = clock.monotonicMs() + (question.timeoutMs ?? timeoutMs);
+	let strangeReplies = 0;
+	for (let attempt = 1;; attempt++) {
+		const remainingMs = deadlineMs - clock.monotonicMs();
+		const longestMs = attemptTimeoutMs$1(question, attempt);
+		const result = await attemptOnce(ports, question, Math.max(1, remainingMs), longestMs);
+		question.signal.throwIfAborted();
+		if (result.kind === "answer") return result.value;
+		if (result.kind === "strange" && ++strangeReplies < 3) continue;
+		const { error } = result.refusal;
+		const pauseMs = backoffMs(random, attempt, error.retryAfterMs ?? null);
+		const isLast = clock.monotonicMs() + pauseMs >= deadlineMs;
+		const isFinal = question.isNamed === true && error.code === "DATA_DAMAGED";
+		const isBehind = question.isKnown === true && error.code === "BLOCK_NOT_FOUND";
+		const isWanted = error.code !== question.finalCode;
+		if (!(isBehind || error.retryable && !isFinal && isWanted) || isLast) {
+			if (error.code === "CHANNEL_MISMATCH") question.pin.giveUpFor(result.refusal.channelId);
+			throw new CairnError(result.refusal);
+		}
+		await untilDoneOrAborted(question.signal, (done) => clock.after(pauseMs, done));
+		question.signal.throwIfAborted();
+	}
+}
+function attemptTimeoutMs$1(question, attempt) {
+	const { attemptTimeoutMs: longestMs = READ_ATTEMPT_TIMEOUT_MS, isPrompt, isNamed } = question;
+	if (isPrompt !== true || isNamed === true) return longestMs;
+	return Math.min(longestMs, 500 * 2 ** (attempt - 1));
+}
+async function attemptOnce(ports, question, remainingMs, longestMs) {
+	await connectedWithin(ports, remainingMs, question.signal);
+	if (!ports.connection.connected) return refused(notConnected(ports.connection));
+	const outcome = await requestOnce(ports.bus, question, Math.min(longestMs, remainingMs));
+	switch (outcome.kind) {
+		case "reply": return judge(question, outcome.message);
+		case "noResponders": return refused(await whyUnserved(ports, question));
+		case "timeout": return refused(noAnswer$1(question.subject));
+		case "disconnected": return refused(notConnected(ports.connection));
+	}
+}
+async function whyUnserved(ports, question) {
+	const { unserved, signal, pin } = question;
+	if (unserved.error.code !== "CHANNEL_NOT_FOUND") return unserved;
+	let why = unserved;
+	await untilDoneOrAborted(signal, (done) => whyAbsent(ports, pin.channel, (answer) => {
+		why = answer;
+		done();
+	}));
+	return why;
+}
+async function requestOnce(bus, question, timeoutMs) {
+	const { subject, payload, headers = {}, signal } = question;
+	let outcome = { kind: "disconnected" };
+	await untilDoneOrAborted(signal, (done) => {
+		const request = bus.request(subject, payload, {
+			timeoutMs,
+			headers
+		}, (received) => {
+			outcome = received;
+			done();
+		});
+		flushSoon(bus);
+		return request;
+	});
+	return outcome;
+}
+function connectedWithin({ clock, connection }, timeoutMs, signal) {
+	return untilDoneOrAborted(signal, (done) => {
+		const timer = clock.after(timeoutMs, () => {
+			waiting.cancel();
+			done();
+		});
+		const waiting = connection.whenConnected(() => {
+			timer.cancel();
+			done();
+		});
+		return { cancel: () => {
+			timer.cancel();
+			waiting.cancel();
+		} };
+	});
+}
+function judge({ pin, id, read }, message) {
+	const found = refusalIn(message);
+	if (found !== null) {
+		const { channel, channelId } = pin;
+		if (isAbout(found, {
+			channel,
+			channelId,
+			...id !== void 0 && { id }
+		}) && found.error.code !== "BAD_REPLY") return refused(found);
+		return {
+			kind: "strange",
+			refusal: whyStrange(pin, found)
+		};
+	}
+	try {
+		return {
+			kind: "answer",
+			value: read(message)
+		};
+	} catch (error) {
+		if (!(error instanceof CairnError)) throw error;
+		return {
+			kind: "strange",
+			refusal: error.refusal
+		};
+	}
+}
+function whyStrange(pin, found) {
+	const { channel, channelId, error } = found;
+	if (error.code === "BAD_REPLY") return found;
+	return channelId !== void 0 && !isAbout({ channelId }, pin) && channel === pin.channel ? pin.mismatch(channelId).refusal : refusal("BAD_REPLY", { channel: pin.channel });
+}
+function refused(why) {
+	return {
+		kind: "refused",
+		refusal: why
+	};
+}
+const notConnected = ({ whyNot }) => refusal("DISCONNECTED", { message: whyNot });
+function noAnswer$1(subject) {
+	return refusal("NO_ANSWER", { message: `No reply arrived on ${subject} in time. Retry; if it persists, see \`cairn status\`.` });
+}
+const flushing = new WeakSet();
+function flushSoon(bus) {
+	if (flushing.has(bus)) return;
+	flushing.add(bus);
+	queueMicrotask(() => {
+		flushing.delete(bus);
+		bus.flush();
+	});
+}
+// packages/client/dist/administer/settings.js
+const ATTEMPT_TIMEOUT_MS = 5e3;
+function configurationIn(settledBy, block) {
+	const { config } = orThrow(parseConfig(block.transactions[0].payload));
+	return {
+		block: block.number,
+		settledBy,
+		config
+	};
+}
+async function configure(ports, { subjects, pin }, settings, options) {
+	const { approvals = [], settledBy, dryRun = false, force = false, timeoutMs } = options;
+	const { channel } = pin;
+	const request = {
+		config: settingsOf(settings),
+		approvals,
+		settledBy,
+		dryRun,
+		force
+	};
+	const message = `Channel ${channel} has no leader that takes changes; see \`cairn status\`.`;
+	return await ask(ports, {
+		pin,
+		subject: subjects.configure(channel),
+		payload: utf8(JSON.stringify(request)),
+		unserved: refusal("NO_LEADER", {
+			channel,
+			leader: null,
+			message
+		}),
+		attemptTimeoutMs: ATTEMPT_TIMEOUT_MS,
+		read: (reply) => outcomeIn(reply, pin),
+		timeoutMs
+	}, options.signal);
+}
+function outcomeIn(message, pin) {
+	const fields = fieldsIn(message, pin);
+	if (fields.dryRun === true) return null;
+	if (isReceipt$1(fields)) return fields;
+	throw badReply("the reply is no receipt");
+}
+// packages/client/dist/nearest.js
+function distance(left, right) {
+	let beforeLast = [];
+	let last = Array.from({ length: right.length + 1 }, (_, i) => i);
+	for (let i = 1; i <= left.length; i++) {
+		const row = [i];
+		for (let j = 1; j <= right.length; j++) {
+			const isSame = left[i - 1] === right[j - 1];
+			const isSwapped = left[i - 1] === right[j - 2] && left[i - 2] === right[j - 1];
+			const edited = Math.min(last[j] + 1, row[j - 1] + 1, last[j - 1] + (isSame ? 0 : 1));
+			row.push(isSwapped ? Math.min(edited, beforeLast[j - 2] + 1) : edited);
+		}
+		[beforeLast, last] = [last, row];
+	}
+	return last[right.length];
+}
+function nearestOf(word, names) {
+	if (word.length > 64) return null;
+	return names.map((name) => ({
+		name,
+		edits: distance(word.toLowerCase(), name.toLowerCase())
+	})).filter(({ name, edits }) => edits <= Math.max(1, Math.floor(name.length / 3))).sort((left, right) => left.edits - right.edits)[0]?.name ?? null;
+}
+// packages/client/dist/checks.js
+const must = (holds, what) => (value) => holds(value) ? null : what;
+const text = must((value) => typeof value === "string" && value !== "", "text");
+const truth = must((value) => typeof value === "boolean", "true or false");
+const bytes = must((value) => value instanceof Uint8Array, "bytes (a Uint8Array)");
+const duration = must((value) => typeof value === "number" && value >= 0 && value < Number.POSITIVE_INFINITY, "a number of milliseconds");
+const signal = must((value) => value instanceof AbortSignal, "an AbortSignal");
+const having = (method, what) => must((value) => typeof Reflect.get(Object(value), method) === "function", what);
+const author = must((value) => typeof value === "string" && value !== "" || typeof Reflect.get(Object(value), "sign") === "function", "a user of the local cluster, the path of a file with a signing seed, or a signer");
+const channelChecks = {
+	channelId: text,
+	genesis: bytes,
+	state: text,
+	verify: truth,
+	author
+};
+const isBytes = (value, length) => value instanceof Uint8Array && value.length === length;
+const submitChecks = {
+	id: () => null,
+	timeoutMs: duration,
+	signal,
+	author,
+	authorship: must((value) => isBytes(Reflect.get(Object(value), "author"), 32) && isBytes(Reflect.get(Object(value), "signature"), 64), "{ author, signature }: Uint8Arrays of 32 and 64 bytes"),
+	certified: truth,
+	trace: must((value) => typeof Reflect.get(Object(value), "traceparent") === "string", "headers of W3C Trace Context: { traceparent, tracestate? }")
+};
+const submitManyChecks = {
+	timeoutMs: duration,
+	concurrency: must((value) => typeof value === "number" && !Number.isNaN(value), "a whole number, or Infinity"),
+	untilCommitted: truth
+};
+const readChecks = {
+	timeoutMs: duration,
+	signal
+};
+const proveChecks = {
+	...readChecks,
+	state: text
+};
+const blockChecks = {
+	...readChecks,
+	waitMs: duration,
+	certified: truth
+};
+const configureChecks = {
+	...readChecks,
+	settledBy: text,
+	approvals: must(Array.isArray, "a list of approvals"),
+	dryRun: truth,
+	force: truth
+};
+const endOf = (...names) => must((value) => typeof value === "number" || names.includes(value), `a block number or one of ${names.join(", ")}`);
+const startOf = (...names) => must((value) => isPlace(value) || endOf(...names)(value) === null, `a block number or one of ${names.join(", ")}, or { number, hash } of the last block processed`);
+function isPlace(value) {
+	const { number, hash, channelId } = Object(value);
+	const isHash = (text) => typeof text === "string" && /^[0-9a-f]{64}$/.test(text);
+	return isCount(number) && isHash(hash) && (channelId === void 0 || isHash(channelId));
+}
+const kind = must((value) => value === "data" || value === "config", "data or config");
+const blocksChecks = {
+	from: startOf("oldest", "newest"),
+	to: endOf("newest"),
+	stallTimeoutMs: duration,
+	kind,
+	signal
+};
+const followChecks = {
+	from: startOf("oldest", "newest", "next"),
+	kind,
+	until: signal,
+	signal,
+	onConnectionChange: must((value) => typeof value === "function", "a function")
+};
+function checkOptions(call, options, checks) {
+	if (options === null || typeof options !== "object") throw malformed(`${call} takes its options as an object, not ${kindOf(options)}.`);
+	for (const name in options) {
+		const value = options[name];
+		if (value === void 0) continue;
+		const check = checks[name];
+		if (check === void 0) {
+			warnOnce(`${call} has no option ${JSON.stringify(name)}. ${advice(name, checks)}`);
+			continue;
+		}
+		const wanted = check(value);
+		if (wanted !== null) throw malformed(`The option ${name} of ${call} must be ${wanted}.`);
+	}
+}
+const WARNINGS_MAX = 100;
+const warnings = new Set();
+function warnOnce(sentence) {
+	if (warnings.has(sentence) || warnings.size >= WARNINGS_MAX) return;
+	warnings.add(sentence);
+	process.emitWarning(sentence, { code: "UNKNOWN_OPTION" });
+}
+function advice(name, checks) {
+	const known = Object.keys(checks);
+	const nearest = nearestOf(name, known);
+	return nearest === null ? `It has ${known.join(", ")}.` : `Did you mean ${nearest}?`;
+}
+const malformed = (message) => cairnError("MALFORMED_REQUEST", { message });
+function kindOf(value) {
+	if (value === null || value === void 0) return String(value);
+	if (Array.isArray(value)) return "an array";
+	if (value instanceof Uint8Array) return "bytes";
+	return typeof value === "object" ? "an object" : `a ${typeof value}`;
+}
+// packages/client/dist/read/fork-error.js
+var ForkError = class extends CairnError {
+	evidence;
+	constructor(refusal, evidence) {
+		super(refusal);
+		this.evidence = evidence;
+	}
+};
+function unverified(what, error, channel) {
+	if (!(error instanceof LedgerError)) return error;
+	const { code, message: why } = error;
+	const message = code === "OLD_KEYS" || code === "BAD_STATE" ? `${why[0].toUpperCase()}${why.slice(1)}.` : `${what}: ${why}.`;
+	if (!(error instanceof TwoHistoriesError)) return cairnError("VERIFICATION_FAILED", {
+		channel,
+		message
+	}, error);
+	return new ForkError(cairnError("FORKED", {
+		channel,
+		message
+	}).refusal, error.evidence);
+}
+// packages/client/dist/read/tree-source.js
+var TreeSource = class TreeSource {
+	crypto;
+	#fetch;
+	constructor(crypto, fetch) {
+		this.crypto = crypto;
+		this.#fetch = fetch;
+	}
+	remembering() {
+		const answers = new Map();
+		return new TreeSource(this.crypto, (request) => {
+			const answer = answers.get(request) ?? this.#fetch(request);
+			answers.set(request, answer);
+			return answer;
+		});
+	}
+	async #bytes(request) {
+		const bytes = await this.#fetch(request);
+		if (bytes !== null) return bytes;
+		throw new LedgerError("BAD_CHECKPOINT", `there is no answer to "${request}"`);
+	}
+	async update(size) {
+		return orThrow(parseUpdate(utf8Decode(await this.#bytes(`update ${size}`)) ?? ""));
+	}
+	async proof(number) {
+		const text = utf8Decode(await this.#bytes(`proof ${number}`)) ?? "";
+		return orThrow(parseProof(this.crypto, text));
+	}
+	handover(from) {
+		return this.#fetch(`handover ${from}`).catch(nullIfMissing);
+	}
+	async certify(root, checkpoint, signatures) {
+		const way = walkHandovers(this.crypto, root, checkpoint, signatures);
+		let last = root.trust;
+		let step = way.next();
+		while (step.done !== true) {
+			last = step.value.trust;
+			const bytes = await this.handover(step.value.from);
+			step = way.next(bytes && (utf8Decode(bytes) ?? ""));
+		}
+		return {
+			found: step.value,
+			last
+		};
+	}
+	inclusion(number, size) {
+		return this.compute(size, (read) => blockInclusion(this.crypto, read, number, size));
+	}
+	async covers({ size, root }, number, hash) {
+		const proof = await this.inclusion(number, size);
+		const claim = {
+			leaf: blockLeaf(this.crypto, hash),
+			index: number,
+			treeSize: size,
+			root
+		};
+		return proof !== null && verifyInclusion(this.crypto, {
+			...claim,
+			proof
+		});
+	}
+	async blockHashes(checkpoint, index) {
+		const { crypto } = this;
+		const width = tileWidthAt(checkpoint.size, {
+			level: "entries",
+			index
+		});
+		const tile = await this.#fetch(tilePath({
+			level: "entries",
+			index,
+			width
+		}));
+		const hashes = tile && hashesInEntryTile(tile, width);
+		if (hashes === null) return null;
+		const leaves = concatBytes(...hashes.map((hash) => blockLeaf(crypto, hash)));
+		const own = tilePath({
+			level: 0,
+			index,
+			width
+		});
+		return await new TreeSource(crypto, async (path) => path === own ? leaves : this.#fetch(path)).covers(checkpoint, index * 256 + width - 1, hashes.at(-1)) ? hashes : null;
+	}
+	async beginning(oldSize, { size, root: newRoot }) {
+		const { crypto } = this;
+		const found = await this.compute(size, (read) => ({
+			root: treeRoot(crypto, read, oldSize),
+			proof: blockConsistency(crypto, read, oldSize, size)
+		}));
+		const claim = found && {
+			oldSize,
+			oldRoot: found.root,
+			newSize: size,
+			newRoot
+		};
+		return claim && verifyConsistency(crypto, {
+			...claim,
+			proof: found.proof
+		}) ? found : null;
+	}
+	async compute(size, compute) {
+		const tiles = new Map();
+		const pathAt = (level, first) => {
+			const index = Math.floor(first / 256);
+			return tilePath({
+				level,
+				index,
+				width: tileWidthAt(size, {
+					level,
+					index
+				})
+			});
+		};
+		compute((level, first, count) => {
+			tiles.set(pathAt(level, first), new Uint8Array(0));
+			return new Uint8Array(count * 32);
+		});
+		const fetched = [...tiles.keys()].map(async (path) => tiles.set(path, await this.#bytes(path)));
+		await Promise.all(fetched);
+		let isWhole = true;
+		const result = compute((level, first, count) => {
+			const start = first % 256 * 32;
+			const end = start + count * 32;
+			const tile = tiles.get(pathAt(level, first));
+			if (tile !== void 0 && tile.length >= end) return tile.subarray(start, end);
+			isWhole = false;
+			return new Uint8Array(count * 32);
+		});
+		return isWhole ? result : null;
+	}
+};
+function blockIn(crypto, proof) {
+	const { content } = proof;
+	if (content.kind === "config") return orThrow(configBlockIn(crypto, proof));
+	const { header } = content;
+	return {
+		header: orThrow(decodeHeader(header)),
+		hash: blockHash(crypto, header)
+	};
+}
+function nullIfMissing(error) {
+	if (error instanceof CairnError && error.code === "BLOCK_NOT_FOUND") return null;
+	throw error;
+}
+async function readConfigHistory(source, genesis, checkpoint) {
+	const { crypto } = source;
+	const tree = source.remembering();
+	const blocks = [];
+	const blockAt = async (number) => {
+		const block = blockIn(crypto, await tree.proof(number));
+		const isWhole = "body" in block;
+		const isLinked = !isWhole && number < checkpoint.size - 1;
+		if (block.header.number !== number || !(isLinked || await tree.covers(checkpoint, number, block.hash))) throw falseHistory(`block ${number} is not the one that the checkpoint covers`);
+		if (isWhole) blocks.unshift(block);
+		return block;
+	};
+	const begin = (block) => {
+		if (equalBytes(block.hash, genesis.channelId)) return orThrow(startChain(crypto, block));
+		throw falseHistory("it begins with another block 0");
+	};
+	const last = await blockAt(checkpoint.size - 1);
+	const walk = walkConfigs({
+		crypto,
+		begin,
+		known: () => void 0
+	}, last.header.number, last);
+	let step = walk.next();
+	while (step.done !== true) step = walk.next(await blockAt(step.value));
+	const found = step.value;
+	if (!found.ok) throw falseHistory(`block ${found.number}: ${found.message}`);
+	const history = blocks.findLast(isRecovery)?.hash ?? genesis.channelId;
+	const origin = formatOrigin({
+		channel: genesis.config.channel,
+		history
+	});
+	if (checkpoint.origin !== origin) throw falseHistory(`it is one of ${checkpoint.origin}, not of ${origin}`);
+	return {
+		trust: orThrow(trustAfter(crypto, {
+			...genesis,
+			origin
+		}, blocks.at(-1))),
+		blocks
+	};
+}
+const isRecovery = (block) => orThrow(documentOf(block)).recovered === true;
+const falseHistory = (why) => new LedgerError("BAD_CHECKPOINT", `the checkpoint does not follow from block 0: ${why}`);
+// packages/client/dist/read/verify-proof.js
+function trustIn(crypto, genesis) {
+	requireInput(genesis instanceof Uint8Array, "genesis is the bytes of block 0 (a Uint8Array)");
+	return verified("The given block 0 is not valid", () => trustGenesis(crypto, genesis));
+}
+function requireInput(holds, rule) {
+	if (!holds) throw cairnError("MALFORMED_REQUEST", { message: `Wrong input: ${rule}.` });
+}
+function verified(what, check) {
+	try {
+		const result = check();
+		if (!(result instanceof LedgerError)) return result;
+		throw result;
+	} catch (error) {
+		throw unverified(what, error);
+	}
+}
+function formatState({ trust, checkpoint }) {
+	const text = {
+		version: 1,
+		channelId: toHex(trust.channelId),
+		configBlock: trust.number === 0 ? null : toBase64(trust.block.bytes),
+		checkpoint: checkpoint === null ? null : noteOf(checkpoint)
+	};
+	return JSON.stringify(text);
+}
+const noteOf = (checkpoint) => checkpoint.signatures.length === 0 ? checkpoint.text : formatNote(checkpoint);
+function parseState(crypto, genesis, text) {
+	try {
+		return rootIn(crypto, genesis, text);
+	} catch (error) {
+		if (!(error instanceof LedgerError)) throw error;
+		const { channel } = genesis.config;
+		const source = `Get it again from an administrator: \`cairn channel info -c ${channel} --state\``;
+		throw new LedgerError("BAD_STATE", `the given state cannot be used: ${error.message}. ${source}`);
+	}
+}
+function rootIn(crypto, genesis, text) {
+	const { version, channelId, configBlock, checkpoint } = fieldsOf(text);
+	if (version !== 1) throw damaged("its version is not 1");
+	if (channelId !== toHex(genesis.channelId)) throw badState("it belongs to another channel than the given block 0");
+	const read = checkpoint === null ? null : vouched(checkpoint);
+	const origin = read?.origin ?? genesis.origin;
+	const block = configBlock === null ? null : orThrow(decodeBlock(crypto, fromBase64(configBlock)));
+	const first = {
+		...genesis,
+		origin
+	};
+	const trust = block === null ? first : orThrow(trustAfter(crypto, first, block));
+	const fault = block === null ? null : faultOfConfigBlock(crypto, trust);
+	if (fault !== null) throw damaged(fault);
+	if (read !== null && read.size <= trust.number) throw damaged("its tree lacks its config block");
+	const signed = read === null || isSignedState(crypto, trust, read);
+	if (signed instanceof LedgerError) throw damaged(signed.message);
+	return {
+		trust,
+		checkpoint: read
+	};
+}
+function fieldsOf(text) {
+	if (text.trim() === "") throw badState("it is empty");
+	let value;
+	try {
+		value = JSON.parse(text);
+	} catch {
+		throw damaged("it is cut off, or no JSON");
+	}
+	const fields = Object(value);
+	const isText = (field) => field === null || typeof field === "string";
+	if (isText(fields.configBlock) && isText(fields.checkpoint)) return fields;
+	throw damaged("fields are missing");
+}
+function vouched(text) {
+	const tidy = tidied(text.trim());
+	if (tidy.includes("\n\n")) return orThrow(parseCheckpoint(tidy));
+	return {
+		...orThrow(parseCheckpointText(tidy)),
+		text: tidy,
+		signatures: []
+	};
+}
+const badState = (why) => new LedgerError("BAD_STATE", why);
+const damaged = (why) => badState(`it is damaged (${why})`);
+// packages/client/dist/read/light-client.js
+const MAX_AGE_MS = 3e5;
+const ATTEMPTS$1 = 5;
+var LightClient = class {
+	#crypto;
+	#tree;
+	#now;
+	#signatures;
+	#genesis;
+	#state;
+	#certified = null;
+	#vouched;
+	constructor(options) {
+		const { genesis, state = null, checkpoint = null, crypto = nobleCrypto } = options;
+		this.#crypto = crypto;
+		this.#tree = new TreeSource(crypto, options.fetch);
+		this.#now = options.now ?? Date.now;
+		this.#signatures = options.signatures ?? 0;
+		this.#genesis = trustIn(crypto, genesis);
+		this.#state = {
+			trust: this.#genesis,
+			checkpoint: null
+		};
+		try {
+			if (state !== null) this.#state = parseState(crypto, this.#genesis, state);
+			const given = checkpoint === null ? null : vouched(checkpoint);
+			this.#vouched = given !== null && isNewer(given, this.#state) ? given : null;
+		} catch (error) {
+			throw unverified("The given checkpoint cannot be used", error);
+		}
+	}
+	get state() {
+		return formatState(this.#state);
+	}
+	get checkpoint() {
+		return this.#state.checkpoint;
+	}
+	get trust() {
+		return this.#state.trust;
+	}
+	async verifyBlock(number, text) {
+		try {
+			const proof = orThrow(parseProof(this.#crypto, text));
+			const { hash } = blockIn(this.#crypto, proof);
+			if (proof.number !== number || !isInTree(this.#crypto, proof, hash)) throw badAnswer(`it proves another block than ${number}`);
+			const { trust } = await this.#certify(proof.checkpoint);
+			return {
+				hash,
+				proof,
+				trust
+			};
+		} catch (error) {
+			throw this.#unverified(error);
+		}
+	}
+	async covers(number, hash) {
+		const { checkpoint } = this.#state;
+		if (checkpoint === null || number >= checkpoint.size) return false;
+		return this.#tree.covers(checkpoint, number, hash).catch((error) => {
+			throw this.#unverified(error);
+		});
+	}
+	get certifiedTrust() {
+		return this.#certified?.trust ?? this.#state.trust;
+	}
+	get tree() {
+		return this.#tree;
+	}
+	async update({ maxAgeMs = MAX_AGE_MS } = {}) {
+		let failure = null;
+		for (let attempt = 0; attempt < ATTEMPTS$1; attempt++) try {
+			return await this.#attempt(maxAgeMs);
+		} catch (error) {
+			const why = this.#unverified(error);
+			if (!(why instanceof CairnError) || !isOneAnswers(why.code)) throw why;
+			if (failure === null || why.code !== "VERIFICATION_FAILED") failure = why;
+		}
+		throw failure;
+	}
+	async #attempt(maxAgeMs) {
+		const before = this.#state;
+		if (this.#vouched === null) return await this.#follow(maxAgeMs);
+		this.#state = await this.#stateAt(this.#vouched);
+		try {
+			const head = await this.#follow(maxAgeMs);
+			this.#vouched = null;
+			return head;
+		} catch (error) {
+			this.#state = before;
+			throw error;
+		}
+	}
+	async #follow(maxAgeMs) {
+		const known = this.#known();
+		const { checkpoint, consistency } = await this.#tree.update(known.size);
+		if (checkpoint.size < known.size) return await this.#refuseSmaller(checkpoint, known);
+		const certified = await this.#certify(checkpoint);
+		const cosigners = [...this.#state.trust.cosigners, ...certified.trust.cosigners];
+		await this.#requireSameHistory(known, checkpoint, consistency, cosigners);
+		const trust = checkpoint.size === known.size && certified.trust === this.#state.trust ? certified.trust : await this.#inForce(certified.trust, checkpoint);
+		const head = this.#headOf(checkpoint, certified);
+		this.#state = {
+			trust,
+			checkpoint
+		};
+		const ageMs = this.#now() - head.signedAtMs;
+		if (ageMs <= maxAgeMs) return head;
+		throw this.#error("STALE", `no majority has signed for ${Math.round(ageMs / 1e3)} seconds`);
+	}
+	async #refuseSmaller(checkpoint, known) {
+		const { trust } = this.#state;
+		if (!(certifiersOf(this.#crypto, trust, checkpoint) instanceof LedgerError)) await this.#requireSameHistory(checkpoint, known, null, trust.cosigners);
+		const why = `the newest checkpoint has ${checkpoint.size} blocks, fewer than the last one`;
+		throw this.#error("STALE", why);
+	}
+	#known() {
+		const { checkpoint, trust } = this.#state;
+		if (checkpoint !== null) return checkpoint;
+		const root = blockLeaf(this.#crypto, this.#genesis.channelId);
+		const first = {
+			origin: trust.origin,
+			size: 1,
+			root
+		};
+		return {
+			...first,
+			text: checkpointText(first),
+			signatures: []
+		};
+	}
+	async #stateAt(checkpoint) {
+		return {
+			trust: (await readConfigHistory(this.#tree, this.#genesis, checkpoint)).trust,
+			checkpoint
+		};
+	}
+	async #certify(checkpoint) {
+		const { trust: before } = this.#state;
+		const note = formatNote(checkpoint);
+		const known = this.#certified;
+		if (known?.note === note && known.before === before) return known;
+		const { found, last } = await this.#tree.certify(this.#state, checkpoint, this.#signatures);
+		if (!(found instanceof LedgerError)) {
+			this.#certified = {
+				...found,
+				note,
+				before
+			};
+			return found;
+		}
+		const isByOthers = found.code === "TOO_FEW_SIGNATURES" && isSignedByOthers(this.#crypto, last, checkpoint);
+		if (found.code === "OTHER_HISTORY" || isByOthers) throw this.#pinNeeded(found.message);
+		throw found;
+	}
+	async #requireSameHistory(first, second, proof, cosigners) {
+		const crypto = this.#crypto;
+		const { size: oldSize, root: oldRoot } = first;
+		const claim = proof && {
+			oldSize,
+			newSize: second.size,
+			newRoot: second.root,
+			proof
+		};
+		if (claim && verifyConsistency(crypto, {
+			...claim,
+			oldRoot
+		})) return;
+		const shown = claim && oldRootIn(crypto, claim);
+		const other = shown ? {
+			root: shown,
+			proof: claim.proof
+		} : await this.#tree.beginning(oldSize, second);
+		if (other === null) throw badAnswer("no proof leads from the old checkpoint to the new one");
+		if (equalBytes(other.root, first.root)) return;
+		const { checkpoint, trust } = this.#state;
+		if (checkpoint !== null && isSignedState(crypto, trust, checkpoint) !== true) throw otherThanVouched(trust, checkpoint);
+		throw new TwoHistoriesError(crypto, {
+			cosigners,
+			first,
+			second,
+			otherRoot: asHash(other.root),
+			consistency: other.proof
+		});
+	}
+	async #inForce(trust, checkpoint) {
+		const crypto = this.#crypto;
+		const index = checkpoint.size - 1;
+		const last = await this.#tree.proof(index);
+		const { header, hash } = blockIn(crypto, last);
+		const { inclusion: proof, checkpoint: { size: treeSize } } = last;
+		const root = rootEndingWith(crypto, {
+			leaf: blockLeaf(crypto, hash),
+			index,
+			treeSize,
+			proof
+		});
+		if (header.number !== index || !equalBytes(root, checkpoint.root)) throw notCovered(index);
+		const { configNumber } = header;
+		if (configNumber === trust.number) return trust;
+		const block = orThrow(configBlockIn(crypto, await this.#tree.proof(configNumber)));
+		if (await this.#tree.covers(checkpoint, configNumber, block.hash)) return orThrow(trustAfter(crypto, trust, block));
+		throw notCovered(configNumber);
+	}
+	#headOf({ size, root }, { cosignatures, trust }) {
+		const signedAtS = cosignatures.map(({ timeS }) => timeS).sort((left, right) => right - left)[majorityOf(trust.cosigners.length) - 1];
+		if (signedAtS === void 0) throw this.#error("STALE", "no majority has signed this height again");
+		return {
+			channel: trust.config.channel,
+			channelId: toHex(trust.channelId),
+			height: size,
+			root: toHex(root),
+			signedAtMs: signedAtS * 1e3,
+			voters: cosignatures.map(({ name, timeS }) => ({
+				name,
+				timestampMs: timeS * 1e3
+			}))
+		};
+	}
+	#unverified(error) {
+		const { channel } = this.#genesis.config;
+		return unverified(`${channel}: an answer does not verify`, error, channel);
+	}
+	#pinNeeded(why) {
+		return this.#error("PIN_NEEDED", `Its voters changed without a handover, as after \`cairn recover\`. Ask an administrator for the file that \`cairn channel info -c CHANNEL --state\` writes, and give it with \`--state FILE\`, or as \`state\` in a program. (${why})`);
+	}
+	#error(code, why) {
+		const { channel } = this.#genesis.config;
+		return cairnError(code, {
+			channel,
+			message: `${channel}: ${why}`
+		});
+	}
+};
+function isSignedByOthers(crypto, { cosigners }, { signatures }) {
+	const type = signatureTypes.cosignature;
+	const known = cosigners.map(({ name, verifier: { publicKey } }) => toHex(keyIdOf(crypto, {
+		name,
+		type,
+		publicKey
+	})));
+	return signatures.some(({ name, keyId }) => isCosignerName(name) && !known.includes(toHex(keyId)));
+}
+function isNewer(given, { checkpoint }) {
+	return checkpoint === null || given.origin !== checkpoint.origin || given.size > checkpoint.size;
+}
+const isOneAnswers = (code) => code === "VERIFICATION_FAILED" || code === "STALE" || code === "PIN_NEEDED";
+const badAnswer = (why) => new LedgerError("BAD_CHECKPOINT", why);
+const notCovered = (number) => badAnswer(`block ${number} is not the one that the checkpoint covers`);
+// packages/client/dist/read/find-state.js
+const ATTEMPTS = 5;
+async function findState(source, before) {
+	const light = new LightClient({
+		...source,
+		state: before
+	});
+	const tree = new TreeSource(source.crypto, source.fetch);
+	const { checkpoint, trust } = light;
+	const older = checkpoint && {
+		checkpoint,
+		trust
+	};
+	try {
+		await light.update();
+		return {
+			...stateOf(light),
+			isProved: true,
+			lost: null
+		};
+	} catch (error) {
+		if (!await isOtherHistory(tree, error, older)) throw error;
+	}
+	for (let attempt = 1;; attempt++) try {
+		return await stateFromHistory(source, tree, older);
+	} catch (error) {
+		if (!(error instanceof LedgerError || error instanceof CairnError)) throw error;
+		if (attempt < ATTEMPTS) continue;
+		const { channel } = trust.config;
+		throw unverified(`${channel}: no state is made of what the orderers show`, error, channel);
+	}
+}
+const stateOf = (light) => ({
+	state: light.state,
+	voters: votersOf$1(light.trust.config)
+});
+async function isOtherHistory(tree, error, older) {
+	if (!(error instanceof CairnError)) return false;
+	if (error.code === "PIN_NEEDED") return true;
+	return (error.code === "STALE" || error.code === "NOT_CERTIFIED") && older !== null && (await newestOf(tree)).origin !== older.trust.origin;
+}
+const newestOf = async (tree) => (await tree.update(1)).checkpoint;
+async function stateFromHistory(source, tree, older) {
+	const { crypto, genesis } = source;
+	const checkpoint = await newestOf(tree);
+	const history = await readConfigHistory(tree, trustIn(crypto, genesis), checkpoint);
+	const { trust, blocks } = history;
+	orThrow(certifiersOf(crypto, trust, checkpoint));
+	const lost = older && await lostSince(tree, older, history, checkpoint);
+	const light = new LightClient({
+		...source,
+		state: formatState({
+			trust,
+			checkpoint
+		})
+	});
+	await light.update();
+	const known = blocks.findIndex(({ hash }) => older && equalBytes(hash, older.trust.block.hash));
+	const isProved = blocks.slice(Math.max(0, known), -1).every(hasAdministrators);
+	return {
+		...stateOf(light),
+		isProved,
+		lost
+	};
+}
+const hasAdministrators = (block) => orThrow(configOf$1(block)).policies.admins !== void 0;
+async function lostSince(tree, { checkpoint: older, trust }, { blocks }, newest) {
+	const { channel } = trust.config;
+	const beginning = blocks.findIndex(({ hash }) => formatOrigin({
+		channel,
+		history: hash
+	}) === older.origin);
+	const recovery = blocks.slice(beginning + 1).find(isRecovery)?.header.number;
+	if (recovery !== void 0 && (beginning < 0 || recovery < older.size)) return [Math.min(recovery, older.size - 1), older.size - 1];
+	if (blocks.some(({ hash }) => equalBytes(hash, trust.block.hash)) && await continues(tree, older, newest)) return null;
+	throw cairnError("VERIFICATION_FAILED", {
+		channel,
+		message: `${channel}: the orderers show another history than the state that you have, and no recovery explains it. Keep the state, and compare the members with \`cairn verify\`.`
+	});
+}
+async function continues(tree, { size, root }, newest) {
+	if (size > newest.size) return false;
+	const beginning = await tree.beginning(size, newest);
+	return beginning !== null && equalBytes(beginning.root, root);
+}
+function transactionProofIn(crypto, text) {
+	const proof = orThrow(parseProof(crypto, text));
+	const { content } = proof;
+	if (content.kind === "transaction") return {
+		...proof,
+		content
+	};
+	throw new LedgerError("BAD_PROOF", "the proof is about a block, not about a transaction");
+}
+async function movedTo(checkpoint, { number, content }, tree) {
+	const { crypto } = tree;
+	const moved = {
+		number,
+		inclusion: await tree.inclusion(number, checkpoint.size) ?? [],
+		checkpoint,
+		content
+	};
+	return isInTree(crypto, moved, blockHash(crypto, content.header)) ? formatProof(crypto, moved) : null;
+}
+async function withHandoversSince(root, proof, tree) {
+	const { found } = await tree.certify(root, proof.checkpoint);
+	if (!(found instanceof LedgerError)) {
+		const content = {
+			...proof.content,
+			handovers: found.handovers
+		};
+		return formatProof(tree.crypto, {
+			...proof,
+			content
+		});
+	}
+	const { code, message } = found;
+	if (code !== "OTHER_HISTORY" && code !== "TOO_FEW_SIGNATURES") throw found;
+	throw stateTooOld(root, `does not lead to the present voters (${message})`);
+}
+async function proofSince(root, text, tree) {
+	const proof = transactionProofIn(tree.crypto, text);
+	const { checkpoint } = root;
+	if (!(checkpoint !== null && proof.number < checkpoint.size) || checkpoint.signatures.length === 0) return withHandoversSince(root, proof, tree);
+	const moved = await movedTo(checkpoint, {
+		...proof,
+		content: {
+			...proof.content,
+			handovers: []
+		}
+	}, tree).catch(nullIfMissing);
+	if (moved !== null) return moved;
+	if (proof.checkpoint.origin !== checkpoint.origin) throw stateTooOld(root, "has blocks that `cairn recover` has lost since");
+	throw new LedgerError("FALSE_PROOF", `the tree of the state has another block ${proof.number}`);
+}
+function stateTooOld({ trust }, why) {
+	const { channel } = trust.config;
+	return cairnError("PIN_NEEDED", {
+		channel,
+		message: `The given state of ${channel} ${why}. Get a new one from an administrator: \`cairn channel info -c ${channel} --state\`.`
+	});
+}
+// packages/client/dist/read/certified-blocks.js
+const CERTIFIED_REFRESH_MS = 1e3;
+const CERTIFIED_RETRY_MS = 3e4;
+const CERTIFIED_PATIENCE_MS = 200;
+const AT_ONCE = {
+	waitMs: 0,
+	timeoutMs: 2e3,
+	finalCode: "NOT_CERTIFIED"
+};
+var CertifiedBlocks = class {
+	#options;
+	#tree;
+	#light = null;
+	#genesis = null;
+	#askedMs = Number.NEGATIVE_INFINITY;
+	#asking = null;
+	#hanging = null;
+	#missed = null;
+	#pauseMs = CERTIFIED_REFRESH_MS;
+	#head = null;
+	constructor(options) {
+		this.#options = options;
+		this.#tree = new TreeSource(options.crypto, (request) => this.#fetch(request));
+	}
+	async heightFor(number) {
+		const { clock } = this.#options;
+		const missed = this.#missed;
+		this.#missed = null;
+		if (missed !== null) throw missed.error;
+		const isKnown = number < (this.#head?.height ?? 0);
+		const isDue = clock.monotonicMs() - this.#askedMs >= this.#pauseMs;
+		if (!isKnown && isDue) this.#asking ??= this.#refresh().finally(() => {
+			this.#asking = null;
+			this.#askedMs = clock.monotonicMs();
+		});
+		const asking = this.#asking;
+		if (isKnown || asking === null) return this.#head?.height ?? null;
+		if (this.#head === null) await asking;
+		else if (asking !== this.#hanging) {
+			await this.#patiently(asking);
+			if (this.#asking === asking) this.#hanging = asking;
+		}
+		return this.#head?.height ?? null;
+	}
+	#patiently(work) {
+		return new Promise((resolve, reject) => {
+			let isLate = false;
+			const timer = this.#options.clock.after(CERTIFIED_PATIENCE_MS, () => {
+				isLate = true;
+				resolve();
+			});
+			const fail = (error) => {
+				if (!isLate) reject(error);
+				else if (saysThatBlocksDiffer(error)) this.#missed = { error };
+			};
+			work.finally(() => timer.cancel()).then(resolve, fail);
+		});
+	}
+	async #refresh() {
+		try {
+			if (this.#light === null) await this.#fetch("checkpoint");
+			const light = await this.light();
+			const { height, signedAtMs } = await light.update({ maxAgeMs: Number.POSITIVE_INFINITY });
+			this.#head = {
+				height,
+				signedAtMs,
+				configNumber: light.trust.number
+			};
+		} catch (error) {
+			if (!(error instanceof CairnError) || isAlarm(error.code)) throw error;
+			this.#pauseMs = error.code === "PIN_NEEDED" ? CERTIFIED_RETRY_MS : CERTIFIED_REFRESH_MS;
+		}
+	}
+	light() {
+		this.#light ??= this.openLight({}).catch((error) => {
+			this.#light = null;
+			throw error;
+		});
+		return this.#light;
+	}
+	async openLight(options) {
+		return new LightClient({
+			...await this.#source(),
+			state: this.#options.state,
+			...options
+		});
+	}
+	async findState(before) {
+		return findState(await this.#source(), before);
+	}
+	async #source() {
+		const { crypto, clock } = this.#options;
+		const fetch = (request) => this.#fetch(request);
+		return {
+			genesis: await this.#readGenesis(),
+			crypto,
+			now: () => clock.wallMs(),
+			fetch
+		};
+	}
+	#readGenesis() {
+		this.#genesis ??= this.#options.genesis().catch((error) => {
+			this.#genesis = null;
+			throw error;
+		});
+		return this.#genesis;
+	}
+	#fetch(request, options = AT_ONCE) {
+		const isKnown = request.startsWith("tile");
+		return this.#options.read(request, {
+			...AT_ONCE,
+			...options,
+			isKnown
+		});
+	}
+	async check({ header: { number }, hash }, { certified: isWanted = false, timeoutMs, signal }) {
+		const height = await this.heightFor(number);
+		if (!isWanted && (height === null || number >= height)) return false;
+		await this.requireHash(number, hash, {
+			timeoutMs,
+			signal
+		});
+		return true;
+	}
+	async requireHash(number, hash, options = {}) {
+		const { channel, clock, crypto, timeoutMs: usualMs = TIMEOUT_MS_DEFAULT } = this.#options;
+		const light = await this.light();
+		const isOld = number < (this.#head?.height ?? 0);
+		const isCertified = async (wish) => {
+			if (isOld) return await new TreeSource(crypto, (request) => this.#fetch(request, wish)).covers(light.checkpoint, number, hash);
+			const text = await this.#proofOf(String(number), wish);
+			return equalBytes((await light.verifyBlock(number, text)).hash, hash);
+		};
+		const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? usualMs);
+		if (await this.#answered(async () => {
+			const timeoutMs = Math.max(1, deadlineMs - clock.monotonicMs());
+			return await isCertified({
+				...options,
+				timeoutMs
+			}) || null;
+		})) return;
+		throw cairnError("VERIFICATION_FAILED", {
+			channel,
+			message: `Block ${number} of ${channel} is not the one that a majority of the voters has certified: it has the hash ${toHex(hash)}. Do not use it; compare the members with \`cairn verify\`.`
+		});
+	}
+	async #answered(ask) {
+		for (let tries = 1;; tries++) {
+			const isLast = tries === ANSWERS_MAX;
+			try {
+				const answer = await ask();
+				if (answer !== null || isLast) return answer;
+			} catch (error) {
+				if (isLast || !(error instanceof CairnError) || !isOneAnswer(error.code)) throw error;
+			}
+		}
+	}
+	compareHash(number, hash) {
+		return this.#patiently(this.requireHash(number, hash));
+	}
+	get head() {
+		return this.#head;
+	}
+	async prove(place, transaction, { state, ...options }) {
+		const { channel, crypto } = this.#options;
+		const given = await this.#proofOf(`${place.block} ${place.index}`, options);
+		const genesis = await this.#readGenesis();
+		const [text, root] = await (state === void 0 ? this.#proofFromHere(place.block, given) : this.#proofSince(state, genesis, given));
+		const verdict = checkProof(text, {
+			crypto,
+			genesis,
+			transaction,
+			state: root
+		});
+		const { id } = place;
+		if (verdict instanceof LedgerError) throw cairnError("VERIFICATION_FAILED", {
+			channel,
+			id,
+			message: `The proof of ${id} in ${channel} is not valid: ${verdict.message}.`
+		});
+		if (verdict.id === id && verdict.index === place.index && (place.blockHash ?? verdict.blockHash) === verdict.blockHash) return text;
+		throw cairnError("FALSE_RECEIPT", {
+			channel,
+			id,
+			message: `An orderer said that ${id} is transaction ${place.index} of block ${place.block} of ${channel}. The voters have certified ${verdict.id} there, in block ${verdict.blockHash}.`
+		});
+	}
+	async #proofFromHere(block, text) {
+		const { trust, proof } = await (await this.light()).verifyBlock(block, text);
+		return [text, {
+			trust,
+			checkpoint: proof.checkpoint
+		}];
+	}
+	async #proofSince(state, genesis, text) {
+		const { channel, crypto } = this.#options;
+		try {
+			const root = parseState(crypto, trustIn(crypto, genesis), state);
+			return [await proofSince(root, text, this.#tree), root];
+		} catch (error) {
+			throw unverified(`No proof in ${channel} follows from the given state`, error, channel);
+		}
+	}
+	async #proofOf(place, options) {
+		const { channel, read } = this.#options;
+		const wish = {
+			...options,
+			waitMs: 1e3,
+			isKnown: true
+		};
+		const text = await read(`proof ${place}`, wish).catch(nullIfMissing);
+		if (text === null) throw cairnError("NOT_CERTIFIED", { channel });
+		return utf8Decode(text) ?? "";
+	}
+	async rangeFrom(number) {
+		const { channel } = this.#options;
+		const checkpoint = (await this.light()).checkpoint;
+		const index = Math.floor(number / 256);
+		const first = index * 256;
+		const hashes = await this.#answered(() => this.#tree.blockHashes(checkpoint, index));
+		if (hashes !== null) return {
+			first,
+			hashes
+		};
+		throw cairnError("VERIFICATION_FAILED", {
+			channel,
+			message: `The hashes of blocks ${first} to ${Math.min(first + 256, checkpoint.size) - 1} of ${channel} are not those that its voters certified.`
+		});
+	}
+};
+const ANSWERS_MAX = 3;
+const isOneAnswer = (code) => code === "NOT_CERTIFIED" || code === "PIN_NEEDED" || code === "VERIFICATION_FAILED";
+const isAlarm = (code) => code === "FORKED" || code === "CHANNEL_MISMATCH";
+const saysThatBlocksDiffer = (error) => error instanceof CairnError && (error.code === "VERIFICATION_FAILED" || isAlarm(error.code));
+const withoutHashes = (first) => (error) => {
+	if (!(error instanceof CairnError) || isAlarm(error.code)) throw error;
+	return {
+		first,
+		hashes: new Array(256)
+	};
+};
+var CertifiedStream = class {
+	#blocks;
+	#range = {
+		first: 0,
+		hashes: []
+	};
+	#comparedTo = 0;
+	#open = {
+		first: 0,
+		hashes: []
+	};
+	constructor(blocks) {
+		this.#blocks = blocks;
+	}
+	async check(block) {
+		const { number } = block.header;
+		const height = await this.#blocks.heightFor(number);
+		if (height === null) return false;
+		if (number >= height) {
+			this.#keep(block);
+			await this.#compareOlder(height);
+			return false;
+		}
+		const { first, hashes } = this.#range;
+		if (number < first || number >= first + hashes.length) this.#range = await this.#blocks.rangeFrom(number).catch(withoutHashes(number));
+		const certified = this.#range.hashes[number - this.#range.first];
+		if (certified === void 0 || !equalBytes(certified, block.hash)) await this.#blocks.requireHash(number, block.hash);
+		this.#open = {
+			first: number + 1,
+			hashes: []
+		};
+		return true;
+	}
+	#keep({ header: { number }, hash }) {
+		const { first, hashes } = this.#open;
+		if (number === first + hashes.length && hashes.length < OPEN_MAX) hashes.push(hash);
+		else this.#open = {
+			first: number,
+			hashes: [hash]
+		};
+	}
+	async #compareOlder(height) {
+		const { first, hashes } = this.#open;
+		const newest = height - 1;
+		const known = hashes[newest - first];
+		if (height === this.#comparedTo || newest < first || known === void 0) return;
+		this.#comparedTo = height;
+		await this.#blocks.compareHash(newest, known);
+		this.#open = {
+			first: height,
+			hashes: hashes.slice(height - first)
+		};
+	}
+};
+const OPEN_MAX = 1e4;
+// packages/client/dist/read/stream.js
+async function* streamBlocks(ports, options, check) {
+	const { clock, connection } = ports;
+	const { from, to, signal, onConnectionChange } = options;
+	const progress = {
+		next: from,
+		atMs: clock.monotonicMs(),
+		failures: 0,
+		connected: true,
+		mismatches: 0
+	};
+	while (to === null || progress.next <= to) {
+		await untilDoneOrAborted(signal, (done) => connection.whenConnected(done));
+		signal.throwIfAborted();
+		const why = yield* oneStream(ports, options, progress, check);
+		if (why === null) return;
+		progress.mismatches = why.error.code === "CHANNEL_MISMATCH" ? progress.mismatches + 1 : 0;
+		throwIfHopeless(why, progress, clock.monotonicMs(), options);
+		progress.failures++;
+		if (progress.connected) onConnectionChange?.(false, new CairnError(why));
+		progress.connected = false;
+		await pause(ports, signal, progress.failures, why);
+	}
+}
+async function* oneStream(ports, options, progress, check) {
+	const { to, stallTimeoutMs, signal, onConnectionChange } = options;
+	const delivery = new Delivery(ports, options, progress.next);
+	try {
+		while (to === null || progress.next <= to) {
+			const arrival = await nextWithin(stallTimeoutMs, delivery, ports.clock);
+			signal.throwIfAborted();
+			if (!progress.connected && (arrival.kind === "block" || arrival.kind === "heartbeat")) {
+				progress.connected = true;
+				onConnectionChange?.(true, null);
+			}
+			if (arrival.kind === "heartbeat") continue;
+			if (arrival.kind !== "block" || arrival.number > progress.next) return interruption(arrival, progress.next);
+			if (arrival.number < progress.next) continue;
+			let checked;
+			try {
+				checked = await check(arrival.message.payload, progress.next);
+			} catch (error) {
+				if (isMismatch(error)) return error.refusal;
+				throw error;
+			}
+			if (checked === null) return interrupted(`sent something else than block ${progress.next}`);
+			yield checked;
+			progress.next++;
+			progress.failures = 0;
+			progress.atMs = ports.clock.monotonicMs();
+		}
+		return null;
+	} finally {
+		delivery.close();
+	}
+}
+async function nextWithin(timeoutMs, delivery, clock) {
+	if (timeoutMs === null) return await delivery.next();
+	const why = noAnswer(`No block arrived within ${timeoutMs} ms.`);
+	const timer = clock.after(timeoutMs, () => delivery.end(why));
+	try {
+		return await delivery.next();
+	} finally {
+		timer.cancel();
+	}
+}
+function interruption(arrival, next) {
+	switch (arrival.kind) {
+		case "block": return interrupted(`continued with block ${arrival.number} instead of ${next}`);
+		case "end": return interrupted(`ended before block ${next}`);
+		case "broken": return arrival.refusal;
+	}
+}
+const interrupted = (how) => noAnswer(`The stream of blocks ${how}.`);
+function throwIfHopeless(why, { atMs, mismatches }, nowMs, { stallTimeoutMs }) {
+	const { code, retryable } = why.error;
+	const isOtherLedger = mismatches >= 3;
+	const passes = retryable || code === "BLOCK_NOT_FOUND" || code === "CHANNEL_MISMATCH";
+	const hasStalled = stallTimeoutMs !== null && nowMs - atMs >= stallTimeoutMs;
+	if (passes && !isOtherLedger && !hasStalled) return;
+	throw new CairnError(why);
+}
+async function pause({ clock, random }, signal, failures, why) {
+	if (failures === 1) return;
+	const delayMs = backoffMs(random, failures, why.error.retryAfterMs ?? null);
+	await untilDoneOrAborted(signal, (done) => clock.after(delayMs, done));
+}
+const STREAM_SILENCE_MS = 4e3;
+const STREAM_DOUBTED_MS = 250;
+const STREAM_ASKED_AGAIN_MS = 1e3;
+const STREAM_FIRST_SILENCE_MS = 2500;
+const STREAM_ACKNOWLEDGE_EVERY = 4;
+const STREAM_BUFFERED_MAX = 64;
+const NOTHING$1 = new Uint8Array(0);
+var Delivery = class {
+	#ports;
+	#subscription;
+	#watch;
+	#request;
+	#aborted = () => this.#broken(notConnected(this.#ports.connection));
+	#arrived = [];
+	#wake = null;
+	#silence = null;
+	#question = null;
+	#mayAsk = true;
+	#sender = null;
+	#isServed = false;
+	#taken = null;
+	#takenCount = 0;
+	#closed = false;
+	constructor(ports, request, start) {
+		const { subject, content, pin, to: stop, signal } = request;
+		this.#ports = ports;
+		this.#request = request;
+		signal.addEventListener("abort", this.#aborted);
+		const { bus, connection } = ports;
+		const inbox = bus.createInbox();
+		this.#subscription = bus.subscribe(inbox, (message) => this.#received(message));
+		this.#watch = connection.onChange((connected) => {
+			if (!connected) this.#broken(notConnected(connection));
+		});
+		const wish = {
+			start,
+			...stop !== null && { stop },
+			content
+		};
+		bus.publish(subject, utf8(JSON.stringify(wish)), {
+			reply: inbox,
+			headers: pinHeaders(pin)
+		});
+		bus.flush();
+		this.#listen(STREAM_FIRST_SILENCE_MS);
+	}
+	async next() {
+		this.#acknowledge();
+		while (this.#arrived.length === 0) await new Promise((resolve) => {
+			this.#wake = resolve;
+		});
+		const arrival = this.#arrived.shift();
+		if (arrival.kind === "block") {
+			this.#taken = arrival.message;
+			this.#takenCount++;
+		}
+		return arrival;
+	}
+	end(why) {
+		this.#broken(why);
+	}
+	close() {
+		this.#closed = true;
+		this.#silence?.cancel();
+		this.#question?.cancel();
+		this.#watch.cancel();
+		this.#request.signal.removeEventListener("abort", this.#aborted);
+		this.#subscription.close();
+	}
+	#acknowledge() {
+		if (this.#taken === null) return;
+		if (!(this.#takenCount >= STREAM_ACKNOWLEDGE_EVERY || this.#arrived.length === 0)) return;
+		this.#reply(this.#taken);
+		this.#taken = null;
+		this.#takenCount = 0;
+	}
+	#reply(message) {
+		if (message.reply === null) return;
+		this.#ports.bus.publish(message.reply, NOTHING$1);
+		this.#ports.bus.flush();
+	}
+	#received(message) {
+		if (this.#closed || isPublishAcknowledgement(message)) return;
+		this.#sender ??= senderOf(message);
+		this.#listen(STREAM_SILENCE_MS);
+		const arrival = arrivalOf(message);
+		if (arrival !== null) this.#arrive(arrival);
+		else if (this.#arrived.length === 0 && this.#taken === null) this.#reply(message);
+		if (arrival === null && !this.#isServed) this.#arrive({ kind: "heartbeat" });
+		this.#isServed = true;
+	}
+	#arrive(arrival) {
+		if (arrival.kind === "block" && this.#arrived.length >= STREAM_BUFFERED_MAX) return;
+		this.#arrived.push(arrival);
+		this.#wake?.();
+		this.#wake = null;
+	}
+	#broken(why) {
+		this.#arrive({
+			kind: "broken",
+			refusal: why
+		});
+	}
+	#listen(longestMs) {
+		this.#wait(longestMs, longestMs, STREAM_DOUBTED_MS);
+	}
+	#wait(longestMs, leftMs, pauseMs) {
+		const isLast = leftMs <= pauseMs;
+		this.#silence?.cancel();
+		this.#silence = this.#ports.clock.after(isLast ? leftMs : pauseMs, () => {
+			if (isLast) return this.#broken(noAnswer(`The stream of blocks was silent for ${longestMs} ms.`));
+			this.#askSender();
+			this.#wait(longestMs, leftMs - pauseMs, STREAM_ASKED_AGAIN_MS);
+		});
+	}
+	#askSender() {
+		if (this.#sender === null || !this.#mayAsk) return;
+		const options = { timeoutMs: STREAM_ASKED_AGAIN_MS };
+		this.#question?.cancel();
+		this.#question = this.#ports.bus.request(this.#request.infoFrom(this.#sender), NOTHING$1, options, (outcome) => {
+			if (outcome.kind === "noResponders") this.#broken(noAnswer(SENDER_ENDED));
+			if (outcome.kind !== "reply") return;
+			this.#mayAsk = refusalIn(outcome.message)?.error.code !== "NOT_ALLOWED";
+		});
+		this.#ports.bus.flush();
+	}
+};
+function senderOf({ reply }) {
+	const tokens = (reply ?? "").split(".");
+	const [, name = ""] = tokens;
+	return tokens.length === 4 && reply?.startsWith(`${inboxPrefixOf(name)}.`) && isName(name) ? name : null;
+}
+function arrivalOf(message) {
+	const number = message.header(headerNames.block);
+	const status = message.header(headerNames.status);
+	if (status === "100") return null;
+	if (number !== void 0) return {
+		kind: "block",
+		number: Number(number),
+		message
+	};
+	if (status === "200") return { kind: "end" };
+	return {
+		kind: "broken",
+		refusal: refusalOf(message, status)
+	};
+}
+const REMOVED = String(errorRow("CHANNEL_REMOVED").status);
+function refusalOf(message, status) {
+	const value = jsonIn(message);
+	if (isRefusal(value)) return value;
+	const sentence = message.header(headerNames.error);
+	if (sentence === void 0 && status === "503") return noAnswer("No orderer serves the channel now.");
+	if (status === REMOVED) return refusal("CHANNEL_REMOVED", { message: sentence });
+	const code = message.header(headerNames.refusal) ?? "";
+	if (isErrorCode(code) && errorRow(code).retryable) return refusal(code, { message: sentence });
+	const how = `with status ${status ?? "none"}: ${sentence ?? "no reason given"}`;
+	return noAnswer(`The stream of blocks ended ${how}`);
+}
+const SENDER_ENDED = "The orderer that sent the stream of blocks has ended.";
+const noAnswer = (message) => refusal("NO_ANSWER", { message });
+// packages/client/dist/read/verified-block.js
+function verifiedBlockOf(block, naming, certified) {
+	const { body } = block;
+	let decoded = null;
+	return {
+		...jsonOfHeader(block, naming),
+		certified,
+		bytes: block.bytes,
+		get transactions() {
+			decoded ??= Array.from({ length: body.count }, (_, index) => transactionAt(body, index));
+			return decoded;
+		},
+		toJSON: () => jsonOfBlock(block, naming)
+	};
+}
+// packages/client/dist/read/verifier.js
+var BlockVerifier = class {
+	#options;
+	#states = new Map();
+	#walks = new Map();
+	constructor(options) {
+		this.#options = options;
+	}
+	read(bytes, number) {
+		const { crypto, pin } = this.#options;
+		const block = decodeBlock(crypto, bytes);
+		if (block instanceof LedgerError) throw this.#failed(number, block.message);
+		const { header } = block;
+		if (number !== null && header.number !== number) throw this.#failed(number, `the block says it is number ${header.number}`);
+		const channelId = toHex(header.number === 0 ? block.hash : header.channelId);
+		if (!pin.accepts(channelId)) throw pin.mismatch(channelId);
+		return block;
+	}
+	checkRoot(block) {
+		const { number, transactionsRoot } = block.header;
+		if (equalBytes(transactionsRoot, rootOf(this.#options.crypto, block))) return;
+		throw this.#failed(number, "the transactions do not hash to transactionsRoot", "ROOT");
+	}
+	async verify(block) {
+		const { header } = block;
+		if (header.number === 0) return this.#begin(block);
+		if (header.kind === "config") return this.#configuration(header.number, block);
+		if (header.configNumber >= header.number) throw this.#failed(header.number, `its configuration, ${header.configNumber}, is not before it`);
+		const inForce = await this.#configuration(header.configNumber);
+		const { number, previousHash: hash } = header;
+		const before = {
+			...inForce,
+			number: parseBlockNumber(number - 1),
+			hash
+		};
+		return this.#believed(advanceChain(this.#options.crypto, before, block));
+	}
+	advance(state, block) {
+		const next = this.#believed(advanceChain(this.#options.crypto, state, block));
+		if (block.header.kind === "config") this.#states.set(next.number, next);
+		return next;
+	}
+	#begin(block) {
+		const { channel, crypto, pin } = this.#options;
+		const state = startChain(crypto, block);
+		if (state instanceof LedgerError) throw this.#failed(0, state.message);
+		if (toHex(state.channelId) !== pin.channelId) throw pin.mismatch(toHex(state.channelId));
+		if (state.config.config.channel !== channel) throw this.#failed(0, `it is the block 0 of a channel named ${state.config.config.channel}`);
+		return state;
+	}
+	async #configuration(number, known) {
+		const state = this.#states.get(number) ?? await this.#walkTo(number, known);
+		if (known === void 0 || equalBytes(known.hash, state.hash)) return state;
+		throw this.#failed(number, `there are two: ${toHex(known.hash)} and ${toHex(state.hash)}`);
+	}
+	#walkTo(number, known) {
+		const running = this.#walks.get(number);
+		if (running !== void 0) return running;
+		const walk = this.#walk(number, known).finally(() => this.#walks.delete(number));
+		this.#walks.set(number, walk);
+		return walk;
+	}
+	async #walk(number, known) {
+		const walk = walkConfigs({
+			crypto: this.#options.crypto,
+			begin: (genesis) => this.#begin(genesis),
+			known: (each) => this.#states.get(each)
+		}, number, known);
+		let step = walk.next();
+		while (step.done !== true) step = walk.next(await this.#fetch(step.value));
+		const found = step.value;
+		if (!found.ok) throw this.#failed(found.number, found.message, found.reason);
+		for (const state of found.states) this.#states.set(state.number, state);
+		return found.states.at(-1);
+	}
+	async #fetch(number) {
+		const { genesis, fetch } = this.#options;
+		const bytes = number === 0 && genesis !== null ? genesis : await fetch(number);
+		return this.read(bytes, number);
+	}
+	#believed(verdict) {
+		if (verdict.ok) return verdict.state;
+		throw this.#failed(verdict.number, verdict.message, verdict.reason);
+	}
+	#failed(number, why, reason) {
+		const { channel } = this.#options;
+		return cairnError("VERIFICATION_FAILED", {
+			channel,
+			message: `${number === null ? "A block" : `Block ${number}`} of ${channel} does not verify${reason ? ` (${reason})` : ""}: ${why}. Do not use it; compare the members with \`cairn verify\`.`
+		});
+	}
+};
+// packages/client/dist/read/reader.js
+const NOTHING = new Uint8Array(0);
+var ChannelReader = class {
+	#options;
+	#ports;
+	#verifier;
+	#certified;
+	constructor(options, ports) {
+		this.#options = options;
+		this.#ports = ports;
+		const { channel, crypto, pin, genesis, state } = options;
+		const fetch = (number) => this.#fetch(this.#source("fetch"), number, {}, true);
+		this.#certified = new CertifiedBlocks({
+			channel,
+			crypto,
+			clock: ports.clock,
+			timeoutMs: ports.timeoutMs,
+			genesis: async () => genesis ?? (await fetch(0)).bytes,
+			state,
+			read: (request, wish) => this.#readTree(request, wish)
+		});
+		const fetchCertified = async (number) => {
+			const block = await fetch(number);
+			await this.#certified.check(block, {});
+			return block.bytes;
+		};
+		this.#verifier = new BlockVerifier({
+			channel,
+			crypto,
+			pin,
+			genesis,
+			fetch: fetchCertified
+		});
+	}
+	async block(name, options, orderer) {
+		checkBlockName(name);
+		checkOptions("block", options, blockChecks);
+		const source = this.#source("fetch", orderer);
+		return this.#prove(await this.#fetch(source, name, options), options);
+	}
+	async knownBlock(number, options) {
+		return this.#prove(await this.#fetch(this.#source("fetch"), number, options, true), options);
+	}
+	async info(options, orderer) {
+		checkOptions("info", options, readChecks);
+		const read = (message) => infoIn(message, this.#options.pin);
+		return this.#ask(this.#source("info", orderer), {
+			payload: NOTHING,
+			read,
+			isPrompt: true
+		}, options);
+	}
+	async transaction(id, options) {
+		const { channel, subjects, pin } = this.#options;
+		checkOptions("transaction", options, readChecks);
+		if (typeof id !== "string") throw cairnError("BAD_ID", {
+			channel,
+			message: `An id is text, not ${kindOf(id)}.`
+		});
+		const source = {
+			subject: subjects.transaction(channel),
+			unserved: notServed(pin)
+		};
+		const read = (message) => transactionReplyIn(message, pin, id);
+		return this.#ask(source, {
+			payload: utf8(id),
+			id,
+			read,
+			isPrompt: true
+		}, options);
+	}
+	async prove(id, options) {
+		checkOptions("prove", options, proveChecks);
+		const { channel } = this.#options;
+		const { timeoutMs, signal } = options;
+		const { state, block, index } = await this.transaction(id, {
+			timeoutMs,
+			signal
+		});
+		if (block !== void 0 && index !== void 0) return this.#certified.prove({
+			id,
+			block,
+			index
+		}, void 0, options).catch((error) => {
+			const { code } = error;
+			if (code !== "NOT_CERTIFIED" && code !== "NO_ANSWER") throw error;
+			const message = `${id} is in block ${block} of ${channel}, but no majority of the voters has signed the block in time. See \`cairn status\`, and ask again.`;
+			throw cairnError("NOT_CERTIFIED", {
+				channel,
+				id,
+				message
+			}, error);
+		});
+		throw cairnError("BLOCK_NOT_FOUND", {
+			channel,
+			id,
+			message: state === "pending" ? `The transaction ${id} is not in a block of ${channel} yet: ask again.` : `No block of ${channel} contains the transaction ${id}.`
+		});
+	}
+	get certified() {
+		return this.#certified;
+	}
+	async tree(request, options) {
+		checkOptions("readTree", options, blockChecks);
+		return this.#readTree(request, {
+			...options,
+			waitMs: options.waitMs ?? 1e3
+		});
+	}
+	#readTree(request, options) {
+		const { waitMs, finalCode, isKnown } = options;
+		const headers = {
+			[headerNames.waitMs]: String(waitMs),
+			...pinHeaders(this.#options.pin)
+		};
+		const attemptTimeoutMs = READ_ATTEMPT_TIMEOUT_MS + 2 * waitMs;
+		const read = ({ payload }) => {
+			if (request.startsWith("update")) noteUpdate(payload, this.#options.pin);
+			return payload;
+		};
+		const question = {
+			payload: utf8(request),
+			headers,
+			attemptTimeoutMs,
+			read,
+			finalCode,
+			isKnown,
+			isPrompt: isKnown === true || waitMs === 0
+		};
+		return this.#ask(this.#source("fetch"), question, options);
+	}
+	stream(range) {
+		return this.#stream(range, "bytes", this.#chain());
+	}
+	headers(range) {
+		return this.#stream(range, "header", this.#headerChain());
+	}
+	async *#stream(range, content, check) {
+		const { channel, subjects, pin } = this.#options;
+		const { signal, release } = eitherSignal(this.#ports.closed, range.signal);
+		try {
+			const subject = subjects.deliver(channel);
+			const infoFrom = (orderer) => subjects.infoFrom(channel, orderer);
+			const places = await this.#resolve(range);
+			const options = {
+				...range,
+				...places,
+				subject,
+				infoFrom,
+				content,
+				pin,
+				signal
+			};
+			for await (const block of streamBlocks(this.#ports, options, check)) if (range.kind === void 0 || block.kind === range.kind) yield block;
+		} catch (error) {
+			if (isMismatch(error)) pin.giveUpFor(error.refusal.channelId);
+			throw error;
+		} finally {
+			release();
+		}
+	}
+	async #resolve({ from, to, signal }) {
+		if (typeof from === "number") checkBlockName(from);
+		if (typeof to === "number") checkBlockName(to);
+		const height = await this.#height(signal);
+		const names = {
+			oldest: 0,
+			newest: height - 1,
+			next: height
+		};
+		const end = to === "newest" ? names.newest : to;
+		if (typeof from === "string") return {
+			from: names[from],
+			to: end
+		};
+		if (typeof from === "object") {
+			await this.#requirePlace(from, { signal });
+			return {
+				from: from.number + 1,
+				to: end
+			};
+		}
+		if (from > height) await this.requireBlock(from - 1, { signal });
+		return {
+			from,
+			to: end
+		};
+	}
+	async #height(signal) {
+		const { leader, state } = await this.info({ signal });
+		if (leader !== null && state !== "leader") await this.info({
+			signal,
+			timeoutMs: 500
+		}, leader).catch(() => signal?.throwIfAborted());
+		return this.#options.pin.height;
+	}
+	async #requirePlace({ number, hash, channelId }, options) {
+		const { pin, channel } = this.#options;
+		if (channelId !== void 0 && pin.channelId !== channelId) throw pin.mismatchOf(channelId);
+		const found = await this.requireBlock(number, options).then(() => this.knownBlock(number, options)).catch(nullIfMissing);
+		if (found?.hash === hash) return;
+		const message = `This place is in another ledger: block ${number} has the hash ${hash} there, and ${found === null ? "does not exist" : `has the hash ${found.hash}`} in ${channel} with the channel id ${pin.channelId}. Read from block 0, or check the server address.`;
+		throw cairnError("CHANNEL_MISMATCH", {
+			channel,
+			channelId: pin.channelId,
+			message
+		});
+	}
+	async requireBlock(number, options) {
+		const found = await this.info(options);
+		if (number < found.height || found.leader === null) return;
+		const { height } = found.state === "leader" ? found : await this.info(options, found.leader);
+		if (number < height) return;
+		const { channel, channelId } = found;
+		throw cairnError("BLOCK_NOT_FOUND", {
+			channel,
+			channelId,
+			height,
+			message: `${channel} has ${height} blocks, so no reader can have seen block ${number} of it: the channel was probably removed and created again. Its id is ${channelId}. Read from block 0, or check the server address.`
+		});
+	}
+	#chain() {
+		let state = null;
+		const certified = new CertifiedStream(this.#certified);
+		return async (bytes, number) => {
+			const block = this.#verifier.read(bytes, number);
+			if (!this.#options.verify) return this.#prove(block, {});
+			state = state === null ? await this.#verifier.verify(block) : this.#verifier.advance(state, block);
+			return this.#present(block, state, await certified.check(block));
+		};
+	}
+	#headerChain() {
+		let newestHash = null;
+		return async (bytes, number) => {
+			const header = headerIn(bytes, this.#options.pin);
+			if (header === null || header.number !== number) return null;
+			if (newestHash !== null && header.previousHash !== newestHash) return null;
+			newestHash = header.hash;
+			return header;
+		};
+	}
+	async #prove(block, options) {
+		if (!this.#options.verify) {
+			this.#verifier.checkRoot(block);
+			return this.#present(block, null, false);
+		}
+		const state = await this.#verifier.verify(block);
+		return this.#present(block, state, await this.#certified.check(block, options));
+	}
+	#present(block, after, certified) {
+		const { channel, pin } = this.#options;
+		return verifiedBlockOf(block, {
+			channel: parseChannelName(channel),
+			channelId: asHash(fromHex(pin.channelId)),
+			nameOf: (nodeId) => after === null ? null : nodeNameOf(after.config.config, nodeId)
+		}, certified);
+	}
+	#fetch(source, name, options, exists = false) {
+		const { waitMs = READ_WAIT_MS } = options;
+		const isReceived = typeof name === "number" && name < this.#options.pin.height;
+		const isKnown = exists || isReceived && source.isNamed !== true;
+		const read = (message) => {
+			const block = this.#verifier.read(bytesIn(message), typeof name === "number" ? name : null);
+			if (name !== "config" || block.header.kind === "config") return block;
+			throw badReply("the newest config block is not one");
+		};
+		const headers = {
+			[headerNames.accept]: contentTypes.bytes,
+			[headerNames.waitMs]: String(waitMs),
+			...pinHeaders(this.#options.pin)
+		};
+		const attemptTimeoutMs = 1e3 + waitMs;
+		const isPrompt = isKnown || typeof name !== "number";
+		const question = {
+			payload: utf8(String(name)),
+			headers,
+			attemptTimeoutMs,
+			read,
+			isKnown,
+			isPrompt
+		};
+		return this.#ask(source, question, options);
+	}
+	#ask(source, question, { timeoutMs, signal }) {
+		const { pin } = this.#options;
+		return ask(this.#ports, {
+			...source,
+			...question,
+			pin,
+			timeoutMs
+		}, signal);
+	}
+	#source(verb, orderer) {
+		const { channel, subjects, pin } = this.#options;
+		if (orderer === void 0) return {
+			subject: subjects[verb](channel),
+			unserved: notServed(pin)
+		};
+		if (!isName(orderer)) throw cairnError("MALFORMED_REQUEST", {
+			channel,
+			message: `${JSON.stringify(orderer)} is not the name of an orderer.`
+		});
+		return {
+			subject: verb === "fetch" ? subjects.fetchFrom(channel, orderer) : subjects.infoFrom(channel, orderer),
+			unserved: refusal("NOT_FOUND", {
+				channel,
+				message: `Orderer ${orderer} does not serve ${channel}, or is not running. See \`cairn status\`.`
+			}),
+			isNamed: true
+		};
+	}
+};
+function bytesIn(message) {
+	if (message.header(headerNames.contentType) === contentTypes.bytes) return message.payload;
+	throw badReply("the reply is not a block in binary form");
+}
+const blockNames = [
+	"newest",
+	"oldest",
+	"config"
+];
+function checkBlockName(name) {
+	if (typeof name === "number" ? isCount(name) : blockNames.includes(name)) return;
+	throw cairnError("BAD_NUMBER", { message: `${typeof name === "object" || typeof name === "bigint" ? kindOf(name) : JSON.stringify(name)} is not a block number. Request newest, oldest, config or a whole number from 0.` });
+}
+// packages/client/dist/submit/pending.js
+function pendingOf(transaction, deadlineMs, done, { headers = null, hasNewId = false } = {}) {
+	return {
+		id: transaction.id,
+		hasNewId,
+		transaction,
+		bodyBytes: 5 + encodedTransactionBytes(transaction),
+		deadlineMs,
+		headers,
+		done,
+		outcome: null,
+		settled: false,
+		inFlight: false,
+		mayBeOrdered: false,
+		lastRefusal: null,
+		isRefusalOfId: false,
+		firstSentMs: null,
+		heightThen: 0
+	};
+}
+function isReceipt(outcome) {
+	return outcome.status === 200;
+}
+function lastKnownTruth(channel, pending, otherwise) {
+	if (pending.inFlight || pending.mayBeOrdered) return outcomeUnknown(channel, pending);
+	const last = pending.lastRefusal ?? otherwise;
+	const { cause, message } = last.error;
+	if (pending.hasNewId) return cause === void 0 ? last : refusal(cause, {
+		channel,
+		id: pending.id,
+		message
+	});
+	return pending.isRefusalOfId ? last : unknownBecauseOf(last, channel, pending.id);
+}
+function outcomeUnknown(channel, pending) {
+	const last = pending.lastRefusal?.status === 504 ? void 0 : pending.lastRefusal?.error.message;
+	return refusal("OUTCOME_UNKNOWN", {
+		channel,
+		id: pending.id,
+		message: `Transaction ${pending.id} may or may not be in a block: an attempt has had no reply. Submit it again under the same id, which is always safe.${last ? ` Last error: ${last}` : ""}`
+	});
+}
+var OpenIds = class {
+	#ids = new Map();
+	#hasForgotten = false;
+	mayBeOrdered(id) {
+		return this.#hasForgotten || this.#ids.get(id)?.isUnknown === true;
+	}
+	otherLedgerOf(id, pin) {
+		const before = this.#ids.size === 0 ? void 0 : this.#ids.get(id);
+		return before === void 0 || before.pin === pin ? null : before.pin;
+	}
+	add(id, pin, isUnknown) {
+		const known = this.#ids.get(id);
+		if (known === void 0 && this.#ids.size >= 1e5) this.#hasForgotten ||= isUnknown;
+		else this.#ids.set(id, {
+			pin,
+			isUnknown: isUnknown || known?.isUnknown === true
+		});
+	}
+	note(outcome, pin) {
+		const { id } = outcome;
+		if (id === void 0) return;
+		if (isReceipt(outcome) || outcome.error.code === "CHANNEL_MISMATCH") {
+			if (this.#ids.size > 0) this.#ids.delete(id);
+			return;
+		}
+		const isUnknown = outcome.error.code === "OUTCOME_UNKNOWN";
+		if (isUnknown || outcome.error.retryable) this.add(id, pin, isUnknown);
+	}
+};
+// packages/client/dist/submit/open-limit.js
+const OPEN_TRANSACTIONS_MIN = 4 * BATCH_TRANSACTIONS_MAX;
+const OPEN_TRANSACTIONS_MAX = 32 * BATCH_TRANSACTIONS_MAX;
+const BYTES_A_TRANSACTION = 16 * BATCH_BYTES_MAX / OPEN_TRANSACTIONS_MIN;
+const TRIAL_OUTCOMES = 3;
+const REST_OUTCOMES = 100;
+const FIRST_REST_OUTCOMES = 16;
+const LONGER_MAX = 1.4;
+const QUEUE_SHARE = 1.2;
+var OpenLimit = class {
+	#clock;
+	#max = OPEN_TRANSACTIONS_MIN;
+	#isMeasuring = false;
+	#outcomes = -1;
+	#quickestMs = Number.POSITIVE_INFINITY;
+	#distanceMs = Number.POSITIVE_INFINITY;
+	#isResting = false;
+	#restOutcomes = FIRST_REST_OUTCOMES;
+	constructor(clock) {
+		this.#clock = clock;
+	}
+	get max() {
+		return this.#max;
+	}
+	hasRoom(open, openBytes) {
+		return open < this.#max && openBytes < this.#max * BYTES_A_TRANSACTION;
+	}
+	measuring(settled) {
+		if (this.#isMeasuring) return settled;
+		this.#isMeasuring = true;
+		const startMs = this.#clock.monotonicMs();
+		return (outcome) => {
+			this.#isMeasuring = false;
+			if (isReceipt(outcome) && !outcome.duplicate) this.#took(this.#clock.monotonicMs() - startMs);
+			settled();
+		};
+	}
+	#took(durationMs) {
+		this.#outcomes++;
+		if (this.#outcomes <= 0) return;
+		this.#quickestMs = Math.min(Math.max(1, durationMs), this.#quickestMs);
+		if (this.#outcomes < (this.#isResting ? this.#restOutcomes : TRIAL_OUTCOMES)) return;
+		if (this.#isResting) {
+			this.#restOutcomes = REST_OUTCOMES;
+			this.#distanceMs = Number.POSITIVE_INFINITY;
+			this.#set(OPEN_TRANSACTIONS_MIN, false);
+		} else this.#endTrial(this.#quickestMs);
+	}
+	#endTrial(tookMs) {
+		this.#distanceMs = Math.min(this.#distanceMs, tookMs);
+		if (!(tookMs > LONGER_MAX * this.#distanceMs) && this.#max < OPEN_TRANSACTIONS_MAX) this.#set(2 * this.#max, false);
+		else this.#set(QUEUE_SHARE * this.#distanceMs * this.#max / tookMs, true);
+	}
+	#set(max, isResting) {
+		this.#max = Math.min(OPEN_TRANSACTIONS_MAX, Math.max(OPEN_TRANSACTIONS_MIN, Math.round(max)));
+		this.#isResting = isResting;
+		this.#outcomes = -1;
+		this.#quickestMs = Number.POSITIVE_INFINITY;
+	}
+};
+// packages/client/dist/submit/receipt-audit.js
+const PROVE_AFTER_MS = 1e3;
+const PAUSE_MS = 5e3;
+const REACHED_WITHIN_MS = 3e4;
+var ReceiptAudit = class {
+	#clock;
+	#blocks;
+	#sample = null;
+	#dueMs = 0;
+	#isProving = false;
+	#isListening = false;
+	#finding = null;
+	constructor(clock, blocks) {
+		this.#clock = clock;
+		this.#blocks = blocks;
+	}
+	report() {
+		const finding = this.#finding;
+		this.#finding = null;
+		if (finding !== null) throw finding;
+		this.#proveIfDue();
+	}
+	listening(done) {
+		if (this.#isListening) return done;
+		this.#isListening = true;
+		return (outcome) => {
+			this.#isListening = false;
+			this.received(outcome);
+			done(outcome);
+		};
+	}
+	received(outcome) {
+		this.#proveIfDue();
+		const nowMs = this.#clock.monotonicMs();
+		if (this.#sample !== null || nowMs < this.#dueMs || !isReceipt(outcome)) return;
+		this.#sample = {
+			receipt: outcome,
+			missedAtMs: null
+		};
+		this.#dueMs = nowMs + PROVE_AFTER_MS;
+	}
+	#proveIfDue() {
+		const sample = this.#sample;
+		if (sample === null || this.#isProving || this.#clock.monotonicMs() < this.#dueMs) return;
+		this.#isProving = true;
+		this.#prove(sample).then((next) => this.#proved(next), (error) => {
+			if (error instanceof CairnError && isFinding(error)) this.#finding = error;
+			this.#proved(null);
+		});
+	}
+	#proved(next) {
+		this.#isProving = false;
+		this.#sample = next;
+		this.#dueMs = this.#clock.monotonicMs() + PAUSE_MS;
+	}
+	async #prove({ receipt, missedAtMs }) {
+		const height = await this.#blocks.heightFor(receipt.block);
+		if (height === null) return null;
+		if (receipt.block < height) {
+			await this.#blocks.prove(receipt, void 0, {});
+			return null;
+		}
+		const { signedAtMs } = this.#blocks.head;
+		const sinceMs = missedAtMs ?? signedAtMs;
+		if (signedAtMs - sinceMs < REACHED_WITHIN_MS) return {
+			receipt,
+			missedAtMs: sinceMs
+		};
+		const { channel, id, block } = receipt;
+		throw cairnError("FALSE_RECEIPT", {
+			channel,
+			id,
+			message: `The receipt for ${id} in block ${block} of ${channel} is false: since then, its voters have certified ${height} blocks.`
+		});
+	}
+};
+const isFinding = ({ code }) => code === "FALSE_RECEIPT" || code === "FORKED";
+// packages/client/dist/connect/local-cluster.js
+const DIRECTORY = ".cairn";
+const NEAR = `./${DIRECTORY}`;
+const CLUSTER_FILE = "cluster.json";
+function foreignOwnerOf(directory) {
+	const owner = statSync(directory, { throwIfNoEntry: false })?.uid;
+	const user = process.getuid?.();
+	if (owner === void 0 || user === void 0 || owner === user || owner === 0) return null;
+	return `${directory} belongs to another user (${owner}); choose a directory of your own`;
+}
+function localClusterDirectory(environment, workingDirectory = process.cwd()) {
+	const given = variableIn(environment, "CAIRN_DIR");
+	if (given !== void 0) return given;
+	for (let folder = workingDirectory;; folder = dirname(folder)) {
+		const directory = join(folder, DIRECTORY);
+		const isHere = folder === workingDirectory;
+		if (existsSync(join(directory, CLUSTER_FILE)) && (isHere || foreignOwnerOf(directory) === null)) return isHere ? NEAR : relative(workingDirectory, directory);
+		if (folder === dirname(folder)) return NEAR;
+	}
+}
+function authorFileOf(author, environment) {
+	if (!isName(author) || existsSync(author)) return author;
+	const path = join(localClusterDirectory(environment), "keys", `${author}.signing.nk`);
+	if (existsSync(path)) return path;
+	throw cairnError("CREDENTIALS_INVALID", { message: `There is no file ${author}, and no user of this name has a signing seed in ${dirname(path)}: "cairn user add ${author}" makes one.` });
+}
+function readLocalCluster(path) {
+	const directory = resolve(path);
+	const file = join(directory, CLUSTER_FILE);
+	if (!existsSync(file)) return null;
+	const foreign = foreignOwnerOf(directory);
+	if (foreign !== null) throw cairnError("CREDENTIALS_INVALID", { message: `${foreign} with CAIRN_DIR.` });
+	try {
+		const { nats, creds } = JSON.parse(readTextFile(file));
+		if (typeof nats === "string" && typeof creds === "string") return {
+			directory,
+			nats,
+			seedFile: creds
+		};
+	} catch {}
+	throw cairnError("CREDENTIALS_INVALID", { message: `${file} is not a cluster file; remove it and run "cairn init" to create it again.` });
+}
+// packages/client/dist/connect/login.js
+const invalid = (message) => cairnError("CREDENTIALS_INVALID", { message });
+const loginAsText = (credentials) => ({
+	credentials,
+	user: null,
+	from: null
+});
+function readLoginFile(path) {
+	try {
+		return readTextFile(path);
+	} catch (error) {
+		if (error instanceof TextError) throw invalid(error.message);
+		throw invalid(`Cannot read ${shownPath(path)}: ${systemReasonOf(error)}.`);
+	}
+}
+function loginInText(text) {
+	const credsFile = credsIn(text);
+	const nkeySeed = seedIn(credsFile);
+	if (nkeySeed === null || decodeSeed(nkeySeed) instanceof LedgerError) return null;
+	return text.includes("BEGIN NATS USER JWT") ? {
+		kind: "credsFile",
+		credsFile
+	} : {
+		kind: "nkeySeed",
+		nkeySeed
+	};
+}
+function loginInFile(path) {
+	const text = readLoginFile(path);
+	const exposure = exposureOf(path);
+	if (exposure !== null) throw invalid(exposure);
+	const credentials = loginInText(text);
+	const [, user = null] = /(?:^|[\\/])([a-z][a-z0-9-]*)\.nk$/.exec(path) ?? [];
+	if (credentials !== null) return {
+		credentials,
+		user,
+		from: path
+	};
+	throw invalid(`${path} holds neither the seed of a NATS user (SU...) nor a .creds file.`);
+}
+function signingSeedBeside(loginFile) {
+	if (loginFile === null || !loginFile.endsWith(".nk")) return void 0;
+	const path = `${loginFile.slice(0, -3)}.signing.nk`;
+	return existsSync(path) ? path : void 0;
+}
+// packages/client/dist/submit/signing.js
+function signerOf(given, crypto) {
+	if (typeof given !== "string") {
+		if (isBytes(given.publicKey, 32)) return given;
+		throw notAKey(given.publicKey);
+	}
+	const author = authorFileOf(given, process.env);
+	const text = readLoginFile(author);
+	const [seed, signingSeed] = [seedIn(text), signingSeedBeside(author)];
+	if (signingSeed !== void 0 || loginInText(text)?.kind === "credsFile") throw invalid(`${author} holds a key for the login to NATS, which signs nothing else. Sign with ${signingSeed ?? "a signing seed: \"cairn user add\" makes one"}.`);
+	const exposure = exposureOf(author);
+	if (exposure !== null) throw invalid(exposure);
+	if (seed !== null) return crypto.createSigner(orThrow(decodeSeed(seed)));
+	throw invalid(`${author} holds no signing seed (SU...); "cairn user add" makes one.`);
+}
+function signed(crypto, author, channelId, { id, payload }) {
+	const transaction = signTransaction(crypto, author, asHash(fromHex(channelId)), {
+		id,
+		payload
+	});
+	if (!isBytes(transaction.signature, 64)) throw notASignature(transaction.signature);
+	return transaction;
+}
+const found$1 = (value) => value instanceof Uint8Array ? `${value.length} bytes` : kindOf(value);
+function notAKey(value) {
+	return malformed(`The publicKey of an author is a Uint8Array of 32 bytes, not ${found$1(value)}. Of a KeyObject they are the last 32 bytes of export({ format: 'der', type: 'spki' }).`);
+}
+function notASignature(value) {
+	const isPromise = value instanceof Promise;
+	const advice = isPromise ? " Sign before you submit, and pass the signature as `authorship`; docs/reference/format.md says what is signed." : "";
+	return malformed(`The sign function of an author returns a Uint8Array of 64 bytes, not ${isPromise ? "a promise" : found$1(value)}.${advice}`);
+}
+// packages/client/dist/submit/submit-many.js
+const OPEN_BYTES_MAX = 16777216;
+const TAKEN_MAX = 4e3;
+function iteratorOf(submissions) {
+	if (typeof submissions === "object" && submissions !== null) {
+		if (Symbol.asyncIterator in submissions) return submissions[Symbol.asyncIterator]();
+		if (Symbol.iterator in submissions) return submissions[Symbol.iterator]();
+	}
+	throw malformed(`submitMany takes an iterable of { payload, id? }, not ${kindOf(submissions)}.`);
+}
+function readAfter(ready, submissions) {
+	const input = iteratorOf(submissions);
+	const next = () => input.next();
+	let isReady = false;
+	ready.then(() => {
+		isReady = true;
+	}, () => {});
+	const iterator = {
+		next: () => isReady ? next() : ready.then(next),
+		return: async () => await input.return?.() ?? {
+			done: true,
+			value: void 0
+		}
+	};
+	return { [Symbol.asyncIterator]: () => iterator };
+}
+var OrderedSubmissions = class {
+	#begin;
+	#roomFor;
+	#input;
+	#settled = () => this.#serve();
+	#begun = [];
+	#head = 0;
+	#openBytes = 0;
+	#takers = [];
+	#reading = false;
+	#ended = false;
+	#failure = null;
+	constructor(submissions, begin, hasRoom) {
+		this.#begin = begin;
+		this.#roomFor = hasRoom;
+		this.#input = iteratorOf(submissions);
+	}
+	[Symbol.asyncIterator]() {
+		return this;
+	}
+	next() {
+		const step = (this.#takers.length === 0 ? this.#step() : null) ?? new Promise((resolve) => this.#takers.push(resolve));
+		this.#read();
+		return step;
+	}
+	async return(value) {
+		this.#stop();
+		return {
+			done: true,
+			value
+		};
+	}
+	async throw(error) {
+		this.#stop();
+		throw error;
+	}
+	#read() {
+		if (this.#reading) return;
+		this.#reading = true;
+		try {
+			while (this.#hasRoom()) {
+				const result = this.#input.next();
+				if ("then" in result) return void this.#readLater(result);
+				this.#accept(result);
+			}
+		} catch (error) {
+			this.#fail(error);
+		}
+		this.#reading = false;
+		this.#serve();
+	}
+	async #readLater(result) {
+		try {
+			this.#accept(await result);
+		} catch (error) {
+			this.#fail(error);
+		}
+		this.#reading = false;
+		this.#read();
+	}
+	#accept(result) {
+		if (this.#ended) return;
+		if (result.done === true) {
+			this.#ended = true;
+			return;
+		}
+		try {
+			const begun = this.#begin(result.value, this.#settled);
+			this.#begun.push(begun);
+			this.#openBytes += begun.bodyBytes;
+		} catch (error) {
+			this.#fail(error);
+			this.#closeInput();
+		}
+	}
+	#fail(error) {
+		if (this.#ended) return;
+		this.#ended = true;
+		this.#failure = { error };
+	}
+	#hasRoom() {
+		const open = this.#begun.length - this.#head;
+		if (this.#ended || this.#openBytes >= OPEN_BYTES_MAX) return false;
+		return this.#roomFor(open, this.#openBytes);
+	}
+	#serve() {
+		let served = false;
+		while (this.#takers.length > 0) {
+			const step = this.#step();
+			if (step === null) break;
+			this.#takers.shift()(step);
+			served = true;
+		}
+		if (served) queueMicrotask(() => this.#read());
+	}
+	#step() {
+		const head = this.#begun[this.#head];
+		if (head == null) return this.#ended ? this.#end() : null;
+		if (head.outcome === null) return null;
+		this.#forget(head);
+		return Promise.resolve({
+			done: false,
+			value: {
+				id: head.id,
+				outcome: head.outcome
+			}
+		});
+	}
+	#forget(head) {
+		this.#openBytes -= head.bodyBytes;
+		this.#begun[this.#head++] = null;
+		if (this.#head < TAKEN_MAX) return;
+		this.#begun = this.#begun.slice(this.#head);
+		this.#head = 0;
+	}
+	#end() {
+		const failure = this.#failure;
+		this.#failure = null;
+		if (failure !== null) return Promise.reject(failure.error);
+		return Promise.resolve({
+			done: true,
+			value: void 0
+		});
+	}
+	#stop() {
+		const inputIsOpen = !this.#ended;
+		this.#ended = true;
+		this.#failure = null;
+		this.#begun = [];
+		this.#head = 0;
+		this.#serve();
+		if (inputIsOpen) this.#closeInput();
+	}
+	#closeInput() {
+		const close = async () => this.#input.return?.();
+		close().catch(() => {});
+	}
+};
+function untilCommitted({ clock, random }, attempt, settled) {
+	let outcome = null;
+	let attempts = 1;
+	const heard = (each) => {
+		if (isReceipt(each) || !each.error.retryable) {
+			outcome = each;
+			settled(each);
+			return;
+		}
+		clock.after(backoffMs(random, attempts++, each.error.retryAfterMs ?? null), () => attempt(heard));
+	};
+	const { id, bodyBytes } = attempt(heard);
+	return {
+		id,
+		bodyBytes,
+		get outcome() {
+			return outcome;
+		}
+	};
+}
+// packages/client/dist/submit/verdict.js
+function verdictOf(answer, inDoubt) {
+	if (answer.kind === "receipt") return {
+		kind: "settled",
+		outcome: answer.receipt
+	};
+	const { kind, refusal } = answer;
+	if (kind === "silence") return {
+		kind: "again",
+		refusal,
+		inDoubt: true,
+		isOfId: false
+	};
+	if (refusal.error.retryable) return {
+		kind: "again",
+		refusal,
+		inDoubt,
+		isOfId: kind === "refusal"
+	};
+	return inDoubt && !holdsForEarlierAttempts(refusal) ? {
+		kind: "unknown",
+		refusal
+	} : {
+		kind: "settled",
+		outcome: refusal
+	};
+}
+function answerOfRefusal(refusal) {
+	const { code, cause, proposed } = refusal.error;
+	if (cause !== void 0) return {
+		kind: "obstacle",
+		refusal
+	};
+	return {
+		kind: refusal.status === 504 && proposed !== false || code === "OUTCOME_UNKNOWN" ? "silence" : "refusal",
+		refusal
+	};
+}
+function holdsForEarlierAttempts({ error: { code } }) {
+	return code === "ID_CONFLICT" || code === "CHANNEL_MISMATCH" || code === "CHANNEL_REMOVED";
+}
+// packages/client/dist/submit/answers.js
+function answersIn(pin, ids, message) {
+	const { channel } = pin;
+	const lines = linesOf(message.payload);
+	if (lines === null) return forAll(ids, nonsense(channel, "the reply is not UTF-8"));
+	const values = lines.map(parseJson);
+	if (message.header(headerNames.errorCode) !== void 0 && lines.length === 1) return forAll(ids, answerToAll(pin, values[0]));
+	if (lines.length === 1 && isRanges(values[0])) return answersInRanges(pin, ids, values[0]);
+	if (lines.length !== ids.length) return forAll(ids, nonsense(channel, `the reply has ${`${lines.length} lines for ${ids.length} transactions`}`));
+	return ids.map((id, index) => answerTo(pin, id, values[index]));
+}
+function isRanges(value) {
+	return typeof value === "object" && value !== null && "ranges" in value;
+}
+function answersInRanges(pin, ids, { channel: named, channelId, ranges }) {
+	const answers = [];
+	const counts = Array.isArray(ranges) ? ranges.map((range) => range?.count) : [];
+	if (!(counts.every(isCount) && sumOf(counts) === ids.length)) return forAll(ids, nonsense(pin.channel, "its ranges are not those of the frame"));
+	for (const { count, ...first } of ranges) {
+		const value = {
+			status: 200,
+			channel: named,
+			channelId,
+			...first
+		};
+		const at = answers.length;
+		const answer = answerTo(pin, ids[at] ?? "", value);
+		for (let offset = 0; offset < count; offset++) answers.push(following$1(answer, offset, ids[at + offset]));
+	}
+	return answers;
+}
+const sumOf = (counts) => counts.reduce((total, count) => total + count, 0);
+function following$1(first, offset, id) {
+	if (first.kind !== "receipt") return {
+		kind: first.kind,
+		refusal: {
+			...first.refusal,
+			id
+		}
+	};
+	const { status, channel, channelId, block, index, blockHash, duplicate } = first.receipt;
+	return {
+		kind: "receipt",
+		receipt: {
+			status,
+			channel,
+			channelId,
+			id,
+			block,
+			index: index + offset,
+			blockHash,
+			duplicate
+		}
+	};
+}
+function forAll(transactions, answer) {
+	return transactions.map(() => answer);
+}
+function answerTo(pin, id, value) {
+	const { channel } = pin;
+	if (isReceipt$1(value)) {
+		if (!isAbout(value, {
+			channel,
+			channelId: null,
+			id
+		})) return nonsense(channel, `received a receipt for ${`${value.id} of ${value.channel}`} instead of ${id}`);
+		if (!pin.accepts(value.channelId)) return orderedElsewhere(pin, value);
+		pin.hasBlock(value.block);
+		return {
+			kind: "receipt",
+			receipt: value
+		};
+	}
+	if (!isRefusal(value)) return nonsense(channel, "a line is neither receipt nor refusal");
+	if (!isAbout(value, {
+		channel,
+		channelId: null,
+		id
+	})) return nonsense(channel, `received another refusal instead of one for ${id}`);
+	const answer = believedRefusal(pin, value);
+	return value.id !== void 0 || answer.kind !== "refusal" || answer.refusal !== value ? answer : {
+		kind: "obstacle",
+		refusal: value
+	};
+}
+function answerToAll(pin, value) {
+	const { channel } = pin;
+	if (!isRefusal(value)) return nonsense(channel, "a service error without a refusal");
+	if (!isAbout(value, {
+		channel,
+		channelId: null
+	})) return nonsense(channel, `a refusal for ${value.channel}`);
+	const answer = believedRefusal(pin, value);
+	if (!(answer.kind !== "receipt" && answer.refusal === value) || value.id !== void 0) return answer;
+	return {
+		kind: mayBeOfAnother(value) ? "silence" : "obstacle",
+		refusal: value
+	};
+}
+function mayBeOfAnother({ status, error }) {
+	return status === 504 || !error.retryable && error.code !== "NOT_ALLOWED";
+}
+function believedRefusal(pin, value) {
+	const { status, channelId, error } = value;
+	if (channelId === void 0 || pin.accepts(channelId)) return answerOfRefusal(value);
+	const { refusal } = pin.mismatch(channelId);
+	if (status === 504 && error.proposed !== false || refusal.error.code === "BAD_REPLY") return {
+		kind: "silence",
+		refusal
+	};
+	pin.giveUpFor(channelId);
+	return {
+		kind: "refusal",
+		refusal
+	};
+}
+function orderedElsewhere(pin, receipt) {
+	const { channelId, id, block } = receipt;
+	const { refusal } = pin.mismatch(channelId);
+	if (refusal.error.code === "BAD_REPLY") return {
+		kind: "silence",
+		refusal
+	};
+	pin.giveUpFor(channelId);
+	if (!pin.isGiven) return {
+		kind: "receipt",
+		receipt
+	};
+	const message = `${refusal.error.message} An orderer of an older release has ordered ${id} there, in block ${block}.`;
+	return {
+		kind: "refusal",
+		refusal: {
+			...refusal,
+			error: {
+				...refusal.error,
+				message
+			}
+		}
+	};
+}
+function nonsense(channel, why) {
+	return {
+		kind: "silence",
+		refusal: refusal("BAD_REPLY", {
+			channel,
+			message: `The reply for ${channel} is not from a Cairn orderer: ${why}.`
+		})
+	};
+}
+function linesOf(payload) {
+	const text = utf8Decode(payload);
+	if (text === null) return null;
+	const lines = text.split("\n");
+	if (lines.at(-1) === "") lines.pop();
+	return lines;
+}
+// packages/client/dist/submit/deadlines.js
+var DeadlineWatch = class {
+	#clock;
+	#expired;
+	#open = new Set();
+	#timer = null;
+	#firesAtMs = Number.POSITIVE_INFINITY;
+	constructor(clock, expired) {
+		this.#clock = clock;
+		this.#expired = expired;
+	}
+	get open() {
+		return this.#open;
+	}
+	add(pending) {
+		this.#open.add(pending);
+		if (pending.deadlineMs < this.#firesAtMs) this.#arm(pending.deadlineMs);
+	}
+	remove(pending) {
+		if (this.#open.delete(pending) && this.#open.size === 0) this.#disarm();
+	}
+	#arm(deadlineMs) {
+		this.#timer?.cancel();
+		this.#firesAtMs = deadlineMs;
+		const delayMs = Math.max(0, deadlineMs - this.#clock.monotonicMs());
+		this.#timer = this.#clock.after(delayMs, () => this.#sweep());
+	}
+	#disarm() {
+		this.#timer?.cancel();
+		this.#timer = null;
+		this.#firesAtMs = Number.POSITIVE_INFINITY;
+	}
+	#sweep() {
+		this.#disarm();
+		const nowMs = this.#clock.monotonicMs();
+		for (const pending of [...this.#open]) if (pending.deadlineMs <= nowMs) this.#expired(pending);
+		let earliestMs = Number.POSITIVE_INFINITY;
+		for (const pending of this.#open) earliestMs = Math.min(earliestMs, pending.deadlineMs);
+		if (earliestMs < this.#firesAtMs) this.#arm(earliestMs);
+	}
+};
+// packages/client/dist/submit/leader-watch.js
+const ASK_ANOTHER_MS = 50;
+const QUESTIONS_MAX = 5;
+const PATIENCE_MS = 250;
+const GROWTH = 1.5;
+const LOOK_AGAIN_MS_MIN = 50;
+const LOOK_AGAIN_MS_MAX = 200;
+var LeaderWatch = class {
+	#ports;
+	#subject;
+	#pin;
+	#open = new Set();
+	#look = null;
+	#lookAgainMs = LOOK_AGAIN_MS_MIN;
+	#answered = {
+		atMs: 0,
+		startMs: 0
+	};
+	#question = null;
+	#next = null;
+	#newest = null;
+	constructor(ports, subjects, pin) {
+		this.#ports = ports;
+		this.#subject = subjects.info(pin.channel);
+		this.#pin = pin;
+	}
+	get known() {
+		return this.#newest?.name ?? null;
+	}
+	add(each) {
+		this.#open.add(each);
+		this.#lookWithin(Math.max(each.patienceMs, this.#lookAgainMs));
+	}
+	remove(each) {
+		if (this.#open.delete(each) && this.#open.size === 0) this.#stop();
+	}
+	answered(each) {
+		this.#lookAgainMs = LOOK_AGAIN_MS_MIN;
+		this.#answered = {
+			atMs: this.#ports.clock.monotonicMs(),
+			startMs: each.startMs
+		};
+		this.remove(each);
+	}
+	close() {
+		this.#open.clear();
+		this.#stop();
+		this.#question = null;
+		this.#next?.cancel();
+	}
+	#stop() {
+		this.#look?.timer.cancel();
+		this.#look = null;
+	}
+	#lookWithin(delayMs) {
+		const { clock } = this.#ports;
+		const atMs = clock.monotonicMs() + delayMs;
+		if (this.#look !== null && this.#look.atMs <= atMs) return;
+		this.#look?.timer.cancel();
+		this.#look = {
+			atMs,
+			timer: clock.after(delayMs, () => this.#lookNow())
+		};
+	}
+	#lookNow() {
+		this.#look = null;
+		const dueMs = [...this.#open].map((each) => this.#quietSinceMs(each) + each.patienceMs);
+		const leftMs = Math.min(...dueMs) - this.#ports.clock.monotonicMs();
+		if (leftMs > 0) return this.#lookWithin(leftMs);
+		this.ask((leader) => this.#compare(leader));
+		this.#lookWithin(this.#lookAgainMs);
+		this.#lookAgainMs = Math.min(LOOK_AGAIN_MS_MAX, Math.round(this.#lookAgainMs * GROWTH));
+	}
+	#quietSinceMs({ startMs }) {
+		return this.#answered.startMs <= startMs ? Math.max(startMs, this.#answered.atMs) : startMs;
+	}
+	#compare(leader) {
+		const sinceMs = leader?.sinceMs ?? null;
+		if (leader === null || sinceMs === null) return;
+		for (const each of [...this.#open]) {
+			const isOther = each.leaderThen !== null && each.leaderThen !== leader.name;
+			if (each.startMs >= sinceMs && !isOther) continue;
+			this.remove(each);
+			each.outlived(leader);
+		}
+	}
+	ask(done) {
+		if (this.#question !== null) return void this.#question.asking.push(done);
+		const question = {
+			asking: [done],
+			silent: 0
+		};
+		this.#question = question;
+		this.#askAnother(question, 1);
+	}
+	#askAnother(question, asked) {
+		const { bus, clock } = this.#ports;
+		const askedAtMs = clock.monotonicMs();
+		const options = { timeoutMs: PATIENCE_MS };
+		bus.request(this.#subject, new Uint8Array(0), options, (outcome) => {
+			if (this.#question !== question) return;
+			if (outcome.kind === "timeout" && ++question.silent < QUESTIONS_MAX) return;
+			this.#question = null;
+			this.#next?.cancel();
+			const leader = this.#leaderIn(outcome, askedAtMs);
+			for (const done of question.asking) done(leader);
+		});
+		bus.flush();
+		if (asked === QUESTIONS_MAX) return;
+		this.#next = clock.after(ASK_ANOTHER_MS, () => this.#askAnother(question, asked + 1));
+	}
+	#leaderIn(outcome, askedAtMs) {
+		if (outcome.kind !== "reply") return null;
+		try {
+			const name = infoIn(outcome.message, this.#pin).leader;
+			const sinceMs = sinceMsIn(outcome.message, askedAtMs);
+			if (name === null || sinceMs === null) return name === null ? null : {
+				name,
+				sinceMs
+			};
+			if ((this.#newest?.sinceMs ?? sinceMs) <= sinceMs) this.#newest = {
+				name,
+				sinceMs
+			};
+			return this.#newest;
+		} catch {
+			return null;
+		}
+	}
+};
+function sinceMsIn(message, askedAtMs) {
+	const text = message.header(headerNames.leaderForMs) ?? "";
+	return /^\d{1,15}$/.test(text) ? askedAtMs - Number(text) : null;
+}
+// packages/client/dist/submit/request.js
+function frameLimits(payloadBytesMax) {
+	return {
+		bodyBytesMax: Math.min(BATCH_BYTES_MAX, payloadBytesMax - ENVELOPE_BYTES) - 5,
+		transactionsMax: Math.min(BATCH_TRANSACTIONS_MAX, answersMax(payloadBytesMax, "range"))
+	};
+}
+function requestOf({ subjects, pin }, members, limits, orderer) {
+	const { channel } = pin;
+	const [first] = members;
+	const common = {
+		[headerNames.timeoutMs]: String(Math.min(TIMEOUT_MS_MAX, Math.max(1, Math.ceil(limits.timeoutMs)))),
+		...pinHeaders(pin),
+		...limits.sentWithinMs !== null && { [headerNames.sentWithinMs]: String(limits.sentWithinMs) },
+		...first?.headers
+	};
+	if (first !== void 0 && first.bodyBytes > limits.bodyBytesMax) return {
+		subject: orderer === null ? subjects.submit(channel) : subjects.submitTo(channel, orderer),
+		payload: first.transaction.payload,
+		headers: {
+			...common,
+			...headersOf(first.transaction)
+		}
+	};
+	const subject = orderer === null ? subjects.batch(channel) : subjects.batchTo(channel, orderer);
+	const headers = {
+		...common,
+		[headerNames.accept]: contentTypes.ranges
+	};
+	return {
+		subject,
+		payload: encodeBatch(members),
+		headers
+	};
+}
+function headersOf({ id, author, signature }) {
+	const headers = { [headerNames.transactionId]: id };
+	if (author === void 0 || signature === void 0) return headers;
+	return {
+		...headers,
+		[headerNames.author]: encodeKey(author),
+		[headerNames.signature]: toHex(signature)
+	};
+}
+// packages/client/dist/submit/waiting-queue.js
+var WaitingQueue = class {
+	#items = [];
+	#head = 0;
+	#bytes = 0;
+	get bytes() {
+		return this.#bytes;
+	}
+	get isEmpty() {
+		return this.#head === this.#items.length;
+	}
+	get isFrameFull() {
+		return this.#bytes >= 524288 || this.#items.length - this.#head >= 2e3;
+	}
+	push(pending) {
+		this.#items.push(pending);
+		this.#bytes += pending.bodyBytes;
+	}
+	takeFrame({ bodyBytesMax, transactionsMax }) {
+		const taken = [];
+		let takenBytes = 0;
+		for (;;) {
+			const next = this.#items[this.#head];
+			if (next === void 0 || taken.length === transactionsMax) break;
+			if (!next.settled && taken.length > 0) {
+				if (next.headers !== null || taken[0].headers !== null || takenBytes + next.bodyBytes > bodyBytesMax) break;
+			}
+			this.#head++;
+			this.#bytes -= next.bodyBytes;
+			if (next.settled) continue;
+			taken.push(next);
+			takenBytes += next.bodyBytes;
+		}
+		this.#forgetTaken();
+		return taken;
+	}
+	#forgetTaken() {
+		if (this.#head * 2 < this.#items.length) return;
+		this.#items = this.#items.slice(this.#head);
+		this.#head = 0;
+	}
+};
+var Window = class {
+	#frames = 0;
+	#bytes = 0;
+	#framesMax = 32;
+	#shrunk = 0;
+	get isOpen() {
+		return this.#frames < Math.floor(this.#framesMax) && this.#bytes < 16777216;
+	}
+	get shrunk() {
+		return this.#shrunk;
+	}
+	enter(bytes) {
+		this.#frames++;
+		this.#bytes += bytes;
+	}
+	leave(bytes) {
+		this.#frames--;
+		this.#bytes -= bytes;
+	}
+	answered() {
+		this.#framesMax = Math.min(32, this.#framesMax + 1 / this.#framesMax);
+	}
+	timedOut(shrunkAtBeginning) {
+		if (shrunkAtBeginning !== this.#shrunk) return;
+		this.#framesMax = Math.max(1, this.#framesMax / 2);
+		this.#shrunk++;
+	}
+};
+// packages/client/dist/submit/submitter.js
+const WAITING_BYTES_MAX = 67108864;
+const OVERLOADED_AFTER_MS = 10;
+const LEADER_DOUBTED_MS = 150;
+const LEADER_ASKED_AGAIN_MS = 50;
+const ATTEMPT_TIMEOUT_MS_MAX = 4e3;
+var Submitter = class {
+	#options;
+	#ports;
+	#channel;
+	#presence;
+	#deadlines;
+	#waiting = new WaitingQueue();
+	#pauses = new Set();
+	#window = new Window();
+	#leaders;
+	#namedLeader = null;
+	#slowestMs = 0;
+	#transactionsMax = Number.POSITIVE_INFINITY;
+	#flushIsDue = false;
+	#closed = false;
+	constructor(options, ports) {
+		this.#options = options;
+		this.#ports = ports;
+		const { subjects, pin } = options;
+		this.#channel = pin.channel;
+		this.#presence = new Presence(ports, subjects, pin);
+		this.#leaders = new LeaderWatch(ports, subjects, pin);
+		this.#deadlines = new DeadlineWatch(ports.clock, (pending) => this.#expire(pending));
+	}
+	add(pending) {
+		const { pin, openIds } = this.#options;
+		const channel = this.#channel;
+		const other = openIds.otherLedgerOf(pending.id, pin);
+		if (other !== null) {
+			const [wanted, found] = [String(other.channelId), String(pin.channelId)];
+			this.#settle(pending, channelMismatch(channel, wanted, found));
+			return;
+		}
+		const obstacle = this.#obstacleTo(pending);
+		if (obstacle !== null) {
+			const refused = this.#refusal(obstacle, pending);
+			const { id } = pending;
+			const outcome = !openIds.mayBeOrdered(id) ? refused : unknownBecauseOf(refused, channel, id);
+			if (obstacle !== "OVERLOADED") return this.#settle(pending, outcome);
+			this.#ports.clock.after(OVERLOADED_AFTER_MS, () => {
+				if (!pending.settled) this.#settle(pending, outcome);
+			});
+			return;
+		}
+		this.#deadlines.add(pending);
+		this.#waiting.push(pending);
+		if (this.#waiting.isFrameFull && this.#window.isOpen) this.#sendFrame();
+		else this.#flushSoon();
+	}
+	#obstacleTo({ bodyBytes }) {
+		if (this.#closed) return "CLIENT_CLOSED";
+		if (bodyBytes > this.#ports.bus.payloadBytesMax - 4096) return "TRANSACTION_TOO_LARGE";
+		return this.#waiting.bytes + bodyBytes > WAITING_BYTES_MAX ? "OVERLOADED" : null;
+	}
+	abandon(pending) {
+		pending.settled = true;
+		this.#deadlines.remove(pending);
+		this.#options.openIds.add(pending.id, this.#options.pin, true);
+	}
+	close() {
+		this.#closed = true;
+		for (const pending of [...this.#deadlines.open]) {
+			const closed = this.#refusal("CLIENT_CLOSED", pending);
+			this.#settle(pending, lastKnownTruth(this.#channel, pending, closed));
+		}
+		for (const { timer } of this.#pauses) timer.cancel();
+		this.#leaders.close();
+	}
+	#sendFrame() {
+		this.#launchNext();
+		this.#ports.bus.flush();
+		if (!this.#waiting.isEmpty) this.#flushSoon();
+	}
+	#launchNext() {
+		const members = this.#waiting.takeFrame(this.#limits);
+		if (members.length > 0) this.#launch(members);
+	}
+	#flushSoon() {
+		if (this.#flushIsDue) return;
+		this.#flushIsDue = true;
+		this.#ports.clock.soon(() => this.#flush());
+	}
+	#flush() {
+		this.#flushIsDue = false;
+		while (!this.#waiting.isEmpty && this.#window.isOpen) this.#launchNext();
+		this.#ports.bus.flush();
+	}
+	get #limits() {
+		const { bodyBytesMax, transactionsMax } = frameLimits(this.#ports.bus.payloadBytesMax);
+		return {
+			bodyBytesMax,
+			transactionsMax: Math.min(transactionsMax, this.#transactionsMax)
+		};
+	}
+	#launch(members, attempts = 0) {
+		const bytes = bytesOf(members);
+		this.#window.enter(bytes);
+		this.#attempt({
+			members,
+			bytes,
+			attempts,
+			timeouts: 0
+		});
+	}
+	#release(frame) {
+		this.#window.leave(frame.bytes);
+		if (!this.#waiting.isEmpty) this.#flushSoon();
+	}
+	#attempt(frame) {
+		const open = frame.members.filter((pending) => !pending.settled);
+		if (open.length === 0) this.#release(frame);
+		else if (!this.#ports.connection.connected) this.#parkUntilConnected(frame, open);
+		else if (this.#fits(open)) this.#send(frame, open);
+		else if (open.length > 1) this.#split(frame, open);
+		else {
+			const refused = this.#refusal("TRANSACTION_TOO_LARGE", open[0]);
+			this.#conclude(frame, open, [{
+				kind: "obstacle",
+				refusal: refused
+			}], "jitter");
+		}
+	}
+	#fits(open) {
+		const { payloadBytesMax } = this.#ports.bus;
+		if (open.length === 1) return open[0].bodyBytes <= payloadBytesMax - ENVELOPE_BYTES;
+		const { bodyBytesMax, transactionsMax } = this.#limits;
+		return open.length <= transactionsMax && bytesOf(open) <= bodyBytesMax;
+	}
+	#split(frame, open) {
+		this.#window.leave(frame.bytes);
+		const rest = new WaitingQueue();
+		for (const pending of open) rest.push(pending);
+		while (!rest.isEmpty) this.#launch(rest.takeFrame(this.#limits), frame.attempts);
+	}
+	#send(frame, open) {
+		const { bus, clock } = this.#ports;
+		const orderer = this.#namedLeader;
+		const { bodyBytesMax } = frameLimits(bus.payloadBytesMax);
+		const { earliestMs, latestMs } = deadlinesOf(open);
+		const nowMs = clock.monotonicMs();
+		const timeoutMs = attemptTimeoutMs(frame.timeouts, latestMs - nowMs, this.#slowestMs);
+		const sentWithinMs = this.#sentWithinMs(open, nowMs, timeoutMs);
+		const limits = {
+			bodyBytesMax,
+			timeoutMs: earliestMs - nowMs,
+			sentWithinMs
+		};
+		const { subject, payload, headers } = requestOf(this.#options, open, limits, orderer);
+		frame.attempts++;
+		for (const pending of open) {
+			pending.inFlight = true;
+			if (pending.firstSentMs !== null) continue;
+			pending.firstSentMs = nowMs;
+			pending.heightThen = this.#options.pin.height;
+		}
+		const attempt = {
+			frame,
+			open,
+			timeoutMs,
+			orderer,
+			shrunk: this.#window.shrunk,
+			isOver: false,
+			startMs: nowMs,
+			leaderThen: this.#leaders.known,
+			patienceMs: LEADER_DOUBTED_MS,
+			outlived: (leader) => this.#outlived(attempt, leader)
+		};
+		bus.request(subject, payload, {
+			timeoutMs,
+			headers
+		}, (outcome) => this.#received(attempt, outcome));
+		this.#leaders.add(attempt);
+	}
+	#sentWithinMs(open, nowMs, timeoutMs) {
+		if (!open.some(({ mayBeOrdered }) => mayBeOrdered)) return null;
+		const firstMs = Math.min(...open.map(({ firstSentMs }) => firstSentMs ?? nowMs));
+		return Math.ceil(nowMs - firstMs + timeoutMs);
+	}
+	#received(attempt, outcome) {
+		if (attempt.isOver) return this.#heardLate(attempt, outcome);
+		if (outcome.kind === "reply") this.#leaders.answered(attempt);
+		else this.#leaders.remove(attempt);
+		try {
+			this.#heard(attempt, outcome);
+		} catch (error) {
+			for (const pending of attempt.open) pending.mayBeOrdered = true;
+			this.#attemptLater(attempt.frame, "jitter", null);
+			throw error;
+		}
+	}
+	#parkUntilConnected(frame, open) {
+		for (const pending of open) {
+			pending.lastRefusal = this.#refusal("DISCONNECTED", pending);
+			pending.isRefusalOfId = false;
+		}
+		this.#ports.connection.whenConnected(() => this.#attemptAgain(frame));
+	}
+	#heard(attempt, outcome) {
+		const { frame, open, shrunk } = attempt;
+		for (const pending of open) pending.inFlight = false;
+		switch (outcome.kind) {
+			case "reply":
+				this.#replied(attempt, outcome.message);
+				break;
+			case "timeout":
+				for (const pending of open) pending.mayBeOrdered = true;
+				this.#window.timedOut(shrunk);
+				this.#leaders.ask((leader) => this.#turnTo(leader?.name ?? null, attempt));
+				break;
+			case "disconnected":
+				this.#transactionsMax = Number.POSITIVE_INFINITY;
+				this.#conclude(frame, open, forAll(open, silence("DISCONNECTED", CUT_OFF)), "jitter");
+				break;
+			case "noResponders":
+				this.#transactionsMax = Number.POSITIVE_INFINITY;
+				this.#namedLeader = null;
+				this.#presence.ask((answer, isSure) => {
+					this.#conclude(frame, open, this.#absenceFor(open, answer, isSure), "leader");
+				});
+		}
+	}
+	#absenceFor(open, answer, isSure) {
+		if (answer.error.code !== "CHANNEL_NOT_FOUND") return forAll(open, {
+			kind: "obstacle",
+			refusal: answer
+		});
+		const channel = this.#channel;
+		return open.map((pending) => {
+			if (pending.hasNewId) return {
+				kind: "obstacle",
+				refusal: answer
+			};
+			if (!isSure) return {
+				kind: "obstacle",
+				refusal: noAnswer$2(channel)
+			};
+			this.#settle(pending, unknownBecauseOf(answer, channel, pending.id));
+			return {
+				kind: "obstacle",
+				refusal: answer
+			};
+		});
+	}
+	#replied({ frame, open, startMs }, message) {
+		frame.timeouts = 0;
+		const tookMs = this.#ports.clock.monotonicMs() - startMs;
+		this.#slowestMs = Math.max(tookMs, this.#slowestMs * FORGOTTEN_PER_REPLY);
+		this.#window.answered();
+		if (message.header(headerNames.errorCode) !== void 0) this.#namedLeader = null;
+		const ids = open.map(({ id }) => id);
+		const answers = answersIn(this.#options.pin, ids, message);
+		if (open.length > 1 && answers.every(isTooLarge)) return this.#sendSmaller(frame, open);
+		this.#conclude(frame, open, answers, "asked");
+	}
+	#sendSmaller(frame, open) {
+		for (const pending of open) pending.mayBeOrdered = true;
+		const half = Math.max(1, Math.floor(open.length / 2));
+		this.#transactionsMax = Math.min(half, this.#transactionsMax);
+		this.#split(frame, open);
+		this.#ports.bus.flush();
+	}
+	#turnTo(leader, { frame, open, timeoutMs, orderer }) {
+		frame.timeouts = leader === orderer ? frame.timeouts + 1 : 0;
+		this.#namedLeader = leader;
+		this.#conclude(frame, open, forAll(open, silence("OUTCOME_UNKNOWN", `No reply arrived within ${timeoutMs} ms.`)), "none");
+	}
+	#heardLate({ open }, outcome) {
+		if (outcome.kind !== "reply") return;
+		const ids = open.map(({ id }) => id);
+		for (const [at, answer] of answersIn(this.#options.pin, ids, outcome.message).entries()) {
+			const pending = open[at];
+			if (answer.kind === "receipt" && !pending.settled) this.#settle(pending, answer.receipt);
+		}
+	}
+	#outlived(attempt, { name }) {
+		attempt.isOver = true;
+		for (const pending of attempt.open) {
+			pending.inFlight = false;
+			pending.mayBeOrdered = true;
+		}
+		this.#turnTo(name, attempt);
+	}
+	#conclude(frame, open, answers, patience) {
+		let retryAfterMs = null;
+		for (let index = 0; index < open.length; index++) {
+			const pending = open[index];
+			if (pending.settled) continue;
+			const verdict = verdictOf(answers[index], pending.mayBeOrdered);
+			this.#apply(pending, verdict);
+			if (verdict.kind !== "again") continue;
+			retryAfterMs = longest(retryAfterMs, verdict.refusal.error.retryAfterMs);
+		}
+		if (frame.members.every((pending) => pending.settled)) this.#release(frame);
+		else this.#attemptLater(frame, patience, retryAfterMs);
+	}
+	#apply(pending, verdict) {
+		switch (verdict.kind) {
+			case "settled":
+				this.#settle(pending, verdict.outcome);
+				break;
+			case "unknown":
+				pending.lastRefusal = verdict.refusal;
+				this.#settle(pending, outcomeUnknown(this.#channel, pending));
+				break;
+			case "again":
+				pending.lastRefusal = verdict.refusal;
+				pending.mayBeOrdered = verdict.inDoubt;
+				pending.isRefusalOfId = verdict.isOfId;
+		}
+	}
+	#attemptLater(frame, patience, retryAfterMs) {
+		const { clock, random } = this.#ports;
+		const asked = patience === "asked" ? retryAfterMs : null;
+		const delayMs = patience === "none" ? 0 : backoffMs(random, frame.attempts, asked);
+		const pause = {
+			frame,
+			timer: clock.after(delayMs, () => this.#endPause(pause)),
+			startMs: clock.monotonicMs(),
+			leaderThen: this.#leaders.known,
+			patienceMs: LEADER_ASKED_AGAIN_MS,
+			outlived: ({ name }) => {
+				this.#namedLeader = name;
+				this.#endPause(pause);
+			}
+		};
+		this.#pauses.add(pause);
+		if (patience === "leader") this.#leaders.add(pause);
+	}
+	#endPause(pause) {
+		pause.timer.cancel();
+		this.#pauses.delete(pause);
+		this.#leaders.remove(pause);
+		this.#attemptAgain(pause.frame);
+	}
+	#attemptAgain(frame) {
+		this.#attempt(frame);
+		this.#ports.bus.flush();
+	}
+	#expire(pending) {
+		const late = this.#refusal("DEADLINE_PASSED", pending);
+		this.#settle(pending, lastKnownTruth(this.#channel, pending, late));
+	}
+	#settle(pending, outcome) {
+		pending.settled = true;
+		this.#deadlines.remove(pending);
+		const { openIds, pin } = this.#options;
+		pending.outcome = isReceipt(outcome) ? judged(outcome, pending, pin) : {
+			...outcome,
+			id: pending.id
+		};
+		openIds.note(pending.outcome, pin);
+		pending.done(pending.outcome);
+	}
+	#refusal(code, of) {
+		const channel = this.#channel;
+		const message = code === "DISCONNECTED" ? this.#ports.connection.whyNot : sentences[code];
+		return refusal(code, {
+			channel,
+			id: of.id,
+			message
+		});
+	}
+};
+function judged(receipt, { mayBeOrdered, heightThen }, pin) {
+	const isHere = receipt.channelId === pin.channelId;
+	return mayBeOrdered && isHere && receipt.block < heightThen && !receipt.duplicate ? {
+		...receipt,
+		duplicate: true
+	} : receipt;
+}
+const CUT_OFF = "The connection to NATS was lost before a reply arrived.";
+const silence = (code, message) => ({
+	kind: "silence",
+	refusal: refusal(code, { message })
+});
+const FORGOTTEN_PER_REPLY = .95;
+const sentences = {
+	CLIENT_CLOSED: "The client was closed before the transaction was sent. Submit it with a new client.",
+	OVERLOADED: "Too many transactions are waiting in this client. Wait for receipts before submitting more, or use submitMany.",
+	TRANSACTION_TOO_LARGE: "The transaction exceeds the max_payload of this NATS server. Submit its hash instead.",
+	DEADLINE_PASSED: "The timeout expired before the transaction was sent: it will never be in a block. Submit it again."
+};
+function bytesOf(members) {
+	return members.reduce((total, { bodyBytes }) => total + bodyBytes, 0);
+}
+function deadlinesOf(open) {
+	let earliestMs = Number.POSITIVE_INFINITY;
+	let latestMs = 0;
+	for (const { deadlineMs } of open) {
+		earliestMs = Math.min(earliestMs, deadlineMs);
+		latestMs = Math.max(latestMs, deadlineMs);
+	}
+	return {
+		earliestMs,
+		latestMs
+	};
+}
+function attemptTimeoutMs(timeouts, longestRemainingMs, slowestMs) {
+	const firstMs = Math.max(ATTEMPT_TIMEOUT_MS$1, 3 * slowestMs);
+	const patienceMs = Math.min(firstMs * 2 ** timeouts, ATTEMPT_TIMEOUT_MS_MAX);
+	return Math.max(ATTEMPT_TIMEOUT_MS$1, Math.min(patienceMs, longestRemainingMs));
+}
+const isTooLarge = (answer) => answer.kind !== "receipt" && answer.refusal.error.code === "BATCH_TOO_LARGE";
+function longest(soFar, next) {
+	if (next === void 0) return soFar;
+	return Math.max(soFar ?? 0, next);
+}
+// packages/client/dist/submit/transactions.js
+function transactionOf(channel, submission, freshId, isSigned = false) {
+	checkTypes(submission);
+	const { id, payload } = submission;
+	const checkedId = id === void 0 ? freshId() : checkClientTxId(id);
+	if (checkedId instanceof LedgerError) return refusal(checkedId.code === "RESERVED_ID" ? "RESERVED_ID" : "BAD_ID", {
+		channel,
+		id,
+		message: `The id ${JSON.stringify(id)} cannot be used: ${checkedId.message}. \`transactionIdOf\` makes an id of any text.`
+	});
+	const transaction = {
+		id: checkedId,
+		payload: typeof payload === "string" ? utf8(payload) : payload
+	};
+	if (transaction.payload.length === 0) return refusal("EMPTY_TRANSACTION", {
+		channel,
+		id: checkedId,
+		message: "A payload needs at least one byte."
+	});
+	const bytes = encodedTransactionBytes(transaction) + (isSigned ? AUTHORSHIP_BYTES : 0);
+	if (bytes <= 655149) return transaction;
+	return refusal("TRANSACTION_TOO_LARGE", {
+		channel,
+		id: checkedId,
+		message: `The transaction has ${bytes} bytes; no channel takes more than ${TRANSACTION_BYTES_MAX}. Submit its hash instead.`
+	});
+}
+function checkTypes(submission) {
+	if (!(typeof submission === "object" && submission !== null) || submission instanceof Uint8Array) throw malformed(`A submission is an object { payload, id? }, not ${kindOf(submission)}.`);
+	const { id, payload } = submission;
+	if (id !== void 0 && typeof id !== "string") throw cairnError("BAD_ID", { message: `An id is text, not ${kindOf(id)}.` });
+	if (typeof payload === "string" && /\p{Surrogate}/u.test(payload)) throw malformed("The payload has half a character (a lone surrogate), which UTF-8 cannot hold.");
+	if (typeof payload === "string" || payload instanceof Uint8Array) return;
+	throw malformed(`A payload is text or bytes (a Uint8Array), not ${kindOf(payload)}. JSON.stringify makes text of an object.`);
+}
+function isTransaction(value) {
+	return "payload" in value;
+}
+const RANDOM_BYTES = 10;
+const DRAWN_AT_ONCE = 800;
+const COUNTER_MAX = 4095;
+var TransactionIds = class {
+	#clock;
+	#random;
+	#drawn = new Uint8Array(0);
+	#offset = 0;
+	#timeMs = 0;
+	#counter = 0;
+	constructor(clock, random) {
+		this.#clock = clock;
+		this.#random = random;
+	}
+	next() {
+		if (this.#offset === this.#drawn.length) {
+			this.#drawn = this.#random.bytes(RANDOM_BYTES * DRAWN_AT_ONCE);
+			this.#offset = 0;
+		}
+		const start = this.#offset;
+		this.#offset += RANDOM_BYTES;
+		this.#count(Math.floor(this.#clock.wallMs()), start);
+		return txIdUuidV7(this.#timeMs, this.#drawn, start);
+	}
+	#count(nowMs, start) {
+		const drawn = this.#drawn;
+		if (nowMs > this.#timeMs) {
+			this.#timeMs = nowMs;
+			this.#counter = (drawn[start] & 7) << 8 | drawn[start + 1];
+		} else if (this.#counter < COUNTER_MAX) this.#counter += 1;
+		else {
+			this.#timeMs += 1;
+			this.#counter = 0;
+		}
+		drawn[start] = this.#counter >>> 8;
+		drawn[start + 1] = this.#counter & 255;
+	}
+};
+const HASHED = /^sha256-[\w-]{43}$/;
+function transactionIdOf(text) {
+	return !(checkClientTxId(text) instanceof LedgerError) && !HASHED.test(text) ? text : `sha256-${createHash("sha256").update(text).digest("base64url")}`;
+}
+// packages/client/dist/channel.js
+const STALL_TIMEOUT_MS_DEFAULT = 3e4;
+var ChannelClient = class {
+	name;
+	#options;
+	#ports;
+	#authors;
+	#openIds = new OpenIds();
+	#ledger;
+	constructor(options, ports) {
+		this.name = options.channel;
+		this.#options = options;
+		this.#ports = ports;
+		this.#authors = authorsOf(options.crypto);
+		this.#ledger = this.#open(options.pin);
+	}
+	#open(pin) {
+		const options = {
+			...this.#options,
+			pin,
+			openIds: this.#openIds
+		};
+		const submitter = new Submitter(options, this.#ports);
+		this.#ports.closed.addEventListener("abort", () => submitter.close(), { once: true });
+		const reader = new ChannelReader(options, this.#ports);
+		return {
+			pin,
+			submitter,
+			reader,
+			audit: new ReceiptAudit(this.#ports.clock, reader.certified)
+		};
+	}
+	get #current() {
+		const { pin } = this.#ledger;
+		const { next } = pin;
+		if (next !== pin) this.#ledger = this.#open(next);
+		return this.#ledger;
+	}
+	get #reader() {
+		return this.#current.reader;
+	}
+	get channelId() {
+		return this.#current.pin.channelId;
+	}
+	async submit(payload, options = {}) {
+		const { ids } = this.#options;
+		const { pin, submitter, reader, audit } = this.#current;
+		checkOptions("submit", options, submitChecks);
+		audit.report();
+		options.signal?.throwIfAborted();
+		const author = this.#authorOf(options);
+		const isSigned = author !== null || options.authorship !== void 0;
+		const submission = {
+			id: options.id,
+			payload
+		};
+		const plain = transactionOf(this.name, submission, () => ids.next(), isSigned);
+		if (!isTransaction(plain)) throw new CairnError(plain);
+		const { timeoutMs: usualMs = TIMEOUT_MS_DEFAULT } = this.#ports;
+		const deadlineMs = this.#ports.clock.monotonicMs() + (options.timeoutMs ?? usualMs);
+		const transaction = author === null ? {
+			...plain,
+			...options.authorship
+		} : await this.#sign(pin, plain, author, options);
+		const outcome = await this.#outcomeOf(submitter, transaction, deadlineMs, options);
+		if (!isReceipt(outcome)) throw new CairnError(outcome);
+		if (options.certified !== true) {
+			audit.received(outcome);
+			return outcome;
+		}
+		const timeoutMs = Math.max(1, deadlineMs - this.#ports.clock.monotonicMs());
+		const { signal } = options;
+		try {
+			const proof = await reader.certified.prove(outcome, transaction, {
+				timeoutMs,
+				signal
+			});
+			return {
+				...outcome,
+				proof
+			};
+		} catch (error) {
+			if (!(error instanceof CairnError && error.retryable)) throw error;
+			const { channel, id, block } = outcome;
+			throw cairnError("NOT_CERTIFIED", {
+				channel,
+				id,
+				message: `${id} is in block ${block} of ${channel}, but no proof of it has arrived in time. Call \`prove\` with its id.`
+			}, error);
+		}
+	}
+	submitMany(submissions, options = {}) {
+		checkOptions("submitMany", options, submitManyChecks);
+		keepFreedMemory();
+		const { ids } = this.#options;
+		const { clock } = this.#ports;
+		const { pin, submitter, audit } = this.#current;
+		const { author, crypto } = this.#options;
+		let { channelId } = pin;
+		const { concurrency } = options;
+		const isRepeated = options.untilCommitted === true;
+		const timeoutMs = isRepeated ? TIMEOUT_MS_MAX : options.timeoutMs ?? 1e4;
+		const limit = new OpenLimit(clock);
+		const freshId = () => ids.next();
+		const begin = (submission, settled) => {
+			const plain = transactionOf(this.name, submission, freshId, author !== null);
+			if (!isTransaction(plain)) return {
+				id: plain.id ?? "",
+				bodyBytes: 0,
+				outcome: plain
+			};
+			const transaction = author === null ? plain : signed(crypto, author, channelId, plain);
+			const hasNewId = submission.id === void 0;
+			const attempt = (done) => {
+				const deadlineMs = clock.monotonicMs() + timeoutMs;
+				const pending = pendingOf(transaction, deadlineMs, done, { hasNewId });
+				submitter.add(pending);
+				return pending;
+			};
+			const done = audit.listening(limit.measuring(settled));
+			return isRepeated ? untilCommitted(this.#ports, attempt, done) : attempt(done);
+		};
+		const hasRoom = concurrency === void 0 ? (open, openBytes) => limit.hasRoom(open, openBytes) : (open) => open < Math.max(1, concurrency);
+		if (author === null || channelId !== null) return new OrderedSubmissions(submissions, begin, hasRoom);
+		return new OrderedSubmissions(readAfter(this.info({ timeoutMs }).then((info) => {
+			channelId = info.channelId;
+		}), submissions), begin, hasRoom);
+	}
+	async block(name, options = {}) {
+		const { audit, reader } = this.#current;
+		audit.report();
+		return reader.block(name, options);
+	}
+	prove(id, options = {}) {
+		return this.#reader.prove(id, options);
+	}
+	blockOf(orderer, name, options = {}) {
+		return this.#reader.block(name, options, orderer);
+	}
+	light(options = {}) {
+		return this.#reader.certified.openLight(options);
+	}
+	findState(before = null) {
+		return this.#reader.certified.findState(before);
+	}
+	readTree(request, options = {}) {
+		return this.#reader.tree(request, options);
+	}
+	blocks(options = {}) {
+		checkOptions("blocks", options, blocksChecks);
+		return this.#reader.stream({
+			from: options.from ?? "oldest",
+			to: options.to ?? "newest",
+			stallTimeoutMs: options.stallTimeoutMs ?? STALL_TIMEOUT_MS_DEFAULT,
+			kind: options.kind,
+			signal: options.signal
+		});
+	}
+	follow(options = {}) {
+		checkOptions("follow", options, followChecks);
+		const reader = this.#reader;
+		return following(options, (range) => reader.stream(range));
+	}
+	followHeaders(options = {}) {
+		checkOptions("followHeaders", options, followChecks);
+		const reader = this.#reader;
+		return following(options, (range) => reader.headers(range));
+	}
+	requireBlock(number, options = {}) {
+		return this.#reader.requireBlock(number, options);
+	}
+	info(options = {}) {
+		return this.#reader.info(options);
+	}
+	infoOf(orderer, options = {}) {
+		return this.#reader.info(options, orderer);
+	}
+	async configuration(options = {}) {
+		const { configNumber, settledBy } = await this.info(options);
+		const block = await this.#reader.knownBlock(configNumber, options);
+		const certified = this.#reader.certified.head?.configNumber ?? 0;
+		return configurationIn(settledBy, certified > configNumber ? await this.#reader.knownBlock(certified, options) : block);
+	}
+	configure(settings, options) {
+		checkOptions("configure", options, configureChecks);
+		const place = {
+			subjects: this.#options.subjects,
+			pin: this.#current.pin
+		};
+		if (options.approvals !== void 0 || this.#options.administrator === null) return configure(this.#ports, place, settings, options);
+		return this.#approvalsOf(settings, options).then((approvals) => configure(this.#ports, place, settings, {
+			...options,
+			approvals
+		}));
+	}
+	async #approvalsOf(settings, options) {
+		const { timeoutMs, signal, settledBy } = options;
+		const { administrator, crypto } = this.#options;
+		const [{ config }, { channelId }] = await Promise.all([this.configuration({
+			timeoutMs,
+			signal
+		}), this.info({
+			timeoutMs,
+			signal
+		})]);
+		const approvers = approversOf(config, settings);
+		if (administrator === null || approvers.length === 0) return [];
+		const signer = signerOf(administrator, crypto);
+		if (!approvers.includes(encodeKey(signer.publicKey))) return [];
+		return [approveSettings(crypto, signer, {
+			channelId: asHash(fromHex(channelId)),
+			settledBy: asHash(fromHex(settledBy))
+		}, settings)];
+	}
+	transaction(id, options = {}) {
+		return this.#reader.transaction(id, options);
+	}
+	isSignedByAuthor(transaction) {
+		const { channelId } = this;
+		return channelId !== null && this.#authors.isSigned(transaction, asHash(fromHex(channelId)));
+	}
+	async #sign(pin, transaction, author, options) {
+		const { timeoutMs, signal } = options;
+		const channelId = pin.channelId ?? (await this.info({
+			timeoutMs,
+			signal
+		})).channelId;
+		return signed(this.#options.crypto, author, channelId, transaction);
+	}
+	#authorOf({ author, authorship }) {
+		if (author !== void 0) return signerOf(author, this.#options.crypto);
+		return authorship === void 0 ? this.#options.author : null;
+	}
+	#outcomeOf(submitter, transaction, deadlineMs, { id, signal, trace }) {
+		const details = {
+			headers: traceHeaders(trace),
+			hasNewId: id === void 0
+		};
+		return new Promise((resolve, reject) => {
+			const done = (outcome) => {
+				signal?.removeEventListener("abort", giveUp);
+				resolve(outcome);
+			};
+			const pending = pendingOf(transaction, deadlineMs, done, details);
+			const giveUp = () => {
+				submitter.abandon(pending);
+				reject(signal?.reason);
+			};
+			if (signal !== void 0) withManyListeners(signal).addEventListener("abort", giveUp);
+			submitter.add(pending);
+		});
+	}
+};
+function following({ from = "next", kind, signal, until, onConnectionChange }, open) {
+	const range = {
+		from,
+		to: null,
+		stallTimeoutMs: null,
+		kind,
+		onConnectionChange
+	};
+	if (until === void 0) return open({
+		...range,
+		signal
+	});
+	return endingWith(until, signal, (either) => open({
+		...range,
+		signal: either
+	}));
+}
+function traceHeaders(trace) {
+	if (trace === void 0) return null;
+	const { traceparent, tracestate } = trace;
+	return {
+		[headerNames.traceparent]: traceparent,
+		...tracestate !== void 0 && { [headerNames.tracestate]: tracestate }
+	};
+}
+// packages/client/dist/connect/connect-checks.js
+const servers = (value) => {
+	const all = Array.isArray(value) ? value : [value];
+	const isAddress = (each) => typeof each === "string" && /^\s*[^\s,]+\s*$/.test(each);
+	return all.length > 0 && all.every(isAddress) ? null : "an address such as nats://127.0.0.1:4222, or a list of them";
+};
+const path = (value) => {
+	if (typeof value !== "string" || value === "") return "the path of a seed file or .creds file, { nkeySeed } or { credsFile }";
+	if (/^SU[A-Z2-7]{20}/.test(value.trim())) return "{ nkeySeed } for a seed itself, or its path";
+	return value.includes("\n") ? "{ credsFile } for the text of a file, or its path" : null;
+};
+const credentials = (value) => {
+	if (value === null || typeof value !== "object") return path(value);
+	const { nkeySeed, credsFile } = value;
+	if (typeof nkeySeed === "string") return loginInText(nkeySeed)?.kind === "nkeySeed" ? null : "a path, or { nkeySeed } with the seed of a NATS user (SU...) itself";
+	if (typeof credsFile === "string") return loginInText(credsFile)?.kind === "credsFile" ? null : "a path, or { credsFile } with the text of a .creds file";
+	return path(null);
+};
+const tlsFiles = (value) => {
+	const known = [
+		"caFile",
+		"certFile",
+		"keyFile"
+	];
+	return (value === null || typeof value !== "object" ? null : Object.entries(value))?.every(([name, path]) => name === "handshakeFirst" ? ["boolean", "undefined"].includes(typeof path) : known.includes(name) && typeof path === "string") ? null : `an object with paths of PEM files: ${known.join(", ")}`;
+};
+const connectChecks = {
+	servers,
+	credentials,
+	context: text,
+	user: text,
+	inboxPrefix: text,
+	prefix: text,
+	name: text,
+	crypto: having("sha256", "an implementation of Crypto"),
+	tls: tlsFiles,
+	connectTimeoutMs: duration
+};
+// packages/client/dist/connect/connect-target.js
+const CLIENT_USER = "client";
+async function connectTarget(target, options) {
+	const { inboxPrefix } = target;
+	try {
+		return await connectOnce(target, options, inboxPrefix);
+	} catch (error) {
+		if (!(error instanceof CairnError)) throw error;
+		if (error.code === "NOT_ALLOWED" && inboxPrefix === void 0) {
+			const bus = await connectOnce(target, options, inboxPrefixOf(CLIENT_USER)).catch(() => null);
+			if (bus !== null) return bus;
+		}
+		throw explained(error, target, options.optionNames);
+	}
+}
+function connectOnce({ servers, credentials, tls }, { name, signal, connectTimeoutMs = 0 }, inboxPrefix) {
+	return connectNatsBus({
+		servers,
+		credentials,
+		name,
+		connectTimeoutMs,
+		requiresInbox: true,
+		...signal !== void 0 && { signal },
+		...inboxPrefix !== void 0 && { inboxPrefix },
+		...tls !== void 0 && { tls }
+	});
+}
+function explained(error, target, names) {
+	const { credentials, tls, addressFrom, loginFrom } = target;
+	const sentences = [error.message];
+	const hasLogin = credentials.kind !== "none" || tls !== void 0;
+	if (error.code === "NOT_AUTHENTICATED" && !hasLogin) sentences.push(`Give one with ${names.credentials}.`);
+	if (error.code === "NOT_ALLOWED") sentences.push(`Name its NATS user with ${names.user}.`);
+	if (loginFrom !== null && error.status < 500) sentences.push(`The login is from ${loginFrom}.`);
+	sentences.push(addressFrom === null ? "The address is the default, because no local cluster was found here; CAIRN_DIR names the directory of one elsewhere." : `The address is from ${addressFrom}.`);
+	return cairnError(error.code, { message: sentences.join(" ") }, firstCauseOf(error));
+}
+function firstCauseOf(error) {
+	const { cause, chainedError } = error;
+	const inner = chainedError ?? cause;
+	return inner instanceof Error ? firstCauseOf(inner) : error;
+}
+const NO_CHANNEL = "NONE";
+const TIMEOUT_MS = 2e3;
+async function permittedUser(bus, prefix, user) {
+	if (user === null) return null;
+	if (await isPermitted(bus, subjectsOf(prefix, user).info(NO_CHANNEL))) return user;
+	return await isPermitted(bus, subjectsOf(prefix).info(NO_CHANNEL)) ? null : user;
+}
+function isPermitted(bus, subject) {
+	return new Promise((resolve) => {
+		bus.request(subject, new Uint8Array(0), { timeoutMs: TIMEOUT_MS }, (outcome) => resolve(!isForbidden(outcome)));
+		bus.flush();
+	});
+}
+const isForbidden = (outcome) => outcome.kind === "reply" && refusalIn(outcome.message)?.error.code === "NOT_ALLOWED";
+// packages/client/dist/connect/connection.js
+var Connection = class {
+	#bus;
+	#waiting = new Set();
+	#watching = new Set();
+	constructor(bus) {
+		this.#bus = bus;
+		bus.onConnectionChange((connected) => this.#changed(connected));
+	}
+	get connected() {
+		return this.#bus.connected;
+	}
+	get whyNot() {
+		return `There is no connection to NATS. ${this.#bus.problem ?? "Check the server."} The client reconnects by itself.`;
+	}
+	whenConnected(callback) {
+		if (this.#bus.connected) callback();
+		else this.#waiting.add(callback);
+		return { cancel: () => this.#waiting.delete(callback) };
+	}
+	onChange(callback) {
+		this.#watching.add(callback);
+		return { cancel: () => this.#watching.delete(callback) };
+	}
+	#changed(connected) {
+		for (const callback of [...this.#watching]) callback(connected);
+		if (!connected) return;
+		const waiting = [...this.#waiting];
+		this.#waiting.clear();
+		for (const callback of waiting) callback();
+	}
+};
+// packages/client/dist/connect/nats-context.js
+const texts = [
+	"url",
+	"token",
+	"user",
+	"password",
+	"inbox_prefix",
+	"nsc",
+	"user_jwt",
+	"user_seed"
+];
+const paths = [
+	"creds",
+	"nkey",
+	"cert",
+	"key",
+	"ca"
+];
+function contextPath(name, environment) {
+	const { HOME = homedir(), XDG_CONFIG_HOME = join(HOME, ".config") } = environment;
+	return join(XDG_CONFIG_HOME, "nats", "context", `${name}.json`);
+}
+function readNatsContext(name, environment) {
+	const path = contextPath(name, environment);
+	const text = readLoginFile(path);
+	const { HOME = homedir() } = environment;
+	try {
+		const content = Object(JSON.parse(text));
+		const given = [...texts, ...paths].flatMap((field) => {
+			const value = content[field];
+			if (value === void 0 || value === null || value === "") return [];
+			if (typeof value !== "string") throw new TypeError(field);
+			return [[field, paths.includes(field) ? value.replace(/^~(?=\/)/, HOME) : value]];
+		});
+		const isTlsFirst = content.tls_first === true || void 0;
+		return contextWith(Object.fromEntries(given), isTlsFirst, path, environment);
+	} catch {
+		throw invalid(`${path} is not a context of the nats tool.`);
+	}
+}
+function contextWith(fields, handshakeFirst, path, environment) {
+	const { ca, cert, key } = fields;
+	let known = null;
+	const store = fields.creds?.startsWith("nsc://") ? fields.creds : fields.nsc;
+	const profile = () => {
+		if (store !== void 0) known ??= readNscProfile(store, environment);
+		return known;
+	};
+	return {
+		servers: () => {
+			if (fields.url !== void 0 || store === void 0) return fields.url ?? null;
+			const servers = profile()?.servers ?? "";
+			if (servers !== "") return servers;
+			throw invalid(`${path} has no "url", and ${store} names no server.`);
+		},
+		login: () => loginOf$1(fields, profile, environment),
+		inboxPrefix: fields.inbox_prefix,
+		tls: tlsWith({
+			caFile: ca,
+			certFile: cert,
+			keyFile: key,
+			handshakeFirst
+		})
+	};
+}
+function loginOf$1(fields, profile, environment) {
+	const { creds, nkey, nsc, token, user, password = "", user_jwt: jwt, user_seed: seed } = fields;
+	const secret = (text) => secretAt(text, environment) ?? text;
+	if (creds?.startsWith("nsc://") || creds === void 0 && nsc !== void 0) return loginAt(profile()?.credsFile ?? "", environment);
+	if (creds !== void 0) return loginAt(creds, environment);
+	if (jwt !== void 0) {
+		const seedText = seed === void 0 ? seedTextAt(nkey, environment) : secret(seed);
+		return loginAsText(jwtLogin(secret(jwt), seedText));
+	}
+	if (nkey !== void 0) return loginAt(nkey, environment);
+	if (token !== void 0) return loginAsText({
+		kind: "token",
+		token: secret(token)
+	});
+	if (user === void 0) return null;
+	return loginAsText({
+		kind: "password",
+		user,
+		password: secret(password)
+	});
+}
+function loginAt(reference, environment) {
+	const text = secretAt(reference, environment);
+	if (text === null) return loginInFile(reference.replace(/^file:\/\//, ""));
+	const credentials = loginInText(text);
+	if (credentials !== null) return loginAsText(credentials);
+	throw invalid(`${reference.slice(0, 20)} holds neither a seed (SU...) nor a .creds file.`);
+}
+function seedTextAt(reference, environment) {
+	if (reference === void 0) return null;
+	return secretAt(reference, environment) ?? readLoginFile(reference.replace(/^file:\/\//, ""));
+}
+function jwtLogin(jwt, seedText) {
+	if (seedText === null) return {
+		kind: "jwt",
+		jwt: jwt.trim()
+	};
+	const block = (what, text) => `-----BEGIN ${what}-----\n${text.trim()}\n------END ${what}------\n`;
+	const login = loginInText(block("NATS USER JWT", jwt) + block("USER NKEY SEED", seedText));
+	if (login !== null) return login;
+	throw invalid("The seed for \"user_jwt\" in the context is none of a NATS user (SU...).");
+}
+const tlsWith = (files) => files.caFile ?? files.certFile ?? files.handshakeFirst ? files : void 0;
+const PROGRAM_TIMEOUT_MS = 6e4;
+function outputOf(program, words, environment) {
+	const { status, stdout, stderr, error } = spawnSync(program, words, {
+		env: environment,
+		encoding: "utf8",
+		timeout: PROGRAM_TIMEOUT_MS
+	});
+	if (status === 0) return stdout;
+	const reason = error?.code === "ENOENT" ? `there is no program ${program} in PATH` : `"${program} ${words.join(" ")}" failed: ${stderr?.trim() || error?.message || status}`;
+	throw invalid(`The login of this context cannot be read: ${reason}.`);
+}
+function readNscProfile(reference, environment) {
+	const url = reference.startsWith("nsc://") ? reference : `nsc://${reference}`;
+	const output = outputOf("nsc", [
+		"generate",
+		"profile",
+		url
+	], environment);
+	try {
+		const { user_creds: credsFile, operator } = JSON.parse(output);
+		if (typeof credsFile !== "string" || credsFile === "") throw new TypeError("user_creds");
+		return {
+			credsFile,
+			servers: [operator?.service ?? []].flat().join(",")
+		};
+	} catch {
+		throw invalid(`nsc names no .creds file for ${url}: name a user, as nsc://operator/account/user.`);
+	}
+}
+function secretAt(reference, environment) {
+	const [, scheme, rest = ""] = /^(env:\/\/|op:\/\/|data:;base64,)(.*)$/s.exec(reference) ?? [];
+	if (scheme === void 0) return null;
+	if (scheme === "op://") return outputOf("op", ["read", reference], environment);
+	if (scheme !== "env://") return Buffer.from(rest, "base64").toString("utf8");
+	const text = environment[rest];
+	if (text !== void 0 && text !== "") return text;
+	throw invalid(`The variable ${rest}, which the context names, is not set.`);
+}
+// packages/client/dist/connect/target.js
+const SERVER_DEFAULT = "nats://127.0.0.1:4222";
+const targetVariables = {
+	servers: ["CAIRN_NATS_URL", "NATS_URL"],
+	creds: ["CAIRN_CREDS", "NATS_CREDS"],
+	nkey: ["CAIRN_NKEY", "NATS_NKEY"],
+	context: ["CAIRN_CONTEXT", "NATS_CONTEXT"],
+	user: ["CAIRN_USER"],
+	caFile: ["CAIRN_NATS_TLS_CA_FILE", "NATS_CA"],
+	certFile: ["CAIRN_NATS_TLS_CERT_FILE", "NATS_CERT"],
+	keyFile: ["CAIRN_NATS_TLS_KEY_FILE", "NATS_KEY"]
+};
+function findTarget(options, environment, optionNames) {
+	const find = (option, given) => findText(given, targetVariables[option], environment);
+	const contextName = find("context", options.context);
+	const context = contextName && readNatsContext(contextName.text, environment);
+	const contextFrom = `the context ${contextName?.text}`;
+	const directory = options.directory ?? localClusterDirectory(environment);
+	const local = readLocalCluster(directory);
+	const address = find("servers", options.servers?.toString()) ?? found(context?.servers() ?? null, contextFrom) ?? found(local?.nats ?? null, `the local cluster in ${directory}`);
+	if (address === null && options.directory === void 0) requireNoDirectory(environment);
+	const servers = (address?.text ?? "nats://127.0.0.1:4222").split(",").map(copiedAddress);
+	const wrong = servers.find((server) => !isServerAddress(server));
+	if (wrong !== void 0) throw cairnError("MALFORMED_REQUEST", { message: `${JSON.stringify(withoutSecrets(wrong))} is not the address of a NATS server, such as ${SERVER_DEFAULT}.` });
+	const isLocal = local !== null && servers.every((server) => isSameServer(server, local.nats));
+	const user = find("user", options.user)?.text ?? null;
+	const login = loginIn(options.credentials, find, optionNames) ?? loginOf(context, contextFrom) ?? (local === null || servers.some(hasLogin) ? null : loginInHome(local, user, isLocal));
+	const name = user ?? login?.user ?? null;
+	return {
+		servers,
+		credentials: login?.credentials ?? { kind: "none" },
+		user: name !== null && isName(name) ? name : null,
+		inboxPrefix: options.inboxPrefix ?? context?.inboxPrefix ?? (name === null ? void 0 : inboxPrefixOf(name)),
+		tls: options.tls ?? tlsIn(find) ?? context?.tls,
+		cluster: isLocal ? local : null,
+		addressFrom: address === null ? null : address.from ?? optionNames.servers,
+		loginFrom: login?.from ?? null
+	};
+}
+const found = (text, from) => text === null ? null : {
+	text,
+	from
+};
+function requireNoDirectory(environment) {
+	const directory = variableIn(environment, "CAIRN_DIR");
+	if (directory === void 0) return;
+	throw cairnError("NO_NATS", { message: `There is no cluster in ${directory}, which CAIRN_DIR names: "cairn up" creates one there, CAIRN_NATS_URL or \`servers\` names another server.` });
+}
+function findText(given, variables, environment) {
+	const name = variables.find((each) => variableIn(environment, each) !== void 0);
+	const value = name === void 0 ? void 0 : variableIn(environment, name);
+	const text = given ?? value;
+	if (text === void 0) return null;
+	return {
+		text,
+		from: text === value && name !== void 0 ? name : null
+	};
+}
+function loginOf(context, from) {
+	const login = context?.login() ?? null;
+	return login && {
+		...login,
+		from
+	};
+}
+function loginIn(given, find, optionNames) {
+	if (typeof given === "object") {
+		const text = "nkeySeed" in given ? given.nkeySeed : given.credsFile;
+		return loginAsText(loginInText(text) ?? { kind: "none" });
+	}
+	const path = given ?? find("creds")?.text ?? find("nkey")?.text;
+	if (path === void 0) return null;
+	if (!isName(path) || existsSync(path)) return loginInFile(path);
+	throw invalid(`There is no file ${path}. A user of the local cluster is named with ${optionNames.user}.`);
+}
+function loginInHome({ directory, seedFile }, user, isLocal) {
+	if (user === null) return isLocal ? loginInFile(seedFile) : null;
+	const path = join(dirname(seedFile), `${user}.nk`);
+	if (existsSync(path)) return loginInFile(path);
+	if (!isLocal) return null;
+	throw invalid(`There is no user "${user}" in ${directory}; "cairn user add ${user}" adds it.`);
+}
+const tlsIn = (find) => tlsWith({
+	caFile: find("caFile")?.text,
+	certFile: find("certFile")?.text,
+	keyFile: find("keyFile")?.text
+});
+const DEFAULT_PORT = "4222";
+const LOOPBACK = /^(localhost|127\.0\.0\.1|0\.0\.0\.0)$/;
+function placeOf(address) {
+	const bare = withoutSecrets(address.trim()).replace(/^(nats|tls):\/\//i, "");
+	if (/[\s/](?!$)/.test(bare)) return null;
+	try {
+		const { hostname } = new URL(`http://${bare}`);
+		const port = /:(\d+)\/?$/.exec(bare)?.[1] ?? DEFAULT_PORT;
+		return {
+			host: LOOPBACK.test(hostname) ? "localhost" : hostname,
+			port: String(Number(port))
+		};
+	} catch {
+		return null;
+	}
+}
+function copiedAddress(text) {
+	const [, address = "", end = ""] = /^["'`<(]*(.*?)(["'`>),;.]*)$/s.exec(trimmed(text)) ?? [];
+	return end.startsWith(".") && /[a-z]$/i.test(address) ? `${address}.` : address;
+}
+const isServerAddress = (text) => placeOf(text) !== null;
+function isSameServer(left, right) {
+	const [a, b] = [placeOf(left), placeOf(right)];
+	return a !== null && b !== null && a.host === b.host && a.port === b.port;
+}
+const hasLogin = (address) => address.includes("@");
+// packages/client/dist/client.js
+const CONNECT_TIMEOUT_MS_DEFAULT = 5e3;
+const optionNames = {
+	servers: "`servers`",
+	credentials: "`credentials`",
+	user: "`user`"
+};
+async function connect(options = {}) {
+	checkOptions("connect", options, connectChecks);
+	const { crypto = nodeCrypto, prefix, name = "cairn-client" } = options;
+	const { connectTimeoutMs = CONNECT_TIMEOUT_MS_DEFAULT } = options;
+	checkPrefix(prefix);
+	checkUser(options.user);
+	const target = findTarget(options, process.env, optionNames);
+	const bus = await connectTarget(target, {
+		name,
+		optionNames,
+		connectTimeoutMs
+	});
+	const user = await permittedUser(bus, prefix ?? "cairn", target.user);
+	const ports = {
+		clock: realClock,
+		random: realRandom,
+		crypto,
+		prefix
+	};
+	const administrator = signingSeedBeside(target.loginFrom);
+	return createClient(bus, {
+		...ports,
+		user: user ?? void 0,
+		administrator
+	});
+}
+function createClient(bus, ports) {
+	checkPrefix(ports.prefix);
+	checkUser(ports.user);
+	return new Client(bus, ports);
+}
+var Client = class {
+	#bus;
+	#ports;
+	#connection;
+	#ids;
+	#closed = new AbortController();
+	#channels = new Map();
+	constructor(bus, ports) {
+		this.#bus = bus;
+		this.#ports = ports;
+		this.#connection = new Connection(bus);
+		this.#ids = new TransactionIds(ports.clock, ports.random);
+		withManyListeners(this.#closed.signal);
+	}
+	get connected() {
+		return this.#bus.connected;
+	}
+	channel(name, choice = {}) {
+		checkChannelName(name);
+		checkOptions("channel", choice, channelChecks);
+		const channelId = this.#channelIdOf(name, choice);
+		const author = choice.author === void 0 ? null : signerOf(choice.author, this.#ports.crypto);
+		const signer = author === null ? "" : toHex(author.publicKey);
+		const key = [
+			name,
+			channelId ?? "",
+			choice.verify !== false,
+			signer,
+			choice.state ?? ""
+		].join(" ");
+		const known = this.#channels.get(key);
+		if (known !== void 0) return known;
+		const channel = new ChannelClient({
+			...this.#channelOptions(name, channelId, choice),
+			author
+		}, this.#channelPorts());
+		this.#channels.set(key, channel);
+		return channel;
+	}
+	info(name, options = {}) {
+		checkChannelName(name);
+		return new ChannelReader(this.#channelOptions(name, null, {}), this.#channelPorts()).info(options);
+	}
+	async close() {
+		if (this.#closed.signal.aborted) return;
+		this.#closed.abort(cairnError("CLIENT_CLOSED", { message: "The client was closed. Connect again to continue." }));
+		await this.#bus.close();
+	}
+	#channelOptions(name, channelId, choice) {
+		const { crypto, prefix, user } = this.#ports;
+		return {
+			channel: name,
+			subjects: subjectsOf(prefix ?? "cairn", user),
+			pin: new ChannelPin(name, channelId),
+			crypto,
+			genesis: choice.genesis ?? null,
+			state: choice.state ?? null,
+			verify: choice.verify !== false,
+			author: null,
+			administrator: this.#ports.administrator ?? null,
+			ids: this.#ids
+		};
+	}
+	#channelPorts() {
+		const { clock, random, timeoutMs } = this.#ports;
+		const { signal: closed } = this.#closed;
+		return {
+			bus: this.#bus,
+			connection: this.#connection,
+			clock,
+			random,
+			timeoutMs,
+			closed
+		};
+	}
+	#channelIdOf(channel, { channelId, genesis }) {
+		if (genesis === void 0) return channelId ?? null;
+		const decoded = decodeGenesis(this.#ports.crypto, genesis);
+		if (decoded instanceof LedgerError) throw cairnError("VERIFICATION_FAILED", {
+			channel,
+			message: `The genesis block given for ${channel} is not one: ${decoded.message}.`
+		});
+		const found = toHex(decoded.block.hash);
+		if (channelId === void 0 || channelId === found) return found;
+		throw cairnError("CHANNEL_MISMATCH", {
+			channel,
+			message: `The genesis block given for ${channel} has the hash ${found}, not the channel id given.`
+		});
+	}
+};
+function mustBe(holds, value, rule) {
+	if (holds) return;
+	throw malformed(`${JSON.stringify(value)} ${rule}`);
+}
+function checkPrefix(prefix) {
+	mustBe(prefix === void 0 || isSubjectPrefix(prefix), prefix, "cannot be the first token of subjects: use letters, digits, - and _.");
+}
+function checkUser(user) {
+	mustBe(user === void 0 || isName(user), user, "is not the name of a user: use a-z, 0-9 and -, a letter first.");
+}
+function checkChannelName(name) {
+	mustBe(typeof name === "string" && isName(name), name, "is not the name of a channel: use a-z, 0-9 and -, a letter first.");
+}
+// packages/client/dist/payload.js
+const textOf = ({ payload }) => utf8Decode(payload) ?? void 0;
+const jsonOf = ({ payload }) => parseJson(utf8Decode(payload) ?? "");
+export { CairnError, ChannelClient, Client, SERVER_DEFAULT, administer, announceChannel, askOrderer, channelStatus, clusterStatus, connect, connectTarget, createClient, discoverChannels, discoverOrderers, findTarget, foreignOwnerOf, foundChannel, hasLogin, hasVote, isFork, isNeeded, isReceipt, jsonOf, leaveChannel, listChannels, localClusterDirectory, nearestOf, permittedUser, placeChannel, realClock, realRandom, remedies, surveyChannel, surveyCluster, targetVariables, textOf, transactionIdOf };

@@ -1,11 +1,1621 @@
-function e(e){return e instanceof Uint8Array||ArrayBuffer.isView(e)&&e.constructor.name===`Uint8Array`&&`BYTES_PER_ELEMENT`in e&&e.BYTES_PER_ELEMENT===1}const t=e=>e?`"${e}" `:``;function n(e,n=``){if(typeof e!=`number`)throw TypeError(t(n)+`expected number, got `+typeof e);if(!Number.isSafeInteger(e)||e<0)throw RangeError(t(n)+`expected integer >= 0, got `+e);return e}function r(r,i,a=``){if(e(r)&&(i===void 0||r.length===i))return r;i!==void 0&&n(i,`length`);let o=e(r),s=i===void 0?``:` of length ${i}`,c=o?`length=${r.length}`:`type=${typeof r}`,l=t(a)+`expected Uint8Array`+s+`, got `+c;throw o?RangeError(l):TypeError(l)}const i=(e,t)=>{if(typeof e!=`object`||!e||Array.isArray(e))throw TypeError((t===`object`?``:`"${t}" `)+`expected object, got type=`+typeof e)},a=(e,t)=>{i(e,t);let n=Object.getPrototypeOf(e);if(n!==Object.prototype&&n!==null)throw TypeError(`"${t}" expected plain object`);if(Object.hasOwn(e,`__proto__`))throw TypeError(`"${t}.__proto__" is not allowed`)};function o(e,t=!0){if(e.destroyed)throw Error(`hash was destroyed`);if(t&&e.finished)throw Error(`digest() was already called`)}function s(e,t){r(e,void 0,`output`);let n=t.outputLen;if(!(e.length>=n))throw RangeError(`"output" expected length >= `+n)}function c(...e){for(let t=0;t<e.length;t++)e[t].fill(0)}function l(e){return new DataView(e.buffer,e.byteOffset,e.byteLength)}const u=typeof Uint8Array.from([]).toHex==`function`&&typeof Uint8Array.fromHex==`function`,d=/* @__PURE__ */ Array.from({length:256},(e,t)=>t.toString(16).padStart(2,`0`));function f(e){if(r(e),u)return e.toHex();let t=``;for(let n=0;n<e.length;n++)t+=d[e[n]];return t}function p(e){return e>=48&&e<=57?e-48:e>=65&&e<=70?e-55:e>=97&&e<=102?e-87:void 0}function m(e){if(typeof e!=`string`)throw TypeError(`hex string expected, got `+typeof e);if(u)try{return Uint8Array.fromHex(e)}catch(e){throw e instanceof SyntaxError?RangeError(e.message):e}let t=e.length,n=t/2;if(t%2)throw RangeError(`hex string expected, got unpadded hex of length `+t);let r=new Uint8Array(n);for(let t=0,i=0;t<n;t++,i+=2){let n=p(e.charCodeAt(i)),a=p(e.charCodeAt(i+1));if(n===void 0||a===void 0){let t=e[i]+e[i+1];throw RangeError(`hex string expected, got non-hex character "`+t+`" at index `+i)}r[t]=n*16+a}return r}function h(...e){let t=0;for(let n=0;n<e.length;n++){let i=e[n];r(i),t+=i.length}let n=new Uint8Array(t);for(let t=0,r=0;t<e.length;t++){let i=e[t];n.set(i,r),r+=i.length}return n}function g(e,t,n=`opts`){return a(e,`defaults`),t!==void 0&&a(t,n),Object.assign(Object.create(null),e,t)}function _(e,t={}){if(typeof e!=`function`)throw TypeError(`"hashCons" expected function, got type=`+typeof e);t=g({},t,`info`);let n=(t,n)=>e(n).update(t).digest(),r=e(void 0);return n.outputLen=r.outputLen,n.blockLen=r.blockLen,n.canXOF=r.canXOF,n.create=t=>e(t),Object.assign(n,t),Object.freeze(n)}function v(e=32){n(e,`bytesLength`);let t=typeof globalThis==`object`?globalThis.crypto:null;if(typeof t?.getRandomValues!=`function`)throw Error(`crypto.getRandomValues must be defined`);if(e>65536)throw RangeError(`"bytesLength" expected <= 65536, got ${e}`);return t.getRandomValues(new Uint8Array(e))}const y=e=>({oid:Uint8Array.from([6,9,96,134,72,1,101,3,4,2,e])});var b=class extends Error{name=`LedgerError`;code;constructor(e,t){super(t),this.code=e}};const x=(e,t=``)=>n=>new b(e,t+n);function S(e){if(e instanceof b)throw new b(e.code,e.message);return e}function C(e){try{return e()}catch(e){if(e instanceof b)return e;throw e}}function w(e,t){if(!e)throw new b(`ASSERTION`,t)}const T=new TextEncoder,E=new TextDecoder(`utf-8`,{fatal:!0,ignoreBOM:!0});function D(e){return T.encode(e)}function ee(e){try{return E.decode(e)}catch{return null}}function te(e,t,n){return E.decode(e.subarray(t,t+n))}function O(e,t){return(e[t]<<24|e[t+1]<<16|e[t+2]<<8|e[t+3])>>>0}function ne(e,t,n){w(Number.isInteger(n)&&n>=0&&n<=4294967295,`a u32 must fit 32 bits`),e[t]=n>>>24,e[t+1]=n>>>16,e[t+2]=n>>>8,e[t+3]=n}const re=4294967296;function ie(e,t,n){return w(t>=0&&t<=n&&n<=e.length,`a view lies within its bytes`),new Uint8Array(e.buffer,e.byteOffset+t,n-t)}function ae(e,t){let n=O(e,t)*re+O(e,t+4);return Number.isSafeInteger(n)?n:NaN}function oe(e,t,n){w(Number.isSafeInteger(n)&&n>=0,`a u64 must be a safe, non-negative integer`),ne(e,t,Math.floor(n/re)),ne(e,t+4,n%re)}function k(e,t){if(e.length!==t.length)return!1;for(let n=0;n<e.length;n++)if(e[n]!==t[n])return!1;return!0}function se(e,t,n,r,i,a){let o=Math.min(n,a);for(let n=0;n<o;n++){let a=e[t+n]-r[i+n];if(a!==0)return a}return n-a}function ce(e){return e.every(e=>e===0)}function le(e){if(e.length%2!=0||!/^[0-9a-f]*$/.test(e))throw new b(`BAD_HEX`,`hex must be an even number of the characters 0-9a-f`);let t=new Uint8Array(e.length/2);for(let n=0;n<t.length;n++)t[n]=Number.parseInt(e.slice(2*n,2*n+2),16);return t}function ue(e,t){let n=D(e),r=n.length-1,i=new Map([...n].map((e,t)=>[e,t]));return{write(e){let i=new Uint8Array(Math.ceil(e.length*8/t)),a=0,o=0,s=0;for(let c=0;c<e.length;c++)for(a=a<<8|e[c],o+=8;o>=t;)o-=t,i[s++]=n[a>>>o&r];return o>0&&(i[s]=n[a<<t-o&r]),E.decode(i)},read(e){let n=new Uint8Array(Math.floor(e.length*t/8)),r=0,a=0,o=0;for(let s=0;s<e.length;s++){let c=i.get(e.charCodeAt(s));if(c===void 0)return null;r=(r<<t|c)&65535,a+=t,a<8||(a-=8,n[o++]=r>>>a)}return r&(1<<a)-1?null:n}}}ue(`ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/`,6);const de=655360,fe=5e3,pe=655149,me=4294967295;w(!0,`a block must fit one NATS message`),w(!0,`a config document must fit one block`);const he=ue(`ABCDEFGHIJKLMNOPQRSTUVWXYZ234567`,5);function ge(e){let t=_e(e,33);return t!==null&&t[0]===160?t.subarray(1):new b(`BAD_KEY`,`not a user nkey: expected U and 55 base32 characters`)}function _e(e,t){let n=e.length===Math.ceil((t+2)*8/5)?he.read(e):null;if(n===null)return null;let r=n.subarray(0,t);return ve(r)===(n[t]|n[t+1]<<8)?r:null}function ve(e){let t=0;for(let n of e){t^=n<<8;for(let e=0;e<8;e++)t=t&32768?(t<<1^4129)&65535:t<<1}return t}const ye=[`submit`,`batch`,`fetch`,`deliver`,`transaction`,`info`,`events`,`state`,`watch`,`configure`,`raft`,`heartbeat`,`admin`,`members`,`any`],be=/^[a-z][a-z0-9-]{0,62}$/,xe=`config-`;function Se(e){return be.test(e)&&!ye.includes(e)}function Ce(e){return`${xe}${e}`}function we(e){if(Number.isSafeInteger(e)&&e>=0)return e;throw new b(`BAD_BLOCK_NUMBER`,`a block number is a non-negative safe integer`)}function A(e){if(e.length===32)return e;throw new b(`BAD_HASH`,`a hash is 32 bytes, not ${e.length}`)}A(/* @__PURE__ */ new Uint8Array(32));const Te=D(`cairn-transaction-v1\0`);function Ee(e){let t=e.author===void 0?0:96;return 3+e.id.length+t+e.payload.length}function De(e){let t=new Uint8Array(Ee(e));return Oe(e,t,0),t}function Oe(e,t,n){Ae(e);let{id:r,author:i,signature:a,payload:o}=e;t[n]=1,t[n+1]=i===void 0?0:1,t[n+2]=r.length;let s=n+3;ke(t,s,r),s+=r.length,i!==void 0&&a!==void 0&&(t.set(i,s),t.set(a,s+32),s+=96),t.set(o,s),s+=o.length,w(s===n+Ee(e),`a transaction fills its bytes`)}function ke(e,t,n){for(let r=0;r<n.length;r++){let i=n.charCodeAt(r);(i<33||i>126)&&S(j.badId),e[t+r]=i}}function Ae(e){let{id:t,author:n,signature:r,payload:i}=e;if((t.length<1||t.length>64)&&S(j.badId),i.length===0&&S(j.emptyPayload),Ee(e)>655149)throw Ie(pe);let a=n===void 0||n.length===32,o=r===void 0||r.length===64;if(!a||!o||n===void 0!=(r===void 0))throw new b(`TX_SIGNATURE`,`author (32 bytes) and signature (64 bytes) are given together or not at all`)}const j={truncated:new b(`TX_TRUNCATED`,`the bytes end inside a transaction`),version:new b(`TX_VERSION`,`a transaction begins with version 0x01`),flags:new b(`TX_FLAGS`,`only bit 0 of a transaction's flags may be set`),badId:new b(`TX_ID`,`a transaction id has 1 to 64 printable ASCII characters and no spaces`),emptyPayload:new b(`TX_PAYLOAD_EMPTY`,`a payload has at least one byte`)};function je(e,t,n,r=pe){if(n-t>r)return Ie(r);if(n-t<3)return j.truncated;if(e[t]!==1)return j.version;let i=e[t+1];if(i&-2)return j.flags;let a=t+3,o=a+e[t+2];if(o>n)return j.truncated;if(o===a||o-a>64)return j.badId;for(let t=a;t<o;t++)if(e[t]<33||e[t]>126)return j.badId;let s=o+i*96;return s>n?j.truncated:s===n?j.emptyPayload:null}function Me(e,t,n){let r=t+3,i=r+e[t+2],a=te(e,r,i-r);if(e[t+1]!==1)return{id:a,payload:e.subarray(i,n)};let o=i+32,s=o+64;return{id:a,author:e.subarray(i,o),signature:e.subarray(o,s),payload:e.subarray(s,n)}}function Ne(e,t){if(e[t+1]!==1)return null;let n=t+3+e[t+2];return e.subarray(n,n+32)}function Pe(e,t){return A(e.sha256(h(Uint8Array.of(0),t)))}function Fe(e,t,n,r){w(n.length===32,`an author is a 32-byte public key`),w(t.length===32,`a channel id is a 32-byte hash`);let i=De({id:r.id,payload:r.payload});return h(Te,t,n,Pe(e,i))}function Ie(e){return new b(`TX_TOO_LARGE`,`an encoded transaction has at most ${e} bytes`)}var Le=class{#e;#t=/* @__PURE__ */ new Map;ofOrderers=/* @__PURE__ */ new Map;constructor(e){this.#e=e}isSigned(e,t){let{author:n,signature:r}=e;if(n===void 0||r===void 0)return!1;let i=Fe(this.#e,t,n,e);return this.verify({author:n,message:i,signature:r})}verify({author:e,message:t,signature:n}){let r=this.verifierOf(e);return!(r instanceof b)&&r.verify(t,n)}verifierOf(e){let t=f(e),n=this.#t.get(t);if(n!==void 0)return n;let r=C(()=>this.#e.createVerifier(e));return this.#t.size>=1e4&&(this.#t.clear(),this.ofOrderers.clear()),this.#t.set(t,r),r}};const Re=/* @__PURE__ */ new WeakMap;function ze(e){let t=Re.get(e)??new Le(e);return Re.set(e,t),t}function Be(e,t){let n=ze(e),r=n.ofOrderers.get(t)??S(n.verifierOf(S(ge(t))));return n.ofOrderers.set(t,r),r}const Ve=D(xe);function He(e,t,n,r){w(t>=0&&t<=n&&n<=e.length,`a body lies within its buffer`);let i=We(r,n-t);if(i!==null)return i;let a={bytes:e,count:r,starts:new Uint32Array(r),ends:new Uint32Array(r),idStarts:new Uint32Array(r),idLengths:new Uint8Array(r),ids:void 0,idOrder:void 0},o=t;for(let t=0;t<r;t++){let r=o+5;if(r>n)return Qe();let i=r+O(e,o),s=Ue(e,r,i,n);if(s!==null)return s;a.starts[t]=r,a.ends[t]=i,a.idStarts[t]=r+3,a.idLengths[t]=e[r+2],o=i}return o===n?a:new b(`BODY_TRAILING_BYTES`,`bytes follow the last transaction`)}function Ue(e,t,n,r){return n>r?Qe():e[t-1]===0?je(e,t,n):new b(`TX_PREFIX`,`a transaction in a body is preceded by 0x00`)}function We(e,t){return!Number.isInteger(e)||e<1||e>5e3?new b(`BODY_COUNT`,`a body has ${`1 to ${fe}`} transactions, not ${e}`):t<e*10?Qe():null}function Ge(e,t){return w(t>=0&&t<e.count,`a transaction index lies within its body`),te(e.bytes,e.idStarts[t],e.idLengths[t])}function Ke(e){return e.ids??=Array.from({length:e.count},(t,n)=>Ge(e,n)),e.ids}function qe(e){return e.idOrder??=$e(e),e.idOrder}function Je(e,t){return w(t>=0&&t<e.count,`a transaction index lies within its body`),Me(e.bytes,e.starts[t],e.ends[t])}function Ye(e){for(let t=0;t<e.count;t++)if(Xe(e,t))return!0;return!1}function Xe({bytes:e,idStarts:t,idLengths:n},r){let{length:i}=Ve;return n[r]<i?!1:se(e,t[r],i,Ve,0,i)===0}function Ze(e){if(qe(e).isDistinct)return null;let t=/* @__PURE__ */ new Set;for(let n of Ke(e)){if(t.has(n))return n;t.add(n)}return null}function Qe(){return new b(`TX_TRUNCATED`,`the bytes end inside a transaction`)}function $e(e){let t=Uint32Array.from({length:e.count},(e,t)=>t),n=et(e),r=!0;return n||t.sort((t,n)=>{let i=tt(e,t,n);return i===0&&(r=!1),i}),{positions:t,isAscending:n,isDistinct:r}}function et(e){for(let t=1;t<e.count;t++)if(tt(e,t-1,t)>=0)return!1;return!0}function tt({bytes:e,idStarts:t,idLengths:n},r,i){return se(e,t[r],n[r],e,t[i],n[i])}const nt=32768;let rt=new Uint8Array(nt),it=0;function at(e){return e>nt/8?new Uint8Array(e):(it+e>nt&&(rt=new Uint8Array(nt),it=0),it+=e,ie(rt,it-e,it))}var ot=class{length=0;#e;constructor(e=256){this.#e=at(e)}reserve(e){let t=this.length+e;return t>this.#e.length&&this.#t(t),this}#t(e){let t=at(e);t.set(this.#e.subarray(0,this.length)),this.#e=t}#n(e){let t=this.length,n=t+e;return n>this.#e.length&&this.#t(2*n),this.length=n,t}u8(e){w(Number.isInteger(e)&&e>=0&&e<=255,`a byte is from 0 to 255`);let t=this.#n(1);return this.#e[t]=e,this}u16(e){return this.u8(e>>>8).u8(e&255)}u32(e){let t=this.#n(4);return ne(this.#e,t,e),this}u64(e){let t=this.#n(8);return oe(this.#e,t,e),this}put(e){let t=this.#n(e.length);return this.#e.set(e,t),this}ascii(e){let t=this.#n(e.length);for(let n=0;n<e.length;n++)this.#e[t+n]=e.charCodeAt(n);return this}finish(){return ie(this.#e,0,this.length)}};function st(e,t,n){let r=new Uint8Array(n.count*32);for(let i=0;i<n.count;i++){let a=t.subarray(n.starts[i]-1,n.ends[i]);e.sha256Into(a,r,i*32)}return r}function ct(e,t,n){if(w(t.length===n*32,`leaves are 32 bytes each`),n===0)return A(e.sha256(t));if(n===1)return A(t.slice());let r=new Uint8Array(65+t.length);r[0]=1,r.set(t,65);let i=r.subarray(0,65);for(let t=n;t>1;t=t+1>>>1)lt(e,r,i,t);return A(r.slice(65,97))}function lt(e,t,n,r){let i=r>>>1;for(let r=0;r<i;r++){let i=65+r*64;t.copyWithin(1,i,i+64),e.sha256Into(n,t,65+r*32)}if(r%2==0)return;let a=65+(r-1)*32;t.copyWithin(65+i*32,a,a+32)}function ut(e,t){if(t.length>655360)return _t(t.length);if(t.length<206)return new b(`HEADER_LENGTH`,`a block has at least 206 bytes`);let n=ie(t,0,142),r=bt(n);return r instanceof b?r:{header:r,hash:Tt(e,n),signature:gt(t)}}function dt(e,t){let{bodyBytes:n,transactionCount:r}=e.header;if(n!==t.length-206)return new b(`BLOCK_BODY_BYTES`,`the header says ${n} bytes of body, there are ${t.length-206}`);let i=He(t,206,t.length,r);return i instanceof b?i:{...e,bytes:t,body:i,leaves:void 0}}function ft(e,t){let n=ut(e,t);return n instanceof b?n:dt(n,t)}function pt(e,t){return t.leaves??=st(e,t.bytes,t.body),t.leaves}function mt(e,t){return ct(e,pt(e,t),t.body.count)}function ht(e,t){return t.verify(Et(e.hash),e.signature)}function gt(e){return ie(e,142,206)}function _t(e){return new b(`BLOCK_TOO_LARGE`,`a block has at most ${de} bytes, not ${e}`)}const vt=Uint8Array.of(2),yt=D(`cairn-block-v1\0`),M={version:0,kind:1,channelId:2,number:34,previousHash:42,transactionsRoot:74,transactionCount:106,bodyBytes:110,timestampMs:114,term:122,proposer:130,configNumber:134};w(M.configNumber+8===142,`the header layout fills the header`);function bt(e){if(e.length!==142)return new b(`HEADER_LENGTH`,`a header has 142 bytes`);if(e[M.version]!==1)return new b(`HEADER_VERSION`,`a header begins with version 0x01`);if(e[M.kind]>1)return new b(`HEADER_KIND`,`the kind of a block is 0 (data) or 1 (config)`);let t=xt(e);return St(t)??Ct(t)??t}function xt(e){return{kind:e[M.kind]===1?`config`:`data`,channelId:wt(e,M.channelId),number:ae(e,M.number),previousHash:wt(e,M.previousHash),transactionsRoot:wt(e,M.transactionsRoot),transactionCount:O(e,M.transactionCount),bodyBytes:O(e,M.bodyBytes),timestampMs:ae(e,M.timestampMs),term:ae(e,M.term),proposer:O(e,M.proposer),configNumber:ae(e,M.configNumber)}}function St(e){let{number:t,term:n,configNumber:r,timestampMs:i}=e;return Number.isSafeInteger(t)&&Number.isSafeInteger(n)&&Number.isSafeInteger(r)&&i<=0xe677d21fdbff?null:new b(`HEADER_NUMBER_RANGE`,`number, term and configNumber lie below 2^53 and timestampMs before the year 10000`)}function Ct({kind:e,transactionCount:t}){return t<1?new b(`HEADER_COUNT`,`there are no empty blocks`):e===`data`||t===1?null:new b(`HEADER_CONFIG_COUNT`,`a config block holds exactly one transaction`)}function wt(e,t){return A(ie(e,t,t+32))}function Tt(e,t){return w(t.length===142,`a block hash is taken of exactly one header`),A(e.sha256(h(vt,t)))}const Et=e=>h(yt,e);function Dt(e){return e===null||typeof e==`boolean`?String(e):typeof e==`number`?Ot(e):typeof e==`string`?kt(e):At(e)?`[${e.map(Dt).join(`,`)}]`:`{${Object.keys(e).sort().map(t=>`${kt(t)}:${Dt(e[t])}`).join(`,`)}}`}function Ot(e){if(Number.isSafeInteger(e))return String(e===0?0:e);throw new b(`CONFIG_FIELD`,`numbers are safe integers`)}function kt(e){if(!/\p{Surrogate}/u.test(e))return JSON.stringify(e);throw new b(`CONFIG_FIELD`,`strings are well-formed Unicode`)}function At(e){return Array.isArray(e)}const jt=/* @__PURE__ */ BigInt(2**32-1),Mt=/* @__PURE__ */ BigInt(32);function Nt(e,t=!1){return t?{h:Number(e&jt),l:Number(e>>Mt&jt)}:{h:Number(e>>Mt&jt)|0,l:Number(e&jt)|0}}function Pt(e,t=!1){let n=e.length,r=new Uint32Array(n),i=new Uint32Array(n);for(let a=0;a<n;a++){let{h:n,l:o}=Nt(e[a],t);[r[a],i[a]]=[n,o]}return[r,i]}const Ft=e=>e/2**32|0,It=e=>e>>>0;function Lt(e,t,n,r){let i=Ft(n),a=It(n);e.setUint32(t,r?a:i,r),e.setUint32(t+4,r?i:a,r)}const Rt=(e,t,n)=>e>>>n,zt=(e,t,n)=>e<<32-n|t>>>n,Bt=(e,t,n)=>e>>>n|t<<32-n,Vt=(e,t,n)=>e<<32-n|t>>>n,Ht=(e,t,n)=>e<<64-n|t>>>n-32,Ut=(e,t,n)=>e>>>n-32|t<<64-n;function N(e,t,n,r){let i=(t>>>0)+(r>>>0);return{h:e+n+(i/2**32|0)|0,l:i|0}}const Wt=(e,t,n)=>(e>>>0)+(t>>>0)+(n>>>0),Gt=(e,t,n,r)=>t+n+r+(e/2**32|0)|0,Kt=(e,t,n,r)=>(e>>>0)+(t>>>0)+(n>>>0)+(r>>>0),qt=(e,t,n,r,i)=>t+n+r+i+(e/2**32|0)|0,Jt=(e,t,n,r,i)=>(e>>>0)+(t>>>0)+(n>>>0)+(r>>>0)+(i>>>0),Yt=(e,t,n,r,i,a)=>t+n+r+i+a+(e/2**32|0)|0;var Xt=class{blockLen;outputLen;canXOF=!1;padOffset;isLE;buffer;view;finished=!1;length=0;pos=0;destroyed=!1;constructor(e,t,n,r){this.blockLen=e,this.outputLen=t,this.padOffset=n,this.isLE=r,this.buffer=new Uint8Array(e),this.view=l(this.buffer)}update(e){o(this),r(e);let{view:t,buffer:n,blockLen:i}=this,a=e.length,s=!1;for(let r=0;r<a;){let o=Math.min(i-this.pos,a-r);if(o===i){let t=l(e);for(;i<=a-r;r+=i)this.process(t,r);s=!0}else n.set(r===0&&o===a?e:e.subarray(r,r+o),this.pos),this.pos+=o,r+=o,this.pos===i&&(this.process(t,0),this.pos=0,s=!0)}return this.length+=e.length,s&&this.roundClean(),this}digestInto(e){o(this),s(e,this),this.finished=!0;let{buffer:t,view:n,blockLen:r,isLE:i}=this,{pos:a}=this;t[a++]=128,t.fill(0,a),this.padOffset>r-a&&(this.process(n,0),t.fill(0)),Lt(n,r-8,this.length*8,i),this.process(n,0),this.roundClean();let c=e===t?n:l(e),u=this.outputLen,d=u/4,f=this.get();if(u%4||d>f.length)throw Error(`invalid outputLen`);for(let e=0;e<d;e++)c.setUint32(4*e,f[e],i)}digest(){let{buffer:e,outputLen:t}=this;this.digestInto(e);let n=e.slice(0,t);return this.destroy(),n}_cloneIntoMeta(e){let{buffer:t,length:n,finished:r,destroyed:i,pos:a}=this;return e.destroyed=i,e.finished=r,e.length=n,e.pos=a,a&&e.buffer.set(t),e}clone(){return this._cloneInto()}};const Zt=/* @__PURE__ */ Uint32Array.from([1779033703,4089235720,3144134277,2227873595,1013904242,4271175723,2773480762,1595750129,1359893119,2917565137,2600822924,725511199,528734635,4215389547,1541459225,327033209]),Qt=/* @__PURE__ */ Pt((/* @__PURE__ */ `0x428a2f98d728ae22.0x7137449123ef65cd.0xb5c0fbcfec4d3b2f.0xe9b5dba58189dbbc.0x3956c25bf348b538.0x59f111f1b605d019.0x923f82a4af194f9b.0xab1c5ed5da6d8118.0xd807aa98a3030242.0x12835b0145706fbe.0x243185be4ee4b28c.0x550c7dc3d5ffb4e2.0x72be5d74f27b896f.0x80deb1fe3b1696b1.0x9bdc06a725c71235.0xc19bf174cf692694.0xe49b69c19ef14ad2.0xefbe4786384f25e3.0x0fc19dc68b8cd5b5.0x240ca1cc77ac9c65.0x2de92c6f592b0275.0x4a7484aa6ea6e483.0x5cb0a9dcbd41fbd4.0x76f988da831153b5.0x983e5152ee66dfab.0xa831c66d2db43210.0xb00327c898fb213f.0xbf597fc7beef0ee4.0xc6e00bf33da88fc2.0xd5a79147930aa725.0x06ca6351e003826f.0x142929670a0e6e70.0x27b70a8546d22ffc.0x2e1b21385c26c926.0x4d2c6dfc5ac42aed.0x53380d139d95b3df.0x650a73548baf63de.0x766a0abb3c77b2a8.0x81c2c92e47edaee6.0x92722c851482353b.0xa2bfe8a14cf10364.0xa81a664bbc423001.0xc24b8b70d0f89791.0xc76c51a30654be30.0xd192e819d6ef5218.0xd69906245565a910.0xf40e35855771202a.0x106aa07032bbd1b8.0x19a4c116b8d2d0c8.0x1e376c085141ab53.0x2748774cdf8eeb99.0x34b0bcb5e19b48a8.0x391c0cb3c5c95a63.0x4ed8aa4ae3418acb.0x5b9cca4f7763e373.0x682e6ff3d6b2b8a3.0x748f82ee5defb2fc.0x78a5636f43172f60.0x84c87814a1f0ab72.0x8cc702081a6439ec.0x90befffa23631e28.0xa4506cebde82bde9.0xbef9a3f7b2c67915.0xc67178f2e372532b.0xca273eceea26619c.0xd186b8c721c0c207.0xeada7dd6cde0eb1e.0xf57d4f7fee6ed178.0x06f067aa72176fba.0x0a637dc5a2c898a6.0x113f9804bef90dae.0x1b710b35131c471b.0x28db77f523047d84.0x32caab7b40c72493.0x3c9ebe0a15c9bebc.0x431d67c49c100d4c.0x4cc5d4becb3e42b6.0x597f299cfc657e2a.0x5fcb6fab3ad6faec.0x6c44198c4a475817`.split(`.`)).map(e=>BigInt(e))),$t=Qt[0],en=Qt[1],P=/* @__PURE__ */ new Uint32Array(80),F=/* @__PURE__ */ new Uint32Array(80);var tn=class extends Xt{Ah=0;Al=0;Bh=0;Bl=0;Ch=0;Cl=0;Dh=0;Dl=0;Eh=0;El=0;Fh=0;Fl=0;Gh=0;Gl=0;Hh=0;Hl=0;constructor(e,t){super(128,e,16,!1),this.Ah=t[0]|0,this.Al=t[1]|0,this.Bh=t[2]|0,this.Bl=t[3]|0,this.Ch=t[4]|0,this.Cl=t[5]|0,this.Dh=t[6]|0,this.Dl=t[7]|0,this.Eh=t[8]|0,this.El=t[9]|0,this.Fh=t[10]|0,this.Fl=t[11]|0,this.Gh=t[12]|0,this.Gl=t[13]|0,this.Hh=t[14]|0,this.Hl=t[15]|0}get(){let{Ah:e,Al:t,Bh:n,Bl:r,Ch:i,Cl:a,Dh:o,Dl:s,Eh:c,El:l,Fh:u,Fl:d,Gh:f,Gl:p,Hh:m,Hl:h}=this;return[e,t,n,r,i,a,o,s,c,l,u,d,f,p,m,h]}set(e,t,n,r,i,a,o,s,c,l,u,d,f,p,m,h){this.Ah=e|0,this.Al=t|0,this.Bh=n|0,this.Bl=r|0,this.Ch=i|0,this.Cl=a|0,this.Dh=o|0,this.Dl=s|0,this.Eh=c|0,this.El=l|0,this.Fh=u|0,this.Fl=d|0,this.Gh=f|0,this.Gl=p|0,this.Hh=m|0,this.Hl=h|0}_cloneInto(e){return(e||=new this.constructor).set(...this.get()),this._cloneIntoMeta(e)}process(e,t){for(let n=0;n<16;n++,t+=4)P[n]=e.getUint32(t),F[n]=e.getUint32(t+=4);for(let e=16;e<80;e++){let t=P[e-15]|0,n=F[e-15]|0,r=Bt(t,n,1)^Bt(t,n,8)^Rt(t,n,7),i=Vt(t,n,1)^Vt(t,n,8)^zt(t,n,7),a=P[e-2]|0,o=F[e-2]|0,s=Bt(a,o,19)^Ht(a,o,61)^Rt(a,o,6),c=Vt(a,o,19)^Ut(a,o,61)^zt(a,o,6),l=Kt(i,c,F[e-7],F[e-16]),u=qt(l,r,s,P[e-7],P[e-16]);P[e]=u|0,F[e]=l|0}let{Ah:n,Al:r,Bh:i,Bl:a,Ch:o,Cl:s,Dh:c,Dl:l,Eh:u,El:d,Fh:f,Fl:p,Gh:m,Gl:h,Hh:g,Hl:_}=this;for(let e=0;e<80;e++){let t=Bt(u,d,14)^Bt(u,d,18)^Ht(u,d,41),v=Vt(u,d,14)^Vt(u,d,18)^Ut(u,d,41),y=u&f^~u&m,b=d&p^~d&h,x=Jt(_,v,b,en[e],F[e]),S=Yt(x,g,t,y,$t[e],P[e]),C=x|0,w=Bt(n,r,28)^Ht(n,r,34)^Ht(n,r,39),T=Vt(n,r,28)^Ut(n,r,34)^Ut(n,r,39),E=n&i^n&o^i&o,D=r&a^r&s^a&s;g=m|0,_=h|0,m=f|0,h=p|0,f=u|0,p=d|0,{h:u,l:d}=N(c|0,l|0,S|0,C|0),c=o|0,l=s|0,o=i|0,s=a|0,i=n|0,a=r|0;let ee=Wt(C,T,D);n=Gt(ee,S,w,E),r=ee|0}({h:n,l:r}=N(this.Ah|0,this.Al|0,n|0,r|0)),{h:i,l:a}=N(this.Bh|0,this.Bl|0,i|0,a|0),{h:o,l:s}=N(this.Ch|0,this.Cl|0,o|0,s|0),{h:c,l}=N(this.Dh|0,this.Dl|0,c|0,l|0),{h:u,l:d}=N(this.Eh|0,this.El|0,u|0,d|0),{h:f,l:p}=N(this.Fh|0,this.Fl|0,f|0,p|0),{h:m,l:h}=N(this.Gh|0,this.Gl|0,m|0,h|0),{h:g,l:_}=N(this.Hh|0,this.Hl|0,g|0,_|0),this.set(n,r,i,a,o,s,c,l,u,d,f,p,m,h,g,_)}roundClean(){c(P,F)}destroy(){this.destroyed=!0,c(this.buffer),this.set(0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0)}},nn=class extends tn{constructor(){super(64,Zt)}};const rn=/* @__PURE__ */ _(()=>new nn,/* @__PURE__ */ y(3));
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-function an(e,t,n=()=>{}){if(!Array.isArray(e))throw TypeError(`"${t}" expected array, got type=${typeof e}`);for(let r=0;r<e.length;r++)n(e[r],`${t}[${r}]`);return e}const I=(e,t,n)=>r(e,t,n),on=n;function sn(e,t=`object`){if(typeof e!=`object`||!e||Array.isArray(e))throw TypeError(t===`object`?`expected valid options object`:`"${t}" expected object, got type=${typeof e}`);return e}function cn(e,t){if(typeof e!=`function`)throw TypeError(`"${t}" is invalid: expected function, got ${typeof e}`);return e}const ln=f,un=(...e)=>h(...e),dn=e=>m(e),fn=e,pn=e=>v(e),mn=/* @__PURE__ */ BigInt(0),hn=/* @__PURE__ */ BigInt(1),gn=e=>e?`"${e}" `:``;function _n(e,t=``){if(typeof e!=`boolean`)throw TypeError(gn(t)+`expected boolean, got type=`+typeof e);return e}function vn(e){if(typeof e==`bigint`){if(!L(e))throw RangeError(`positive bigint expected, got `+e)}else on(e);return e}function yn(e,t=``){if(typeof e!=`number`){let n=t&&`"${t}" `;throw TypeError(n+`expected number, got type=`+typeof e)}if(!Number.isSafeInteger(e)){let n=t&&`"${t}" `;throw RangeError(n+`expected safe integer, got `+e)}}function bn(e){if(typeof e!=`string`)throw TypeError(`hex string expected, got `+typeof e);return e===``?mn:BigInt(`0x`+e)}function xn(e){return bn(f(e))}function Sn(e){return bn(f(Tn(r(e)).reverse()))}function Cn(e,t){if(n(t),t===0)throw Error(`zero output length is invalid`);e=vn(e);let r=t*2,i=e.toString(16);if(i.length>r)throw RangeError(`number is too large`);return m(i.padStart(r,`0`))}function wn(e,t){return Cn(e,t).reverse()}function Tn(e){return Uint8Array.from(I(e))}function L(e){return typeof e==`bigint`&&mn<=e}function En(e,t,n){return L(e)&&L(t)&&L(n)&&t<=e&&e<n}function Dn(e,t,n,r){if(!En(t,n,r))throw RangeError(`expected valid `+e+`: `+n+` <= n < `+r+`, got `+t)}function On(e){if(e<mn)throw Error(`expected non-negative bigint, got `+e);return e===mn?0:e.toString(2).length}const kn=e=>(yn(e,`n`),(hn<<BigInt(e))-hn);function An(e,t={},n={},r=`object`){sn(e,r),sn(t,`fields`),sn(n,`optFields`);function i(t,n,i){let a=r===`object`?`param "${String(t)}"`:`"${r}.${String(t)}"`,o=e[t];if(!Object.hasOwn(e,t)&&(i?o!==void 0:n!==`function`))throw TypeError(`${a} is invalid: expected own property`);if(i&&o===void 0)return;let s=typeof o;if(s!==n||o===null)throw TypeError(`${a} is invalid: expected ${n}, got ${s}`)}let a=(e,t)=>Object.entries(e).forEach(([e,n])=>i(e,n,t));a(t,!1),a(n,!0)}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const R=/* @__PURE__ */ BigInt(0),z=/* @__PURE__ */ BigInt(1),B=/* @__PURE__ */ BigInt(2),jn=/* @__PURE__ */ BigInt(3),Mn=/* @__PURE__ */ BigInt(4),Nn=/* @__PURE__ */ BigInt(5),Pn=/* @__PURE__ */ BigInt(7),Fn=/* @__PURE__ */ BigInt(8),In=/* @__PURE__ */ BigInt(9),Ln=/* @__PURE__ */ BigInt(15),Rn=/* @__PURE__ */ BigInt(16),zn=/* @__PURE__ */ BigInt(`0x10000000000000000`);function V(e,t){if(t<=R)throw Error(`mod: expected positive modulus, got `+t);let n=e%t;return n>=R?n:t+n}function Bn(e,t,n){if(n<=z)throw Error(`pow: expected modulus > 1, got `+n);if(typeof t!=`bigint`)throw TypeError(`invalid exponent: expected bigint, got `+typeof t);if(t<R)throw Error(`invalid exponent, negatives unsupported`);if(t===R)return z;if(t===z)return e;let r=e%n;if(r<R&&(r+=n),t<zn){let e=z;for(;t>R;)t&z&&(e=e*r%n),r=r*r%n,t>>=z;return e}let i=[];for(;t>R;)i.push(Number(t&Ln)),t>>=Mn;let a=Array(16);a[0]=z,a[1]=r;for(let e=2;e<16;e++)a[e]=a[e-1]*r%n;let o=a[i[i.length-1]];for(let e=i.length-2;e>=0;e--){o=o*o%n,o=o*o%n,o=o*o%n,o=o*o%n;let t=i[e];t!==0&&(o=o*a[t]%n)}return o}function H(e,t,n){if(n<=z)throw Error(`pow2: expected modulus > 1, got `+n);if(t<R)throw Error(`pow2: expected non-negative exponent, got `+t);let r=e;for(;t-->R;)r*=r,r%=n;return r}function Vn(e,t){if(e===R)throw Error(`invert: expected non-zero number`);if(t<=z)throw Error(`invert: expected modulus > 1, got `+t);let n=V(e,t),r=t,i=R,a=z;for(;n!==R;){let e=r/n,t=r-n*e,o=i-a*e;r=n,n=t,i=a,a=o}if(r!==z)throw Error(`invert: does not exist`);return V(i,t)}function Hn(e,t,n){let r=e;if(!r.eql(r.sqr(t),n))throw Error(`Cannot find square root`)}function Un(e,t){if((e&z)===R)throw Error(t+`: expected odd modulus, got `+e)}function Wn(e,t){let n=e,r=(n.ORDER+z)/Mn,i=n.pow(t,r);return Hn(n,i,t),i}function Gn(e,t){let n=e,r=(n.ORDER-Nn)/Fn,i=n.mul(t,B),a=n.pow(i,r),o=n.mul(t,a),s=n.mul(n.mul(o,B),a),c=n.mul(o,n.sub(s,n.ONE));return Hn(n,c,t),c}function Kn(e){let t=rr(e),n=qn(e),r=n(t,t.neg(t.ONE)),i=n(t,r),a=n(t,t.neg(r)),o=(e+Pn)/Rn;return((e,t)=>{let n=e,s=n.pow(t,o),c=n.mul(s,r),l=n.mul(s,i),u=n.mul(s,a),d=n.eql(n.sqr(c),t),f=n.eql(n.sqr(l),t);s=n.cmov(s,c,d),c=n.cmov(u,l,f);let p=n.eql(n.sqr(c),t),m=n.cmov(s,c,p);return Hn(n,m,t),m})}function qn(e){if(e<jn)throw Error(`sqrt is not defined for small field`);Un(e,`tonelliShanks`);let t=e-z,n=0;for(;t%B===R;)t/=B,n++;let r=B,i=rr(e);for(;$n(i,r)===1;)if(r++>1e3)throw Error(`Cannot find square root: probably non-prime P`);if(n===1)return Wn;let a=i.pow(r,t),o=(t+z)/B;return function(e,r){let i=e;if(i.is0(r))return r;if($n(i,r)!==1)throw Error(`Cannot find square root`);let s=n,c=i.mul(i.ONE,a),l=i.pow(r,t),u=i.pow(r,o);for(;!i.eql(l,i.ONE);){if(i.is0(l))throw Error(`Cannot find square root: probably non-prime P`);let e=1,t=i.sqr(l);for(;!i.eql(t,i.ONE);)if(e++,t=i.sqr(t),e===s)throw Error(`Cannot find square root`);let n=z<<BigInt(s-e-1),r=i.pow(c,n);s=e,c=i.sqr(r),l=i.mul(l,c),u=i.mul(u,r)}return u}}function Jn(e){return Un(e,`Fp.sqrt`),e%Mn===jn?Wn:e%Fn===Nn?Gn:e%Rn===In?Kn(e):qn(e)}const Yn=(e,t)=>(V(e,t)&z)===z,Xn=[`create`,`isValid`,`is0`,`neg`,`inv`,`sqrt`,`sqr`,`eql`,`add`,`sub`,`mul`,`pow`,`div`,`addN`,`subN`,`mulN`,`sqrN`];function Zn(e){if(sn(e,`field`),typeof e.ORDER!=`bigint`)throw TypeError(`param "ORDER" is invalid: expected bigint, got `+typeof e.ORDER);yn(e.BYTES,`BYTES`),yn(e.BITS,`BITS`);for(let t of Xn)cn(e[t],`field.`+t);if(e.BYTES<1||e.BITS<1)throw Error(`invalid field: expected BYTES/BITS > 0`);if(e.ORDER<=z)throw Error(`invalid field: expected ORDER > 1, got `+e.ORDER);return e}function Qn(e,t,n=!1){Zn(e),an(t,`nums`),_n(n,`passZero`);let r=e,i=Array(t.length).fill(n?r.ZERO:void 0),a=t.reduce((e,t,n)=>r.is0(t)?e:(i[n]=e,r.mul(e,t)),r.ONE),o=r.inv(a);return t.reduceRight((e,t,n)=>r.is0(t)?e:(i[n]=r.mul(e,i[n]),r.mul(e,t)),o),i}function $n(e,t){Zn(e);let n=e;Un(n.ORDER,`FpLegendre`);let r=(n.ORDER-z)/B,i=n.pow(t,r),a=n.eql(i,n.ONE),o=n.eql(i,n.ZERO),s=n.eql(i,n.neg(n.ONE));if(!a&&!o&&!s)throw Error(`invalid Legendre symbol result`);return a?1:o?0:-1}function er(e,t){if(t!==void 0&&on(t),e<=R)throw Error(`invalid n length: expected positive n, got `+e);if(t!==void 0&&t<1)throw Error(`invalid n length: expected positive bit length, got `+t);let n=On(e);if(t!==void 0&&t<n)throw Error(`invalid n length: expected nBitLength (${t}) >= bitLen(n) (${n})`);let r=t===void 0?n:t;return{nBitLength:r,nByteLength:Math.ceil(r/8)}}const tr=/* @__PURE__ */ new WeakMap;var nr=class{ORDER;BITS;BYTES;isLE;ZERO=R;ONE=z;_lengths;_mod;constructor(e,t={}){if(e<=z)throw Error(`invalid field: expected ORDER > 1, got `+e);let n;this.isLE=!1,typeof t==`object`&&t&&(typeof t.BITS==`number`&&(n=t.BITS),typeof t.sqrt==`function`&&Object.defineProperty(this,"sqrt",{value:t.sqrt,enumerable:!0}),typeof t.isLE==`boolean`&&(this.isLE=t.isLE),t.allowedLengths&&(this._lengths=Object.freeze(t.allowedLengths.slice())),typeof t.modFromBytes==`boolean`&&(this._mod=t.modFromBytes));let{nBitLength:r,nByteLength:i}=er(e,n);if(i>2048)throw Error(`invalid field: expected ORDER of <= 2048 bytes`);this.ORDER=e,this.BITS=r,this.BYTES=i,Object.freeze(this)}create(e){return V(e,this.ORDER)}isValid(e){if(typeof e!=`bigint`)throw TypeError(`invalid field element: expected bigint, got `+typeof e);return R<=e&&e<this.ORDER}is0(e){return e===R}isValidNot0(e){return!this.is0(e)&&this.isValid(e)}isOdd(e){return(e&z)===z}neg(e){return V(-e,this.ORDER)}eql(e,t){return e===t}sqr(e){return V(e*e,this.ORDER)}add(e,t){return V(e+t,this.ORDER)}sub(e,t){return V(e-t,this.ORDER)}mul(e,t){return V(e*t,this.ORDER)}pow(e,t){return Bn(e,t,this.ORDER)}div(e,t){return V(e*Vn(t,this.ORDER),this.ORDER)}sqrN(e){return e*e}addN(e,t){return e+t}subN(e,t){return e-t}mulN(e,t){return e*t}inv(e){return Vn(e,this.ORDER)}sqrt(e){let t=tr.get(this);return t||tr.set(this,t=Jn(this.ORDER)),t(this,e)}toBytes(e){return this.isLE?wn(e,this.BYTES):Cn(e,this.BYTES)}fromBytes(e,t=!1){I(e);let{_lengths:n,BYTES:r,isLE:i,ORDER:a,_mod:o}=this;if(n){if(e.length<1||!n.includes(e.length)||e.length>r)throw Error(`Field.fromBytes: expected `+n+` bytes, got `+e.length);let t=new Uint8Array(r);t.set(e,i?0:t.length-e.length),e=t}if(e.length!==r)throw Error(`Field.fromBytes: expected `+r+` bytes, got `+e.length);let s=i?Sn(e):xn(e);if(o&&(s=V(s,a)),!t&&!this.isValid(s))throw Error(`invalid field element: outside of range 0..ORDER`);return s}invertBatch(e){return Qn(this,e,!0)}cmov(e,t,n){return _n(n,`condition`),n?t:e}};function rr(e,t={}){return Object.freeze(nr.prototype),new nr(e,t)}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const ir=/* @__PURE__ */ BigInt(0),ar=/* @__PURE__ */ BigInt(1),or=/* @__PURE__ */ BigInt(4),sr=2**31;function cr(e){let t=e;if(typeof t!=`function`)throw TypeError(`"Point" expected constructor, got type=`+typeof e);cn(t.fromAffine,`Point.fromAffine`),cn(t.fromBytes,`Point.fromBytes`),cn(t.fromHex,`Point.fromHex`),sn(t.BASE,`Point.BASE`),sn(t.ZERO,`Point.ZERO`),Zn(t.Fp),Zn(t.Fn)}function lr(e,t){cr(e),pr(t,e);let n=Qn(e.Fp,t.map(e=>e.Z));return t.map((t,r)=>e.fromAffine(t.toAffine(n[r])))}function ur(e,t,n=1){if(!Number.isSafeInteger(e)||e<n||e>t)throw Error(`invalid window size, expected [`+n+`..`+t+`], got W=`+e)}function dr(e,t){let n=e*(4*t+128);if(n>sr)throw Error(`invalid window size: table would need ~`+Math.ceil(n/2**20)+` MiB, max `+sr/2**20+` MiB`)}function fr(e,t){if(e!==void 0){cn(e,`randomBytes`);try{let n=e(t);if(!fn(n)||n.length!==t)return}catch{return}return e}}function pr(e,t){an(e,`points`),e.forEach((e,n)=>{if(!(e instanceof t))throw Error(`invalid point at index `+n)})}function mr(e,t,n){if(!Array.isArray(e))throw Error(`array of scalars expected`);e.forEach((e,r)=>{if(!(n===void 0?t.isValid(e):L(e)&&e<n))throw Error(`invalid scalar at index `+r)})}const hr=/* @__PURE__ */ new WeakMap;function gr(e){return hr.get(e)||1}function _r(e,t){let n=e.double(),r=[e];for(let e=1;e<t;e++)r.push(r[e-1].add(n));return r}function vr(e,t){let n=2**t,r=n/2,i=BigInt(n-1),a=[];for(;e>ir;){let t=0;e&ar&&(t=Number(e&i),t>=r&&(t-=n),e-=BigInt(t)),a.push(t),e>>=ar}return a}function yr(e,t,n){let r=2**t,i=r/2,a=BigInt(r-1),o=BigInt(t),s=[];for(let t=0;t<n;t++){let t=Number(e&a);e>>=o,t>i&&(t-=r,e+=ar),s.push(t)}if(e!==ir)throw Error(`invalid wnaf`);return s}function br(e,t,n){let r=0;for(let e of n)r=Math.max(r,e.length);let i=e;for(let e=r-1;e>=0;e--){e!==r-1&&(i=i.double());for(let r=0;r<n.length;r++){let a=n[r][e];if(a){let e=t[r][Math.abs(a)-1>>1];i=i.add(a<0?e.negate():e)}}}return i}var xr=class{Point;BASE;ZERO;randomBytes;wnafPrecomputes=/* @__PURE__ */ new WeakMap;baseCanBeBlinded;bits;constructor(e,t){cr(e),this.randomBytes=fr(t,16),this.Point=e,this.BASE=e.BASE,this.ZERO=e.ZERO,this.bits=e.Fn.BITS}buildWnafTable(e,t,n){let r=Math.ceil(n/t)+1,i=2**(t-1),a=[],o=e;for(let e=0;e<r;e++){let e=o;for(let t=0;t<i;t++)a.push(e),e=e.add(o);o=a[a.length-1].double()}return{W:t,bits:n,windows:r,comp:a}}wnafCachedCT(e,t){let{W:n,windows:r,comp:i}=e,a=2**(n-1),o=yr(t,n,r),s=this.ZERO,c=this.BASE;for(let e=0;e<r;e++){let t=o[e],n=e*a,r=Math.abs(t)-1,l=i[n];for(let e=1;e<a;e++)l=e===r?i[n+e]:l;let u=l.negate();t===0?c=c.add(i[n]):s=s.add(t<0?u:l)}return{p:s,f:c}}getWnafPrecomputes(e,t,n,r){let i=this.wnafPrecomputes.get(t),a=i?.find(t=>t.W===e&&t.bits===n);return a||(a=this.buildWnafTable(t,e,n),typeof r==`function`&&(a={...a,comp:r(a.comp)}),i||(i=[],this.wnafPrecomputes.set(t,i)),i.push(a)),a}assertPoint(e){if(!(e instanceof this.Point))throw TypeError(`"point" expected Point instance, got type=`+typeof e)}validateMulInput(e,t){if(this.assertPoint(e),!En(t,ar,this.Point.Fn.ORDER))throw Error(`invalid scalar`)}runCT(e,t,n,r){let i=gr(e);return i===1?this.fixedWindowCT(e,t,n):this.wnafCachedCT(this.getWnafPrecomputes(i,e,n,r),t)}mulCT(e,t,n){return this.validateMulInput(e,t),this.runCT(e,t,this.bits,n)}mulCTBlinded(e,t,n){if(this.validateMulInput(e,t),this.randomBytes===void 0)throw Error(`randomBytes is required for scalar blinding`);let r=this.Point.Fn.BITS+128,i=this.randomBytes(16);if(!fn(i)||i.length!==16)throw Error(`randomBytes returned invalid byte array`);i[0]=i[0]&63|128;let a=t+xn(i)*this.Point.Fn.ORDER;return this.runCT(e,a,r,n)}fixedWindowCT(e,t,n){let r=kn(5),i=Array(32);i[0]=this.ZERO;for(let t=1;t<32;t++)i[t]=i[t-1].add(e);let a=Math.ceil(n/5),o=this.ZERO;for(let e=a-1;e>=0;e--){if(e!==a-1)for(let e=0;e<5;e++)o=o.double();let n=Number(t>>BigInt(e*5)&r),s=i[0];for(let e=1;e<32;e++)s=e===n?i[e]:s;o=o.add(s)}return{p:o,f:o}}shouldBlind(e,t){return this.randomBytes===void 0?!1:t===ar||e===this.BASE&&(this.baseCanBeBlinded===void 0&&(this.baseCanBeBlinded=this.mulUnsafe(this.BASE,this.Point.Fn.ORDER).is0()),this.baseCanBeBlinded)}mulSecret(e,t,n,r){return this.shouldBlind(e,n)?this.mulCTBlinded(e,t,r):this.mulCT(e,t,r)}mulUnsafe(e,t,n){if(this.assertPoint(e),!L(t))throw Error(`invalid scalar`);let r=gr(e);if(r===1||t>=this.Point.Fn.ORDER)return Sr(this.Point,[e],[t],!0);let i=this.getWnafPrecomputes(r,e,this.bits,n);return this.wnafCachedCT(i,t).p}setWindowSize(e,t){this.assertPoint(e),ur(t,this.bits),dr((Math.ceil((this.bits+128)/t)+1)*2**(t-1),this.Point.Fp.BYTES),hr.set(e,t),this.wnafPrecomputes.delete(e)}hasWindowSize(e){return gr(e)!==1}};function Sr(e,t,n,r=!1){if(cr(e),pr(t,e),_n(r,`allowOversized`),mr(n,e.Fn,r?e.Fn.ORDER**or:void 0),t.length!==n.length)throw Error(`arrays of points and scalars must have equal length`);let i=t.map(e=>_r(e,4)),a=n.map(e=>vr(e,4));return br(e.ZERO,i,a)}function Cr(e,t,n){if(t){if(t.ORDER!==e)throw Error(`Field.ORDER must match order: Fp == p, Fn == n`);return Zn(t),t}return rr(e,{isLE:n})}function wr(e,t,n={},r){if(e!==`weierstrass`&&e!==`edwards`)throw Error(`expected curve type "weierstrass" or "edwards"`);if(r===void 0&&(r=e===`edwards`),!t||typeof t!=`object`)throw Error(`expected valid ${e} CURVE object`);An(n);for(let e of[`p`,`n`,`h`]){let n=t[e];if(!(L(n)&&n!==ir))throw Error(`CURVE.${e} must be positive bigint`)}let i=Cr(t.p,n.Fp,r),a=Cr(t.n,n.Fn,r),o=[`Gx`,`Gy`,`a`,e===`weierstrass`?`b`:`d`];for(let e of o)if(!i.isValid(t[e]))throw Error(`CURVE.${e} must be valid field element of CURVE.Fp`);return t=Object.freeze(Object.assign({},t)),{CURVE:t,Fp:i,Fn:a}}function Tr(e,t){return function(n){let r=e(n);return{secretKey:r,publicKey:t(r)}}}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const Er=/* @__PURE__ */ BigInt(0),Dr=/* @__PURE__ */ BigInt(1),Or=/* @__PURE__ */ BigInt(2),kr=/* @__PURE__ */ BigInt(4),Ar=/* @__PURE__ */ BigInt(8);function jr(e,t,n,r){let i=e.sqr(n),a=e.sqr(r),o=e.add(e.mul(t.a,i),a),s=e.add(e.ONE,e.mul(t.d,e.mul(i,a)));return e.eql(o,s)}function Mr(e,t={}){An(t,{},{},`extraOpts`);let n=t,r=wr(`edwards`,e,n,n.FpFnLE),{Fp:i,Fn:a}=r,o=r.CURVE,{h:s}=o;if($n(i,o.a)!==1)throw Error(`edwards: CURVE.a must be a square in Fp for complete addition formulas`);if($n(i,o.d)!==-1)throw Error(`edwards: CURVE.d must be a non-square in Fp for complete addition formulas`);An(n,{},{uvRatio:`function`,randomBytes:`function`});let c=n.randomBytes===void 0?pn:n.randomBytes,l=Or<<BigInt(i.BYTES*8)-Dr;function u(e){if(!i.isOdd)throw Error(`Field does not have .isOdd()`);return i.isOdd(e)}let d=n.uvRatio===void 0?(e,t)=>{try{return{isValid:!0,value:i.sqrt(i.div(e,t))}}catch{return{isValid:!1,value:Er}}}:n.uvRatio;if(!jr(i,o,o.Gx,o.Gy))throw Error(`bad curve params: generator point`);let f=i.eql(o.a,i.neg(i.ONE))?e=>i.neg(e):i.eql(o.a,i.ONE)?e=>e:e=>i.mul(o.a,e);function p(e,t,n=!1){let r=n?Dr:Er;return Dn(`coordinate `+e,t,r,l),t}function m(e){if(!(e instanceof h))throw Error(`EdwardsPoint expected`)}class h{static BASE=new h(o.Gx,o.Gy,i.ONE,i.mul(o.Gx,o.Gy));static ZERO=new h(i.ZERO,i.ONE,i.ONE,i.ZERO);static Fp=i;static Fn=a;X;Y;Z;T;constructor(e,t,n,r){this.X=p(`x`,e),this.Y=p(`y`,t),this.Z=p(`z`,n,!0),this.T=p(`t`,r),Object.freeze(this)}static CURVE(){return o}static fromAffine(e){if(e instanceof h)throw Error(`extended point not allowed`);let{x:t,y:n}=e||{};return p(`x`,t),p(`y`,n),new h(t,n,i.ONE,i.mul(t,n))}static fromBytes(e,t=!1){let n=i.BYTES,{a:r,d:a}=o;e=Tn(I(e,n,`point`)),_n(t,`zip215`);let s=Tn(e),c=e[n-1];s[n-1]=c&-129;let f=Sn(s),p=t?l:i.ORDER;Dn(`point.y`,f,Er,p);let m=i.sqr(f),g=i.sub(m,i.ONE),_=i.sub(i.mulN(a,m),r),{isValid:v,value:y}=d(g,_);if(!v)throw Error(`bad point: invalid y coordinate`);let b=u(y),x=!!(c&128);if(!t&&i.is0(y)&&x)throw Error(`bad point: x=0 and x_0=1`);return x!==b&&(y=i.neg(y)),h.fromAffine({x:y,y:f})}static fromHex(e,t=!1){return h.fromBytes(dn(e),t)}get x(){return this.toAffine().x}get y(){return this.toAffine().y}precompute(e=6,t=!0){return _.setWindowSize(this,e),t||this.multiply(Or),this}assertValidity(){let e=this,{a:t,d:n}=o;if(e.is0())throw Error(`bad point: ZERO`);let{X:r,Y:a,Z:s,T:c}=e,l=i.sqr(r),u=i.sqr(a),d=i.sqr(s),f=i.sqr(d),p=i.mul(l,t),m=i.mul(i.add(p,u),d),h=i.add(f,i.mul(n,i.mul(l,u)));if(!i.eql(m,h))throw Error(`bad point: equation left != right (1)`);let g=i.mul(r,a),_=i.mul(s,c);if(!i.eql(g,_))throw Error(`bad point: equation left != right (2)`)}equals(e){m(e);let{X:t,Y:n,Z:r}=this,{X:a,Y:o,Z:s}=e,c=i.mul(t,s),l=i.mul(a,r),u=i.mul(n,s),d=i.mul(o,r);return i.eql(c,l)&&i.eql(u,d)}is0(){return this.equals(h.ZERO)}negate(){return new h(i.neg(this.X),this.Y,this.Z,i.neg(this.T))}double(){let{X:e,Y:t,Z:n}=this,r=i.sqr(e),a=i.sqr(t),o=i.mul(i.sqr(n),Or),s=f(r),c=i.addN(e,t),l=i.sub(i.subN(i.sqr(c),r),a),u=i.addN(s,a),d=i.subN(u,o),p=i.subN(s,a),m=i.mul(l,d),g=i.mul(u,p),_=i.mul(l,p),v=i.mul(d,u);return new h(m,g,v,_)}add(e){m(e);let{d:t}=o,{X:n,Y:r,Z:a,T:s}=this,{X:c,Y:l,Z:u,T:d}=e,p=i.mul(n,c),g=i.mul(r,l),_=i.mul(i.mulN(s,t),d),v=i.mul(a,u),y=i.sub(i.subN(i.mulN(i.addN(n,r),i.addN(c,l)),p),g),b=i.subN(v,_),x=i.addN(v,_),S=i.sub(g,f(p)),C=i.mul(y,b),w=i.mul(x,S),T=i.mul(y,S),E=i.mul(b,x);return new h(C,w,E,T)}subtract(e){return m(e),this.add(e.negate())}multiply(e){if(!a.isValidNot0(e))throw RangeError(`invalid scalar: expected 1 <= sc < curve.n`);let{p:t,f:n}=_.mulSecret(this,e,s,g);return g([t,n])[0]}multiplyUnsafe(e){if(!a.isValid(e))throw RangeError(`invalid scalar: expected 0 <= sc < curve.n`);return e===Er?h.ZERO:this.is0()||e===Dr?this:_.mulUnsafe(this,e,g)}isSmallOrder(){return this.clearCofactor().is0()}isTorsionFree(){return _.mulUnsafe(this,o.n).is0()}toAffine(e){let t=this,n=e;if(n!=null&&typeof n!=`bigint`)throw TypeError(`"invertedZ" expected bigint, got type=`+typeof n);let{X:r,Y:a,Z:o}=t,s=t.is0();n??=s?i.create(Ar):i.inv(o);let c=i.mul(r,n),l=i.mul(a,n),u=i.mul(o,n);if(s)return{x:i.ZERO,y:i.ONE};if(!i.eql(u,i.ONE))throw Error(`invZ was invalid`);return{x:c,y:l}}clearCofactor(){return s===Dr?this:s===Or?this.double():s===kr?this.double().double():s===Ar?this.double().double().double():this.multiplyUnsafe(s)}toBytes(){let{x:e,y:t}=this.toAffine(),n=i.toBytes(t);return n[n.length-1]|=u(e)?128:0,n}toHex(){return ln(this.toBytes())}toString(){return`<Point ${this.is0()?`ZERO`:this.toHex()}>`}}let g=e=>lr(h,e),_=new xr(h,c);return _.bits>=6&&h.BASE.precompute(6),Object.freeze(h.prototype),Object.freeze(h),h}function Nr(e,t,n={}){if(cr(e),typeof t!=`function`)throw Error(`"hash" function param is required`);let r=t,i=n;An(i,{},{adjustScalarBytes:`function`,randomBytes:`function`,domain:`function`,prehash:`function`,zip215:`boolean`,mapToCurve:`function`,toMontgomery:`function`,toMontgomerySecret:`function`});let{prehash:a}=i,{BASE:o,Fp:s,Fn:c}=e,l=r.outputLen,u=2*s.BYTES;if(l!==void 0&&(yn(l,`hash.outputLen`),l!==u))throw Error(`hash.outputLen must be ${u}, got ${l}`);let d=i.randomBytes===void 0?pn:i.randomBytes,f=i.toMontgomery,p=i.toMontgomerySecret,m=i.adjustScalarBytes===void 0?e=>e:i.adjustScalarBytes,h=i.domain===void 0?(e,t,n)=>{if(_n(n,`phflag`),t.length||n)throw Error(`Contexts/pre-hash are not supported`);return e}:i.domain;function g(e){return c.create(Sn(e))}function _(e){let t=T.secretKey;I(e,T.secretKey,`secretKey`);let n=I(r(e),2*t,`hashedSecretKey`),i=m(n.slice(0,t));return{head:i,prefix:n.slice(t,2*t),scalar:g(i)}}function v(e){let{head:t,prefix:n,scalar:r}=_(e),i=o.multiply(r);return{head:t,prefix:n,scalar:r,point:i,pointBytes:i.toBytes()}}function y(e){return v(e).pointBytes}function b(e=Uint8Array.of(),...t){let n=un(...t);return g(r(h(n,I(e,void 0,`context`),!!a)))}function x(e,t,n={}){An(n,{},{},`options`),e=Tn(I(e,void 0,`message`)),a&&(e=a(e));let{prefix:r,scalar:i,pointBytes:s}=v(t),l=b(n.context,r,e),u=o.multiply(l).toBytes(),d=b(n.context,u,s,e),f=c.create(l+d*i);if(!c.isValid(f))throw Error(`sign failed: invalid s`);let p=un(u,c.toBytes(f));return I(p,T.signature,`result`)}let S={zip215:i.zip215};function C(t,n,r,i=S){An(i);let{context:s}=i,c=i.zip215===void 0?!!S.zip215:i.zip215,l=T.signature;t=I(t,l,`signature`),n=I(n,void 0,`message`),r=I(r,T.publicKey,`publicKey`),c!==void 0&&_n(c,`zip215`),a&&(n=a(n));let u=l/2,d=t.subarray(0,u),f=Sn(t.subarray(u,l)),p,m,h;try{p=e.fromBytes(r,c),m=e.fromBytes(d,c),h=o.multiplyUnsafe(f)}catch{return!1}if(!c&&p.isSmallOrder())return!1;let g=b(s,d,r,n);return m.add(p.multiplyUnsafe(g)).subtract(h).clearCofactor().is0()}let w=s.BYTES,T={secretKey:w,publicKey:w,signature:2*w,seed:w};function E(e){return e=e===void 0?d(T.seed):e,I(e,T.seed,`seed`)}function D(e){return fn(e)&&e.length===T.secretKey}function ee(t,n){try{return!!e.fromBytes(t,n===void 0?S.zip215:n)}catch{return!1}}let te={getExtendedPublicKey:v,randomSecretKey:E,isValidSecretKey:D,isValidPublicKey:ee,toMontgomery(t){if(f===void 0)throw Error(`Montgomery conversion is not supported for this curve`);return f(e.fromBytes(t))},toMontgomerySecret(e){if(p===void 0)throw Error(`Montgomery conversion is not supported for this curve`);return p(e)}};return Object.freeze(T),Object.freeze(te),Object.freeze({keygen:Tr(E,y),getPublicKey:y,sign:x,verify:C,utils:te,Point:e,lengths:T})}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const Pr=/* @__PURE__ */ BigInt(1),Fr=/* @__PURE__ */ BigInt(2),Ir=/* @__PURE__ */ BigInt(5),Lr=/* @__PURE__ */ BigInt(8),Rr=/* @__PURE__ */ BigInt(`0x7fffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffed`),zr={p:Rr,n:BigInt(`0x1000000000000000000000000000000014def9dea2f79cd65812631a5cf5d3ed`),h:Lr,a:BigInt(`0x7fffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffec`),d:BigInt(`0x52036cee2b6ffe738cc740797779e89800700a4d4141d8ab75eb4dca135978a3`),Gx:BigInt(`0x216936d3cd6e53fec0a4e231fdd6dc5c692cc7609525a7b2c9562d608f25d51a`),Gy:BigInt(`0x6666666666666666666666666666666666666666666666666666666666666658`)};function Br(e){let t=BigInt(10),n=BigInt(20),r=BigInt(40),i=BigInt(80),a=Rr,o=e*e%a*e%a,s=H(H(o,Fr,a)*o%a,Pr,a)*e%a,c=H(s,Ir,a)*s%a,l=H(c,t,a)*c%a,u=H(l,n,a)*l%a,d=H(u,r,a)*u%a;return{pow_p_5_8:H(H(H(H(d,i,a)*d%a,i,a)*d%a,t,a)*c%a,Fr,a)*e%a,b2:o}}function Vr(e){return e[0]&=248,e[31]&=127,e[31]|=64,e}const Hr=/* @__PURE__ */ BigInt(`19681161376707505956807079304988542015446066515923890162744021073123829784752`);function Ur(e,t){let n=Rr,r=V(t*t*t,n),i=Br(e*V(r*r*t,n)).pow_p_5_8,a=V(e*r*i,n),o=V(t*a*a,n),s=a,c=V(a*Hr,n),l=o===e,u=o===V(-e,n),d=o===V(-e*Hr,n);return l&&(a=s),(u||d)&&(a=c),Yn(a,n)&&(a=V(-a,n)),{isValid:l||u,value:a}}const Wr=/* @__PURE__ */ Mr(zr,{uvRatio:Ur}),Gr=Wr.Fp;function Kr(e){let{y:t}=e;return Gr.toBytes(Gr.div(Pr+t,Pr-t))}function qr(e){let t=Wr.Fp.BYTES;return r(e,t),Vr(rn(e.subarray(0,t))).subarray(0,t)}function Jr(e){return Nr(Wr,rn,Object.assign({adjustScalarBytes:Vr,toMontgomery:Kr,toMontgomerySecret:qr,zip215:!0},e))}const Yr=/* @__PURE__ */ Jr({}),Xr=/* @__PURE__ */ new Set;function Zr(e){if(e.length!==32)return ei(`has ${e.length} bytes, not 32`);let t=f(e);if(Xr.has(t))return null;let n=Qr(e);return n===null?(Xr.size>=1e4&&Xr.clear(),Xr.add(t),null):n}function Qr(e){let t=$r(e);return t===null?ei(`is not the canonical encoding of a point`):t.isSmallOrder()?ei(`is of small order`):t.isTorsionFree()?null:ei(`has a torsion component`)}Uint8Array.from([237,211,245,92,26,99,18,88,214,156,247,162,222,249,222,20,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,16]),Uint8Array.from([237,...Array(30).fill(255),127]);function $r(e){try{return Yr.Point.fromBytes(e,!1)}catch{return null}}function ei(e){return new b(`BAD_KEY`,`this Ed25519 public key ${e}`)}const U=x(`CONFIG_FIELD`);function W(e,...t){let n=Object.entries(e);return(r,i)=>{if(typeof r!=`object`||!r||Array.isArray(r))throw U(`${i} is an object`);let a=Object.keys(r),o=a.find(t=>!Object.hasOwn(e,t));if(o!==void 0){let e=JSON.stringify(o.slice(0,64));throw U(`${i} has an unknown field ${e}`)}let s=r,c=n.filter(([e])=>!t.includes(e)||s[e]!==void 0),l=c.find(([e])=>!a.includes(e));if(l!==void 0)throw U(`${i} lacks the field ${l[0]}`);return Object.fromEntries(c.map(([e,t])=>[e,t(s[e],e)]))}}const ti=(e,t)=>(n,r)=>{let i=e(n,r);return t(i),i},G=(e,t)=>(n,r)=>{if(!Array.isArray(n))throw U(`${r} is a list`);return n.map(n=>e(n,t??r))},K=(e,t)=>(n,r)=>{if(Number.isInteger(n)&&n>=e&&n<=t)return n;let i=e===t?`${e}`:`an integer from ${e} to ${t}`;throw U(`${r} is ${i}`)},ni=(...e)=>(t,n)=>{let r=e.find(e=>e===t);if(r!==void 0)return r;throw U(`${n} is ${e.map(e=>JSON.stringify(e)).join(` or `)}`)},q=e=>e,ri=W({version:q,channel:q,createdMs:q,batch:q,raft:q,policies:W({}),members:G(W({id:q,name:q,key:(e,t)=>{if(typeof e==`string`)return e;throw U(`${t} is a text`)},role:q}),`member`),nextMemberId:q,outgoing:q}),ii=[`state`,`watch`,`configure`,`any`],ai=e=>Se(e)||ii.includes(e),oi=e=>typeof e==`object`&&!!e&&e.version===1;function si(e){let{version:t,members:n,nextMemberId:r,raft:i,...a}=ri(e,`configuration`);return{...a,version:2,frozen:!1,raft:li(i),nextNodeId:r,members:n.map(({name:e,key:t,role:n})=>({name:e,key:t,role:n})).sort((e,t)=>String(e.name)<String(t.name)?-1:1),nodes:n.map(({id:e,name:t,key:n,role:r})=>({id:e,name:t,key:n,directory:ci(n),votes:r===`voter`}))}}function ci(e){let t=S(ge(e)),n=new DataView(t.buffer,t.byteOffset,t.length);return n.getUint32(0)%2**21*2**32+n.getUint32(4)||1}function li(e){let{tickMs:t,electionTicks:n,heartbeatTicks:r,...i}=Object(e);if(![t,n,r].every(e=>Number.isSafeInteger(e)&&e>0)||r>=n)return e;let a=ui(10,t,5e3),o=Math.max(2,Math.ceil(100/a)),s=ui(o,n,Math.floor(6e4/a)),c=Math.min(r,s-1);return{...i,tickMs:a,electionTicks:s,heartbeatTicks:c}}const ui=(e,t,n)=>Math.min(Math.max(t,e),n),di=x(`CONFIG_NOT_JSON`),fi=2**31-1,pi=6e4;function mi(e){return Math.max(e.preferredBytes,e.maxTransactionBytes+5)}const hi=e=>Dt(e);function gi(e){let{version:t,channel:n,createdMs:r,frozen:i,removed:a,members:o,batch:s,raft:c,policies:l}=e,u={version:t,channel:n,createdMs:r,frozen:i,members:o,batch:s,raft:c,policies:l};return a===void 0?u:{...u,removed:a}}const _i=e=>hi(gi(e)),vi=(e,t)=>_i(e)===_i(t),yi=(e,t)=>hi(e)===hi(t);function bi(e){if(e.length>65536)return di(`a configuration has at most 65536 bytes`);let t;try{t=JSON.parse(ee(e)??``)}catch{return di(`a configuration is one JSON document in UTF-8`)}let n=oi(t),r=C(()=>n?Ii(t):Pi(t,`document`));return r instanceof b||k(D(hi(n?t:r)),e)?r:new b(`CONFIG_NOT_CANONICAL`,`a configuration is canonical JSON (RFC 8785)`)}const xi=e=>(t,n)=>{if(typeof t==`string`&&e(t))return t;throw U(`${n} is not a valid name`)},Si=e=>{if(typeof e!=`string`)throw new b(`BAD_KEY`,`a key is a text`);return S(ge(e)),e},Ci=(e,t)=>{let n=Si(e,t),r=Zr(S(ge(n)));if(r!==null)throw r;return n};function wi({tickMs:e,electionTicks:t,heartbeatTicks:n}){if(t<=n)throw U(`electionTicks is above heartbeatTicks, so that a heartbeat can arrive before`);let r=e*t;if(!(r>=100&&r<=pi))throw U(`the election timeout, tickMs times electionTicks, is ${`from 100 to ${pi} ms`}, not ${r} ms`)}function Ti({keys:e,required:t}){Li(e,`administrator`),J(e.length>0,`at least one administrator has a key`),K(1,e.length)(t,`required`)}function Ei({keys:e}){Li(e,`writer`),J(e.length>0,`at least one writer has a key; "frozen" ends all writing`)}const Di=e=>({version:K(2,2),channel:xi(e),createdMs:K(0,0xe677d21fdbff),frozen:ni(!0,!1),removed:ni(!0),members:G(W({name:xi(e),key:Ci,role:ni(`voter`,`learner`)}),`member`),batch:W({maxTransactions:K(1,fe),preferredBytes:K(1,de),maxTransactionBytes:K(5,de),timeoutMs:K(1,fi)}),raft:ti(W({heartbeatTicks:K(1,5999),tickMs:K(10,5e3),electionTicks:K(2,6e3)}),wi),policies:W({admins:ti(W({keys:G(Ci),required:K(1,2**53-1)}),Ti),writers:ti(W({keys:G(Si)}),Ei)},`admins`,`writers`)});function Oi({members:e,batch:t}){Ri(e);let n=206+mi(t);if(!(n<=655360))throw new b(`CONFIG_LIMITS`,`the largest block could have ${n} bytes; at most ${de} are allowed`)}W(Di(Se),`removed`);const ki=K(1,me),Ai=e=>ti(W({...Di(e),nodes:G(W({id:ki,name:xi(e),key:Ci,directory:K(1,2**53-1),votes:ni(!0,!1)}),`node`),nextNodeId:K(2,me),outgoing:G(ki)},`removed`),e=>{Oi(e),zi(e)}),ji=/* @__PURE__ */ RegExp(`^[0-9a-f]{128}$`),Mi=ti(G(W({key:Ci,signature:e=>{if(typeof e==`string`&&ji.test(e))return e;throw U(`a signature is 64 bytes in hex`)}}),`approval`),e=>{let t=e.map(({key:e})=>e),n=Vi(t);if(n!==void 0)throw U(`${n} has approved the change twice`);if(!Bi(t))throw U(`approvals are sorted by key, each key once`)}),Ni=({signature:e})=>le(e),Pi=W({approvals:Mi,config:Ai(Se),recovered:ni(!0)},`recovered`),Fi=Ai(ai);function Ii(e){let t=si(e),n=Fi({...t,outgoing:[]},`configuration`),r=G(ki)(t.outgoing,`outgoing`);return J(Bi(r)&&r.every(e=>e<n.nextNodeId),`outgoing is sorted, each id once, below nextMemberId`),{approvals:[],config:{...n,outgoing:r},isFirstVersion:!0}}function Li(e,t){let n=Vi(e);J(n===void 0,`the ${t}'s key ${n} is there twice`),J(Bi(e),`keys of ${t}s are sorted`)}function Ri(e){let t=e.map(e=>e.name),n=Vi(t);J(n===void 0,`the member ${n} is there twice`),J(Bi(t),`members are sorted by name`);let r=Vi(e.map(e=>e.key)),i=e.filter(e=>e.key===r).map(({name:e})=>e);J(r===void 0,`${i.join(` and `)} have the same key`),J(e.some(e=>e.role===`voter`),`at least one member is a voter`)}function zi({members:e,nodes:t,outgoing:n,nextNodeId:r}){let i=t.map(e=>e.id);J(Bi(i),`nodes are sorted by id, each id once`),J(Bi(n),`outgoing is sorted, each id once`),J(i.every(e=>e<r),`ids lie below nextNodeId`),J(n.every(e=>i.includes(e)),`outgoing voters are nodes`),J(t.some(e=>e.votes),`at least one node votes`),J(Hi(t.map(e=>e.directory)),`each node has a directory of its own`);let a=new Map(e.map(e=>[e.name,e.key]));for(let e of t){let t=a.get(e.name)??e.key;J(t===e.key,`the key of ${e.name} cannot be changed: remove this member first, and add it again with its new key and an empty data directory`),a.set(e.name,t)}J(Hi([...a.values()]),`no two orderers have the same key`)}function J(e,t){if(!e)throw new b(`CONFIG_MEMBERS`,t)}function Bi(e){return e.every((t,n)=>n===0||e[n-1]<t)}function Vi(e){let t=/* @__PURE__ */ new Set;return e.find(e=>t.size===t.add(e).size)}function Hi(e){return new Set(e).size===e.length}const Y=x(`CONFIG_CHANGE`),X=({nodes:e})=>e.filter(e=>e.votes);function Ui({nodes:e,outgoing:t}){return e.filter(e=>e.votes||t.includes(e.id))}function Wi({nodes:e},t){return e.find(e=>e.id===t)?.name??null}function Gi({nodes:e},t){return e.findLast(e=>e.name===t)}function Ki(e,t){return Gi(e,t.name)===t&&e.members.some(({name:e})=>e===t.name)}const qi=e=>e.map(e=>e.id);function Ji(e,{name:t,directory:n}){let r=Ui(e).find(e=>e.name===t)??e.nodes.find(e=>e.name===t);if(r===void 0)throw Y(`its newest configuration has no node of ${t}`);if(e.outgoing.length>0)throw Y(`an exchange of voters is finished first`);let i={id:e.nextNodeId,name:r.name,key:r.key,directory:n,votes:!0};return{...e,nodes:[...e.nodes.map(e=>({...e,votes:!1})),i],nextNodeId:i.id+1,outgoing:qi(X(e))}}function Yi(e,t){let[n]=X(t);if(n===void 0)return Y(`one node votes after a recovery`);let r=C(()=>Ji(e,n));return r instanceof b?r:yi(r,t)?null:Y(`a recovery changes nothing but the voters`)}function Xi(e){let t=e.nodes.filter(t=>t.votes||Ki(e,t));return{...e,nodes:t,outgoing:[]}}const Zi=({members:e})=>e.filter(({role:e})=>e===`voter`).map(({name:e})=>e);function Qi(e,t){if(t.channel!==e.channel||t.createdMs!==e.createdMs)return Y(`channel and createdMs never change`);if(yi(t,e))return Y(`the configuration is the one already in force`);if(e.outgoing.length>0)return yi(t,Xi(e))?null:Y(`while voters are exchanged, the exchange is finished first`);if(!vi(e,t)){if(e.removed===!0&&!$i(e,t))return Y(`a channel that was removed stays removed: its members can only leave it`);let{nodes:n,nextNodeId:r,outgoing:i}=e;return yi({...t,nodes:n,nextNodeId:r,outgoing:i},t)?null:Y(`a change of settings leaves the nodes as they are`)}return ea(e,t)??ta(e,t)}function $i(e,t){let n=e.members.filter(({name:e})=>t.members.some(t=>t.name===e));return vi({...e,members:n},t)}function ea(e,t){let n=t.nodes.filter(({id:t})=>t>=e.nextNodeId);if(t.nextNodeId!==e.nextNodeId+n.length)return Y(`ids are given one after the other`);for(let r of t.nodes){let i=e.nodes.find(({id:e})=>e===r.id);if(i===void 0&&!n.includes(r))return Y(`node id ${r.id} was used before; ids are never reused`);if(!(i===void 0||i.name===r.name&&i.directory===r.directory))return Y(`node ${r.id} is that of ${i.name} and its data directory`);if(i===void 0&&(r.votes||!Ki(t,r)))return Y(`node ${r.id} is new: it fills a member and has no vote yet`)}return e.nodes.filter(({id:e})=>!t.nodes.some(t=>t.id===e)).every(e=>!e.votes&&!Ki(t,e))?null:Y(`a node is dropped only without a vote and without a member`)}function ta(e,t){let[n,r]=[qi(X(e)),qi(X(t))];if(t.outgoing.length===0)return na(n,r)?null:Y("a change of voters names the previous ones in `outgoing`");if(!na(n,t.outgoing))return Y("`outgoing` names exactly the previous voters");if(!na(qi(e.nodes),qi(t.nodes)))return Y(`no node comes or goes while voters change`);let i=Math.min(n.length,Zi(t).length);return r.length>=i?null:Y(`at least ${i} nodes vote`)}const na=(e,t)=>e.length===t.length&&e.every((e,n)=>e===t[n]),Z=x(`CONFIG_CHANGE`);function ra(e,t){let n=t.outgoing.filter(e=>!t.nodes.some(t=>t.id===e)),r=e.nodes.filter(({id:e})=>n.includes(e));if(r.length===0)return t;let i=[...t.nodes,...r.map(e=>ia(t,e))];return{...t,nodes:i.sort((e,t)=>e.id-t.id)}}function ia({nodes:e},t){let n=e.some(({directory:e})=>e===t.directory);return{...t,votes:!1,directory:n?t.directory+t.id:t.directory}}function aa(e,t){if(t.channel!==e.channel||t.createdMs!==e.createdMs)return Z(`channel and createdMs never change`);if(t.nextNodeId<e.nextNodeId)return Z(`nextMemberId never decreases`);for(let n of t.nodes){let t=e.nodes.find(({id:e})=>e===n.id);if(t===void 0&&n.id<e.nextNodeId)return Z(`member id ${n.id} was given before; ids are never reused`);if(t!==void 0&&t.name!==n.name)return Z(`member ${n.id} is named ${t.name}; a new name needs a new id`)}if(t.outgoing.length>0){let n=X(e).map(({id:e})=>e);return e.outgoing.length===0&&n.join()===t.outgoing.join()?null:Z("`outgoing` names exactly the previous voters")}return e.outgoing.length>0&&!vi(e,t)?Z("during a change of members only `outgoing` is dropped"):oa(e,t)?null:Z("a change of members names the previous voters in `outgoing`")}function oa(e,t){let n=e=>JSON.stringify([e.nextNodeId,e.nodes.filter(t=>e.members.some(({name:e})=>e===t.name)).filter(t=>Gi(e,t.name)===t).map(({id:e,key:t,votes:n})=>[e,t,n])]);return n(e)===n(t)}const sa=we(0);function ca(e){let t=la(e);return t instanceof b?t:t.config}function la(e){if(e.header.kind!==`config`)return new b(`CONFIG_FIELD`,`a data block holds no configuration`);let{id:t,author:n,payload:r}=Je(e.body,0),i=Ce(e.header.number);return t!==i||n!==void 0?new b(`CONFIG_FIELD`,`its transaction has id ${i} and no author`):bi(r)}function ua(e,t){let n=la(t);if(n instanceof b)return n;let{config:r}=n,i=da(e,t,n);return i===null?r:new b(`BAD_GENESIS`,`this is no valid block 0, which ${i}`)}function da(e,t,{config:n,approvals:r,recovered:i}){let{header:a,signature:o}=t;return a.number===sa?a.configNumber===sa?a.term===1?a.proposer===0?ce(a.channelId)?ce(a.previousHash)?ce(o)?a.timestampMs===n.createdMs?r.length>0?`has no approvals`:i?`recovers nothing`:n.outgoing.length>0?`has no outgoing voters`:n.removed?`does not remove its channel`:fa(n)?k(a.transactionsRoot,mt(e,t))?null:`has the root of its own transactions`:`has one node for each member, numbered 1 to n`:`has createdMs as its time`:`has a signature of zeros`:`has a previous hash of zeros`:`has a channel id of zeros`:`has proposer 0`:`has term 1`:`has configNumber 0`:`has number 0`}function fa({members:e,nodes:t,nextNodeId:n}){return t.every(({id:e},t)=>e===t+1)&&n===t.length+1&&t.length===e.length&&e.every(({name:e,role:n})=>t.find(t=>t.name===e)?.votes===(n===`voter`))}const pa=x(`CONFIG_APPROVAL`),ma=D(`cairn-config-v1\0`),ha=D(`cairn-lost-v1\0`),ga=D(`cairn-recover-v1\0`);function _a(e,{channelId:t,settledBy:n},r){let i=e.sha256(D(_i(r)));return h(ma,t,n,i)}function va(e,{replaced:t,directory:n}){return new ot().put(ha).put(e).u32(t).u64(n).finish()}function ya(e){let{channelId:t,previousHash:n,orderer:r}=e;return h(ga,t,n,D(r))}function ba(e,t,n,r){return Sa(e,wa(t,t),r,ya(n))}function xa(e,t,{config:n,settledBy:r},{settings:i,approvals:a}){let o=_a(e,{channelId:t,settledBy:r},i);return Sa(e,wa(n,i),a,o)}function Sa(e,t,n,r){let i=n.find(({key:e})=>!t.some(({keys:t})=>t.includes(e)));if(i!==void 0)return pa(`${i.key} signed the change and is not an administrator's key`);let a=t.map(e=>Ta(e,n)).find(e=>e!==null);return a===void 0?Da(e,n,()=>r):pa(a)}function Ca(e,t,n,{config:r,approvals:i}){if(!vi(n.config,r))return xa(e,t,n,{settings:r,approvals:i});let a=r.nodes.filter(({id:e})=>e>=n.config.nextNodeId);return i.length===a.length&&a.every(e=>i.some(({key:t})=>t===e.key))?Da(e,i,({key:e})=>{let r=a.find(t=>t.key===e);return va(t,{replaced:Ea(n,r),directory:r.directory})}):pa(`each new node is approved by its own orderer, and nothing else`)}function wa({policies:{admins:e}},{policies:{admins:t}}){let n=e?.required===t?.required&&e?.keys.join()===t?.keys.join();return[...e===void 0?[]:[{...e,isNew:!1}],...t===void 0||n?[]:[{...t,isNew:!0}]]}function Ta({keys:e,required:t,isNew:n},r){let i=e.filter(e=>!r.some(t=>t.key===e)),a=e.length-i.length;if(a>=t)return null;let o=i.length-5,s=i.slice(0,5).join(`, `),c=o>0?`${s} and ${o} others`:s;return`${n?`the new policy takes effect only if its own administrators sign the change`:`administrators have to sign the change`}: ${a} of ${t} signatures are there, missing are those of ${c}`}const Ea=({config:e},{name:t})=>Gi(e,t)?.id??0;function Da(e,t,n){for(let r of t)if(!Be(e,r.key).verify(n(r),Ni(r)))return pa(`the signature of ${r.key} is not one of this change`);return null}const Oa={isClosed:!0,code:`CHANNEL_REMOVED`,fault:`REMOVED`,message:`a channel that was removed takes no transactions`},ka={isClosed:!0,code:`FROZEN`,fault:`FROZEN`,message:`a frozen channel takes no transactions`},Aa={isClosed:!1,code:`NOT_SIGNED`,fault:`AUTHOR`,message:`a transaction is not signed, although the channel names its writers`},ja={isClosed:!1,code:`NOT_SIGNED`,details:{message:`The signature is not the author's for this channel, id and payload. Sign the transaction anew.`},fault:`AUTHOR`,message:`the signature of a transaction is not that of its author`},Ma={isClosed:!1,code:`NOT_A_WRITER`,fault:`AUTHOR`,message:`the author of a transaction is not among the writers of the channel`};function Na({batch:e,frozen:t,removed:n,policies:{writers:r}},i,a,o,s){if(n)return Oa;if(t)return ka;if(o-a>e.maxTransactionBytes)return La(e.maxTransactionBytes);if(r===void 0)return null;let c=Ne(i,a);return c===null?Aa:Fa(r,c)?s(i,a,o)?null:ja:Ma}const Pa=/* @__PURE__ */ new WeakMap;function Fa(e,t){return(Pa.get(e)??Ia(e)).get(O(t,0))?.some(e=>k(e,t))??!1}function Ia(e){let t=/* @__PURE__ */ new Map;for(let n of e.keys){let e=S(ge(n)),r=O(e,0);t.set(r,[...t.get(r)??[],e])}return Pa.set(e,t),t}function La(e){return{isClosed:!1,code:`TRANSACTION_TOO_LARGE`,details:{message:`An encoded transaction has at most ${e} bytes. Submit a smaller payload, or the hash of data that is stored elsewhere.`},fault:`LIMITS`,message:`a transaction has over ${e} bytes`}}const Ra={ok:!0};function za(e,t){let n=Ba(e,t.verifierOf);return n.ok?Va(e,t):n}function Ba(e,t){let{proposer:n,kind:r}=e.header,i=t(n,r);return i===void 0?Q(`PROPOSER`,`node ${n} may not propose here`):ht(e,i)?Ra:Q(`SIGNATURE`,`the signature is not that of node ${n}`)}function Va(e,t){return Ha(e,t)??Ua(e.header,t.state,t.entryTerm)??Wa(e,t.state.config.config)??Ga(e,t)??Ra}function Ha({header:e},{state:t}){let n=t.number+1;if(e.number!==n)return Q(`NUMBER`,`number ${e.number} instead of ${n}`);if(!k(e.channelId,t.channelId))return Q(`CHANNEL_ID`,`the block belongs to another channel`);if(!k(e.previousHash,t.hash))return Q(`PREVIOUS_HASH`,`the block does not contain the hash of the previous block`);let r=e.kind===`config`?e.number:t.config.number;return e.configNumber===r?null:Q(`CONFIG_NUMBER`,`configNumber ${e.configNumber}, not ${r}`)}function Ua({term:e,timestampMs:t},n,r=e){return e===r?e<n.term?Q(`TERM`,`term ${e} after term ${n.term}`):t>=n.timestampMs?null:Q(`TIME`,`time ${t} after ${n.timestampMs}`):Q(`TERM`,`term ${e} in an entry of term ${r}`)}function Wa(e,t){let{batch:n}=t,{kind:r,bodyBytes:i}=e.header;return i===e.bytes.length-206?r===`config`?null:e.body.count>n.maxTransactions||e.body.count>5e3?Q(`LIMITS`,`${e.body.count} transactions, at most ${n.maxTransactions}`):i>mi(n)?Q(`LIMITS`,`${i} bytes of body, at most ${mi(n)}`):null:Q(`BODY_BYTES`,`bodyBytes ${i} is not the size of the body`)}function Ga(e,t){return k(e.header.transactionsRoot,mt(t.crypto,e))?e.header.kind===`config`?Ja(e,t):Ka(e)??qa(e,t):Q(`ROOT`,`the transactions do not hash to transactionsRoot`)}function Ka({body:e}){let t=Ze(e);return t===null?Ye(e)?Q(`RESERVED_ID`,`a config- id in a data block`):null:Q(`DUPLICATE_ID`,`id ${t} occurs in the block twice`)}function qa({body:e},t){let{crypto:n,state:r}=t,i=t.isAuthentic??((e,t,i)=>ze(n).isSigned(Me(e,t,i),r.channelId));for(let t=0;t<e.count;t++){let[n,a]=[e.starts[t],e.ends[t]],o=Na(r.config.config,e.bytes,n,a,i);if(o!==null)return Q(o.fault,o.message)}return null}function Ja(e,t){let{crypto:n,state:r}=t,{channelId:i,config:a}=r,o=la(e);if(o instanceof b)return Q(`CONFIG_SHAPE`,o.message);let{proposer:s}=e.header,c=Ui(a.config).some(({id:e})=>e===s),l=o.recovered&&X(o.config)[0]?.name===Wi(a.config,s);if(!c&&!l)return Q(`PROPOSER`,`node ${s} has no vote: it may only go on alone`);if(o.recovered)return Ya(o,t);if(o.isFirstVersion&&!a.isFirstVersion)return Q(`CONFIG_CHANGE`,`a configuration of version 1 follows only one of version 1`);let u=o.isFirstVersion?aa(a.config,o.config):Qi(a.config,o.config);if(u!==null)return Q(`CONFIG_CHANGE`,u.message);if(o.isFirstVersion)return null;let d=Ca(n,i,a,o);return d===null?null:Q(`CONFIG_APPROVAL`,d.message)}function Ya({config:e,approvals:t},{crypto:n,state:{channelId:r,hash:i,config:a}}){let o=Yi(a.config,e);if(o!==null)return Q(`CONFIG_CHANGE`,o.message);let s={channelId:r,previousHash:i,orderer:X(e)[0].name},c=ba(n,a.config,s,t);return c===null?null:Q(`CONFIG_APPROVAL`,c.message)}function Q(e,t){return{ok:!1,reason:e,message:t}}function Xa(e,t){let n=ua(e,t);return n instanceof b?n:Za(t.hash,t,to(null,t,n))}function Za(e,{header:{number:t,timestampMs:n,term:r},hash:i},a){return{channelId:e,number:t,hash:i,timestampMs:n,term:r,config:a}}function Qa(e,t,n){let{config:r}=t.config;return{crypto:e,state:t,verifierOf:(t,n)=>{let i=(n===`config`?r.nodes:Ui(r)).find(({id:e})=>e===t);return i&&Be(e,i.key)},entryTerm:n}}function $a(e,t,n){let r=za(n,Qa(e,t));return r.ok?{ok:!0,state:eo(t,n)}:$(we(t.number+1),r.reason,r.message)}function eo(e,t){let{header:n,hash:r}=t;if(n.kind===`config`){let n=to(e.config,t,S(ca(t)));return Za(e.channelId,t,n)}let{number:i,timestampMs:a,term:o}=n;return{...e,number:i,hash:r,timestampMs:a,term:o}}function to(e,t,n){let{number:r}=t.header,i=e!==null&&vi(e.config,n)?e.settledBy:t.hash,a=(e?.isFirstVersion??!0)&&S(la(t)).isFirstVersion;return a?{number:r,config:e===null?n:ra(e.config,n),settledBy:i,isFirstVersion:a}:{number:r,config:n,settledBy:i}}function no(e,t,n){let r=t===null?sa:we(t.number+1),i=ft(e,n);if(i instanceof b)return $(r,`MALFORMED`,i.message);if(t!==null)return $a(e,t,i);let a=Xa(e,i);return a instanceof b?$(r,`GENESIS`,a.message):{ok:!0,state:a}}function*ro({crypto:e,begin:t,known:n},r,i){let a=[],o=r,s=n(o),c=i===void 0;for(;s===void 0;){let e=a.length===0&&i?i:yield o,{kind:r,configNumber:l}=e.header;if(r===`config`?!(`body`in e):c)return $(o,`CONFIG_NUMBER`,`it is not a config block`);if(r===`data`&&l>=o)return $(o,`CONFIG_NUMBER`,`its configuration, ${l}, is not before it`);o===sa?s=t(e):(a.push(e),c=r===`data`,o=c?l:we(o-1),s=n(o))}let l=[s];for(let t of a.toReversed()){let n=t.header.kind===`config`&&`body`in t,r=n?$a(e,s,t):io(s,t);if(!r.ok)return r;s=r.state,n&&l.push(s)}return{ok:!0,states:l}}function io(e,{header:t,hash:n}){let{number:r,channelId:i,timestampMs:a,term:o}=t;if(!k(i,e.channelId))return $(r,`CHANNEL_ID`,`the block belongs to another channel`);let s=Ua(t,e);return s===null?{ok:!0,state:{...e,number:r,hash:n,timestampMs:a,term:o}}:$(r,s.reason,s.message)}const $=(e,t,n)=>({ok:!1,number:e,reason:t,message:n});export{$a as advanceChain,to as configAfter,Qa as expectationsOf,Za as resumeChain,Xa as startChain,eo as stepOver,no as verifyNext,ro as walkConfigs};
+// Cairn, Apache-2.0. Generated by deploy/release/keep-library.js. Do not edit.
+// Requires @noble/curves 2.4.0
+// Requires @noble/hashes 2.4.0
+import { bytesToHex as toHex, concatBytes } from "@noble/hashes/utils.js";
+import { ed25519 } from "@noble/curves/ed25519.js";
+import "@noble/hashes/sha2.js";
+// packages/ledger/src/errors.ts
+var LedgerError = class extends Error {
+	name = "LedgerError";
+	code;
+	constructor(code, message) {
+		super(message);
+		this.code = code;
+	}
+};
+const errorsOf = (code, beginning = "") => (rule) => new LedgerError(code, beginning + rule);
+function orThrow(result) {
+	if (result instanceof LedgerError) throw new LedgerError(result.code, result.message);
+	return result;
+}
+function attempt(read) {
+	try {
+		return read();
+	} catch (error) {
+		if (error instanceof LedgerError) return error;
+		throw error;
+	}
+}
+function assert(condition, sentence) {
+	if (!condition) throw new LedgerError("ASSERTION", sentence);
+}
+// packages/ledger/src/bytes.ts
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", {
+	fatal: true,
+	ignoreBOM: true
+});
+function utf8(text) {
+	return encoder.encode(text);
+}
+function utf8Decode(bytes) {
+	try {
+		return decoder.decode(bytes);
+	} catch {
+		return null;
+	}
+}
+function readAscii(bytes, start, length) {
+	return decoder.decode(bytes.subarray(start, start + length));
+}
+function readU32(bytes, offset) {
+	return (bytes[offset] << 24 | bytes[offset + 1] << 16 | bytes[offset + 2] << 8 | bytes[offset + 3]) >>> 0;
+}
+function writeU32(target, offset, value) {
+	assert(Number.isInteger(value) && value >= 0 && value <= 4294967295, "a u32 must fit 32 bits");
+	target[offset] = value >>> 24;
+	target[offset + 1] = value >>> 16;
+	target[offset + 2] = value >>> 8;
+	target[offset + 3] = value;
+}
+const TWO_POW_32 = 4294967296;
+function viewOf(bytes, start, end) {
+	assert(start >= 0 && start <= end && end <= bytes.length, "a view lies within its bytes");
+	return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
+}
+function readU64(bytes, offset) {
+	const value = readU32(bytes, offset) * TWO_POW_32 + readU32(bytes, offset + 4);
+	return Number.isSafeInteger(value) ? value : NaN;
+}
+function writeU64(target, offset, value) {
+	assert(Number.isSafeInteger(value) && value >= 0, "a u64 must be a safe, non-negative integer");
+	writeU32(target, offset, Math.floor(value / TWO_POW_32));
+	writeU32(target, offset + 4, value % TWO_POW_32);
+}
+function equalBytes(left, right) {
+	if (left.length !== right.length) return false;
+	for (let i = 0; i < left.length; i++) if (left[i] !== right[i]) return false;
+	return true;
+}
+function compareSlices(left, leftStart, leftLength, right, rightStart, rightLength) {
+	const length = Math.min(leftLength, rightLength);
+	for (let i = 0; i < length; i++) {
+		const difference = left[leftStart + i] - right[rightStart + i];
+		if (difference !== 0) return difference;
+	}
+	return leftLength - rightLength;
+}
+function isZero(bytes) {
+	return bytes.every((byte) => byte === 0);
+}
+function fromHex(text) {
+	if (text.length % 2 !== 0 || !/^[0-9a-f]*$/.test(text)) throw new LedgerError("BAD_HEX", "hex must be an even number of the characters 0-9a-f");
+	const bytes = new Uint8Array(text.length / 2);
+	for (let i = 0; i < bytes.length; i++) bytes[i] = Number.parseInt(text.slice(2 * i, 2 * i + 2), 16);
+	return bytes;
+}
+function digitsOf(alphabet, width) {
+	const codes = utf8(alphabet);
+	const mask = codes.length - 1;
+	const values = new Map([...codes].map((code, value) => [code, value]));
+	return {
+		write(bytes) {
+			const text = new Uint8Array(Math.ceil(bytes.length * 8 / width));
+			let buffered = 0;
+			let bits = 0;
+			let offset = 0;
+			for (let i = 0; i < bytes.length; i++) {
+				buffered = buffered << 8 | bytes[i];
+				for (bits += 8; bits >= width;) {
+					bits -= width;
+					text[offset++] = codes[buffered >>> bits & mask];
+				}
+			}
+			if (bits > 0) text[offset] = codes[buffered << width - bits & mask];
+			return decoder.decode(text);
+		},
+		read(text) {
+			const bytes = new Uint8Array(Math.floor(text.length * width / 8));
+			let buffered = 0;
+			let bits = 0;
+			let offset = 0;
+			for (let i = 0; i < text.length; i++) {
+				const value = values.get(text.charCodeAt(i));
+				if (value === void 0) return null;
+				buffered = (buffered << width | value) & 65535;
+				bits += width;
+				if (bits < 8) continue;
+				bits -= 8;
+				bytes[offset++] = buffered >>> bits;
+			}
+			return (buffered & (1 << bits) - 1) === 0 ? bytes : null;
+		}
+	};
+}
+digitsOf("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/", 6);
+// packages/ledger/src/limits.ts
+const BLOCK_BYTES_MAX = 655360;
+const TRANSACTIONS_MAX = 5e3;
+const TRANSACTION_BYTES_MAX = 655149;
+const CONFIG_BYTES_MAX = 65536;
+const TIMESTAMP_MS_MAX = 0xe677d21fdbff;
+const U32_MAX = 4294967295;
+assert(true, "a block must fit one NATS message");
+assert(true, "a config document must fit one block");
+// packages/ledger/src/nkey.ts
+const base32 = digitsOf("ABCDEFGHIJKLMNOPQRSTUVWXYZ234567", 5);
+const PREFIX_USER = 160;
+function decodeKey(text) {
+	const body = decodeChecked(text, 33);
+	if (body !== null && body[0] === PREFIX_USER) return body.subarray(1);
+	return new LedgerError("BAD_KEY", "not a user nkey: expected U and 55 base32 characters");
+}
+function decodeChecked(text, bodyLength) {
+	const bytes = text.length === Math.ceil((bodyLength + 2) * 8 / 5) ? base32.read(text) : null;
+	if (bytes === null) return null;
+	const body = bytes.subarray(0, bodyLength);
+	return crc16(body) === (bytes[bodyLength] | bytes[bodyLength + 1] << 8) ? body : null;
+}
+function crc16(bytes) {
+	let checksum = 0;
+	for (const byte of bytes) {
+		checksum ^= byte << 8;
+		for (let bit = 0; bit < 8; bit++) checksum = checksum & 32768 ? (checksum << 1 ^ 4129) & 65535 : checksum << 1;
+	}
+	return checksum;
+}
+// packages/ledger/src/names.ts
+const RESERVED_NAMES = [
+	"submit",
+	"batch",
+	"fetch",
+	"deliver",
+	"transaction",
+	"info",
+	"events",
+	"state",
+	"watch",
+	"configure",
+	"raft",
+	"heartbeat",
+	"admin",
+	"members",
+	"any"
+];
+const NAME_PATTERN = /^[a-z][a-z0-9-]{0,62}$/;
+const CONFIG_ID_PREFIX = "config-";
+function isName(text) {
+	return NAME_PATTERN.test(text) && !RESERVED_NAMES.includes(text);
+}
+function configTxId(number) {
+	return `${CONFIG_ID_PREFIX}${number}`;
+}
+function parseBlockNumber(value) {
+	if (Number.isSafeInteger(value) && value >= 0) return value;
+	throw new LedgerError("BAD_BLOCK_NUMBER", "a block number is a non-negative safe integer");
+}
+function asHash(bytes) {
+	if (bytes.length === 32) return bytes;
+	throw new LedgerError("BAD_HASH", `a hash is 32 bytes, not ${bytes.length}`);
+}
+asHash(new Uint8Array(32));
+const AUTHORSHIP_BYTES = 96;
+const SIGNING_DOMAIN$1 = utf8("cairn-transaction-v1\0");
+function encodedTransactionBytes(transaction) {
+	const authorship = transaction.author === void 0 ? 0 : AUTHORSHIP_BYTES;
+	return 3 + transaction.id.length + authorship + transaction.payload.length;
+}
+function encodeTransaction(transaction) {
+	const bytes = new Uint8Array(encodedTransactionBytes(transaction));
+	writeTransaction(transaction, bytes, 0);
+	return bytes;
+}
+function writeTransaction(transaction, target, start) {
+	checkEncodable(transaction);
+	const { id, author, signature, payload } = transaction;
+	target[start] = 1;
+	target[start + 1] = author === void 0 ? 0 : 1;
+	target[start + 2] = id.length;
+	let offset = start + 3;
+	writeId(target, offset, id);
+	offset += id.length;
+	if (author !== void 0 && signature !== void 0) {
+		target.set(author, offset);
+		target.set(signature, offset + 32);
+		offset += AUTHORSHIP_BYTES;
+	}
+	target.set(payload, offset);
+	offset += payload.length;
+	assert(offset === start + encodedTransactionBytes(transaction), "a transaction fills its bytes");
+}
+function writeId(target, start, id) {
+	for (let i = 0; i < id.length; i++) {
+		const code = id.charCodeAt(i);
+		if (code < 33 || code > 126) orThrow(faults.badId);
+		target[start + i] = code;
+	}
+}
+function checkEncodable(transaction) {
+	const { id, author, signature, payload } = transaction;
+	if (id.length < 1 || id.length > 64) orThrow(faults.badId);
+	if (payload.length === 0) orThrow(faults.emptyPayload);
+	if (encodedTransactionBytes(transaction) > 655149) throw tooLarge$2(TRANSACTION_BYTES_MAX);
+	const authorOk = author === void 0 || author.length === 32;
+	const signatureOk = signature === void 0 || signature.length === 64;
+	if (!authorOk || !signatureOk || author === void 0 !== (signature === void 0)) throw new LedgerError("TX_SIGNATURE", "author (32 bytes) and signature (64 bytes) are given together or not at all");
+}
+const faults = {
+	truncated: new LedgerError("TX_TRUNCATED", "the bytes end inside a transaction"),
+	version: new LedgerError("TX_VERSION", "a transaction begins with version 0x01"),
+	flags: new LedgerError("TX_FLAGS", "only bit 0 of a transaction's flags may be set"),
+	badId: new LedgerError("TX_ID", "a transaction id has 1 to 64 printable ASCII characters and no spaces"),
+	emptyPayload: new LedgerError("TX_PAYLOAD_EMPTY", "a payload has at least one byte")
+};
+function checkTransaction(bytes, start, end, bytesMax = TRANSACTION_BYTES_MAX) {
+	if (end - start > bytesMax) return tooLarge$2(bytesMax);
+	if (end - start < 3) return faults.truncated;
+	if (bytes[start] !== 1) return faults.version;
+	const flags = bytes[start + 1];
+	if ((flags & -2) !== 0) return faults.flags;
+	const idStart = start + 3;
+	const idEnd = idStart + bytes[start + 2];
+	if (idEnd > end) return faults.truncated;
+	if (idEnd === idStart || idEnd - idStart > 64) return faults.badId;
+	for (let i = idStart; i < idEnd; i++) if (bytes[i] < 33 || bytes[i] > 126) return faults.badId;
+	const payloadStart = idEnd + flags * AUTHORSHIP_BYTES;
+	if (payloadStart > end) return faults.truncated;
+	return payloadStart === end ? faults.emptyPayload : null;
+}
+function readTransaction(bytes, start, end) {
+	const idStart = start + 3;
+	const idEnd = idStart + bytes[start + 2];
+	const id = readAscii(bytes, idStart, idEnd - idStart);
+	if (bytes[start + 1] !== 1) return {
+		id,
+		payload: bytes.subarray(idEnd, end)
+	};
+	const authorEnd = idEnd + 32;
+	const signatureEnd = authorEnd + 64;
+	return {
+		id,
+		author: bytes.subarray(idEnd, authorEnd),
+		signature: bytes.subarray(authorEnd, signatureEnd),
+		payload: bytes.subarray(signatureEnd, end)
+	};
+}
+function authorAt(bytes, start) {
+	if (bytes[start + 1] !== 1) return null;
+	const authorStart = start + 3 + bytes[start + 2];
+	return bytes.subarray(authorStart, authorStart + 32);
+}
+function leafHash(crypto, transactionBytes) {
+	return asHash(crypto.sha256(concatBytes(Uint8Array.of(0), transactionBytes)));
+}
+function transactionSigningBytes(crypto, channelId, author, content) {
+	assert(author.length === 32, "an author is a 32-byte public key");
+	assert(channelId.length === 32, "a channel id is a 32-byte hash");
+	const unsigned = encodeTransaction({
+		id: content.id,
+		payload: content.payload
+	});
+	return concatBytes(SIGNING_DOMAIN$1, channelId, author, leafHash(crypto, unsigned));
+}
+function tooLarge$2(bytesMax) {
+	return new LedgerError("TX_TOO_LARGE", `an encoded transaction has at most ${bytesMax} bytes`);
+}
+// packages/ledger/src/authors.ts
+const VERIFIERS_MAX = 1e4;
+var AuthorVerifier = class {
+	#crypto;
+	#verifiers = new Map();
+	ofOrderers = new Map();
+	constructor(crypto) {
+		this.#crypto = crypto;
+	}
+	isSigned(transaction, channelId) {
+		const { author, signature } = transaction;
+		if (author === void 0 || signature === void 0) return false;
+		const message = transactionSigningBytes(this.#crypto, channelId, author, transaction);
+		return this.verify({
+			author,
+			message,
+			signature
+		});
+	}
+	verify({ author, message, signature }) {
+		const verifier = this.verifierOf(author);
+		return !(verifier instanceof LedgerError) && verifier.verify(message, signature);
+	}
+	verifierOf(publicKey) {
+		const key = toHex(publicKey);
+		const known = this.#verifiers.get(key);
+		if (known !== void 0) return known;
+		const made = attempt(() => this.#crypto.createVerifier(publicKey));
+		if (this.#verifiers.size >= VERIFIERS_MAX) {
+			this.#verifiers.clear();
+			this.ofOrderers.clear();
+		}
+		this.#verifiers.set(key, made);
+		return made;
+	}
+};
+const known = new WeakMap();
+function authorsOf(crypto) {
+	const found = known.get(crypto) ?? new AuthorVerifier(crypto);
+	known.set(crypto, found);
+	return found;
+}
+function verifierOf(crypto, key) {
+	const authors = authorsOf(crypto);
+	const verifier = authors.ofOrderers.get(key) ?? orThrow(authors.verifierOf(orThrow(decodeKey(key))));
+	authors.ofOrderers.set(key, verifier);
+	return verifier;
+}
+// packages/ledger/src/body.ts
+const RESERVED_START = utf8(CONFIG_ID_PREFIX);
+function scanBody(bytes, offset, end, count) {
+	assert(offset >= 0 && offset <= end && end <= bytes.length, "a body lies within its buffer");
+	const refusal = checkCount$1(count, end - offset);
+	if (refusal !== null) return refusal;
+	const body = {
+		bytes,
+		count,
+		starts: new Uint32Array(count),
+		ends: new Uint32Array(count),
+		idStarts: new Uint32Array(count),
+		idLengths: new Uint8Array(count),
+		ids: void 0,
+		idOrder: void 0
+	};
+	let position = offset;
+	for (let i = 0; i < count; i++) {
+		const start = position + 5;
+		if (start > end) return truncated();
+		const transactionEnd = start + readU32(bytes, position);
+		const problem = checkAt(bytes, start, transactionEnd, end);
+		if (problem !== null) return problem;
+		body.starts[i] = start;
+		body.ends[i] = transactionEnd;
+		body.idStarts[i] = start + 3;
+		body.idLengths[i] = bytes[start + 2];
+		position = transactionEnd;
+	}
+	if (position === end) return body;
+	return new LedgerError("BODY_TRAILING_BYTES", "bytes follow the last transaction");
+}
+function checkAt(bytes, start, transactionEnd, end) {
+	if (transactionEnd > end) return truncated();
+	if (bytes[start - 1] !== 0) return new LedgerError("TX_PREFIX", "a transaction in a body is preceded by 0x00");
+	return checkTransaction(bytes, start, transactionEnd);
+}
+function checkCount$1(count, bodyBytes) {
+	if (!Number.isInteger(count) || count < 1 || count > 5e3) return new LedgerError("BODY_COUNT", `a body has ${`1 to ${TRANSACTIONS_MAX}`} transactions, not ${count}`);
+	return bodyBytes < count * 10 ? truncated() : null;
+}
+function idAt(body, index) {
+	assert(index >= 0 && index < body.count, "a transaction index lies within its body");
+	return readAscii(body.bytes, body.idStarts[index], body.idLengths[index]);
+}
+function idsOf$1(body) {
+	body.ids ??= Array.from({ length: body.count }, (_, index) => idAt(body, index));
+	return body.ids;
+}
+function idOrderOf(body) {
+	body.idOrder ??= orderIds(body);
+	return body.idOrder;
+}
+function transactionAt(body, index) {
+	assert(index >= 0 && index < body.count, "a transaction index lies within its body");
+	return readTransaction(body.bytes, body.starts[index], body.ends[index]);
+}
+function hasReservedId(body) {
+	for (let i = 0; i < body.count; i++) if (isReservedAt(body, i)) return true;
+	return false;
+}
+function isReservedAt({ bytes, idStarts, idLengths }, index) {
+	const { length } = RESERVED_START;
+	if (idLengths[index] < length) return false;
+	return compareSlices(bytes, idStarts[index], length, RESERVED_START, 0, length) === 0;
+}
+function duplicateId(body) {
+	if (idOrderOf(body).isDistinct) return null;
+	const seen = new Set();
+	for (const id of idsOf$1(body)) {
+		if (seen.has(id)) return id;
+		seen.add(id);
+	}
+	return null;
+}
+function truncated() {
+	return new LedgerError("TX_TRUNCATED", "the bytes end inside a transaction");
+}
+function orderIds(ids) {
+	const positions = Uint32Array.from({ length: ids.count }, (_, position) => position);
+	const isAscending = ascends(ids);
+	let isDistinct = true;
+	if (!isAscending) positions.sort((one, other) => {
+		const order = compareAt(ids, one, other);
+		if (order === 0) isDistinct = false;
+		return order;
+	});
+	return {
+		positions,
+		isAscending,
+		isDistinct
+	};
+}
+function ascends(ids) {
+	for (let i = 1; i < ids.count; i++) if (compareAt(ids, i - 1, i) >= 0) return false;
+	return true;
+}
+function compareAt({ bytes, idStarts, idLengths }, one, other) {
+	return compareSlices(bytes, idStarts[one], idLengths[one], bytes, idStarts[other], idLengths[other]);
+}
+// packages/ledger/src/byte-writer.ts
+const FIRST_BYTES = 256;
+const SHARED_BYTES = 32768;
+let shared = new Uint8Array(SHARED_BYTES);
+let sharedUsed = 0;
+function memoryOf(count) {
+	if (count > SHARED_BYTES / 8) return new Uint8Array(count);
+	if (sharedUsed + count > SHARED_BYTES) {
+		shared = new Uint8Array(SHARED_BYTES);
+		sharedUsed = 0;
+	}
+	sharedUsed += count;
+	return viewOf(shared, sharedUsed - count, sharedUsed);
+}
+var ByteWriter = class {
+	length = 0;
+	#bytes;
+	constructor(expectedBytes = FIRST_BYTES) {
+		this.#bytes = memoryOf(expectedBytes);
+	}
+	reserve(count) {
+		const needed = this.length + count;
+		if (needed > this.#bytes.length) this.#grow(needed);
+		return this;
+	}
+	#grow(size) {
+		const larger = memoryOf(size);
+		larger.set(this.#bytes.subarray(0, this.length));
+		this.#bytes = larger;
+	}
+	#take(count) {
+		const start = this.length;
+		const end = start + count;
+		if (end > this.#bytes.length) this.#grow(2 * end);
+		this.length = end;
+		return start;
+	}
+	u8(value) {
+		assert(Number.isInteger(value) && value >= 0 && value <= 255, "a byte is from 0 to 255");
+		const at = this.#take(1);
+		this.#bytes[at] = value;
+		return this;
+	}
+	u16(value) {
+		return this.u8(value >>> 8).u8(value & 255);
+	}
+	u32(value) {
+		const at = this.#take(4);
+		writeU32(this.#bytes, at, value);
+		return this;
+	}
+	u64(value) {
+		const at = this.#take(8);
+		writeU64(this.#bytes, at, value);
+		return this;
+	}
+	put(bytes) {
+		const at = this.#take(bytes.length);
+		this.#bytes.set(bytes, at);
+		return this;
+	}
+	ascii(text) {
+		const at = this.#take(text.length);
+		for (let i = 0; i < text.length; i++) this.#bytes[at + i] = text.charCodeAt(i);
+		return this;
+	}
+	finish() {
+		return viewOf(this.#bytes, 0, this.length);
+	}
+};
+// packages/ledger/src/merkle.ts
+const NODE_PREFIX = 1;
+const PAIR_BYTES = 64;
+const NODE_INPUT_BYTES = 65;
+function merkleLeaves(crypto, bytes, body) {
+	const leaves = new Uint8Array(body.count * 32);
+	for (let i = 0; i < body.count; i++) {
+		const slice = bytes.subarray(body.starts[i] - 1, body.ends[i]);
+		crypto.sha256Into(slice, leaves, i * 32);
+	}
+	return leaves;
+}
+function merkleRoot(crypto, leaves, count) {
+	assert(leaves.length === count * 32, "leaves are 32 bytes each");
+	if (count === 0) return asHash(crypto.sha256(leaves));
+	if (count === 1) return asHash(leaves.slice());
+	const buffer = new Uint8Array(NODE_INPUT_BYTES + leaves.length);
+	buffer[0] = NODE_PREFIX;
+	buffer.set(leaves, NODE_INPUT_BYTES);
+	const input = buffer.subarray(0, NODE_INPUT_BYTES);
+	for (let width = count; width > 1; width = width + 1 >>> 1) halve(crypto, buffer, input, width);
+	return asHash(buffer.slice(NODE_INPUT_BYTES, 97));
+}
+function halve(crypto, buffer, input, width) {
+	const pairs = width >>> 1;
+	for (let i = 0; i < pairs; i++) {
+		const left = NODE_INPUT_BYTES + i * PAIR_BYTES;
+		buffer.copyWithin(1, left, left + PAIR_BYTES);
+		crypto.sha256Into(input, buffer, NODE_INPUT_BYTES + i * 32);
+	}
+	if (width % 2 === 0) return;
+	const last = NODE_INPUT_BYTES + (width - 1) * 32;
+	buffer.copyWithin(NODE_INPUT_BYTES + pairs * 32, last, last + 32);
+}
+function decodeBlockHead(crypto, bytes) {
+	if (bytes.length > 655360) return tooLarge$1(bytes.length);
+	if (bytes.length < 206) return new LedgerError("HEADER_LENGTH", `a block has at least 206 bytes`);
+	const headerBytes = viewOf(bytes, 0, 142);
+	const header = decodeHeader(headerBytes);
+	if (header instanceof LedgerError) return header;
+	return {
+		header,
+		hash: blockHash(crypto, headerBytes),
+		signature: signatureOf$1(bytes)
+	};
+}
+function decodeBlockBody(head, bytes) {
+	const { bodyBytes, transactionCount } = head.header;
+	if (bodyBytes !== bytes.length - 206) return new LedgerError("BLOCK_BODY_BYTES", `the header says ${bodyBytes} bytes of body, there are ${bytes.length - 206}`);
+	const body = scanBody(bytes, 206, bytes.length, transactionCount);
+	if (body instanceof LedgerError) return body;
+	return {
+		...head,
+		bytes,
+		body,
+		leaves: void 0
+	};
+}
+function decodeBlock(crypto, bytes) {
+	const head = decodeBlockHead(crypto, bytes);
+	return head instanceof LedgerError ? head : decodeBlockBody(head, bytes);
+}
+function leavesOf(crypto, block) {
+	block.leaves ??= merkleLeaves(crypto, block.bytes, block.body);
+	return block.leaves;
+}
+function rootOf(crypto, block) {
+	return merkleRoot(crypto, leavesOf(crypto, block), block.body.count);
+}
+function verifySignature(head, verifier) {
+	return verifier.verify(signingBytes(head.hash), head.signature);
+}
+function signatureOf$1(bytes) {
+	return viewOf(bytes, 142, 206);
+}
+function tooLarge$1(length) {
+	return new LedgerError("BLOCK_TOO_LARGE", `a block has at most ${BLOCK_BYTES_MAX} bytes, not ${length}`);
+}
+const BLOCK_HASH_PREFIX = Uint8Array.of(2);
+const SIGNING_DOMAIN = utf8("cairn-block-v1\0");
+const OFFSET = {
+	version: 0,
+	kind: 1,
+	channelId: 2,
+	number: 34,
+	previousHash: 42,
+	transactionsRoot: 74,
+	transactionCount: 106,
+	bodyBytes: 110,
+	timestampMs: 114,
+	term: 122,
+	proposer: 130,
+	configNumber: 134
+};
+assert(OFFSET.configNumber + 8 === 142, "the header layout fills the header");
+function decodeHeader(bytes) {
+	if (bytes.length !== 142) return new LedgerError("HEADER_LENGTH", `a header has 142 bytes`);
+	if (bytes[OFFSET.version] !== 1) return new LedgerError("HEADER_VERSION", "a header begins with version 0x01");
+	if (bytes[OFFSET.kind] > 1) return new LedgerError("HEADER_KIND", "the kind of a block is 0 (data) or 1 (config)");
+	const header = readFields(bytes);
+	return checkNumbers(header) ?? checkCount(header) ?? header;
+}
+function readFields(bytes) {
+	return {
+		kind: bytes[OFFSET.kind] === 1 ? "config" : "data",
+		channelId: readHash(bytes, OFFSET.channelId),
+		number: readU64(bytes, OFFSET.number),
+		previousHash: readHash(bytes, OFFSET.previousHash),
+		transactionsRoot: readHash(bytes, OFFSET.transactionsRoot),
+		transactionCount: readU32(bytes, OFFSET.transactionCount),
+		bodyBytes: readU32(bytes, OFFSET.bodyBytes),
+		timestampMs: readU64(bytes, OFFSET.timestampMs),
+		term: readU64(bytes, OFFSET.term),
+		proposer: readU32(bytes, OFFSET.proposer),
+		configNumber: readU64(bytes, OFFSET.configNumber)
+	};
+}
+function checkNumbers(header) {
+	const { number, term, configNumber, timestampMs } = header;
+	if (Number.isSafeInteger(number) && Number.isSafeInteger(term) && Number.isSafeInteger(configNumber) && timestampMs <= 0xe677d21fdbff) return null;
+	return new LedgerError("HEADER_NUMBER_RANGE", "number, term and configNumber lie below 2^53 and timestampMs before the year 10000");
+}
+function checkCount({ kind, transactionCount }) {
+	if (transactionCount < 1) return new LedgerError("HEADER_COUNT", "there are no empty blocks");
+	if (kind === "data" || transactionCount === 1) return null;
+	return new LedgerError("HEADER_CONFIG_COUNT", "a config block holds exactly one transaction");
+}
+function readHash(bytes, offset) {
+	return asHash(viewOf(bytes, offset, offset + 32));
+}
+function blockHash(crypto, headerBytes) {
+	assert(headerBytes.length === 142, "a block hash is taken of exactly one header");
+	return asHash(crypto.sha256(concatBytes(BLOCK_HASH_PREFIX, headerBytes)));
+}
+const signingBytes = (hash) => concatBytes(SIGNING_DOMAIN, hash);
+// packages/ledger/src/canonical-json.ts
+function canonicalJson(value) {
+	if (value === null || typeof value === "boolean") return String(value);
+	if (typeof value === "number") return canonicalInteger(value);
+	if (typeof value === "string") return canonicalString(value);
+	if (isArray(value)) return `[${value.map(canonicalJson).join(",")}]`;
+	return `{${Object.keys(value).sort().map((key) => `${canonicalString(key)}:${canonicalJson(value[key])}`).join(",")}}`;
+}
+function canonicalInteger(value) {
+	if (Number.isSafeInteger(value)) return String(value === 0 ? 0 : value);
+	throw new LedgerError("CONFIG_FIELD", "numbers are safe integers");
+}
+function canonicalString(value) {
+	if (!/\p{Surrogate}/u.test(value)) return JSON.stringify(value);
+	throw new LedgerError("CONFIG_FIELD", "strings are well-formed Unicode");
+}
+function isArray(value) {
+	return Array.isArray(value);
+}
+// packages/ledger/src/crypto.ts
+const soundKeys = new Set();
+const SOUND_KEYS_MAX = 1e4;
+function checkPublicKey(publicKey) {
+	if (publicKey.length !== 32) return badKey(`has ${publicKey.length} bytes, not 32`);
+	const text = toHex(publicKey);
+	if (soundKeys.has(text)) return null;
+	const problem = problemOfPoint(publicKey);
+	if (problem !== null) return problem;
+	if (soundKeys.size >= SOUND_KEYS_MAX) soundKeys.clear();
+	soundKeys.add(text);
+	return null;
+}
+function problemOfPoint(publicKey) {
+	const point = decodePoint(publicKey);
+	if (point === null) return badKey("is not the canonical encoding of a point");
+	if (point.isSmallOrder()) return badKey("is of small order");
+	if (!point.isTorsionFree()) return badKey("has a torsion component");
+	return null;
+}
+Uint8Array.from([
+	237,
+	211,
+	245,
+	92,
+	26,
+	99,
+	18,
+	88,
+	214,
+	156,
+	247,
+	162,
+	222,
+	249,
+	222,
+	20,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	16
+]);
+Uint8Array.from([
+	237,
+	...new Array(30).fill(255),
+	127
+]);
+function decodePoint(bytes) {
+	try {
+		return ed25519.Point.fromBytes(bytes, false);
+	} catch {
+		return null;
+	}
+}
+function badKey(why) {
+	return new LedgerError("BAD_KEY", `this Ed25519 public key ${why}`);
+}
+// packages/ledger/src/fields.ts
+const wrongField = errorsOf("CONFIG_FIELD");
+function object(fields, ...optional) {
+	const readers = Object.entries(fields);
+	return (value, what) => {
+		if (typeof value !== "object" || value === null || Array.isArray(value)) throw wrongField(`${what} is an object`);
+		const found = Object.keys(value);
+		const stranger = found.find((key) => !Object.hasOwn(fields, key));
+		if (stranger !== void 0) {
+			const shown = JSON.stringify(stranger.slice(0, 64));
+			throw wrongField(`${what} has an unknown field ${shown}`);
+		}
+		const given = value;
+		const present = readers.filter(([key]) => !optional.includes(key) || given[key] !== void 0);
+		const missing = present.find(([key]) => !found.includes(key));
+		if (missing !== void 0) throw wrongField(`${what} lacks the field ${missing[0]}`);
+		return Object.fromEntries(present.map(([key, read]) => [key, read(given[key], key)]));
+	};
+}
+const checked = (read, check) => (value, what) => {
+	const found = read(value, what);
+	check(found);
+	return found;
+};
+const list = (item, of) => (value, what) => {
+	if (!Array.isArray(value)) throw wrongField(`${what} is a list`);
+	return value.map((each) => item(each, of ?? what));
+};
+const integer = (min, max) => (value, what) => {
+	if (Number.isInteger(value) && value >= min && value <= max) return value;
+	const range = min === max ? `${min}` : `an integer from ${min} to ${max}`;
+	throw wrongField(`${what} is ${range}`);
+};
+const oneOf = (...values) => (value, what) => {
+	const found = values.find((each) => each === value);
+	if (found !== void 0) return found;
+	throw wrongField(`${what} is ${values.map((each) => JSON.stringify(each)).join(" or ")}`);
+};
+// packages/ledger/src/first-config.ts
+const asItIs = (value) => value;
+const text = (value, what) => {
+	if (typeof value === "string") return value;
+	throw wrongField(`${what} is a text`);
+};
+const documentIn = object({
+	version: asItIs,
+	channel: asItIs,
+	createdMs: asItIs,
+	batch: asItIs,
+	raft: asItIs,
+	policies: object({}),
+	members: list(object({
+		id: asItIs,
+		name: asItIs,
+		key: text,
+		role: asItIs
+	}), "member"),
+	nextMemberId: asItIs,
+	outgoing: asItIs
+});
+const RESERVED_LATER = [
+	"state",
+	"watch",
+	"configure",
+	"any"
+];
+const isFirstName = (text) => isName(text) || RESERVED_LATER.includes(text);
+const isFirstDocument = (value) => typeof value === "object" && value !== null && value.version === 1;
+function withTodaysFields(document) {
+	const { version, members, nextMemberId, raft, ...others } = documentIn(document, "configuration");
+	return {
+		...others,
+		version: 2,
+		frozen: false,
+		raft: withinLimits(raft),
+		nextNodeId: nextMemberId,
+		members: members.map(({ name, key, role }) => ({
+			name,
+			key,
+			role
+		})).sort((left, right) => String(left.name) < String(right.name) ? -1 : 1),
+		nodes: members.map(({ id, name, key, role }) => ({
+			id,
+			name,
+			key,
+			directory: directoryOfKey(key),
+			votes: role === "voter"
+		}))
+	};
+}
+function directoryOfKey(key) {
+	const bytes = orThrow(decodeKey(key));
+	const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+	return view.getUint32(0) % 2 ** 21 * 2 ** 32 + view.getUint32(4) || 1;
+}
+function withinLimits(raft) {
+	const { tickMs, electionTicks, heartbeatTicks, ...others } = Object(raft);
+	if (![
+		tickMs,
+		electionTicks,
+		heartbeatTicks
+	].every((value) => Number.isSafeInteger(value) && value > 0) || heartbeatTicks >= electionTicks) return raft;
+	const tick = between(10, tickMs, 5e3);
+	const fewest = Math.max(2, Math.ceil(100 / tick));
+	const ticks = between(fewest, electionTicks, Math.floor(6e4 / tick));
+	const heartbeat = Math.min(heartbeatTicks, ticks - 1);
+	return {
+		...others,
+		tickMs: tick,
+		electionTicks: ticks,
+		heartbeatTicks: heartbeat
+	};
+}
+const between = (least, value, most) => Math.min(Math.max(value, least), most);
+// packages/ledger/src/config.ts
+const notJson = errorsOf("CONFIG_NOT_JSON");
+const TIMER_MS_MAX = 2 ** 31 - 1;
+const TICK_MS_MIN = 10;
+const TICK_MS_MAX = 5e3;
+const ELECTION_MS_MIN = 100;
+const ELECTION_MS_MAX = 6e4;
+const TICKS_MAX = ELECTION_MS_MAX / TICK_MS_MIN;
+function bodyBytesMax(batch) {
+	return Math.max(batch.preferredBytes, batch.maxTransactionBytes + 5);
+}
+const canonical = (value) => canonicalJson(value);
+function settingsOf(config) {
+	const { version, channel, createdMs, frozen, removed, members, batch, raft, policies } = config;
+	const settings = {
+		version,
+		channel,
+		createdMs,
+		frozen,
+		members,
+		batch,
+		raft,
+		policies
+	};
+	return removed === void 0 ? settings : {
+		...settings,
+		removed
+	};
+}
+const settingsText = (config) => canonical(settingsOf(config));
+const sameSettings = (left, right) => settingsText(left) === settingsText(right);
+const sameConfig = (left, right) => canonical(left) === canonical(right);
+function parseConfig(bytes) {
+	if (bytes.length > 65536) return notJson(`a configuration has at most ${CONFIG_BYTES_MAX} bytes`);
+	let value;
+	try {
+		value = JSON.parse(utf8Decode(bytes) ?? "");
+	} catch {
+		return notJson("a configuration is one JSON document in UTF-8");
+	}
+	const isFirst = isFirstDocument(value);
+	const document = attempt(() => isFirst ? readFirstDocument(value) : readDocument(value, "document"));
+	if (document instanceof LedgerError) return document;
+	if (equalBytes(utf8(canonical(isFirst ? value : document)), bytes)) return document;
+	return new LedgerError("CONFIG_NOT_CANONICAL", "a configuration is canonical JSON (RFC 8785)");
+}
+const name = (isAllowed) => (value, what) => {
+	if (typeof value === "string" && isAllowed(value)) return value;
+	throw wrongField(`${what} is not a valid name`);
+};
+const spelledKey = (value) => {
+	if (typeof value !== "string") throw new LedgerError("BAD_KEY", "a key is a text");
+	orThrow(decodeKey(value));
+	return value;
+};
+const publicKey = (value, what) => {
+	const key = spelledKey(value, what);
+	const refusal = checkPublicKey(orThrow(decodeKey(key)));
+	if (refusal !== null) throw refusal;
+	return key;
+};
+function checkRaft({ tickMs, electionTicks, heartbeatTicks }) {
+	if (electionTicks <= heartbeatTicks) throw wrongField("electionTicks is above heartbeatTicks, so that a heartbeat can arrive before");
+	const electionMs = tickMs * electionTicks;
+	if (electionMs >= ELECTION_MS_MIN && electionMs <= ELECTION_MS_MAX) return;
+	throw wrongField(`the election timeout, tickMs times electionTicks, is ${`from ${ELECTION_MS_MIN} to ${ELECTION_MS_MAX} ms`}, not ${electionMs} ms`);
+}
+function checkAdmins({ keys, required }) {
+	checkKeys(keys, "administrator");
+	mustHold(keys.length > 0, "at least one administrator has a key");
+	integer(1, keys.length)(required, "required");
+}
+function checkWriters({ keys }) {
+	checkKeys(keys, "writer");
+	mustHold(keys.length > 0, "at least one writer has a key; \"frozen\" ends all writing");
+}
+const settingsFields = (isAllowed) => ({
+	version: integer(2, 2),
+	channel: name(isAllowed),
+	createdMs: integer(0, TIMESTAMP_MS_MAX),
+	frozen: oneOf(true, false),
+	removed: oneOf(true),
+	members: list(object({
+		name: name(isAllowed),
+		key: publicKey,
+		role: oneOf("voter", "learner")
+	}), "member"),
+	batch: object({
+		maxTransactions: integer(1, TRANSACTIONS_MAX),
+		preferredBytes: integer(1, BLOCK_BYTES_MAX),
+		maxTransactionBytes: integer(5, BLOCK_BYTES_MAX),
+		timeoutMs: integer(1, TIMER_MS_MAX)
+	}),
+	raft: checked(object({
+		heartbeatTicks: integer(1, 5999),
+		tickMs: integer(TICK_MS_MIN, TICK_MS_MAX),
+		electionTicks: integer(2, TICKS_MAX)
+	}), checkRaft),
+	policies: object({
+		admins: checked(object({
+			keys: list(publicKey),
+			required: integer(1, Number.MAX_SAFE_INTEGER)
+		}), checkAdmins),
+		writers: checked(object({ keys: list(spelledKey) }), checkWriters)
+	}, "admins", "writers")
+});
+function checkSettings({ members, batch }) {
+	checkMembers(members);
+	const largest = 206 + bodyBytesMax(batch);
+	if (largest <= 655360) return;
+	throw new LedgerError("CONFIG_LIMITS", `the largest block could have ${largest} bytes; at most ${BLOCK_BYTES_MAX} are allowed`);
+}
+object(settingsFields(isName), "removed");
+const nodeId = integer(1, U32_MAX);
+const configWith = (isAllowed) => checked(object({
+	...settingsFields(isAllowed),
+	nodes: list(object({
+		id: nodeId,
+		name: name(isAllowed),
+		key: publicKey,
+		directory: integer(1, Number.MAX_SAFE_INTEGER),
+		votes: oneOf(true, false)
+	}), "node"),
+	nextNodeId: integer(2, U32_MAX),
+	outgoing: list(nodeId)
+}, "removed"), (config) => {
+	checkSettings(config);
+	checkNodes(config);
+});
+const SIGNATURE_PATTERN = new RegExp(`^[0-9a-f]{128}$`);
+const signature = (value) => {
+	if (typeof value === "string" && SIGNATURE_PATTERN.test(value)) return value;
+	throw wrongField(`a signature is 64 bytes in hex`);
+};
+const approvalsIn = checked(list(object({
+	key: publicKey,
+	signature
+}), "approval"), (approvals) => {
+	const keys = approvals.map(({ key }) => key);
+	const twice = repeatedIn(keys);
+	if (twice !== void 0) throw wrongField(`${twice} has approved the change twice`);
+	if (!isAscending(keys)) throw wrongField("approvals are sorted by key, each key once");
+});
+const signatureOf = ({ signature }) => fromHex(signature);
+const readDocument = object({
+	approvals: approvalsIn,
+	config: configWith(isName),
+	recovered: oneOf(true)
+}, "recovered");
+const firstConfigIn = configWith(isFirstName);
+function readFirstDocument(value) {
+	const fields = withTodaysFields(value);
+	const config = firstConfigIn({
+		...fields,
+		outgoing: []
+	}, "configuration");
+	const outgoing = list(nodeId)(fields.outgoing, "outgoing");
+	mustHold(isAscending(outgoing) && outgoing.every((id) => id < config.nextNodeId), "outgoing is sorted, each id once, below nextMemberId");
+	return {
+		approvals: [],
+		config: {
+			...config,
+			outgoing
+		},
+		isFirstVersion: true
+	};
+}
+function checkKeys(keys, whose) {
+	const twice = repeatedIn(keys);
+	mustHold(twice === void 0, `the ${whose}'s key ${twice} is there twice`);
+	mustHold(isAscending(keys), `keys of ${whose}s are sorted`);
+}
+function checkMembers(members) {
+	const names = members.map((member) => member.name);
+	const twice = repeatedIn(names);
+	mustHold(twice === void 0, `the member ${twice} is there twice`);
+	mustHold(isAscending(names), "members are sorted by name");
+	const key = repeatedIn(members.map((member) => member.key));
+	const sharing = members.filter((member) => member.key === key).map(({ name }) => name);
+	mustHold(key === void 0, `${sharing.join(" and ")} have the same key`);
+	mustHold(members.some((member) => member.role === "voter"), "at least one member is a voter");
+}
+function checkNodes({ members, nodes, outgoing, nextNodeId }) {
+	const ids = nodes.map((node) => node.id);
+	mustHold(isAscending(ids), "nodes are sorted by id, each id once");
+	mustHold(isAscending(outgoing), "outgoing is sorted, each id once");
+	mustHold(ids.every((id) => id < nextNodeId), "ids lie below nextNodeId");
+	mustHold(outgoing.every((id) => ids.includes(id)), "outgoing voters are nodes");
+	mustHold(nodes.some((node) => node.votes), "at least one node votes");
+	mustHold(isUnique(nodes.map((node) => node.directory)), "each node has a directory of its own");
+	const keys = new Map(members.map((member) => [member.name, member.key]));
+	for (const node of nodes) {
+		const key = keys.get(node.name) ?? node.key;
+		mustHold(key === node.key, `the key of ${node.name} cannot be changed: remove this member first, and add it again with its new key and an empty data directory`);
+		keys.set(node.name, key);
+	}
+	mustHold(isUnique([...keys.values()]), "no two orderers have the same key");
+}
+function mustHold(condition, rule) {
+	if (!condition) throw new LedgerError("CONFIG_MEMBERS", rule);
+}
+function isAscending(values) {
+	return values.every((value, i) => i === 0 || values[i - 1] < value);
+}
+function repeatedIn(values) {
+	const seen = new Set();
+	return values.find((value) => seen.size === seen.add(value).size);
+}
+function isUnique(values) {
+	return new Set(values).size === values.length;
+}
+// packages/ledger/src/membership.ts
+const refuse$3 = errorsOf("CONFIG_CHANGE");
+const votersOf = ({ nodes }) => nodes.filter((node) => node.votes);
+function proposersOf({ nodes, outgoing }) {
+	return nodes.filter((node) => node.votes || outgoing.includes(node.id));
+}
+function nodeNameOf({ nodes }, id) {
+	return nodes.find((node) => node.id === id)?.name ?? null;
+}
+function nodeOf({ nodes }, name) {
+	return nodes.findLast((node) => node.name === name);
+}
+function isWanted(config, node) {
+	return nodeOf(config, node.name) === node && config.members.some(({ name }) => name === node.name);
+}
+const idsOf = (nodes) => nodes.map((node) => node.id);
+function recoveredConfig(config, { name, directory }) {
+	const before = proposersOf(config).find((node) => node.name === name) ?? config.nodes.find((node) => node.name === name);
+	if (before === void 0) throw refuse$3(`its newest configuration has no node of ${name}`);
+	if (config.outgoing.length > 0) throw refuse$3("an exchange of voters is finished first");
+	const node = {
+		id: config.nextNodeId,
+		name: before.name,
+		key: before.key,
+		directory,
+		votes: true
+	};
+	return {
+		...config,
+		nodes: [...config.nodes.map((each) => ({
+			...each,
+			votes: false
+		})), node],
+		nextNodeId: node.id + 1,
+		outgoing: idsOf(votersOf(config))
+	};
+}
+function checkRecovery(previous, next) {
+	const [voter] = votersOf(next);
+	if (voter === void 0) return refuse$3("one node votes after a recovery");
+	const expected = attempt(() => recoveredConfig(previous, voter));
+	if (expected instanceof LedgerError) return expected;
+	return sameConfig(expected, next) ? null : refuse$3("a recovery changes nothing but the voters");
+}
+function finishExchange(config) {
+	const nodes = config.nodes.filter((node) => node.votes || isWanted(config, node));
+	return {
+		...config,
+		nodes,
+		outgoing: []
+	};
+}
+const voterNamesOf = ({ members }) => members.filter(({ role }) => role === "voter").map(({ name }) => name);
+function checkSuccession(previous, next) {
+	if (next.channel !== previous.channel || next.createdMs !== previous.createdMs) return refuse$3("channel and createdMs never change");
+	if (sameConfig(next, previous)) return refuse$3("the configuration is the one already in force");
+	if (previous.outgoing.length > 0) return sameConfig(next, finishExchange(previous)) ? null : refuse$3("while voters are exchanged, the exchange is finished first");
+	if (!sameSettings(previous, next)) {
+		if (previous.removed === true && !hasFewerMembers(previous, next)) return refuse$3("a channel that was removed stays removed: its members can only leave it");
+		const { nodes, nextNodeId, outgoing } = previous;
+		return sameConfig({
+			...next,
+			nodes,
+			nextNodeId,
+			outgoing
+		}, next) ? null : refuse$3("a change of settings leaves the nodes as they are");
+	}
+	return checkIds(previous, next) ?? checkVotes(previous, next);
+}
+function hasFewerMembers(previous, next) {
+	const kept = previous.members.filter(({ name }) => next.members.some((member) => member.name === name));
+	return sameSettings({
+		...previous,
+		members: kept
+	}, next);
+}
+function checkIds(previous, next) {
+	const added = next.nodes.filter(({ id }) => id >= previous.nextNodeId);
+	if (next.nextNodeId !== previous.nextNodeId + added.length) return refuse$3("ids are given one after the other");
+	for (const node of next.nodes) {
+		const known = previous.nodes.find(({ id }) => id === node.id);
+		if (known === void 0 && !added.includes(node)) return refuse$3(`node id ${node.id} was used before; ids are never reused`);
+		if (!(known === void 0 || known.name === node.name && known.directory === node.directory)) return refuse$3(`node ${node.id} is that of ${known.name} and its data directory`);
+		if (known === void 0 && (node.votes || !isWanted(next, node))) return refuse$3(`node ${node.id} is new: it fills a member and has no vote yet`);
+	}
+	return previous.nodes.filter(({ id }) => !next.nodes.some((node) => node.id === id)).every((node) => !node.votes && !isWanted(next, node)) ? null : refuse$3("a node is dropped only without a vote and without a member");
+}
+function checkVotes(previous, next) {
+	const [before, after] = [idsOf(votersOf(previous)), idsOf(votersOf(next))];
+	if (next.outgoing.length === 0) return sameIds(before, after) ? null : refuse$3("a change of voters names the previous ones in `outgoing`");
+	if (!sameIds(before, next.outgoing)) return refuse$3("`outgoing` names exactly the previous voters");
+	if (!sameIds(idsOf(previous.nodes), idsOf(next.nodes))) return refuse$3("no node comes or goes while voters change");
+	const fewest = Math.min(before.length, voterNamesOf(next).length);
+	return after.length >= fewest ? null : refuse$3(`at least ${fewest} nodes vote`);
+}
+const sameIds = (left, right) => left.length === right.length && left.every((id, at) => id === right[at]);
+// packages/ledger/src/first-changes.ts
+const refuse$2 = errorsOf("CONFIG_CHANGE");
+function withOutgoingNodes(before, config) {
+	const missing = config.outgoing.filter((id) => !config.nodes.some((node) => node.id === id));
+	const leaving = before.nodes.filter(({ id }) => missing.includes(id));
+	if (leaving.length === 0) return config;
+	const nodes = [...config.nodes, ...leaving.map((node) => leavingNode(config, node))];
+	return {
+		...config,
+		nodes: nodes.sort((left, right) => left.id - right.id)
+	};
+}
+function leavingNode({ nodes }, node) {
+	const isTaken = nodes.some(({ directory }) => directory === node.directory);
+	return {
+		...node,
+		votes: false,
+		directory: isTaken ? node.directory + node.id : node.directory
+	};
+}
+function checkFirstSuccession(previous, next) {
+	if (next.channel !== previous.channel || next.createdMs !== previous.createdMs) return refuse$2("channel and createdMs never change");
+	if (next.nextNodeId < previous.nextNodeId) return refuse$2("nextMemberId never decreases");
+	for (const node of next.nodes) {
+		const known = previous.nodes.find(({ id }) => id === node.id);
+		if (known === void 0 && node.id < previous.nextNodeId) return refuse$2(`member id ${node.id} was given before; ids are never reused`);
+		if (known !== void 0 && known.name !== node.name) return refuse$2(`member ${node.id} is named ${known.name}; a new name needs a new id`);
+	}
+	if (next.outgoing.length > 0) {
+		const voters = votersOf(previous).map(({ id }) => id);
+		return previous.outgoing.length === 0 && voters.join() === next.outgoing.join() ? null : refuse$2("`outgoing` names exactly the previous voters");
+	}
+	if (previous.outgoing.length > 0 && !sameSettings(previous, next)) return refuse$2("during a change of members only `outgoing` is dropped");
+	return sameMembers(previous, next) ? null : refuse$2("a change of members names the previous voters in `outgoing`");
+}
+function sameMembers(previous, next) {
+	const textOf = (config) => JSON.stringify([config.nextNodeId, config.nodes.filter((node) => config.members.some(({ name }) => name === node.name)).filter((node) => nodeOf(config, node.name) === node).map(({ id, key, votes }) => [
+		id,
+		key,
+		votes
+	])]);
+	return textOf(previous) === textOf(next);
+}
+// packages/ledger/src/genesis.ts
+const GENESIS_NUMBER = parseBlockNumber(0);
+function configOf(block) {
+	const document = documentOf(block);
+	return document instanceof LedgerError ? document : document.config;
+}
+function documentOf(block) {
+	if (block.header.kind !== "config") return new LedgerError("CONFIG_FIELD", "a data block holds no configuration");
+	const { id, author, payload } = transactionAt(block.body, 0);
+	const expected = configTxId(block.header.number);
+	if (id !== expected || author !== void 0) return new LedgerError("CONFIG_FIELD", `its transaction has id ${expected} and no author`);
+	return parseConfig(payload);
+}
+function checkGenesis(crypto, block) {
+	const document = documentOf(block);
+	if (document instanceof LedgerError) return document;
+	const { config } = document;
+	const broken = brokenGenesisRule(crypto, block, document);
+	return broken === null ? config : new LedgerError("BAD_GENESIS", `this is no valid block 0, which ${broken}`);
+}
+function brokenGenesisRule(crypto, block, { config, approvals, recovered }) {
+	const { header, signature } = block;
+	if (header.number !== GENESIS_NUMBER) return "has number 0";
+	if (header.configNumber !== GENESIS_NUMBER) return "has configNumber 0";
+	if (header.term !== 1) return "has term 1";
+	if (header.proposer !== 0) return "has proposer 0";
+	if (!isZero(header.channelId)) return "has a channel id of zeros";
+	if (!isZero(header.previousHash)) return "has a previous hash of zeros";
+	if (!isZero(signature)) return "has a signature of zeros";
+	if (header.timestampMs !== config.createdMs) return "has createdMs as its time";
+	if (approvals.length > 0) return "has no approvals";
+	if (recovered) return "recovers nothing";
+	if (config.outgoing.length > 0) return "has no outgoing voters";
+	if (config.removed) return "does not remove its channel";
+	if (!hasFirstNodes(config)) return "has one node for each member, numbered 1 to n";
+	return equalBytes(header.transactionsRoot, rootOf(crypto, block)) ? null : "has the root of its own transactions";
+}
+function hasFirstNodes({ members, nodes, nextNodeId }) {
+	return nodes.every(({ id }, at) => id === at + 1) && nextNodeId === nodes.length + 1 && nodes.length === members.length && members.every(({ name, role }) => {
+		return nodes.find((each) => each.name === name)?.votes === (role === "voter");
+	});
+}
+// packages/ledger/src/approvals.ts
+const refuse$1 = errorsOf("CONFIG_APPROVAL");
+const SETTINGS_DOMAIN = utf8("cairn-config-v1\0");
+const NODE_DOMAIN = utf8("cairn-lost-v1\0");
+const RECOVERY_DOMAIN = utf8("cairn-recover-v1\0");
+function settingsSigningBytes(crypto, { channelId, settledBy }, settings) {
+	const hash = crypto.sha256(utf8(settingsText(settings)));
+	return concatBytes(SETTINGS_DOMAIN, channelId, settledBy, hash);
+}
+function nodeSigningBytes(channelId, { replaced, directory }) {
+	return new ByteWriter().put(NODE_DOMAIN).put(channelId).u32(replaced).u64(directory).finish();
+}
+function recoverySigningBytes(place) {
+	const { channelId, previousHash, orderer } = place;
+	return concatBytes(RECOVERY_DOMAIN, channelId, previousHash, utf8(orderer));
+}
+function checkRecoveryApprovals(crypto, settings, place, approvals) {
+	return checkSigned(crypto, policiesFor(settings, settings), approvals, recoverySigningBytes(place));
+}
+function checkSettingsApprovals(crypto, channelId, { config, settledBy }, { settings, approvals }) {
+	const message = settingsSigningBytes(crypto, {
+		channelId,
+		settledBy
+	}, settings);
+	return checkSigned(crypto, policiesFor(config, settings), approvals, message);
+}
+function checkSigned(crypto, policies, approvals, message) {
+	const stranger = approvals.find(({ key }) => !policies.some(({ keys }) => keys.includes(key)));
+	if (stranger !== void 0) return refuse$1(`${stranger.key} signed the change and is not an administrator's key`);
+	const refusal = policies.map((policy) => lackingIn(policy, approvals)).find((sentence) => sentence !== null);
+	return refusal === void 0 ? firstFalse(crypto, approvals, () => message) : refuse$1(refusal);
+}
+function checkApprovals(crypto, channelId, before, { config, approvals }) {
+	if (!sameSettings(before.config, config)) return checkSettingsApprovals(crypto, channelId, before, {
+		settings: config,
+		approvals
+	});
+	const added = config.nodes.filter(({ id }) => id >= before.config.nextNodeId);
+	if (!(approvals.length === added.length && added.every((node) => approvals.some(({ key }) => key === node.key)))) return refuse$1("each new node is approved by its own orderer, and nothing else");
+	return firstFalse(crypto, approvals, ({ key }) => {
+		const node = added.find((each) => each.key === key);
+		return nodeSigningBytes(channelId, {
+			replaced: replacedBy(before, node),
+			directory: node.directory
+		});
+	});
+}
+function policiesFor({ policies: { admins: before } }, { policies: { admins: after } }) {
+	const isSame = before?.required === after?.required && before?.keys.join() === after?.keys.join();
+	return [...before === void 0 ? [] : [{
+		...before,
+		isNew: false
+	}], ...after === void 0 || isSame ? [] : [{
+		...after,
+		isNew: true
+	}]];
+}
+const KEYS_NAMED_MAX = 5;
+function lackingIn({ keys, required, isNew }, approvals) {
+	const unsigned = keys.filter((key) => !approvals.some((approval) => approval.key === key));
+	const signed = keys.length - unsigned.length;
+	if (signed >= required) return null;
+	const others = unsigned.length - KEYS_NAMED_MAX;
+	const named = unsigned.slice(0, KEYS_NAMED_MAX).join(", ");
+	const missing = others > 0 ? `${named} and ${others} others` : named;
+	return `${isNew ? "the new policy takes effect only if its own administrators sign the change" : "administrators have to sign the change"}: ${signed} of ${required} signatures are there, missing are those of ${missing}`;
+}
+const replacedBy = ({ config }, { name }) => nodeOf(config, name)?.id ?? 0;
+function firstFalse(crypto, approvals, messageFor) {
+	for (const approval of approvals) {
+		if (verifierOf(crypto, approval.key).verify(messageFor(approval), signatureOf(approval))) continue;
+		return refuse$1(`the signature of ${approval.key} is not one of this change`);
+	}
+	return null;
+}
+// packages/ledger/src/write-rules.ts
+const REMOVED = {
+	isClosed: true,
+	code: "CHANNEL_REMOVED",
+	fault: "REMOVED",
+	message: "a channel that was removed takes no transactions"
+};
+const FROZEN = {
+	isClosed: true,
+	code: "FROZEN",
+	fault: "FROZEN",
+	message: "a frozen channel takes no transactions"
+};
+const NOT_SIGNED = {
+	isClosed: false,
+	code: "NOT_SIGNED",
+	fault: "AUTHOR",
+	message: "a transaction is not signed, although the channel names its writers"
+};
+const FALSE_SIGNATURE = {
+	isClosed: false,
+	code: "NOT_SIGNED",
+	details: { message: "The signature is not the author's for this channel, id and payload. Sign the transaction anew." },
+	fault: "AUTHOR",
+	message: "the signature of a transaction is not that of its author"
+};
+const NOT_A_WRITER = {
+	isClosed: false,
+	code: "NOT_A_WRITER",
+	fault: "AUTHOR",
+	message: "the author of a transaction is not among the writers of the channel"
+};
+function brokenWriteRule({ batch, frozen, removed, policies: { writers } }, bytes, start, end, isAuthentic) {
+	if (removed) return REMOVED;
+	if (frozen) return FROZEN;
+	if (end - start > batch.maxTransactionBytes) return tooLarge(batch.maxTransactionBytes);
+	if (writers === void 0) return null;
+	const author = authorAt(bytes, start);
+	if (author === null) return NOT_SIGNED;
+	if (!mayWrite(writers, author)) return NOT_A_WRITER;
+	return isAuthentic(bytes, start, end) ? null : FALSE_SIGNATURE;
+}
+const decoded = new WeakMap();
+function mayWrite(writers, author) {
+	return (decoded.get(writers) ?? decodeKeys(writers)).get(readU32(author, 0))?.some((key) => equalBytes(key, author)) ?? false;
+}
+function decodeKeys(writers) {
+	const keys = new Map();
+	for (const text of writers.keys) {
+		const key = orThrow(decodeKey(text));
+		const start = readU32(key, 0);
+		keys.set(start, [...keys.get(start) ?? [], key]);
+	}
+	decoded.set(writers, keys);
+	return keys;
+}
+function tooLarge(bytesMax) {
+	return {
+		isClosed: false,
+		code: "TRANSACTION_TOO_LARGE",
+		details: { message: `An encoded transaction has at most ${bytesMax} bytes. Submit a smaller payload, or the hash of data that is stored elsewhere.` },
+		fault: "LIMITS",
+		message: `a transaction has over ${bytesMax} bytes`
+	};
+}
+// packages/ledger/src/verify.ts
+const OK = { ok: true };
+function verifyBlock(block, expectations) {
+	const signed = verifyProposer(block, expectations.verifierOf);
+	return signed.ok ? verifyBlockRules(block, expectations) : signed;
+}
+function verifyProposer(head, verifierOf) {
+	const { proposer, kind } = head.header;
+	const verifier = verifierOf(proposer, kind);
+	if (verifier === void 0) return fault("PROPOSER", `node ${proposer} may not propose here`);
+	if (verifySignature(head, verifier)) return OK;
+	return fault("SIGNATURE", `the signature is not that of node ${proposer}`);
+}
+function verifyBlockRules(block, expectations) {
+	return brokenLink(block, expectations) ?? brokenOrder(block.header, expectations.state, expectations.entryTerm) ?? brokenLimit(block, expectations.state.config.config) ?? brokenContent(block, expectations) ?? OK;
+}
+function brokenLink({ header }, { state }) {
+	const number = state.number + 1;
+	if (header.number !== number) return fault("NUMBER", `number ${header.number} instead of ${number}`);
+	if (!equalBytes(header.channelId, state.channelId)) return fault("CHANNEL_ID", "the block belongs to another channel");
+	if (!equalBytes(header.previousHash, state.hash)) return fault("PREVIOUS_HASH", "the block does not contain the hash of the previous block");
+	const configNumber = header.kind === "config" ? header.number : state.config.number;
+	if (header.configNumber === configNumber) return null;
+	return fault("CONFIG_NUMBER", `configNumber ${header.configNumber}, not ${configNumber}`);
+}
+function brokenOrder({ term, timestampMs }, before, entryTerm = term) {
+	if (term !== entryTerm) return fault("TERM", `term ${term} in an entry of term ${entryTerm}`);
+	if (term < before.term) return fault("TERM", `term ${term} after term ${before.term}`);
+	if (timestampMs >= before.timestampMs) return null;
+	return fault("TIME", `time ${timestampMs} after ${before.timestampMs}`);
+}
+function brokenLimit(block, config) {
+	const { batch } = config;
+	const { kind, bodyBytes } = block.header;
+	if (bodyBytes !== block.bytes.length - 206) return fault("BODY_BYTES", `bodyBytes ${bodyBytes} is not the size of the body`);
+	if (kind === "config") return null;
+	if (block.body.count > batch.maxTransactions || block.body.count > 5e3) return fault("LIMITS", `${block.body.count} transactions, at most ${batch.maxTransactions}`);
+	if (bodyBytes > bodyBytesMax(batch)) return fault("LIMITS", `${bodyBytes} bytes of body, at most ${bodyBytesMax(batch)}`);
+	return null;
+}
+function brokenContent(block, expected) {
+	if (!equalBytes(block.header.transactionsRoot, rootOf(expected.crypto, block))) return fault("ROOT", "the transactions do not hash to transactionsRoot");
+	if (block.header.kind === "config") return brokenConfig(block, expected);
+	return brokenIds(block) ?? brokenWrite(block, expected);
+}
+function brokenIds({ body }) {
+	const twice = duplicateId(body);
+	if (twice !== null) return fault("DUPLICATE_ID", `id ${twice} occurs in the block twice`);
+	return hasReservedId(body) ? fault("RESERVED_ID", "a config- id in a data block") : null;
+}
+function brokenWrite({ body }, expected) {
+	const { crypto, state } = expected;
+	const isAuthentic = expected.isAuthentic ?? ((bytes, start, end) => authorsOf(crypto).isSigned(readTransaction(bytes, start, end), state.channelId));
+	for (let i = 0; i < body.count; i++) {
+		const [start, end] = [body.starts[i], body.ends[i]];
+		const broken = brokenWriteRule(state.config.config, body.bytes, start, end, isAuthentic);
+		if (broken !== null) return fault(broken.fault, broken.message);
+	}
+	return null;
+}
+function brokenConfig(block, expected) {
+	const { crypto, state } = expected;
+	const { channelId, config: inForce } = state;
+	const next = documentOf(block);
+	if (next instanceof LedgerError) return fault("CONFIG_SHAPE", next.message);
+	const { proposer } = block.header;
+	const hasVote = proposersOf(inForce.config).some(({ id }) => id === proposer);
+	const isOwnRecovery = next.recovered && votersOf(next.config)[0]?.name === nodeNameOf(inForce.config, proposer);
+	if (!hasVote && !isOwnRecovery) return fault("PROPOSER", `node ${proposer} has no vote: it may only go on alone`);
+	if (next.recovered) return brokenRecovery(next, expected);
+	if (next.isFirstVersion && !inForce.isFirstVersion) return fault("CONFIG_CHANGE", "a configuration of version 1 follows only one of version 1");
+	const refusal = next.isFirstVersion ? checkFirstSuccession(inForce.config, next.config) : checkSuccession(inForce.config, next.config);
+	if (refusal !== null) return fault("CONFIG_CHANGE", refusal.message);
+	if (next.isFirstVersion) return null;
+	const unapproved = checkApprovals(crypto, channelId, inForce, next);
+	return unapproved === null ? null : fault("CONFIG_APPROVAL", unapproved.message);
+}
+function brokenRecovery({ config, approvals }, { crypto, state: { channelId, hash: previousHash, config: inForce } }) {
+	const refusal = checkRecovery(inForce.config, config);
+	if (refusal !== null) return fault("CONFIG_CHANGE", refusal.message);
+	const place = {
+		channelId,
+		previousHash,
+		orderer: votersOf(config)[0].name
+	};
+	const unapproved = checkRecoveryApprovals(crypto, inForce.config, place, approvals);
+	return unapproved === null ? null : fault("CONFIG_APPROVAL", unapproved.message);
+}
+function fault(reason, message) {
+	return {
+		ok: false,
+		reason,
+		message
+	};
+}
+// packages/ledger/src/chain.ts
+function startChain(crypto, genesis) {
+	const config = checkGenesis(crypto, genesis);
+	if (config instanceof LedgerError) return config;
+	return resumeChain(genesis.hash, genesis, configAfter(null, genesis, config));
+}
+function resumeChain(channelId, { header: { number, timestampMs, term }, hash }, config) {
+	return {
+		channelId,
+		number,
+		hash,
+		timestampMs,
+		term,
+		config
+	};
+}
+function expectationsOf(crypto, state, entryTerm) {
+	const { config } = state.config;
+	const proposerOf = (proposer, kind) => {
+		const node = (kind === "config" ? config.nodes : proposersOf(config)).find(({ id }) => id === proposer);
+		return node && verifierOf(crypto, node.key);
+	};
+	return {
+		crypto,
+		state,
+		verifierOf: proposerOf,
+		entryTerm
+	};
+}
+function advanceChain(crypto, state, block) {
+	const verdict = verifyBlock(block, expectationsOf(crypto, state));
+	if (verdict.ok) return {
+		ok: true,
+		state: stepOver(state, block)
+	};
+	return refuse(parseBlockNumber(state.number + 1), verdict.reason, verdict.message);
+}
+function stepOver(state, block) {
+	const { header, hash } = block;
+	if (header.kind === "config") {
+		const config = configAfter(state.config, block, orThrow(configOf(block)));
+		return resumeChain(state.channelId, block, config);
+	}
+	const { number, timestampMs, term } = header;
+	return {
+		...state,
+		number,
+		hash,
+		timestampMs,
+		term
+	};
+}
+function configAfter(before, block, held) {
+	const { number } = block.header;
+	const settledBy = before !== null && sameSettings(before.config, held) ? before.settledBy : block.hash;
+	const isFirstVersion = (before?.isFirstVersion ?? true) && orThrow(documentOf(block)).isFirstVersion;
+	if (!isFirstVersion) return {
+		number,
+		config: held,
+		settledBy
+	};
+	return {
+		number,
+		config: before === null ? held : withOutgoingNodes(before.config, held),
+		settledBy,
+		isFirstVersion
+	};
+}
+function verifyNext(crypto, state, bytes) {
+	const number = state === null ? GENESIS_NUMBER : parseBlockNumber(state.number + 1);
+	const block = decodeBlock(crypto, bytes);
+	if (block instanceof LedgerError) return refuse(number, "MALFORMED", block.message);
+	if (state !== null) return advanceChain(crypto, state, block);
+	const first = startChain(crypto, block);
+	if (first instanceof LedgerError) return refuse(number, "GENESIS", first.message);
+	return {
+		ok: true,
+		state: first
+	};
+}
+function* walkConfigs({ crypto, begin, known }, number, given) {
+	const path = [];
+	let at = number;
+	let state = known(at);
+	let isConfig = given === void 0;
+	while (state === void 0) {
+		const block = path.length === 0 && given ? given : yield at;
+		const { kind, configNumber } = block.header;
+		if (kind === "config" ? !("body" in block) : isConfig) return refuse(at, "CONFIG_NUMBER", "it is not a config block");
+		if (kind === "data" && configNumber >= at) return refuse(at, "CONFIG_NUMBER", `its configuration, ${configNumber}, is not before it`);
+		if (at === GENESIS_NUMBER) state = begin(block);
+		else {
+			path.push(block);
+			isConfig = kind === "data";
+			at = isConfig ? configNumber : parseBlockNumber(at - 1);
+			state = known(at);
+		}
+	}
+	const states = [state];
+	for (const block of path.toReversed()) {
+		const isWhole = block.header.kind === "config" && "body" in block;
+		const next = isWhole ? advanceChain(crypto, state, block) : stepOverHeader(state, block);
+		if (!next.ok) return next;
+		state = next.state;
+		if (isWhole) states.push(state);
+	}
+	return {
+		ok: true,
+		states
+	};
+}
+function stepOverHeader(state, { header, hash }) {
+	const { number, channelId, timestampMs, term } = header;
+	if (!equalBytes(channelId, state.channelId)) return refuse(number, "CHANNEL_ID", "the block belongs to another channel");
+	const broken = brokenOrder(header, state);
+	if (broken !== null) return refuse(number, broken.reason, broken.message);
+	return {
+		ok: true,
+		state: {
+			...state,
+			number,
+			hash,
+			timestampMs,
+			term
+		}
+	};
+}
+const refuse = (number, reason, message) => ({
+	ok: false,
+	number,
+	reason,
+	message
+});
+export { advanceChain, configAfter, expectationsOf, resumeChain, startChain, stepOver, verifyNext, walkConfigs };

@@ -1,23 +1,6581 @@
-import{createRequire as e}from"node:module";import{Buffer as t}from"node:buffer";import{X509Certificate as n,createPrivateKey as r,createPublicKey as i,hash as a,randomBytes as o,randomInt as s,sign as c,verify as l}from"node:crypto";import{existsSync as u,readFileSync as d,statSync as f}from"node:fs";import{isIP as p}from"node:net";import{checkServerIdentity as m}from"node:tls";import{basename as h,dirname as g,join as _,relative as v,resolve as y}from"node:path";import{setMaxListeners as b}from"node:events";import{homedir as x}from"node:os";var S=(e,t)=>()=>(t||(e((t={exports:{}}).exports,t,t.exports),e=null),t.exports),C=/* @__PURE__ */ e(import.meta.url),w=class extends Error{name=`LedgerError`;code;constructor(e,t){super(t),this.code=e}};function T(e){if(e instanceof w)throw new w(e.code,e.message);return e}function E(e,t){if(!e)throw new w(`ASSERTION`,t)}const D=new TextEncoder,O=new TextDecoder(`utf-8`,{fatal:!0,ignoreBOM:!0});function k(e){return D.encode(e)}function A(e){try{return O.decode(e)}catch{return null}}function j(e,t,n){return O.decode(e.subarray(t,t+n))}function M(e,t){return(e[t]<<24|e[t+1]<<16|e[t+2]<<8|e[t+3])>>>0}function N(e,t,n){E(Number.isInteger(n)&&n>=0&&n<=4294967295,`a u32 must fit 32 bits`),e[t]=n>>>24,e[t+1]=n>>>16,e[t+2]=n>>>8,e[t+3]=n}const P=4294967296;function F(e,t,n){return E(t>=0&&t<=n&&n<=e.length,`a view lies within its bytes`),new Uint8Array(e.buffer,e.byteOffset+t,n-t)}function I(e,t){let n=M(e,t)*P+M(e,t+4);return Number.isSafeInteger(n)?n:NaN}function L(e,t,n){E(Number.isSafeInteger(n)&&n>=0,`a u64 must be a safe, non-negative integer`),N(e,t,Math.floor(n/P)),N(e,t+4,n%P)}function R(e,t){if(e.length!==t.length)return!1;for(let n=0;n<e.length;n++)if(e[n]!==t[n])return!1;return!0}function z(e,t,n,r,i,a){let o=Math.min(n,a);for(let n=0;n<o;n++){let a=e[t+n]-r[i+n];if(a!==0)return a}return n-a}function B(e){return e.every(e=>e===0)}function V(...e){let t=new Uint8Array(e.reduce((e,t)=>e+t.length,0)),n=0;for(let r of e)t.set(r,n),n+=r.length;return t}const H=Array.from({length:256},(e,t)=>t.toString(16).padStart(2,`0`));function U(e){let t=``;for(let n of e)t+=H[n];return t}function W(e){if(e.length%2!=0||!/^[0-9a-f]*$/.test(e))throw new w(`BAD_HEX`,`hex must be an even number of the characters 0-9a-f`);let t=new Uint8Array(e.length/2);for(let n=0;n<t.length;n++)t[n]=Number.parseInt(e.slice(2*n,2*n+2),16);return t}const G=`ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/`,K=D.encode(G),q=new Map([...G].map((e,t)=>[e,t]));function J(e){let t=new Uint8Array(Math.ceil(e.length/3)*4).fill(61),n=e.length-e.length%3,r=0;for(let i=0;i<n;i+=3){let n=e[i]<<16|e[i+1]<<8|e[i+2];t[r++]=K[n>>>18],t[r++]=K[n>>>12&63],t[r++]=K[n>>>6&63],t[r++]=K[n&63]}if(n<e.length){let i=e[n]<<16|(e[n+1]??0)<<8;t[r++]=K[i>>>18],t[r++]=K[i>>>12&63],n+1<e.length&&(t[r]=K[i>>>6&63])}return O.decode(t)}function ee(e){let t=()=>new w(`BAD_BASE64`,`not canonical base64 (RFC 4648 section 4)`);if(e.length%4!=0||!/^[A-Za-z0-9+/]*={0,2}$/.test(e))throw t();let n=e.endsWith(`==`)?2:+!!e.endsWith(`=`),r=new Uint8Array(e.length/4*3-n),i=0,a=0,o=0;for(let t=0;t<e.length-n;t++)i=(i<<6|q.get(e[t]))&65535,a+=6,a<8||(a-=8,r[o++]=i>>>a);if(i&(1<<a)-1)throw t();return r}function Y(e){return e===null||typeof e==`boolean`?String(e):typeof e==`number`?te(e):typeof e==`string`?ne(e):re(e)?`[${e.map(Y).join(`,`)}]`:`{${Object.keys(e).sort().map(t=>`${ne(t)}:${Y(e[t])}`).join(`,`)}}`}function te(e){if(Number.isSafeInteger(e))return String(e===0?0:e);throw new w(`CONFIG_FIELD`,`numbers are safe integers`)}function ne(e){if(!/\p{Surrogate}/u.test(e))return JSON.stringify(e);throw new w(`CONFIG_FIELD`,`strings are well-formed Unicode`)}function re(e){return Array.isArray(e)}const ie=/* @__PURE__ */ BigInt(2**32-1),ae=/* @__PURE__ */ BigInt(32);function oe(e,t=!1){return t?{h:Number(e&ie),l:Number(e>>ae&ie)}:{h:Number(e>>ae&ie)|0,l:Number(e&ie)|0}}function se(e,t=!1){let n=e.length,r=new Uint32Array(n),i=new Uint32Array(n);for(let a=0;a<n;a++){let{h:n,l:o}=oe(e[a],t);[r[a],i[a]]=[n,o]}return[r,i]}const ce=e=>e/2**32|0,le=e=>e>>>0;function ue(e,t,n,r){let i=ce(n),a=le(n);e.setUint32(t,r?a:i,r),e.setUint32(t+4,r?i:a,r)}const de=(e,t,n)=>e>>>n,fe=(e,t,n)=>e<<32-n|t>>>n,pe=(e,t,n)=>e>>>n|t<<32-n,me=(e,t,n)=>e<<32-n|t>>>n,he=(e,t,n)=>e<<64-n|t>>>n-32,ge=(e,t,n)=>e>>>n-32|t<<64-n;function _e(e,t,n,r){let i=(t>>>0)+(r>>>0);return{h:e+n+(i/2**32|0)|0,l:i|0}}const ve=(e,t,n)=>(e>>>0)+(t>>>0)+(n>>>0),ye=(e,t,n,r)=>t+n+r+(e/2**32|0)|0,be=(e,t,n,r)=>(e>>>0)+(t>>>0)+(n>>>0)+(r>>>0),xe=(e,t,n,r,i)=>t+n+r+i+(e/2**32|0)|0,Se=(e,t,n,r,i)=>(e>>>0)+(t>>>0)+(n>>>0)+(r>>>0)+(i>>>0),Ce=(e,t,n,r,i,a)=>t+n+r+i+a+(e/2**32|0)|0;function we(e){return e instanceof Uint8Array||ArrayBuffer.isView(e)&&e.constructor.name===`Uint8Array`&&`BYTES_PER_ELEMENT`in e&&e.BYTES_PER_ELEMENT===1}const Te=e=>e?`"${e}" `:``;function Ee(e,t=``){if(typeof e!=`number`)throw TypeError(Te(t)+`expected number, got `+typeof e);if(!Number.isSafeInteger(e)||e<0)throw RangeError(Te(t)+`expected integer >= 0, got `+e);return e}function De(e,t,n=``){if(we(e)&&(t===void 0||e.length===t))return e;t!==void 0&&Ee(t,`length`);let r=we(e),i=t===void 0?``:` of length ${t}`,a=r?`length=${e.length}`:`type=${typeof e}`,o=Te(n)+`expected Uint8Array`+i+`, got `+a;throw r?RangeError(o):TypeError(o)}const Oe=(e,t)=>{if(typeof e!=`object`||!e||Array.isArray(e))throw TypeError((t===`object`?``:`"${t}" `)+`expected object, got type=`+typeof e)},ke=(e,t)=>{Oe(e,t);let n=Object.getPrototypeOf(e);if(n!==Object.prototype&&n!==null)throw TypeError(`"${t}" expected plain object`);if(Object.hasOwn(e,`__proto__`))throw TypeError(`"${t}.__proto__" is not allowed`)};function Ae(e,t=!0){if(e.destroyed)throw Error(`hash was destroyed`);if(t&&e.finished)throw Error(`digest() was already called`)}function je(e,t){De(e,void 0,`output`);let n=t.outputLen;if(!(e.length>=n))throw RangeError(`"output" expected length >= `+n)}function Me(...e){for(let t=0;t<e.length;t++)e[t].fill(0)}function Ne(e){return new DataView(e.buffer,e.byteOffset,e.byteLength)}function Pe(e,t){return e<<32-t|e>>>t}const Fe=typeof Uint8Array.from([]).toHex==`function`&&typeof Uint8Array.fromHex==`function`,Ie=/* @__PURE__ */ Array.from({length:256},(e,t)=>t.toString(16).padStart(2,`0`));function Le(e){if(De(e),Fe)return e.toHex();let t=``;for(let n=0;n<e.length;n++)t+=Ie[e[n]];return t}function Re(e){return e>=48&&e<=57?e-48:e>=65&&e<=70?e-55:e>=97&&e<=102?e-87:void 0}function ze(e){if(typeof e!=`string`)throw TypeError(`hex string expected, got `+typeof e);if(Fe)try{return Uint8Array.fromHex(e)}catch(e){throw e instanceof SyntaxError?RangeError(e.message):e}let t=e.length,n=t/2;if(t%2)throw RangeError(`hex string expected, got unpadded hex of length `+t);let r=new Uint8Array(n);for(let t=0,i=0;t<n;t++,i+=2){let n=Re(e.charCodeAt(i)),a=Re(e.charCodeAt(i+1));if(n===void 0||a===void 0){let t=e[i]+e[i+1];throw RangeError(`hex string expected, got non-hex character "`+t+`" at index `+i)}r[t]=n*16+a}return r}function Be(...e){let t=0;for(let n=0;n<e.length;n++){let r=e[n];De(r),t+=r.length}let n=new Uint8Array(t);for(let t=0,r=0;t<e.length;t++){let i=e[t];n.set(i,r),r+=i.length}return n}function Ve(e,t,n=`opts`){return ke(e,`defaults`),t!==void 0&&ke(t,n),Object.assign(Object.create(null),e,t)}function He(e,t={}){if(typeof e!=`function`)throw TypeError(`"hashCons" expected function, got type=`+typeof e);t=Ve({},t,`info`);let n=(t,n)=>e(n).update(t).digest(),r=e(void 0);return n.outputLen=r.outputLen,n.blockLen=r.blockLen,n.canXOF=r.canXOF,n.create=t=>e(t),Object.assign(n,t),Object.freeze(n)}function Ue(e=32){Ee(e,`bytesLength`);let t=typeof globalThis==`object`?globalThis.crypto:null;if(typeof t?.getRandomValues!=`function`)throw Error(`crypto.getRandomValues must be defined`);if(e>65536)throw RangeError(`"bytesLength" expected <= 65536, got ${e}`);return t.getRandomValues(new Uint8Array(e))}const We=e=>({oid:Uint8Array.from([6,9,96,134,72,1,101,3,4,2,e])});function Ge(e,t,n){return e&t^~e&n}function Ke(e,t,n){return e&t^e&n^t&n}var qe=class{blockLen;outputLen;canXOF=!1;padOffset;isLE;buffer;view;finished=!1;length=0;pos=0;destroyed=!1;constructor(e,t,n,r){this.blockLen=e,this.outputLen=t,this.padOffset=n,this.isLE=r,this.buffer=new Uint8Array(e),this.view=Ne(this.buffer)}update(e){Ae(this),De(e);let{view:t,buffer:n,blockLen:r}=this,i=e.length,a=!1;for(let o=0;o<i;){let s=Math.min(r-this.pos,i-o);if(s===r){let t=Ne(e);for(;r<=i-o;o+=r)this.process(t,o);a=!0}else n.set(o===0&&s===i?e:e.subarray(o,o+s),this.pos),this.pos+=s,o+=s,this.pos===r&&(this.process(t,0),this.pos=0,a=!0)}return this.length+=e.length,a&&this.roundClean(),this}digestInto(e){Ae(this),je(e,this),this.finished=!0;let{buffer:t,view:n,blockLen:r,isLE:i}=this,{pos:a}=this;t[a++]=128,t.fill(0,a),this.padOffset>r-a&&(this.process(n,0),t.fill(0)),ue(n,r-8,this.length*8,i),this.process(n,0),this.roundClean();let o=e===t?n:Ne(e),s=this.outputLen,c=s/4,l=this.get();if(s%4||c>l.length)throw Error(`invalid outputLen`);for(let e=0;e<c;e++)o.setUint32(4*e,l[e],i)}digest(){let{buffer:e,outputLen:t}=this;this.digestInto(e);let n=e.slice(0,t);return this.destroy(),n}_cloneIntoMeta(e){let{buffer:t,length:n,finished:r,destroyed:i,pos:a}=this;return e.destroyed=i,e.finished=r,e.length=n,e.pos=a,a&&e.buffer.set(t),e}clone(){return this._cloneInto()}};const Je=/* @__PURE__ */ Uint32Array.from([1779033703,3144134277,1013904242,2773480762,1359893119,2600822924,528734635,1541459225]),Ye=/* @__PURE__ */ Uint32Array.from([1779033703,4089235720,3144134277,2227873595,1013904242,4271175723,2773480762,1595750129,1359893119,2917565137,2600822924,725511199,528734635,4215389547,1541459225,327033209]),Xe=/* @__PURE__ */ Uint32Array.from([1116352408,1899447441,3049323471,3921009573,961987163,1508970993,2453635748,2870763221,3624381080,310598401,607225278,1426881987,1925078388,2162078206,2614888103,3248222580,3835390401,4022224774,264347078,604807628,770255983,1249150122,1555081692,1996064986,2554220882,2821834349,2952996808,3210313671,3336571891,3584528711,113926993,338241895,666307205,773529912,1294757372,1396182291,1695183700,1986661051,2177026350,2456956037,2730485921,2820302411,3259730800,3345764771,3516065817,3600352804,4094571909,275423344,430227734,506948616,659060556,883997877,958139571,1322822218,1537002063,1747873779,1955562222,2024104815,2227730452,2361852424,2428436474,2756734187,3204031479,3329325298]),Ze=/* @__PURE__ */ new Uint32Array(64);var Qe=class extends qe{A=0;B=0;C=0;D=0;E=0;F=0;G=0;H=0;constructor(e,t){super(64,e,8,!1),this.A=t[0]|0,this.B=t[1]|0,this.C=t[2]|0,this.D=t[3]|0,this.E=t[4]|0,this.F=t[5]|0,this.G=t[6]|0,this.H=t[7]|0}get(){let{A:e,B:t,C:n,D:r,E:i,F:a,G:o,H:s}=this;return[e,t,n,r,i,a,o,s]}set(e,t,n,r,i,a,o,s){this.A=e|0,this.B=t|0,this.C=n|0,this.D=r|0,this.E=i|0,this.F=a|0,this.G=o|0,this.H=s|0}_cloneInto(e){return(e||=new this.constructor).set(...this.get()),this._cloneIntoMeta(e)}process(e,t){for(let n=0;n<16;n++,t+=4)Ze[n]=e.getUint32(t,!1);for(let e=16;e<64;e++){let t=Ze[e-15],n=Ze[e-2],r=Pe(t,7)^Pe(t,18)^t>>>3,i=Pe(n,17)^Pe(n,19)^n>>>10;Ze[e]=i+Ze[e-7]+r+Ze[e-16]|0}let{A:n,B:r,C:i,D:a,E:o,F:s,G:c,H:l}=this;for(let e=0;e<64;e++){let t=Pe(o,6)^Pe(o,11)^Pe(o,25),u=l+t+Ge(o,s,c)+Xe[e]+Ze[e]|0,d=(Pe(n,2)^Pe(n,13)^Pe(n,22))+Ke(n,r,i)|0;l=c,c=s,s=o,o=a+u|0,a=i,i=r,r=n,n=u+d|0}n=n+this.A|0,r=r+this.B|0,i=i+this.C|0,a=a+this.D|0,o=o+this.E|0,s=s+this.F|0,c=c+this.G|0,l=l+this.H|0,this.set(n,r,i,a,o,s,c,l)}roundClean(){Me(Ze)}destroy(){this.destroyed=!0,this.set(0,0,0,0,0,0,0,0),Me(this.buffer)}},$e=class extends Qe{constructor(){super(32,Je)}};const et=/* @__PURE__ */ se((/* @__PURE__ */ `0x428a2f98d728ae22.0x7137449123ef65cd.0xb5c0fbcfec4d3b2f.0xe9b5dba58189dbbc.0x3956c25bf348b538.0x59f111f1b605d019.0x923f82a4af194f9b.0xab1c5ed5da6d8118.0xd807aa98a3030242.0x12835b0145706fbe.0x243185be4ee4b28c.0x550c7dc3d5ffb4e2.0x72be5d74f27b896f.0x80deb1fe3b1696b1.0x9bdc06a725c71235.0xc19bf174cf692694.0xe49b69c19ef14ad2.0xefbe4786384f25e3.0x0fc19dc68b8cd5b5.0x240ca1cc77ac9c65.0x2de92c6f592b0275.0x4a7484aa6ea6e483.0x5cb0a9dcbd41fbd4.0x76f988da831153b5.0x983e5152ee66dfab.0xa831c66d2db43210.0xb00327c898fb213f.0xbf597fc7beef0ee4.0xc6e00bf33da88fc2.0xd5a79147930aa725.0x06ca6351e003826f.0x142929670a0e6e70.0x27b70a8546d22ffc.0x2e1b21385c26c926.0x4d2c6dfc5ac42aed.0x53380d139d95b3df.0x650a73548baf63de.0x766a0abb3c77b2a8.0x81c2c92e47edaee6.0x92722c851482353b.0xa2bfe8a14cf10364.0xa81a664bbc423001.0xc24b8b70d0f89791.0xc76c51a30654be30.0xd192e819d6ef5218.0xd69906245565a910.0xf40e35855771202a.0x106aa07032bbd1b8.0x19a4c116b8d2d0c8.0x1e376c085141ab53.0x2748774cdf8eeb99.0x34b0bcb5e19b48a8.0x391c0cb3c5c95a63.0x4ed8aa4ae3418acb.0x5b9cca4f7763e373.0x682e6ff3d6b2b8a3.0x748f82ee5defb2fc.0x78a5636f43172f60.0x84c87814a1f0ab72.0x8cc702081a6439ec.0x90befffa23631e28.0xa4506cebde82bde9.0xbef9a3f7b2c67915.0xc67178f2e372532b.0xca273eceea26619c.0xd186b8c721c0c207.0xeada7dd6cde0eb1e.0xf57d4f7fee6ed178.0x06f067aa72176fba.0x0a637dc5a2c898a6.0x113f9804bef90dae.0x1b710b35131c471b.0x28db77f523047d84.0x32caab7b40c72493.0x3c9ebe0a15c9bebc.0x431d67c49c100d4c.0x4cc5d4becb3e42b6.0x597f299cfc657e2a.0x5fcb6fab3ad6faec.0x6c44198c4a475817`.split(`.`)).map(e=>BigInt(e))),tt=et[0],nt=et[1],rt=/* @__PURE__ */ new Uint32Array(80),it=/* @__PURE__ */ new Uint32Array(80);var at=class extends qe{Ah=0;Al=0;Bh=0;Bl=0;Ch=0;Cl=0;Dh=0;Dl=0;Eh=0;El=0;Fh=0;Fl=0;Gh=0;Gl=0;Hh=0;Hl=0;constructor(e,t){super(128,e,16,!1),this.Ah=t[0]|0,this.Al=t[1]|0,this.Bh=t[2]|0,this.Bl=t[3]|0,this.Ch=t[4]|0,this.Cl=t[5]|0,this.Dh=t[6]|0,this.Dl=t[7]|0,this.Eh=t[8]|0,this.El=t[9]|0,this.Fh=t[10]|0,this.Fl=t[11]|0,this.Gh=t[12]|0,this.Gl=t[13]|0,this.Hh=t[14]|0,this.Hl=t[15]|0}get(){let{Ah:e,Al:t,Bh:n,Bl:r,Ch:i,Cl:a,Dh:o,Dl:s,Eh:c,El:l,Fh:u,Fl:d,Gh:f,Gl:p,Hh:m,Hl:h}=this;return[e,t,n,r,i,a,o,s,c,l,u,d,f,p,m,h]}set(e,t,n,r,i,a,o,s,c,l,u,d,f,p,m,h){this.Ah=e|0,this.Al=t|0,this.Bh=n|0,this.Bl=r|0,this.Ch=i|0,this.Cl=a|0,this.Dh=o|0,this.Dl=s|0,this.Eh=c|0,this.El=l|0,this.Fh=u|0,this.Fl=d|0,this.Gh=f|0,this.Gl=p|0,this.Hh=m|0,this.Hl=h|0}_cloneInto(e){return(e||=new this.constructor).set(...this.get()),this._cloneIntoMeta(e)}process(e,t){for(let n=0;n<16;n++,t+=4)rt[n]=e.getUint32(t),it[n]=e.getUint32(t+=4);for(let e=16;e<80;e++){let t=rt[e-15]|0,n=it[e-15]|0,r=pe(t,n,1)^pe(t,n,8)^de(t,n,7),i=me(t,n,1)^me(t,n,8)^fe(t,n,7),a=rt[e-2]|0,o=it[e-2]|0,s=pe(a,o,19)^he(a,o,61)^de(a,o,6),c=me(a,o,19)^ge(a,o,61)^fe(a,o,6),l=be(i,c,it[e-7],it[e-16]),u=xe(l,r,s,rt[e-7],rt[e-16]);rt[e]=u|0,it[e]=l|0}let{Ah:n,Al:r,Bh:i,Bl:a,Ch:o,Cl:s,Dh:c,Dl:l,Eh:u,El:d,Fh:f,Fl:p,Gh:m,Gl:h,Hh:g,Hl:_}=this;for(let e=0;e<80;e++){let t=pe(u,d,14)^pe(u,d,18)^he(u,d,41),v=me(u,d,14)^me(u,d,18)^ge(u,d,41),y=u&f^~u&m,b=d&p^~d&h,x=Se(_,v,b,nt[e],it[e]),S=Ce(x,g,t,y,tt[e],rt[e]),C=x|0,w=pe(n,r,28)^he(n,r,34)^he(n,r,39),T=me(n,r,28)^ge(n,r,34)^ge(n,r,39),E=n&i^n&o^i&o,D=r&a^r&s^a&s;g=m|0,_=h|0,m=f|0,h=p|0,f=u|0,p=d|0,{h:u,l:d}=_e(c|0,l|0,S|0,C|0),c=o|0,l=s|0,o=i|0,s=a|0,i=n|0,a=r|0;let O=ve(C,T,D);n=ye(O,S,w,E),r=O|0}({h:n,l:r}=_e(this.Ah|0,this.Al|0,n|0,r|0)),{h:i,l:a}=_e(this.Bh|0,this.Bl|0,i|0,a|0),{h:o,l:s}=_e(this.Ch|0,this.Cl|0,o|0,s|0),{h:c,l}=_e(this.Dh|0,this.Dl|0,c|0,l|0),{h:u,l:d}=_e(this.Eh|0,this.El|0,u|0,d|0),{h:f,l:p}=_e(this.Fh|0,this.Fl|0,f|0,p|0),{h:m,l:h}=_e(this.Gh|0,this.Gl|0,m|0,h|0),{h:g,l:_}=_e(this.Hh|0,this.Hl|0,g|0,_|0),this.set(n,r,i,a,o,s,c,l,u,d,f,p,m,h,g,_)}roundClean(){Me(rt,it)}destroy(){this.destroyed=!0,Me(this.buffer),this.set(0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0)}},ot=class extends at{constructor(){super(64,Ye)}};const st=/* @__PURE__ */ He(()=>new $e,/* @__PURE__ */ We(1)),ct=/* @__PURE__ */ He(()=>new ot,/* @__PURE__ */ We(3));
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-function lt(e,t,n=()=>{}){if(!Array.isArray(e))throw TypeError(`"${t}" expected array, got type=${typeof e}`);for(let r=0;r<e.length;r++)n(e[r],`${t}[${r}]`);return e}const ut=(e,t,n)=>De(e,t,n),dt=Ee;function ft(e,t=`object`){if(typeof e!=`object`||!e||Array.isArray(e))throw TypeError(t===`object`?`expected valid options object`:`"${t}" expected object, got type=${typeof e}`);return e}function pt(e,t){if(typeof e!=`function`)throw TypeError(`"${t}" is invalid: expected function, got ${typeof e}`);return e}const mt=Le,ht=(...e)=>Be(...e),gt=e=>ze(e),_t=we,vt=e=>Ue(e),yt=/* @__PURE__ */ BigInt(0),bt=/* @__PURE__ */ BigInt(1),xt=e=>e?`"${e}" `:``;function St(e,t=``){if(typeof e!=`boolean`)throw TypeError(xt(t)+`expected boolean, got type=`+typeof e);return e}function Ct(e){if(typeof e==`bigint`){if(!jt(e))throw RangeError(`positive bigint expected, got `+e)}else dt(e);return e}function wt(e,t=``){if(typeof e!=`number`){let n=t&&`"${t}" `;throw TypeError(n+`expected number, got type=`+typeof e)}if(!Number.isSafeInteger(e)){let n=t&&`"${t}" `;throw RangeError(n+`expected safe integer, got `+e)}}function Tt(e){if(typeof e!=`string`)throw TypeError(`hex string expected, got `+typeof e);return e===``?yt:BigInt(`0x`+e)}function Et(e){return Tt(Le(e))}function Dt(e){return Tt(Le(At(De(e)).reverse()))}function Ot(e,t){if(Ee(t),t===0)throw Error(`zero output length is invalid`);e=Ct(e);let n=t*2,r=e.toString(16);if(r.length>n)throw RangeError(`number is too large`);return ze(r.padStart(n,`0`))}function kt(e,t){return Ot(e,t).reverse()}function At(e){return Uint8Array.from(ut(e))}function jt(e){return typeof e==`bigint`&&yt<=e}function Mt(e,t,n){return jt(e)&&jt(t)&&jt(n)&&t<=e&&e<n}function Nt(e,t,n,r){if(!Mt(t,n,r))throw RangeError(`expected valid `+e+`: `+n+` <= n < `+r+`, got `+t)}function Pt(e){if(e<yt)throw Error(`expected non-negative bigint, got `+e);return e===yt?0:e.toString(2).length}const Ft=e=>(wt(e,`n`),(bt<<BigInt(e))-bt);function It(e,t={},n={},r=`object`){ft(e,r),ft(t,`fields`),ft(n,`optFields`);function i(t,n,i){let a=r===`object`?`param "${String(t)}"`:`"${r}.${String(t)}"`,o=e[t];if(!Object.hasOwn(e,t)&&(i?o!==void 0:n!==`function`))throw TypeError(`${a} is invalid: expected own property`);if(i&&o===void 0)return;let s=typeof o;if(s!==n||o===null)throw TypeError(`${a} is invalid: expected ${n}, got ${s}`)}let a=(e,t)=>Object.entries(e).forEach(([e,n])=>i(e,n,t));a(t,!1),a(n,!0)}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const Lt=/* @__PURE__ */ BigInt(0),Rt=/* @__PURE__ */ BigInt(1),zt=/* @__PURE__ */ BigInt(2),Bt=/* @__PURE__ */ BigInt(3),Vt=/* @__PURE__ */ BigInt(4),Ht=/* @__PURE__ */ BigInt(5),Ut=/* @__PURE__ */ BigInt(7),Wt=/* @__PURE__ */ BigInt(8),Gt=/* @__PURE__ */ BigInt(9),Kt=/* @__PURE__ */ BigInt(15),qt=/* @__PURE__ */ BigInt(16),Jt=/* @__PURE__ */ BigInt(`0x10000000000000000`);function Yt(e,t){if(t<=Lt)throw Error(`mod: expected positive modulus, got `+t);let n=e%t;return n>=Lt?n:t+n}function Xt(e,t,n){if(n<=Rt)throw Error(`pow: expected modulus > 1, got `+n);if(typeof t!=`bigint`)throw TypeError(`invalid exponent: expected bigint, got `+typeof t);if(t<Lt)throw Error(`invalid exponent, negatives unsupported`);if(t===Lt)return Rt;if(t===Rt)return e;let r=e%n;if(r<Lt&&(r+=n),t<Jt){let e=Rt;for(;t>Lt;)t&Rt&&(e=e*r%n),r=r*r%n,t>>=Rt;return e}let i=[];for(;t>Lt;)i.push(Number(t&Kt)),t>>=Vt;let a=Array(16);a[0]=Rt,a[1]=r;for(let e=2;e<16;e++)a[e]=a[e-1]*r%n;let o=a[i[i.length-1]];for(let e=i.length-2;e>=0;e--){o=o*o%n,o=o*o%n,o=o*o%n,o=o*o%n;let t=i[e];t!==0&&(o=o*a[t]%n)}return o}function Zt(e,t,n){if(n<=Rt)throw Error(`pow2: expected modulus > 1, got `+n);if(t<Lt)throw Error(`pow2: expected non-negative exponent, got `+t);let r=e;for(;t-->Lt;)r*=r,r%=n;return r}function Qt(e,t){if(e===Lt)throw Error(`invert: expected non-zero number`);if(t<=Rt)throw Error(`invert: expected modulus > 1, got `+t);let n=Yt(e,t),r=t,i=Lt,a=Rt;for(;n!==Lt;){let e=r/n,t=r-n*e,o=i-a*e;r=n,n=t,i=a,a=o}if(r!==Rt)throw Error(`invert: does not exist`);return Yt(i,t)}function $t(e,t,n){let r=e;if(!r.eql(r.sqr(t),n))throw Error(`Cannot find square root`)}function en(e,t){if((e&Rt)===Lt)throw Error(t+`: expected odd modulus, got `+e)}function tn(e,t){let n=e,r=(n.ORDER+Rt)/Vt,i=n.pow(t,r);return $t(n,i,t),i}function nn(e,t){let n=e,r=(n.ORDER-Ht)/Wt,i=n.mul(t,zt),a=n.pow(i,r),o=n.mul(t,a),s=n.mul(n.mul(o,zt),a),c=n.mul(o,n.sub(s,n.ONE));return $t(n,c,t),c}function rn(e){let t=hn(e),n=an(e),r=n(t,t.neg(t.ONE)),i=n(t,r),a=n(t,t.neg(r)),o=(e+Ut)/qt;return((e,t)=>{let n=e,s=n.pow(t,o),c=n.mul(s,r),l=n.mul(s,i),u=n.mul(s,a),d=n.eql(n.sqr(c),t),f=n.eql(n.sqr(l),t);s=n.cmov(s,c,d),c=n.cmov(u,l,f);let p=n.eql(n.sqr(c),t),m=n.cmov(s,c,p);return $t(n,m,t),m})}function an(e){if(e<Bt)throw Error(`sqrt is not defined for small field`);en(e,`tonelliShanks`);let t=e-Rt,n=0;for(;t%zt===Lt;)t/=zt,n++;let r=zt,i=hn(e);for(;dn(i,r)===1;)if(r++>1e3)throw Error(`Cannot find square root: probably non-prime P`);if(n===1)return tn;let a=i.pow(r,t),o=(t+Rt)/zt;return function(e,r){let i=e;if(i.is0(r))return r;if(dn(i,r)!==1)throw Error(`Cannot find square root`);let s=n,c=i.mul(i.ONE,a),l=i.pow(r,t),u=i.pow(r,o);for(;!i.eql(l,i.ONE);){if(i.is0(l))throw Error(`Cannot find square root: probably non-prime P`);let e=1,t=i.sqr(l);for(;!i.eql(t,i.ONE);)if(e++,t=i.sqr(t),e===s)throw Error(`Cannot find square root`);let n=Rt<<BigInt(s-e-1),r=i.pow(c,n);s=e,c=i.sqr(r),l=i.mul(l,c),u=i.mul(u,r)}return u}}function on(e){return en(e,`Fp.sqrt`),e%Vt===Bt?tn:e%Wt===Ht?nn:e%qt===Gt?rn(e):an(e)}const sn=(e,t)=>(Yt(e,t)&Rt)===Rt,cn=[`create`,`isValid`,`is0`,`neg`,`inv`,`sqrt`,`sqr`,`eql`,`add`,`sub`,`mul`,`pow`,`div`,`addN`,`subN`,`mulN`,`sqrN`];function ln(e){if(ft(e,`field`),typeof e.ORDER!=`bigint`)throw TypeError(`param "ORDER" is invalid: expected bigint, got `+typeof e.ORDER);wt(e.BYTES,`BYTES`),wt(e.BITS,`BITS`);for(let t of cn)pt(e[t],`field.`+t);if(e.BYTES<1||e.BITS<1)throw Error(`invalid field: expected BYTES/BITS > 0`);if(e.ORDER<=Rt)throw Error(`invalid field: expected ORDER > 1, got `+e.ORDER);return e}function un(e,t,n=!1){ln(e),lt(t,`nums`),St(n,`passZero`);let r=e,i=Array(t.length).fill(n?r.ZERO:void 0),a=t.reduce((e,t,n)=>r.is0(t)?e:(i[n]=e,r.mul(e,t)),r.ONE),o=r.inv(a);return t.reduceRight((e,t,n)=>r.is0(t)?e:(i[n]=r.mul(e,i[n]),r.mul(e,t)),o),i}function dn(e,t){ln(e);let n=e;en(n.ORDER,`FpLegendre`);let r=(n.ORDER-Rt)/zt,i=n.pow(t,r),a=n.eql(i,n.ONE),o=n.eql(i,n.ZERO),s=n.eql(i,n.neg(n.ONE));if(!a&&!o&&!s)throw Error(`invalid Legendre symbol result`);return a?1:o?0:-1}function fn(e,t){if(t!==void 0&&dt(t),e<=Lt)throw Error(`invalid n length: expected positive n, got `+e);if(t!==void 0&&t<1)throw Error(`invalid n length: expected positive bit length, got `+t);let n=Pt(e);if(t!==void 0&&t<n)throw Error(`invalid n length: expected nBitLength (${t}) >= bitLen(n) (${n})`);let r=t===void 0?n:t;return{nBitLength:r,nByteLength:Math.ceil(r/8)}}const pn=/* @__PURE__ */ new WeakMap;var mn=class{ORDER;BITS;BYTES;isLE;ZERO=Lt;ONE=Rt;_lengths;_mod;constructor(e,t={}){if(e<=Rt)throw Error(`invalid field: expected ORDER > 1, got `+e);let n;this.isLE=!1,typeof t==`object`&&t&&(typeof t.BITS==`number`&&(n=t.BITS),typeof t.sqrt==`function`&&Object.defineProperty(this,"sqrt",{value:t.sqrt,enumerable:!0}),typeof t.isLE==`boolean`&&(this.isLE=t.isLE),t.allowedLengths&&(this._lengths=Object.freeze(t.allowedLengths.slice())),typeof t.modFromBytes==`boolean`&&(this._mod=t.modFromBytes));let{nBitLength:r,nByteLength:i}=fn(e,n);if(i>2048)throw Error(`invalid field: expected ORDER of <= 2048 bytes`);this.ORDER=e,this.BITS=r,this.BYTES=i,Object.freeze(this)}create(e){return Yt(e,this.ORDER)}isValid(e){if(typeof e!=`bigint`)throw TypeError(`invalid field element: expected bigint, got `+typeof e);return Lt<=e&&e<this.ORDER}is0(e){return e===Lt}isValidNot0(e){return!this.is0(e)&&this.isValid(e)}isOdd(e){return(e&Rt)===Rt}neg(e){return Yt(-e,this.ORDER)}eql(e,t){return e===t}sqr(e){return Yt(e*e,this.ORDER)}add(e,t){return Yt(e+t,this.ORDER)}sub(e,t){return Yt(e-t,this.ORDER)}mul(e,t){return Yt(e*t,this.ORDER)}pow(e,t){return Xt(e,t,this.ORDER)}div(e,t){return Yt(e*Qt(t,this.ORDER),this.ORDER)}sqrN(e){return e*e}addN(e,t){return e+t}subN(e,t){return e-t}mulN(e,t){return e*t}inv(e){return Qt(e,this.ORDER)}sqrt(e){let t=pn.get(this);return t||pn.set(this,t=on(this.ORDER)),t(this,e)}toBytes(e){return this.isLE?kt(e,this.BYTES):Ot(e,this.BYTES)}fromBytes(e,t=!1){ut(e);let{_lengths:n,BYTES:r,isLE:i,ORDER:a,_mod:o}=this;if(n){if(e.length<1||!n.includes(e.length)||e.length>r)throw Error(`Field.fromBytes: expected `+n+` bytes, got `+e.length);let t=new Uint8Array(r);t.set(e,i?0:t.length-e.length),e=t}if(e.length!==r)throw Error(`Field.fromBytes: expected `+r+` bytes, got `+e.length);let s=i?Dt(e):Et(e);if(o&&(s=Yt(s,a)),!t&&!this.isValid(s))throw Error(`invalid field element: outside of range 0..ORDER`);return s}invertBatch(e){return un(this,e,!0)}cmov(e,t,n){return St(n,`condition`),n?t:e}};function hn(e,t={}){return Object.freeze(mn.prototype),new mn(e,t)}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const gn=/* @__PURE__ */ BigInt(0),_n=/* @__PURE__ */ BigInt(1),vn=/* @__PURE__ */ BigInt(4),yn=2**31;function bn(e){let t=e;if(typeof t!=`function`)throw TypeError(`"Point" expected constructor, got type=`+typeof e);pt(t.fromAffine,`Point.fromAffine`),pt(t.fromBytes,`Point.fromBytes`),pt(t.fromHex,`Point.fromHex`),ft(t.BASE,`Point.BASE`),ft(t.ZERO,`Point.ZERO`),ln(t.Fp),ln(t.Fn)}function xn(e,t){bn(e),Tn(t,e);let n=un(e.Fp,t.map(e=>e.Z));return t.map((t,r)=>e.fromAffine(t.toAffine(n[r])))}function Sn(e,t,n=1){if(!Number.isSafeInteger(e)||e<n||e>t)throw Error(`invalid window size, expected [`+n+`..`+t+`], got W=`+e)}function Cn(e,t){let n=e*(4*t+128);if(n>yn)throw Error(`invalid window size: table would need ~`+Math.ceil(n/2**20)+` MiB, max `+yn/2**20+` MiB`)}function wn(e,t){if(e!==void 0){pt(e,`randomBytes`);try{let n=e(t);if(!_t(n)||n.length!==t)return}catch{return}return e}}function Tn(e,t){lt(e,`points`),e.forEach((e,n)=>{if(!(e instanceof t))throw Error(`invalid point at index `+n)})}function En(e,t,n){if(!Array.isArray(e))throw Error(`array of scalars expected`);e.forEach((e,r)=>{if(!(n===void 0?t.isValid(e):jt(e)&&e<n))throw Error(`invalid scalar at index `+r)})}const Dn=/* @__PURE__ */ new WeakMap;function On(e){return Dn.get(e)||1}function kn(e,t){let n=e.double(),r=[e];for(let e=1;e<t;e++)r.push(r[e-1].add(n));return r}function An(e,t){let n=2**t,r=n/2,i=BigInt(n-1),a=[];for(;e>gn;){let t=0;e&_n&&(t=Number(e&i),t>=r&&(t-=n),e-=BigInt(t)),a.push(t),e>>=_n}return a}function jn(e,t,n){let r=2**t,i=r/2,a=BigInt(r-1),o=BigInt(t),s=[];for(let t=0;t<n;t++){let t=Number(e&a);e>>=o,t>i&&(t-=r,e+=_n),s.push(t)}if(e!==gn)throw Error(`invalid wnaf`);return s}function Mn(e,t,n){let r=0;for(let e of n)r=Math.max(r,e.length);let i=e;for(let e=r-1;e>=0;e--){e!==r-1&&(i=i.double());for(let r=0;r<n.length;r++){let a=n[r][e];if(a){let e=t[r][Math.abs(a)-1>>1];i=i.add(a<0?e.negate():e)}}}return i}var Nn=class{Point;BASE;ZERO;randomBytes;wnafPrecomputes=/* @__PURE__ */ new WeakMap;baseCanBeBlinded;bits;constructor(e,t){bn(e),this.randomBytes=wn(t,16),this.Point=e,this.BASE=e.BASE,this.ZERO=e.ZERO,this.bits=e.Fn.BITS}buildWnafTable(e,t,n){let r=Math.ceil(n/t)+1,i=2**(t-1),a=[],o=e;for(let e=0;e<r;e++){let e=o;for(let t=0;t<i;t++)a.push(e),e=e.add(o);o=a[a.length-1].double()}return{W:t,bits:n,windows:r,comp:a}}wnafCachedCT(e,t){let{W:n,windows:r,comp:i}=e,a=2**(n-1),o=jn(t,n,r),s=this.ZERO,c=this.BASE;for(let e=0;e<r;e++){let t=o[e],n=e*a,r=Math.abs(t)-1,l=i[n];for(let e=1;e<a;e++)l=e===r?i[n+e]:l;let u=l.negate();t===0?c=c.add(i[n]):s=s.add(t<0?u:l)}return{p:s,f:c}}getWnafPrecomputes(e,t,n,r){let i=this.wnafPrecomputes.get(t),a=i?.find(t=>t.W===e&&t.bits===n);return a||(a=this.buildWnafTable(t,e,n),typeof r==`function`&&(a={...a,comp:r(a.comp)}),i||(i=[],this.wnafPrecomputes.set(t,i)),i.push(a)),a}assertPoint(e){if(!(e instanceof this.Point))throw TypeError(`"point" expected Point instance, got type=`+typeof e)}validateMulInput(e,t){if(this.assertPoint(e),!Mt(t,_n,this.Point.Fn.ORDER))throw Error(`invalid scalar`)}runCT(e,t,n,r){let i=On(e);return i===1?this.fixedWindowCT(e,t,n):this.wnafCachedCT(this.getWnafPrecomputes(i,e,n,r),t)}mulCT(e,t,n){return this.validateMulInput(e,t),this.runCT(e,t,this.bits,n)}mulCTBlinded(e,t,n){if(this.validateMulInput(e,t),this.randomBytes===void 0)throw Error(`randomBytes is required for scalar blinding`);let r=this.Point.Fn.BITS+128,i=this.randomBytes(16);if(!_t(i)||i.length!==16)throw Error(`randomBytes returned invalid byte array`);i[0]=i[0]&63|128;let a=t+Et(i)*this.Point.Fn.ORDER;return this.runCT(e,a,r,n)}fixedWindowCT(e,t,n){let r=Ft(5),i=Array(32);i[0]=this.ZERO;for(let t=1;t<32;t++)i[t]=i[t-1].add(e);let a=Math.ceil(n/5),o=this.ZERO;for(let e=a-1;e>=0;e--){if(e!==a-1)for(let e=0;e<5;e++)o=o.double();let n=Number(t>>BigInt(e*5)&r),s=i[0];for(let e=1;e<32;e++)s=e===n?i[e]:s;o=o.add(s)}return{p:o,f:o}}shouldBlind(e,t){return this.randomBytes===void 0?!1:t===_n||e===this.BASE&&(this.baseCanBeBlinded===void 0&&(this.baseCanBeBlinded=this.mulUnsafe(this.BASE,this.Point.Fn.ORDER).is0()),this.baseCanBeBlinded)}mulSecret(e,t,n,r){return this.shouldBlind(e,n)?this.mulCTBlinded(e,t,r):this.mulCT(e,t,r)}mulUnsafe(e,t,n){if(this.assertPoint(e),!jt(t))throw Error(`invalid scalar`);let r=On(e);if(r===1||t>=this.Point.Fn.ORDER)return Pn(this.Point,[e],[t],!0);let i=this.getWnafPrecomputes(r,e,this.bits,n);return this.wnafCachedCT(i,t).p}setWindowSize(e,t){this.assertPoint(e),Sn(t,this.bits),Cn((Math.ceil((this.bits+128)/t)+1)*2**(t-1),this.Point.Fp.BYTES),Dn.set(e,t),this.wnafPrecomputes.delete(e)}hasWindowSize(e){return On(e)!==1}};function Pn(e,t,n,r=!1){if(bn(e),Tn(t,e),St(r,`allowOversized`),En(n,e.Fn,r?e.Fn.ORDER**vn:void 0),t.length!==n.length)throw Error(`arrays of points and scalars must have equal length`);let i=t.map(e=>kn(e,4)),a=n.map(e=>An(e,4));return Mn(e.ZERO,i,a)}function Fn(e,t,n){if(t){if(t.ORDER!==e)throw Error(`Field.ORDER must match order: Fp == p, Fn == n`);return ln(t),t}return hn(e,{isLE:n})}function In(e,t,n={},r){if(e!==`weierstrass`&&e!==`edwards`)throw Error(`expected curve type "weierstrass" or "edwards"`);if(r===void 0&&(r=e===`edwards`),!t||typeof t!=`object`)throw Error(`expected valid ${e} CURVE object`);It(n);for(let e of[`p`,`n`,`h`]){let n=t[e];if(!(jt(n)&&n!==gn))throw Error(`CURVE.${e} must be positive bigint`)}let i=Fn(t.p,n.Fp,r),a=Fn(t.n,n.Fn,r),o=[`Gx`,`Gy`,`a`,e===`weierstrass`?`b`:`d`];for(let e of o)if(!i.isValid(t[e]))throw Error(`CURVE.${e} must be valid field element of CURVE.Fp`);return t=Object.freeze(Object.assign({},t)),{CURVE:t,Fp:i,Fn:a}}function Ln(e,t){return function(n){let r=e(n);return{secretKey:r,publicKey:t(r)}}}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const Rn=/* @__PURE__ */ BigInt(0),zn=/* @__PURE__ */ BigInt(1),Bn=/* @__PURE__ */ BigInt(2),Vn=/* @__PURE__ */ BigInt(4),Hn=/* @__PURE__ */ BigInt(8);function Un(e,t,n,r){let i=e.sqr(n),a=e.sqr(r),o=e.add(e.mul(t.a,i),a),s=e.add(e.ONE,e.mul(t.d,e.mul(i,a)));return e.eql(o,s)}function Wn(e,t={}){It(t,{},{},`extraOpts`);let n=t,r=In(`edwards`,e,n,n.FpFnLE),{Fp:i,Fn:a}=r,o=r.CURVE,{h:s}=o;if(dn(i,o.a)!==1)throw Error(`edwards: CURVE.a must be a square in Fp for complete addition formulas`);if(dn(i,o.d)!==-1)throw Error(`edwards: CURVE.d must be a non-square in Fp for complete addition formulas`);It(n,{},{uvRatio:`function`,randomBytes:`function`});let c=n.randomBytes===void 0?vt:n.randomBytes,l=Bn<<BigInt(i.BYTES*8)-zn;function u(e){if(!i.isOdd)throw Error(`Field does not have .isOdd()`);return i.isOdd(e)}let d=n.uvRatio===void 0?(e,t)=>{try{return{isValid:!0,value:i.sqrt(i.div(e,t))}}catch{return{isValid:!1,value:Rn}}}:n.uvRatio;if(!Un(i,o,o.Gx,o.Gy))throw Error(`bad curve params: generator point`);let f=i.eql(o.a,i.neg(i.ONE))?e=>i.neg(e):i.eql(o.a,i.ONE)?e=>e:e=>i.mul(o.a,e);function p(e,t,n=!1){let r=n?zn:Rn;return Nt(`coordinate `+e,t,r,l),t}function m(e){if(!(e instanceof h))throw Error(`EdwardsPoint expected`)}class h{static BASE=new h(o.Gx,o.Gy,i.ONE,i.mul(o.Gx,o.Gy));static ZERO=new h(i.ZERO,i.ONE,i.ONE,i.ZERO);static Fp=i;static Fn=a;X;Y;Z;T;constructor(e,t,n,r){this.X=p(`x`,e),this.Y=p(`y`,t),this.Z=p(`z`,n,!0),this.T=p(`t`,r),Object.freeze(this)}static CURVE(){return o}static fromAffine(e){if(e instanceof h)throw Error(`extended point not allowed`);let{x:t,y:n}=e||{};return p(`x`,t),p(`y`,n),new h(t,n,i.ONE,i.mul(t,n))}static fromBytes(e,t=!1){let n=i.BYTES,{a:r,d:a}=o;e=At(ut(e,n,`point`)),St(t,`zip215`);let s=At(e),c=e[n-1];s[n-1]=c&-129;let f=Dt(s),p=t?l:i.ORDER;Nt(`point.y`,f,Rn,p);let m=i.sqr(f),g=i.sub(m,i.ONE),_=i.sub(i.mulN(a,m),r),{isValid:v,value:y}=d(g,_);if(!v)throw Error(`bad point: invalid y coordinate`);let b=u(y),x=!!(c&128);if(!t&&i.is0(y)&&x)throw Error(`bad point: x=0 and x_0=1`);return x!==b&&(y=i.neg(y)),h.fromAffine({x:y,y:f})}static fromHex(e,t=!1){return h.fromBytes(gt(e),t)}get x(){return this.toAffine().x}get y(){return this.toAffine().y}precompute(e=6,t=!0){return _.setWindowSize(this,e),t||this.multiply(Bn),this}assertValidity(){let e=this,{a:t,d:n}=o;if(e.is0())throw Error(`bad point: ZERO`);let{X:r,Y:a,Z:s,T:c}=e,l=i.sqr(r),u=i.sqr(a),d=i.sqr(s),f=i.sqr(d),p=i.mul(l,t),m=i.mul(i.add(p,u),d),h=i.add(f,i.mul(n,i.mul(l,u)));if(!i.eql(m,h))throw Error(`bad point: equation left != right (1)`);let g=i.mul(r,a),_=i.mul(s,c);if(!i.eql(g,_))throw Error(`bad point: equation left != right (2)`)}equals(e){m(e);let{X:t,Y:n,Z:r}=this,{X:a,Y:o,Z:s}=e,c=i.mul(t,s),l=i.mul(a,r),u=i.mul(n,s),d=i.mul(o,r);return i.eql(c,l)&&i.eql(u,d)}is0(){return this.equals(h.ZERO)}negate(){return new h(i.neg(this.X),this.Y,this.Z,i.neg(this.T))}double(){let{X:e,Y:t,Z:n}=this,r=i.sqr(e),a=i.sqr(t),o=i.mul(i.sqr(n),Bn),s=f(r),c=i.addN(e,t),l=i.sub(i.subN(i.sqr(c),r),a),u=i.addN(s,a),d=i.subN(u,o),p=i.subN(s,a),m=i.mul(l,d),g=i.mul(u,p),_=i.mul(l,p),v=i.mul(d,u);return new h(m,g,v,_)}add(e){m(e);let{d:t}=o,{X:n,Y:r,Z:a,T:s}=this,{X:c,Y:l,Z:u,T:d}=e,p=i.mul(n,c),g=i.mul(r,l),_=i.mul(i.mulN(s,t),d),v=i.mul(a,u),y=i.sub(i.subN(i.mulN(i.addN(n,r),i.addN(c,l)),p),g),b=i.subN(v,_),x=i.addN(v,_),S=i.sub(g,f(p)),C=i.mul(y,b),w=i.mul(x,S),T=i.mul(y,S),E=i.mul(b,x);return new h(C,w,E,T)}subtract(e){return m(e),this.add(e.negate())}multiply(e){if(!a.isValidNot0(e))throw RangeError(`invalid scalar: expected 1 <= sc < curve.n`);let{p:t,f:n}=_.mulSecret(this,e,s,g);return g([t,n])[0]}multiplyUnsafe(e){if(!a.isValid(e))throw RangeError(`invalid scalar: expected 0 <= sc < curve.n`);return e===Rn?h.ZERO:this.is0()||e===zn?this:_.mulUnsafe(this,e,g)}isSmallOrder(){return this.clearCofactor().is0()}isTorsionFree(){return _.mulUnsafe(this,o.n).is0()}toAffine(e){let t=this,n=e;if(n!=null&&typeof n!=`bigint`)throw TypeError(`"invertedZ" expected bigint, got type=`+typeof n);let{X:r,Y:a,Z:o}=t,s=t.is0();n??=s?i.create(Hn):i.inv(o);let c=i.mul(r,n),l=i.mul(a,n),u=i.mul(o,n);if(s)return{x:i.ZERO,y:i.ONE};if(!i.eql(u,i.ONE))throw Error(`invZ was invalid`);return{x:c,y:l}}clearCofactor(){return s===zn?this:s===Bn?this.double():s===Vn?this.double().double():s===Hn?this.double().double().double():this.multiplyUnsafe(s)}toBytes(){let{x:e,y:t}=this.toAffine(),n=i.toBytes(t);return n[n.length-1]|=u(e)?128:0,n}toHex(){return mt(this.toBytes())}toString(){return`<Point ${this.is0()?`ZERO`:this.toHex()}>`}}let g=e=>xn(h,e),_=new Nn(h,c);return _.bits>=6&&h.BASE.precompute(6),Object.freeze(h.prototype),Object.freeze(h),h}function Gn(e,t,n={}){if(bn(e),typeof t!=`function`)throw Error(`"hash" function param is required`);let r=t,i=n;It(i,{},{adjustScalarBytes:`function`,randomBytes:`function`,domain:`function`,prehash:`function`,zip215:`boolean`,mapToCurve:`function`,toMontgomery:`function`,toMontgomerySecret:`function`});let{prehash:a}=i,{BASE:o,Fp:s,Fn:c}=e,l=r.outputLen,u=2*s.BYTES;if(l!==void 0&&(wt(l,`hash.outputLen`),l!==u))throw Error(`hash.outputLen must be ${u}, got ${l}`);let d=i.randomBytes===void 0?vt:i.randomBytes,f=i.toMontgomery,p=i.toMontgomerySecret,m=i.adjustScalarBytes===void 0?e=>e:i.adjustScalarBytes,h=i.domain===void 0?(e,t,n)=>{if(St(n,`phflag`),t.length||n)throw Error(`Contexts/pre-hash are not supported`);return e}:i.domain;function g(e){return c.create(Dt(e))}function _(e){let t=T.secretKey;ut(e,T.secretKey,`secretKey`);let n=ut(r(e),2*t,`hashedSecretKey`),i=m(n.slice(0,t));return{head:i,prefix:n.slice(t,2*t),scalar:g(i)}}function v(e){let{head:t,prefix:n,scalar:r}=_(e),i=o.multiply(r);return{head:t,prefix:n,scalar:r,point:i,pointBytes:i.toBytes()}}function y(e){return v(e).pointBytes}function b(e=Uint8Array.of(),...t){let n=ht(...t);return g(r(h(n,ut(e,void 0,`context`),!!a)))}function x(e,t,n={}){It(n,{},{},`options`),e=At(ut(e,void 0,`message`)),a&&(e=a(e));let{prefix:r,scalar:i,pointBytes:s}=v(t),l=b(n.context,r,e),u=o.multiply(l).toBytes(),d=b(n.context,u,s,e),f=c.create(l+d*i);if(!c.isValid(f))throw Error(`sign failed: invalid s`);let p=ht(u,c.toBytes(f));return ut(p,T.signature,`result`)}let S={zip215:i.zip215};function C(t,n,r,i=S){It(i);let{context:s}=i,c=i.zip215===void 0?!!S.zip215:i.zip215,l=T.signature;t=ut(t,l,`signature`),n=ut(n,void 0,`message`),r=ut(r,T.publicKey,`publicKey`),c!==void 0&&St(c,`zip215`),a&&(n=a(n));let u=l/2,d=t.subarray(0,u),f=Dt(t.subarray(u,l)),p,m,h;try{p=e.fromBytes(r,c),m=e.fromBytes(d,c),h=o.multiplyUnsafe(f)}catch{return!1}if(!c&&p.isSmallOrder())return!1;let g=b(s,d,r,n);return m.add(p.multiplyUnsafe(g)).subtract(h).clearCofactor().is0()}let w=s.BYTES,T={secretKey:w,publicKey:w,signature:2*w,seed:w};function E(e){return e=e===void 0?d(T.seed):e,ut(e,T.seed,`seed`)}function D(e){return _t(e)&&e.length===T.secretKey}function O(t,n){try{return!!e.fromBytes(t,n===void 0?S.zip215:n)}catch{return!1}}let k={getExtendedPublicKey:v,randomSecretKey:E,isValidSecretKey:D,isValidPublicKey:O,toMontgomery(t){if(f===void 0)throw Error(`Montgomery conversion is not supported for this curve`);return f(e.fromBytes(t))},toMontgomerySecret(e){if(p===void 0)throw Error(`Montgomery conversion is not supported for this curve`);return p(e)}};return Object.freeze(T),Object.freeze(k),Object.freeze({keygen:Ln(E,y),getPublicKey:y,sign:x,verify:C,utils:k,Point:e,lengths:T})}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const Kn=/* @__PURE__ */ BigInt(1),qn=/* @__PURE__ */ BigInt(2),Jn=/* @__PURE__ */ BigInt(5),Yn=/* @__PURE__ */ BigInt(8),Xn=/* @__PURE__ */ BigInt(`0x7fffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffed`),Zn={p:Xn,n:BigInt(`0x1000000000000000000000000000000014def9dea2f79cd65812631a5cf5d3ed`),h:Yn,a:BigInt(`0x7fffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffec`),d:BigInt(`0x52036cee2b6ffe738cc740797779e89800700a4d4141d8ab75eb4dca135978a3`),Gx:BigInt(`0x216936d3cd6e53fec0a4e231fdd6dc5c692cc7609525a7b2c9562d608f25d51a`),Gy:BigInt(`0x6666666666666666666666666666666666666666666666666666666666666658`)};function Qn(e){let t=BigInt(10),n=BigInt(20),r=BigInt(40),i=BigInt(80),a=Xn,o=e*e%a*e%a,s=Zt(Zt(o,qn,a)*o%a,Kn,a)*e%a,c=Zt(s,Jn,a)*s%a,l=Zt(c,t,a)*c%a,u=Zt(l,n,a)*l%a,d=Zt(u,r,a)*u%a;return{pow_p_5_8:Zt(Zt(Zt(Zt(d,i,a)*d%a,i,a)*d%a,t,a)*c%a,qn,a)*e%a,b2:o}}function $n(e){return e[0]&=248,e[31]&=127,e[31]|=64,e}const er=/* @__PURE__ */ BigInt(`19681161376707505956807079304988542015446066515923890162744021073123829784752`);function tr(e,t){let n=Xn,r=Yt(t*t*t,n),i=Qn(e*Yt(r*r*t,n)).pow_p_5_8,a=Yt(e*r*i,n),o=Yt(t*a*a,n),s=a,c=Yt(a*er,n),l=o===e,u=o===Yt(-e,n),d=o===Yt(-e*er,n);return l&&(a=s),(u||d)&&(a=c),sn(a,n)&&(a=Yt(-a,n)),{isValid:l||u,value:a}}const nr=/* @__PURE__ */ Wn(Zn,{uvRatio:tr}),rr=nr.Fp;function ir(e){let{y:t}=e;return rr.toBytes(rr.div(Kn+t,Kn-t))}function ar(e){let t=nr.Fp.BYTES;return De(e,t),$n(ct(e.subarray(0,t))).subarray(0,t)}function or(e){return Gn(nr,ct,Object.assign({adjustScalarBytes:$n,toMontgomery:ir,toMontgomerySecret:ar,zip215:!0},e))}const sr=/* @__PURE__ */ or({}),cr=655360,lr=5e3,ur=655149,dr=4294967295;E(!0,`a block must fit one NATS message`),E(!0,`a config document must fit one block`);const fr=/* @__PURE__ */ new Set;function pr(e){if(e.length!==32)return Cr(`has ${e.length} bytes, not 32`);let t=U(e);if(fr.has(t))return null;let n=mr(e);return n===null?(fr.size>=1e4&&fr.clear(),fr.add(t),null):n}function mr(e){let t=Sr(e);return t===null?Cr(`is not the canonical encoding of a point`):t.isSmallOrder()?Cr(`is of small order`):t.isTorsionFree()?null:Cr(`has a torsion component`)}function hr(e){return Sr(e.subarray(0,32))?.isTorsionFree()??!1}function gr(e){return e.length===64&&yr(e,32,_r,255)&&yr(e,0,vr,127)&&!br(e)}const _r=Uint8Array.from([237,211,245,92,26,99,18,88,214,156,247,162,222,249,222,20,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,16]),vr=Uint8Array.from([237,...Array(30).fill(255),127]);function yr(e,t,n,r){for(let i=31;i>=0;i--){let a=e[t+i]&(i===31?r:255);if(a!==n[i])return a<n[i]}return!1}function br(e){return e[31]&128?xr(e,1,0,0)||xr(e,236,255,127):!1}function xr(e,t,n,r){if(e[0]!==t||(e[31]&127)!==r)return!1;for(let t=1;t<31;t++)if(e[t]!==n)return!1;return!0}function Sr(e){try{return sr.Point.fromBytes(e,!1)}catch{return null}}function Cr(e){return new w(`BAD_KEY`,`this Ed25519 public key ${e}`)}const wr=[`submit`,`batch`,`fetch`,`deliver`,`transaction`,`info`,`events`,`state`,`watch`,`configure`,`raft`,`heartbeat`,`admin`,`members`,`any`],Tr=/^[a-z][a-z0-9-]{0,62}$/,Er=/^[\x21-\x7e]{1,64}$/,Dr=`config-`;function Or(e){return Tr.test(e)&&!wr.includes(e)}function kr(e){return Or(e)?e:Nr(`BAD_CHANNEL_NAME`,`a channel`,e)}function Ar(e){return T(kr(e))}function jr(e){return Or(e)?e:Nr(`BAD_ORDERER_NAME`,`an orderer`,e)}function Mr(e){return T(jr(e))}function Nr(e,t,n){return new w(e,`${JSON.stringify(n.slice(0,64))} is not ${t} name: ${`it must match ${Tr.source} and be none of ${wr.join(`, `)}`}`)}function Pr(e){return Er.test(e)?e:new w(`BAD_TX_ID`,`a transaction id is 1 to 64 characters of 0x21 to 0x7E`)}function Fr(e){let t=Pr(e);return t instanceof w||!Ir(t)?t:new w(`RESERVED_ID`,`ids beginning with ${Dr} are reserved`)}function Ir(e){return e.startsWith(Dr)}function Lr(e){return`${Dr}${e}`}function Rr(e){if(Number.isSafeInteger(e)&&e>=0)return e;throw new w(`BAD_BLOCK_NUMBER`,`a block number is a non-negative safe integer`)}function zr(e){if(e.length===32)return e;throw new w(`BAD_HASH`,`a hash is 32 bytes, not ${e.length}`)}const Br=zr(/* @__PURE__ */ new Uint8Array(32)),Vr=`ABCDEFGHIJKLMNOPQRSTUVWXYZ234567`;function Hr(e){if(e.length!==32)throw new w(`BAD_KEY`,`a key has 32 bytes`);return Jr(Kr([160],e))}function Ur(e){let t=qr(e,33);return t!==null&&t[0]===160?t.subarray(1):new w(`BAD_KEY`,`not a user nkey: expected U and 55 base32 characters`)}function Wr(e){let t=qr(e,34),[n,r]=Gr();return t!==null&&t[0]===n&&t[1]===r?t.subarray(2):new w(`BAD_SEED`,`not a user nkey seed: expected SU and 56 base32 characters`)}function Gr(){return[149,0]}function Kr(e,t){let n=e.length+t.length,r=new Uint8Array(n+2);r.set(e),r.set(t,e.length);let i=Xr(r.subarray(0,n));return r[n]=i&255,r[n+1]=i>>>8,r}function qr(e,t){let n=Yr(e,t+2);if(n===null)return null;let r=n.subarray(0,t);return Xr(r)===(n[t]|n[t+1]<<8)?r:null}function Jr(e){let t=``,n=0,r=0;for(let i of e)for(n=(n<<8|i)&65535,r+=8;r>=5;r-=5)t+=Vr[n>>>r-5&31];return r>0?t+Vr[n<<5-r&31]:t}function Yr(e,t){if(e.length!==Math.ceil(t*8/5))return null;let n=new Uint8Array(t),r=0,i=0,a=0;for(let t of e){let e=Vr.indexOf(t);if(e<0)return null;r=(r<<5|e)&65535,i+=5,i<8||(i-=8,n[a++]=r>>>i)}return r&(1<<i)-1?null:n}function Xr(e){let t=0;for(let n of e){t^=n<<8;for(let e=0;e<8;e++)t=t&32768?(t<<1^4129)&65535:t<<1}return t}const Zr={maxTransactions:2e3,preferredBytes:524288,maxTransactionBytes:262144,timeoutMs:100},Qr={tickMs:100,electionTicks:10,heartbeatTicks:2},$r=2**31-1,ei=6e4;function ti(e){return Math.max(e.preferredBytes,e.maxTransactionBytes+5)}function ni(e,t=[],n){let r=k(Y({approvals:t,config:e,...n&&{recovered:n}}));return T(si(r)),r}function ri(e){let{version:t,channel:n,createdMs:r,frozen:i,removed:a,members:o,batch:s,raft:c,policies:l}=e,u={version:t,channel:n,createdMs:r,frozen:i,members:o,batch:s,raft:c,policies:l};return a===void 0?u:{...u,removed:a}}function ii(e){return Y(ri(e))}const ai=(e,t)=>ii(e)===ii(t),oi=(e,t)=>Y(e)===Y(t);function si(e){if(e.length>65536)return new w(`CONFIG_NOT_JSON`,`a configuration has at most 65536 bytes`);let t=A(e),n=t===null?void 0:fi(t);if(t===null||n===void 0)return new w(`CONFIG_NOT_JSON`,`a configuration is one JSON document in UTF-8`);let r=di(()=>hi(n));return r instanceof w||R(k(Y(r)),e)?r:new w(`CONFIG_NOT_CANONICAL`,`a configuration is canonical JSON (RFC 8785)`)}function ci(e){return di(()=>bi(li(Ni(e,`configuration`,pi,mi))))}function li(e){let{members:t,policies:n}=e,{admins:r}=Object(n),{keys:i}=Object(r);return{...e,members:ui(t,e=>Object(e).name),...Array.isArray(i)&&{policies:{...Object(n),admins:{...Object(r),keys:ui(i,e=>e)}}}}}function ui(e,t){if(!Array.isArray(e))return e;let n=e=>{let n=t(e);return typeof n==`string`?n:``};return e.toSorted((e,t)=>n(e)<n(t)?-1:1)}function di(e){try{return e()}catch(e){if(e instanceof w)return e;throw e}}function fi(e){try{return JSON.parse(e)}catch{return}}const pi=[`version`,`channel`,`createdMs`,`frozen`,`members`,`batch`,`raft`,`policies`],mi=[`removed`];function hi(e){let t=Ni(e,`document`,[`approvals`,`config`],[`recovered`]);return{approvals:gi(t.approvals),config:yi(t.config),...t.recovered!==void 0&&{recovered:Li(t.recovered,`recovered`)}}}function gi(e){let t=Pi(e,`approvals`).map(_i),n=t.map(({key:e})=>e),r=ji(n);if(r!==void 0)throw new w(`CONFIG_FIELD`,`${r} has approved the change twice`);if(Ai(n))return t;throw new w(`CONFIG_FIELD`,`approvals are sorted by key, each key once`)}function _i(e){let{key:t,signature:n}=Ni(e,`approval`,[`key`,`signature`]);if(typeof n==`string`&&(/* @__PURE__ */ RegExp(`^[0-9a-f]{128}$`)).test(n))return{key:zi(t),signature:n};throw new w(`CONFIG_FIELD`,`a signature is 64 bytes in hex`)}const vi=({signature:e})=>W(e);function yi(e){let t=Ni(e,`configuration`,[...pi,`nodes`,`nextNodeId`,`outgoing`],mi),n={...bi(t),nodes:Pi(t.nodes,`nodes`).map(Si),nextNodeId:Fi(t.nextNodeId,`nextNodeId`,2,dr),outgoing:Pi(t.outgoing,`outgoing`).map(e=>Fi(e,`outgoing id`,1,dr))};return Oi(n),n}function bi(e){let t={version:Fi(e.version,`version`,2,2),channel:Ri(e.channel,`channel`),createdMs:Fi(e.createdMs,`createdMs`,0,0xe677d21fdbff),frozen:Ii(e.frozen,`frozen`),...e.removed!==void 0&&{removed:Li(e.removed,`removed`)},members:Pi(e.members,`members`).map(xi),batch:Ci(e.batch),raft:wi(e.raft),policies:Ti(e.policies)};return Di(t.members),Ei(t.batch),t}function xi(e){let t=Ni(e,`member`,[`name`,`key`,`role`]),{role:n}=t;if(n!==`voter`&&n!==`learner`)throw new w(`CONFIG_FIELD`,`the role of a member is "voter" or "learner"`);return{name:Ri(t.name,`member name`),key:zi(t.key),role:n}}function Si(e){let t=Ni(e,`node`,[`id`,`name`,`key`,`directory`,`votes`]);return{id:Fi(t.id,`node id`,1,dr),name:Ri(t.name,`node name`),key:zi(t.key),directory:Fi(t.directory,`directory`,1,2**53-1),votes:Ii(t.votes,`votes`)}}function Ci(e){let t=Ni(e,`batch`,[`maxTransactions`,`preferredBytes`,`maxTransactionBytes`,`timeoutMs`]);return{maxTransactions:Fi(t.maxTransactions,`maxTransactions`,1,lr),preferredBytes:Fi(t.preferredBytes,`preferredBytes`,1,cr),maxTransactionBytes:Fi(t.maxTransactionBytes,`maxTransactionBytes`,5,cr),timeoutMs:Fi(t.timeoutMs,`timeoutMs`,1,$r)}}function wi(e){let t=Ni(e,`raft`,[`tickMs`,`electionTicks`,`heartbeatTicks`]),n=Fi(t.heartbeatTicks,`heartbeatTicks`,1,5999),r=Fi(t.tickMs,`tickMs`,10,5e3),i=Fi(t.electionTicks,`electionTicks`,n+1,6e3),a=r*i;if(a>=100&&a<=ei)return{tickMs:r,electionTicks:i,heartbeatTicks:n};throw new w(`CONFIG_FIELD`,`the election timeout, tickMs times electionTicks, is ${`from 100 to ${ei} ms`}, not ${a} ms`)}function Ti(e){if(typeof e==`object`&&e&&!(`admins`in e))return Ni(e,`policies`,[]);let{admins:t}=Ni(e,`policies`,[`admins`]),n=Ni(t,`policy "admins"`,[`keys`,`required`]),r=Pi(n.keys,`keys of administrators`).map(zi),i=ji(r);ki(i===void 0,`the administrator's key ${i} is there twice`),ki(Ai(r),`keys of administrators are sorted`);let a=Fi(n.required,`required`,1,Math.max(1,r.length));return ki(a<=r.length,`at least one administrator has a key`),{admins:{keys:r,required:a}}}function Ei(e){let t=206+ti(e);if(!(t<=655360))throw new w(`CONFIG_LIMITS`,`the largest block could have ${t} bytes; at most ${cr} are allowed`)}function Di(e){let t=e.map(e=>e.name),n=ji(t);ki(n===void 0,`the member ${n} is there twice`),ki(Ai(t),`members are sorted by name`);let r=ji(e.map(e=>e.key)),i=e.filter(e=>e.key===r).map(({name:e})=>e);ki(r===void 0,`${i.join(` and `)} have the same key`),ki(e.some(e=>e.role===`voter`),`at least one member is a voter`)}function Oi({members:e,nodes:t,outgoing:n,nextNodeId:r}){let i=t.map(e=>e.id);ki(Ai(i),`nodes are sorted by id, each id once`),ki(Ai(n),`outgoing is sorted, each id once`),ki(i.every(e=>e<r),`ids lie below nextNodeId`),ki(n.every(e=>i.includes(e)),`outgoing voters are nodes`),ki(t.some(e=>e.votes),`at least one node votes`),ki(Mi(t.map(e=>e.directory)),`each node has a directory of its own`);let a=new Map(e.map(e=>[e.name,e.key]));for(let e of t){let t=a.get(e.name)??e.key;ki(t===e.key,`the key of ${e.name} cannot be changed: remove this member first, and add it again with its new key and an empty data directory`),a.set(e.name,t)}ki(Mi([...a.values()]),`no two orderers have the same key`)}function ki(e,t){if(!e)throw new w(`CONFIG_MEMBERS`,t)}function Ai(e){return e.every((t,n)=>n===0||e[n-1]<t)}function ji(e){let t=/* @__PURE__ */ new Set;return e.find(e=>t.size===t.add(e).size)}function Mi(e){return new Set(e).size===e.length}function Ni(e,t,n,r=[]){if(typeof e!=`object`||!e||Array.isArray(e))throw new w(`CONFIG_FIELD`,`${t} is an object`);let i=Object.keys(e),a=i.find(e=>!n.includes(e)&&!r.includes(e));if(a!==void 0)throw new w(`CONFIG_FIELD`,`${t} has an unknown field ${JSON.stringify(a.slice(0,64))}`);let o=n.find(e=>!i.includes(e));if(o===void 0)return e;throw new w(`CONFIG_FIELD`,`${t} lacks the field ${o}`)}function Pi(e,t){if(Array.isArray(e))return e;throw new w(`CONFIG_FIELD`,`${t} is a list`)}function Fi(e,t,n,r){if(typeof e==`number`&&Number.isInteger(e)&&e>=n&&e<=r)return e;throw new w(`CONFIG_FIELD`,`${t} is ${n===r?`${n}`:`an integer from ${n} to ${r}`}`)}function Ii(e,t){if(typeof e==`boolean`)return e;throw new w(`CONFIG_FIELD`,`${t} is true or false`)}function Li(e,t){if(e===!0)return e;throw new w(`CONFIG_FIELD`,`${t} is true, or left out`)}function Ri(e,t){if(typeof e==`string`&&Or(e))return e;throw new w(`CONFIG_FIELD`,`${t} is not a valid name`)}function zi(e){if(typeof e!=`string`)throw new w(`BAD_KEY`,`a key is a text`);let t=pr(T(Ur(e)));if(t!==null)throw t;return e}const Bi=({nodes:e})=>e.filter(e=>e.votes);function Vi({nodes:e,outgoing:t}){return e.filter(e=>e.votes||t.includes(e.id))}function Hi({nodes:e},t){return e.find(e=>e.id===t)?.name??null}function Ui({nodes:e},t){return e.findLast(e=>e.name===t)}function Wi(e,t){return Ui(e,t.name)===t&&e.members.some(({name:e})=>e===t.name)}const Gi=e=>e.map(e=>e.id);function Ki(e,{name:t,directory:n}){let r=Vi(e).find(e=>e.name===t);if(r===void 0)throw ta(`${t} had no vote`);if(e.outgoing.length>0)throw ta(`an exchange of voters was under way`);let i={id:e.nextNodeId,name:r.name,key:r.key,directory:n,votes:!0};return{...e,nodes:[...e.nodes.map(e=>({...e,votes:!1})),i],nextNodeId:i.id+1,outgoing:Gi(Bi(e))}}function qi(e,t){let[n]=Bi(t);if(n===void 0)return ta(`one node votes after a recovery`);try{if(oi(Ki(e,n),t))return null}catch(e){if(e instanceof w)return e;throw e}return ta(`a recovery changes nothing but the voters`)}function Ji(e){let t=e.nodes.filter(t=>t.votes||Wi(e,t));return{...e,nodes:t,outgoing:[]}}const Yi=({members:e})=>e.filter(({role:e})=>e===`voter`).map(({name:e})=>e);function Xi(e,t){if(t.channel!==e.channel||t.createdMs!==e.createdMs)return ta(`channel and createdMs never change`);if(oi(t,e))return ta(`the configuration is the one already in force`);if(e.outgoing.length>0)return oi(t,Ji(e))?null:ta(`while voters are exchanged, the exchange is finished first`);if(!ai(e,t)){if(e.removed===!0&&!Zi(e,t))return ta(`a channel that was removed stays removed: its members can only leave it`);let{nodes:n,nextNodeId:r,outgoing:i}=e;return oi({...t,nodes:n,nextNodeId:r,outgoing:i},t)?null:ta(`a change of settings leaves the nodes as they are`)}return Qi(e,t)??$i(e,t)}function Zi(e,t){let n=e.members.filter(({name:e})=>t.members.some(t=>t.name===e));return ai({...e,members:n},t)}function Qi(e,t){let n=t.nodes.filter(({id:t})=>t>=e.nextNodeId);if(t.nextNodeId!==e.nextNodeId+n.length)return ta(`ids are given one after the other`);for(let r of t.nodes){let i=e.nodes.find(({id:e})=>e===r.id);if(i===void 0&&!n.includes(r))return ta(`node id ${r.id} was used before; ids are never reused`);if(!(i===void 0||i.name===r.name&&i.directory===r.directory))return ta(`node ${r.id} is that of ${i.name} and its data directory`);if(i===void 0&&(r.votes||!Wi(t,r)))return ta(`node ${r.id} is new: it fills a member and has no vote yet`)}return e.nodes.filter(({id:e})=>!t.nodes.some(t=>t.id===e)).every(e=>!e.votes&&!Wi(t,e))?null:ta(`a node is dropped only without a vote and without a member`)}function $i(e,t){let[n,r]=[Gi(Bi(e)),Gi(Bi(t))];if(t.outgoing.length===0)return ea(n,r)?null:ta("a change of voters names the previous ones in `outgoing`");if(!ea(n,t.outgoing))return ta("`outgoing` names exactly the previous voters");if(!ea(Gi(e.nodes),Gi(t.nodes)))return ta(`no node comes or goes while voters change`);let i=Math.min(n.length,Yi(t).length);return r.length>=i?null:ta(`at least ${i} nodes vote`)}const ea=(e,t)=>e.length===t.length&&e.every((e,n)=>e===t[n]);function ta(e){return new w(`CONFIG_CHANGE`,e)}const na=k(`cairn-config-v1\0`),ra=k(`cairn-lost-v1\0`),ia=k(`cairn-recover-v1\0`);function aa(e,{channelId:t,settledBy:n},r){let i=e.sha256(k(ii(r)));return V(na,t,n,i)}function oa(e,{replaced:t,directory:n}){let r=/* @__PURE__ */ new Uint8Array(12);return N(r,0,t),L(r,4,n),V(ra,e,r)}function sa(e){let{channelId:t,previousHash:n,orderer:r}=e;return V(ia,t,n,k(r))}function ca(e,{policies:t},n,r){let{admins:i}=t,a=r.find(({key:e})=>i?.keys.includes(e)!==!0);if(a!==void 0)return ma(`${a.key} signed the recovery and is not an administrator's key`);let o=i===void 0?null:da({...i,isNew:!1},r);return o===null?pa(e,r,()=>sa(n)):ma(o)}function la(e,t,n,{config:r,approvals:i}){if(!ai(n.config,r)){let a=ua(n.config,r),o=aa(e,{channelId:t,settledBy:n.settledBy},r),s=i.find(({key:e})=>!a.some(({keys:t})=>t.includes(e)));if(s!==void 0)return ma(`${s.key} signed the change and is not an administrator's key`);let c=a.map(e=>da(e,i)).find(e=>e!==null);return c===void 0?pa(e,i,()=>o):ma(c)}let a=r.nodes.filter(({id:e})=>e>=n.config.nextNodeId);return i.length===a.length&&a.every(e=>i.some(({key:t})=>t===e.key))?pa(e,i,({key:e})=>{let r=a.find(t=>t.key===e);return oa(t,{replaced:fa(n,r),directory:r.directory})}):ma(`each new node is approved by its own orderer, and nothing else`)}function ua({policies:{admins:e}},{policies:{admins:t}}){let n=e?.required===t?.required&&e?.keys.join()===t?.keys.join();return[...e===void 0?[]:[{...e,isNew:!1}],...t===void 0||n?[]:[{...t,isNew:!0}]]}function da({keys:e,required:t,isNew:n},r){let i=e.filter(e=>!r.some(t=>t.key===e)),a=e.length-i.length;if(a>=t)return null;let o=i.length-5,s=i.slice(0,5).join(`, `),c=o>0?`${s} and ${o} others`:s;return`${n?`the new policy takes effect only if its own administrators sign the change`:`administrators have to sign the change`}: ${a} of ${t} signatures are there, missing are those of ${c}`}const fa=({config:e},{name:t})=>Ui(e,t)?.id??0;function pa(e,t,n){for(let r of t)if(!e.createVerifier(T(Ur(r.key))).verify(n(r),vi(r)))return ma(`the signature of ${r.key} is not one of this change`);return null}function ma(e){return new w(`CONFIG_APPROVAL`,e)}function ha(e){let t=Uint32Array.from({length:e.count},(e,t)=>t),n=ga(e),r=!0;return n||t.sort((t,n)=>{let i=_a(e,t,n);return i===0&&(r=!1),i}),{positions:t,isAscending:n,isDistinct:r}}function ga(e){for(let t=1;t<e.count;t++)if(_a(e,t-1,t)>=0)return!1;return!0}function _a({bytes:e,idStarts:t,idLengths:n},r,i){return z(e,t[r],n[r],e,t[i],n[i])}const va=k(`cairn-transaction-v1\0`);function ya(e){let t=e.author===void 0?0:96;return 3+e.id.length+t+e.payload.length}function ba(e){let t=new Uint8Array(ya(e));return Ca(e,t,0),t}function xa(e){let t=new Uint8Array(5+ya(e));return Sa(e,t,0),t}function Sa(e,t,n){let r=ya(e);return N(t,n,r),t[n+4]=0,Ca(e,t,n+5),n+5+r}function Ca(e,t,n){Ta(e);let{id:r,author:i,signature:a,payload:o}=e;t[n]=1,t[n+1]=i===void 0?0:1,t[n+2]=r.length;let s=n+3;wa(t,s,r),s+=r.length,i!==void 0&&a!==void 0&&(t.set(i,s),t.set(a,s+32),s+=96),t.set(o,s),s+=o.length,E(s===n+ya(e),`a transaction fills its bytes`)}function wa(e,t,n){for(let r=0;r<n.length;r++){let i=n.charCodeAt(r);if(i<33||i>126)throw Na();e[t+r]=i}}function Ta(e){let{id:t,author:n,signature:r,payload:i}=e;if(t.length<1||t.length>64)throw Na();if(i.length===0)throw Pa();if(ya(e)>655149)throw Fa(ur);let a=n===void 0||n.length===32,o=r===void 0||r.length===64;if(!a||!o||n===void 0!=(r===void 0))throw new w(`TX_SIGNATURE`,`author (32 bytes) and signature (64 bytes) are given together or not at all`)}const Ea={truncated:new w(`TX_TRUNCATED`,`the bytes end inside a transaction`),version:new w(`TX_VERSION`,`a transaction begins with version 0x01`),flags:new w(`TX_FLAGS`,`only bit 0 of a transaction's flags may be set`),badId:Na(),emptyPayload:Pa()};function Da(e,t,n,r){if(n-t>r)return Fa(r);if(n-t<3)return Ea.truncated;if(e[t]!==1)return Ea.version;let i=e[t+1];if(i&-2)return Ea.flags;let a=t+3,o=a+e[t+2];if(o>n)return Ea.truncated;if(o===a||o-a>64)return Ea.badId;for(let t=a;t<o;t++)if(e[t]<33||e[t]>126)return Ea.badId;let s=o+i*96;return s>n?Ea.truncated:s===n?Ea.emptyPayload:null}function Oa(e,t,n){let r=t+3,i=r+e[t+2],a=j(e,r,i-r);if(e[t+1]!==1)return{id:a,payload:e.subarray(i,n)};let o=i+32,s=o+64;return{id:a,author:e.subarray(i,o),signature:e.subarray(o,s),payload:e.subarray(s,n)}}function ka(e,t){return zr(e.sha256(V(Uint8Array.of(0),t)))}function Aa(e,t,n,r){E(n.length===32,`an author is a 32-byte public key`),E(t.length===32,`a channel id is a 32-byte hash`);let i=ba({id:r.id,payload:r.payload});return V(va,t,n,ka(e,i))}function ja(e,t,n,r){let i=Aa(e,n,t.publicKey,r);return{...r,author:t.publicKey,signature:t.sign(i)}}function Ma(e,t,n,r){let{author:i,signature:a}=r;return i===void 0||a===void 0?!1:t.verify(Aa(e,n,i,r),a)}function Na(){return new w(`TX_ID`,`a transaction id is 1 to 64 bytes of 0x21 to 0x7E`)}function Pa(){return new w(`TX_PAYLOAD_EMPTY`,`a payload has at least one byte`)}function Fa(e){return new w(`TX_TOO_LARGE`,`an encoded transaction has at most ${e} bytes`)}const Ia=k(Dr),La={maxTransactions:lr,maxTransactionBytes:ur};function Ra(e,t,n,r,i=La){E(t>=0&&t<=n&&n<=e.length,`a body lies within its buffer`);let a=Ba(r,n-t,i);if(a!==null)return a;let o=Va(e,r),s=t;for(let t=0;t<r;t++){let r=s+5;if(r>n)return Xa();let a=r+M(e,s),c=za(e,r,a,n,i);if(c!==null)return c;o.starts[t]=r,o.ends[t]=a,o.idStarts[t]=r+3,o.idLengths[t]=e[r+2],s=a}return s===n?o:new w(`BODY_TRAILING_BYTES`,`bytes follow the last transaction`)}function za(e,t,n,r,i){return n>r?Xa():e[t-1]===0?Da(e,t,n,i.maxTransactionBytes):new w(`TX_PREFIX`,`a transaction in a body is preceded by 0x00`)}function Ba(e,t,n){return!Number.isInteger(e)||e<1||e>n.maxTransactions?new w(`BODY_COUNT`,`a body has ${`1 to ${n.maxTransactions}`} transactions, not ${e}`):t<e*10?Xa():null}function Va(e,t){return{bytes:e,count:t,starts:new Uint32Array(t),ends:new Uint32Array(t),idStarts:new Uint32Array(t),idLengths:new Uint8Array(t),ids:void 0,idOrder:void 0}}function Ha(e,t,n,r){let i=0;for(let a=t;a<n&&i<=r;i++)a+=5,a<=n&&(a+=M(e,a-5));return i}function Ua(e,t){return E(t>=0&&t<e.count,`a transaction index lies within its body`),j(e.bytes,e.idStarts[t],e.idLengths[t])}function Wa(e){return e.ids??=Array.from({length:e.count},(t,n)=>Ua(e,n)),e.ids}function Ga(e){return e.idOrder??=ha(e),e.idOrder}function Ka(e,t){return E(t>=0&&t<e.count,`a transaction index lies within its body`),Oa(e.bytes,e.starts[t],e.ends[t])}function qa(e){for(let t=0;t<e.count;t++)if(Ja(e,t))return!0;return!1}function Ja({bytes:e,idStarts:t,idLengths:n},r){let{length:i}=Ia;return n[r]<i?!1:z(e,t[r],i,Ia,0,i)===0}function Ya(e){if(Ga(e).isDistinct)return null;let t=/* @__PURE__ */ new Set;for(let n of Wa(e)){if(t.has(n))return n;t.add(n)}return null}function Xa(){return new w(`TX_TRUNCATED`,`the bytes end inside a transaction`)}const Za=Uint8Array.of(2),Qa=k(`cairn-block-v1\0`),X={version:0,kind:1,channelId:2,number:34,previousHash:42,transactionsRoot:74,transactionCount:106,bodyBytes:110,timestampMs:114,term:122,proposer:130,configNumber:134};E(X.configNumber+8===142,`the header layout fills the header`);function $a(e,t){t[X.version]=1,t[X.kind]=+(e.kind===`config`),eo(t,X.channelId,e.channelId),L(t,X.number,e.number),eo(t,X.previousHash,e.previousHash),eo(t,X.transactionsRoot,e.transactionsRoot),N(t,X.transactionCount,e.transactionCount),N(t,X.bodyBytes,e.bodyBytes),L(t,X.timestampMs,e.timestampMs),L(t,X.term,e.term),N(t,X.proposer,e.proposer),L(t,X.configNumber,e.configNumber)}function eo(e,t,n){E(n.length===32,`a hash in a header has 32 bytes`),e.set(n,t)}function to(e){if(e.length!==142)return new w(`HEADER_LENGTH`,`a header has 142 bytes`);if(e[X.version]!==1)return new w(`HEADER_VERSION`,`a header begins with version 0x01`);if(e[X.kind]>1)return new w(`HEADER_KIND`,`the kind of a block is 0 (data) or 1 (config)`);let t=no(e);return ro(t)??io(t)??t}function no(e){return{kind:e[X.kind]===1?`config`:`data`,channelId:ao(e,X.channelId),number:I(e,X.number),previousHash:ao(e,X.previousHash),transactionsRoot:ao(e,X.transactionsRoot),transactionCount:M(e,X.transactionCount),bodyBytes:M(e,X.bodyBytes),timestampMs:I(e,X.timestampMs),term:I(e,X.term),proposer:M(e,X.proposer),configNumber:I(e,X.configNumber)}}function ro(e){let{number:t,term:n,configNumber:r,timestampMs:i}=e;return Number.isSafeInteger(t)&&Number.isSafeInteger(n)&&Number.isSafeInteger(r)&&i<=0xe677d21fdbff?null:new w(`HEADER_NUMBER_RANGE`,`number, term and configNumber lie below 2^53 and timestampMs before the year 10000`)}function io({kind:e,transactionCount:t}){return t<1?new w(`HEADER_COUNT`,`there are no empty blocks`):e===`data`||t===1?null:new w(`HEADER_CONFIG_COUNT`,`a config block holds exactly one transaction`)}function ao(e,t){return zr(F(e,t,t+32))}function oo(e,t){return E(t.length===142,`a block hash is taken of exactly one header`),zr(e.sha256(V(Za,t)))}function so(e){let t=new Uint8Array(Qa.length+32);return t.set(Qa),t.set(e,Qa.length),t}function co(e,t,n){let r=new Uint8Array(n.count*32);for(let i=0;i<n.count;i++){let a=t.subarray(n.starts[i]-1,n.ends[i]);e.sha256Into(a,r,i*32)}return r}function lo(e,t,n){if(E(t.length===n*32,`leaves are 32 bytes each`),n===0)return zr(e.sha256(t));if(n===1)return zr(t.slice());let r=new Uint8Array(65+t.length);r[0]=1,r.set(t,65);let i=r.subarray(0,65);for(let t=n;t>1;t=t+1>>>1)uo(e,r,i,t);return zr(r.slice(65,97))}function uo(e,t,n,r){let i=r>>>1;for(let r=0;r<i;r++){let i=65+r*64;t.copyWithin(1,i,i+64),e.sha256Into(n,t,65+r*32)}if(r%2==0)return;let a=65+(r-1)*32;t.copyWithin(65+i*32,a,a+32)}function fo({crypto:e,signer:t,header:n,parts:r}){E(t===null==(n.number===0),`exactly block 0 is unsigned`);let i=po(r),a=Ha(i,206,i.length,La.maxTransactions),o=T(Ra(i,206,i.length,a)),s=co(e,i,o),c=lo(e,s,a),l=i.length-206;$a({...n,transactionsRoot:c,transactionCount:a,bodyBytes:l},i);let u=F(i,0,142),d=T(to(u)),f=oo(e,u);return t!==null&&i.set(t.sign(so(f)),142),{header:d,hash:f,signature:bo(i),bytes:i,body:o,leaves:s}}function po(e){let t=206;for(let n of e)t+=n.length;if(t>655360)throw xo(t);let n=new Uint8Array(t),r=206;for(let t of e)n.set(t,r),r+=t.length;return n}function mo(e,t){if(t.length>655360)return xo(t.length);if(t.length<206)return new w(`HEADER_LENGTH`,`a block has at least 206 bytes`);let n=F(t,0,142),r=to(n);return r instanceof w?r:{header:r,hash:oo(e,n),signature:bo(t)}}function ho(e,t,n=La){let{bodyBytes:r,transactionCount:i}=e.header;if(r!==t.length-206)return new w(`BLOCK_BODY_BYTES`,`the header says ${r} bytes of body, there are ${t.length-206}`);let a=Ra(t,206,t.length,i,n);if(a instanceof w)return a;let{header:o,hash:s,signature:c}=e;return{header:o,hash:s,signature:c,bytes:t,body:a,leaves:void 0}}function go(e,t,n=La){let r=mo(e,t);return r instanceof w?r:ho(r,t,n)}function _o(e,t){return t.leaves??=co(e,t.bytes,t.body),t.leaves}function vo(e,t){return lo(e,_o(e,t),t.body.count)}function yo(e,t){return t.verify(so(e.hash),e.signature)}function bo(e){return F(e,142,206)}function xo(e){return new w(`BLOCK_TOO_LARGE`,`a block has at most ${cr} bytes, not ${e}`)}const So={sha256:e=>st(e),sha256Into:(e,t,n)=>t.set(st(e),n),createSigner:Co,createVerifier:wo};function Co(e){if(e.length!==32)throw new w(`BAD_SEED`,`a seed has 32 bytes`);let t=Uint8Array.from(e);return{publicKey:sr.getPublicKey(t),sign:e=>sr.sign(e,t)}}function wo(e){let t=pr(e);if(t!==null)throw t;let n=Uint8Array.from(e);return{publicKey:n,verify:(e,t)=>gr(t)&&sr.verify(t,e,n,{zip215:!1})&&hr(t)}}const To=Rr(0);function Eo(e){let{channel:t,createdMs:n,members:r,batch:i,raft:a,policies:o={}}=e;return T(ci({version:2,channel:t,createdMs:n,frozen:!1,members:r.map(({name:e,key:t,role:n})=>({name:e,key:t,role:n})).sort((e,t)=>e.name<t.name?-1:1),batch:{...Zr,...i},raft:{...Qr,...a},policies:o}))}function Do(e,t){let{members:n}=e,r=n.map(({name:e,key:n,role:r},i)=>{let a=t(e);return{id:i+1,name:e,key:n,directory:a,votes:r===`voter`}}),i=r.length+1;return T(si(ni({...Eo(e),nodes:r,nextNodeId:i,outgoing:[]}))).config}function Oo(e,t=So){let n=fo({crypto:t,signer:null,header:{kind:`config`,channelId:Br,number:To,previousHash:Br,timestampMs:e.createdMs,term:1,proposer:0,configNumber:To},parts:[ko(To,e)]});return T(No(t,n)),n}function ko(e,t,n=[],r){return xa({id:Lr(e),payload:ni(t,n,r)})}function Ao(e){let t=jo(e);return t instanceof w?t:t.config}function jo(e){if(e.header.kind!==`config`)return new w(`CONFIG_FIELD`,`a data block holds no configuration`);let{id:t,author:n,payload:r}=Ka(e.body,0),i=Lr(e.header.number);return t!==i||n!==void 0?new w(`CONFIG_FIELD`,`its transaction has id ${i} and no author`):si(r)}function Mo(e,t){let n=go(e,t);if(n instanceof w)return n;let r=No(e,n);return r instanceof w?r:{block:n,config:r}}function No(e,t){let n=jo(t);if(n instanceof w)return n;let{config:r}=n,i=Po(e,t,n);return i===null?r:new w(`BAD_GENESIS`,`block 0 ${i}`)}function Po(e,t,{config:n,approvals:r,recovered:i}){let{header:a,signature:o}=t;return a.number===To?a.configNumber===To?a.term===1?a.proposer===0?B(a.channelId)?B(a.previousHash)?B(o)?a.timestampMs===n.createdMs?r.length>0?`has no approvals`:i?`recovers nothing`:n.outgoing.length>0?`has no outgoing voters`:n.removed?`does not remove its channel`:Fo(n)?R(a.transactionsRoot,vo(e,t))?null:`has a false root`:`has one node for each member, numbered 1 to n`:`has createdMs as its time`:`has a signature of zeros`:`has a previous hash of zeros`:`has a channel id of zeros`:`has proposer 0`:`has term 1`:`has configNumber 0`:`has number 0`}function Fo({members:e,nodes:t,nextNodeId:n}){return t.every(({id:e},t)=>e===t+1)&&n===t.length+1&&t.length===e.length&&e.every(({name:e,role:n})=>t.find(t=>t.name===e)?.votes===(n===`voter`))}const Io={ok:!0};function Lo(e,t){let n=Ro(e,t.verifierOf);return n.ok?zo(e,t):n}function Ro(e,t){let{proposer:n}=e.header,r=t(n);return r===void 0?Jo(`PROPOSER`,`node ${n} may not propose here`):yo(e,r)?Io:Jo(`SIGNATURE`,`the signature is not that of node ${n}`)}function zo(e,t){return Bo(e,t)??Vo(e,t)??Ho(e,t.config.config)??Wo(e,t)??Io}function Bo({header:e},t){if(e.number!==t.number)return Jo(`NUMBER`,`number ${e.number} instead of ${t.number}`);if(!R(e.channelId,t.channelId))return Jo(`CHANNEL_ID`,`the block belongs to another channel`);if(!R(e.previousHash,t.previousHash))return Jo(`PREVIOUS_HASH`,`the block does not contain the hash of the previous block`);let n=e.kind===`config`?e.number:t.config.number;return e.configNumber===n?null:Jo(`CONFIG_NUMBER`,`configNumber ${e.configNumber}, not ${n}`)}function Vo({header:e},t){let{entryTerm:n,previousTerm:r,previousTimestampMs:i}=t;return n!==void 0&&e.term!==n?Jo(`TERM`,`term ${e.term} in an entry of term ${n}`):e.term<r?Jo(`TERM`,`term ${e.term} after term ${r}`):e.timestampMs>=i?null:Jo(`TIME`,`time ${e.timestampMs} after ${i}`)}function Ho(e,{batch:t,frozen:n,removed:r}){let{kind:i,bodyBytes:a}=e.header;return a===e.bytes.length-206?i===`config`?null:r?Jo(`REMOVED`,`a channel that was removed takes no transactions`):n?Jo(`FROZEN`,`a frozen channel takes no transactions`):e.body.count>t.maxTransactions||e.body.count>5e3?Jo(`LIMITS`,`${e.body.count} transactions, at most ${t.maxTransactions}`):a>ti(t)?Jo(`LIMITS`,`${a} bytes of body, at most ${ti(t)}`):Uo(e)<=t.maxTransactionBytes?null:Jo(`LIMITS`,`a transaction has over ${t.maxTransactionBytes} bytes`):Jo(`BODY_BYTES`,`bodyBytes ${a} is not the size of the body`)}function Uo({body:e}){let t=0;for(let n=0;n<e.count;n++)t=Math.max(t,e.ends[n]-e.starts[n]);return t}function Wo(e,t){return R(e.header.transactionsRoot,vo(t.crypto,e))?e.header.kind===`config`?Ko(e,t):Go(e):Jo(`ROOT`,`the transactions do not hash to transactionsRoot`)}function Go({body:e}){let t=Ya(e);return t===null?qa(e)?Jo(`RESERVED_ID`,`a config- id in a data block`):null:Jo(`DUPLICATE_ID`,`id ${t} occurs in the block twice`)}function Ko(e,t){let{crypto:n,channelId:r,config:i}=t,a=jo(e);if(a instanceof w)return Jo(`CONFIG_SHAPE`,a.message);if(a.recovered)return qo(a,t);let o=Xi(i.config,a.config);if(o!==null)return Jo(`CONFIG_CHANGE`,o.message);let s=la(n,r,i,a);return s===null?null:Jo(`CONFIG_APPROVAL`,s.message)}function qo({config:e,approvals:t},{crypto:n,channelId:r,previousHash:i,config:a}){let o=qi(a.config,e);if(o!==null)return Jo(`CONFIG_CHANGE`,o.message);let s={channelId:r,previousHash:i,orderer:Bi(e)[0].name},c=ca(n,a.config,s,t);return c===null?null:Jo(`CONFIG_APPROVAL`,c.message)}function Jo(e,t){return{ok:!1,reason:e,message:t}}function Yo(e,t){let n=No(e,t);return n instanceof w?n:Xo(e,t,{channelId:t.hash,config:{number:To,config:n,settledBy:t.hash},verifiers:/* @__PURE__ */ new Map})}function Xo(e,{header:t,hash:n},r){return{channelId:r.channelId,number:t.number,hash:n,timestampMs:t.timestampMs,term:t.term,config:r.config,verifiers:Zo(e,r.config,r.verifiers)}}function Zo(e,t,n=/* @__PURE__ */ new Map){let r=Vi(t.config).map(({id:t,key:r})=>{let i=T(Ur(r)),a=n.get(t);return[t,(a?.publicKey.every((e,t)=>e===i[t])??!1)&&a?a:e.createVerifier(i)]});return new Map(r)}function Qo(e,t,n){return{crypto:e,channelId:t.channelId,number:Rr(t.number+1),previousHash:t.hash,previousTimestampMs:t.timestampMs,previousTerm:t.term,config:t.config,verifierOf:e=>t.verifiers.get(e),entryTerm:n}}function $o(e,t,n){let r=Lo(n,Qo(e,t));return r.ok?{ok:!0,state:es(e,t,n)}:{ok:!1,number:Rr(t.number+1),reason:r.reason,message:r.message}}function es(e,t,n){if(n.header.kind===`data`){let{channelId:e,config:r,verifiers:i}=t,{number:a,timestampMs:o,term:s}=n.header;return{channelId:e,number:a,hash:n.hash,timestampMs:o,term:s,config:r,verifiers:i}}return Xo(e,n,{channelId:t.channelId,config:ts(t.config,n,T(Ao(n))),verifiers:t.verifiers})}function ts(e,{header:{number:t},hash:n},r){return{number:t,config:r,settledBy:e!==null&&ai(e.config,r)?e.settledBy:n}}function ns({header:e,hash:t,signature:n},r){return{channel:r.channel,channelId:U(r.channelId),number:e.number,kind:e.kind,hash:U(t),previousHash:U(e.previousHash),transactionsRoot:U(e.transactionsRoot),transactionCount:e.transactionCount,bodyBytes:e.bodyBytes,timestamp:new Date(e.timestampMs).toISOString(),timestampMs:e.timestampMs,term:e.term,proposer:r.nameOf(e.proposer),proposerId:e.proposer,configNumber:e.configNumber,signature:U(n)}}function rs(e,t){let n=Array.from({length:e.body.count},(t,n)=>is(Ka(e.body,n)));return{...ns(e,t),transactions:n}}function is(e){let{id:t,payload:n,author:r,signature:i}=e,a={id:t,payload:J(n)};return r===void 0||i===void 0?a:{...a,author:Hr(r),signature:U(i)}}const as=2**48-1,os=k(`0123456789abcdef`),ss=k(`00000000-0000-7000-8000-000000000000`);let cs=0;function ls(e,t,n=0){if(n<0||n+10>t.length)throw new w(`BAD_TX_ID`,`a UUIDv7 takes 10 random bytes`);e!==cs&&us(e),ds(14,112|t[n]&15),ds(16,t[n+1]),ds(19,128|t[n+2]&63),ds(21,t[n+3]);for(let e=4;e<10;e++)ds(16+2*e,t[n+e]);return j(ss,0,ss.length)}function us(e){if(!Number.isInteger(e)||e<0||e>as)throw new w(`BAD_TIME`,`a UUIDv7 takes whole milliseconds of 48 bits`);let t=k(e.toString(16).padStart(12,`0`));ss.set(t.subarray(0,8),0),ss.set(t.subarray(8),9),cs=e}function ds(e,t){ss[e]=os[t>>>4],ss[e+1]=os[t&15]}const fs=/^[A-Za-z0-9_-]{1,64}$/;function ps(e){return fs.test(e)}const ms=`members`,Z={transactionId:`Nats-Msg-Id`,timeoutMs:`Cairn-Timeout-Ms`,waitMs:`Cairn-Wait-Ms`,author:`Cairn-Author`,signature:`Cairn-Signature`,accept:`Accept`,contentType:`Content-Type`,block:`Cairn-Block`,sequence:`Cairn-Sequence`,status:`Status`,errorCode:`Nats-Service-Error-Code`,error:`Nats-Service-Error`,timeMs:`Cairn-Time-Ms`,drained:`Cairn-Drained`,diskRoomBytes:`Cairn-Disk-Room-Bytes`,diskBytesPerDay:`Cairn-Disk-Bytes-Per-Day`,damagedOn:`Cairn-Damaged-On`,traceparent:`traceparent`,tracestate:`tracestate`},hs={bytes:`application/octet-stream`,json:`application/json`,ranges:`application/vnd.cairn.ranges+json`};function gs(e=`cairn`,t=null){let n=t===null?``:`.any.${t}`,r=t===null?``:`.${t}`;return{prefix:e,user:t,submit:t=>`${e}.${t}.submit${n}`,submitTo:(t,n)=>`${e}.${t}.submit.${n}${r}`,batch:t=>`${e}.${t}.batch${n}`,batchTo:(t,n)=>`${e}.${t}.batch.${n}${r}`,fetch:t=>`${e}.${t}.fetch${n}`,fetchFrom:(t,n)=>`${e}.${t}.fetch.${n}${r}`,deliver:t=>`${e}.${t}.deliver${n}`,transaction:t=>`${e}.${t}.transaction${n}`,info:t=>`${e}.${t}.info${n}`,infoFrom:(t,n)=>`${e}.${t}.info.${n}${r}`,events:t=>`${e}.${t}.events`,state:(t,n)=>`${e}.${t}.state.${n}`,watch:t=>`${e}.${t}.watch`,configure:t=>`${e}.${t}.configure`,raft:({channel:t,to:n,from:r})=>`${e}.${t}.raft.${n}.${r}`,raftToMembers:(t,n)=>`${e}.${t}.raft.${ms}.${n}`,raftForMembers:t=>`${e}.${t}.raft.${ms}.*`,raftFor:(t,n)=>`${e}.${t}.raft.${n}.*`,heartbeat:({to:t,from:n})=>`${e}.heartbeat.${t}.${n}`,heartbeatFor:t=>`${e}.heartbeat.${t}.*`,admin:(t,n)=>`${e}.admin.${t}.${n}`,adminFor:t=>`${e}.admin.${t}.*`,parseRaft:_s(t=>vs(e,t)),parseHeartbeat:_s(t=>ys(e,t))}}function _s(e){let t=/* @__PURE__ */ new Map;return n=>{let r=t.get(n);if(r!==void 0)return r;let i=e(n);return i===null?null:(t.size>=1e4&&t.clear(),t.set(n,i),i)}}function vs(e,t){let[n,r,i,a,o,...s]=t.split(`.`);return n!==e||i!==`raft`||s.length>0||!bs(r)||!bs(o)?null:a===`members`||bs(a)?{channel:r,to:a,from:o}:null}function ys(e,t){let[n,r,i,a,...o]=t.split(`.`);return n!==e||r!==`heartbeat`||o.length>0||!bs(i)||!bs(a)?null:{to:i,from:a}}function bs(e){return e!==void 0&&Or(e)}function xs({roomBytes:e,bytesPerDay:t}){return e<=0?0:t===null?null:Math.floor(e/t)}function Ss(e){let t=Cs(e.header(Z.diskRoomBytes));return t===null?null:{roomBytes:t,bytesPerDay:Cs(e.header(Z.diskBytesPerDay))}}const Cs=e=>e!==void 0&&/^\d{1,15}$/.test(e)?Number(e):null,ws={MALFORMED_REQUEST:{status:400,retryable:!1,meaning:`The request is malformed for this subject or route.`,whatToDo:`Compare the request with the reference page of that subject or route.`},MALFORMED_TRANSACTION:{status:400,retryable:!1,meaning:`The bytes are not a transaction in canonical form.`,whatToDo:`Encode transactions with the client library, or send a bare payload to submit.`},EMPTY_TRANSACTION:{status:400,retryable:!1,meaning:`A transaction needs at least one byte of payload.`,whatToDo:`Send a payload.`},BAD_ID:{status:400,retryable:!1,meaning:`The transaction id is not 1 to 64 printable ASCII characters without spaces.`,whatToDo:`Choose another id, a UUID for example.`},RESERVED_ID:{status:400,retryable:!1,meaning:`The transaction id begins with a reserved prefix.`,whatToDo:`Choose another id.`},BAD_HEADER:{status:400,retryable:!1,meaning:`A request header has an invalid value.`,whatToDo:`Correct the header that the message names.`},BAD_NUMBER:{status:400,retryable:!1,meaning:`The block number is neither newest, oldest, config nor a whole number.`,whatToDo:`Request newest, oldest, config or a number from 0.`},NO_CHANGE:{status:400,retryable:!1,meaning:`The channel has these settings already.`,whatToDo:`Nothing is to be done.`},CREDENTIALS_INVALID:{status:400,retryable:!1,meaning:`A file with credentials or certificates cannot be used.`,whatToDo:`Mend the file or the option that the message names.`},NOT_AUTHENTICATED:{status:401,retryable:!1,meaning:`The request is not authenticated.`,whatToDo:`Send valid credentials, or sign the transaction if the channel requires authors.`},NOT_ALLOWED:{status:403,retryable:!1,meaning:`The sender has no permission for this request.`,whatToDo:`Ask a channel administrator for the permission.`},NOT_APPROVED:{status:403,retryable:!1,meaning:`Too few administrators of the channel have signed this change.`,whatToDo:"Collect signatures with `cairn channel config sign`."},CHANNEL_NOT_FOUND:{status:404,retryable:!1,meaning:`No orderer serves a channel with this name.`,whatToDo:"Check the name with `cairn status`, which lists the channels, or create it with `cairn channel create`."},BLOCK_NOT_FOUND:{status:404,retryable:!1,meaning:`The channel has no block with this number yet.`,whatToDo:`Retry when the height exceeds the number, or follow the channel.`},NOT_FOUND:{status:404,retryable:!1,meaning:`No route matches this path.`,whatToDo:`See /openapi.json for the routes.`},MAJORITY_ANSWERS:{status:409,retryable:!1,meaning:`A majority of the voters answers, so the channel needs no recovery.`,whatToDo:"Wait a few seconds for a leader; `cairn doctor` says what keeps it from being elected."},BACKUP_FAILED:{status:503,retryable:!1,meaning:`The data directory could not be copied.`,whatToDo:`Mend what the message names, mostly free space on the disk, and repeat the backup.`},NOT_FOUNDED:{status:503,retryable:!1,meaning:`This orderer has no data for the channel and does not take part in it.`,whatToDo:"Wait a few seconds if the channel exists: its leader sends it to every member. Create a new channel with `cairn channel create`."},CHANNEL_EXISTS:{status:409,retryable:!1,meaning:`The orderer already has a channel with this name and a different block 0.`,whatToDo:`Choose another name, or use the block 0 of the existing channel.`},DATA_LOST:{status:409,retryable:!1,meaning:`The channel exists, but no majority of its voters has its data.`,whatToDo:`Mount or restore the data directories. With those of a majority, the other members receive the blocks by themselves. A channel is never created twice.`},CONFIG_STALE:{status:409,retryable:!1,meaning:`The settings of the channel have changed since this change was made.`,whatToDo:`Read the settings again, repeat the change on them, and collect new signatures.`},CHANGE_IN_PROGRESS:{status:409,retryable:!0,retryAfterMs:500,meaning:`Another change of this channel is not finished yet.`,whatToDo:`Repeat the same change: it is made once.`},QUORUM_AT_RISK:{status:409,retryable:!1,meaning:`After this change no majority of the voters would be up.`,whatToDo:`Start the members that are down first, or remove those instead.`},NOT_A_VOTER:{status:409,retryable:!1,meaning:`Only a voter of the channel can lead it, and this orderer is none.`,whatToDo:"Choose a voter: `cairn status` lists them."},ID_CONFLICT:{status:409,retryable:!1,meaning:`The channel already has a transaction with this id and other bytes.`,whatToDo:`Use a new id for a new transaction. Repeat an id only with the same bytes.`},TRANSACTION_TOO_LARGE:{status:413,retryable:!1,meaning:`The encoded transaction is larger than the channel's maxTransactionBytes.`,whatToDo:`Submit a smaller payload, or store the data elsewhere and submit its hash.`},BATCH_TOO_LARGE:{status:413,retryable:!1,meaning:`The batch exceeds the transaction or byte limit of one frame.`,whatToDo:`Split the batch: at most 2,000 transactions and 512 KiB per frame.`},REPLY_TOO_LARGE:{status:413,retryable:!1,meaning:`The JSON reply exceeds the maximum size of a NATS message.`,whatToDo:`Send the header Accept: application/octet-stream. A block in binary form always fits.`},UNSUPPORTED_MEDIA_TYPE:{status:415,retryable:!1,meaning:`The body is compressed or a multipart form. Cairn orders the body as it is and decodes neither.`,whatToDo:`Send the payload itself, without Content-Encoding and not as a multipart form.`},HOST_NOT_ALLOWED:{status:421,retryable:!1,meaning:`The Host header names a host that this HTTP listener does not accept.`,whatToDo:"Use the IP address, or add the name to the orderer setting `hosts`."},THROTTLED:{status:429,retryable:!0,retryAfterMs:1e3,meaning:`This user has reached its share while other users are waiting.`,whatToDo:`Wait retryAfterMs, then retry; submit under the same id. Each user has its own share.`},NOT_LEADER:{status:503,retryable:!0,retryAfterMs:200,meaning:`This orderer is not the leader of the channel.`,whatToDo:`Submit again under the same id. The field leader names the leader, if it is known.`},NO_LEADER:{status:503,retryable:!0,retryAfterMs:500,meaning:`The channel has no leader.`,whatToDo:"Retry under the same id. If the error persists, run `cairn status`: a majority may be down."},OVERLOADED:{status:503,retryable:!0,retryAfterMs:200,meaning:`The queue of the leader is full.`,whatToDo:`Wait retryAfterMs, then submit again under the same id, at a lower rate.`},STOPPING:{status:503,retryable:!0,retryAfterMs:200,meaning:`This orderer is stopping.`,whatToDo:`Retry under the same id. Another orderer answers.`},DISK_FULL:{status:507,retryable:!0,retryAfterMs:5e3,meaning:`A majority of the orderers is out of disk space. Blocks can be read, but no transactions are ordered.`,whatToDo:"Submit again under the same id when space is free. Operators: enlarge the disks that `cairn status` names."},FROZEN:{status:503,retryable:!0,retryAfterMs:5e3,meaning:`The channel is frozen: it serves blocks but accepts no transactions.`,whatToDo:`Wait until an administrator unfreezes the channel.`},CHANNEL_REMOVED:{status:410,retryable:!1,meaning:`The channel was removed: it never accepts a transaction again.`,whatToDo:`Use another channel. A transaction that has a receipt was ordered before.`},STILL_A_MEMBER:{status:409,retryable:!1,meaning:`This orderer is a member of the channel, so it must keep the blocks.`,whatToDo:"Remove it from the channel first with `cairn member remove`, or the channel with `cairn channel remove`."},CHANNEL_FAILED:{status:503,retryable:!0,retryAfterMs:1e3,meaning:`The channel has stopped on this orderer because a protocol rule was violated.`,whatToDo:"Retry under the same id: another orderer may answer. Operators: see `cairn status`."},CHANNEL_FORKED:{status:503,retryable:!0,retryAfterMs:1e3,meaning:`This orderer committed another block than the majority committed. The channel has stopped here.`,whatToDo:`Retry under the same id: another orderer answers. Operators: see the runbook CairnChannelForked.`},DATA_DAMAGED:{status:503,retryable:!0,retryAfterMs:200,meaning:`The requested data is damaged on the disk of this orderer.`,whatToDo:`Retry: another orderer answers. Operators: see the runbook CairnDataDamaged.`},DISCONNECTED:{status:503,retryable:!0,retryAfterMs:200,meaning:`The connection to NATS is down.`,whatToDo:`Retry under the same id. The client reconnects by itself.`},NO_NATS:{status:503,retryable:!0,retryAfterMs:1e3,meaning:`No NATS server answers at the given address.`,whatToDo:"Check the address (--server, CAIRN_NATS_URL) and that nats-server or `cairn up` is running."},NATS_NOT_TRUSTED:{status:503,retryable:!1,meaning:`The TLS certificate of the NATS server cannot be verified.`,whatToDo:"Set the certificate authority: `tls.caFile` in the client library, `--tls-ca-file`, `nats.tls.caFile` of an orderer, or `ca` in a context of the nats tool."},NO_ANSWER:{status:503,retryable:!0,retryAfterMs:200,meaning:`No orderer answered in time.`,whatToDo:"Retry. If the error persists, run `cairn status`."},OUTCOME_UNKNOWN:{status:504,retryable:!0,retryAfterMs:200,meaning:`No answer arrived in time: the transaction may or may not be in a block.`,whatToDo:`Submit again under the same id, which is always safe, or look the transaction up.`},DEADLINE_PASSED:{status:504,retryable:!0,retryAfterMs:200,meaning:`The timeout expired before the transaction was cut into a block: it will never be in one.`,whatToDo:`Submit again under the same id, with a longer timeout.`},BAD_REPLY:{status:500,retryable:!1,meaning:`The reply is not a valid Cairn reply.`,whatToDo:`Check the subject prefix and the versions of client and orderers.`},VERIFICATION_FAILED:{status:500,retryable:!1,meaning:`A hash, signature or channel id does not match: the received data is not what was ordered.`,whatToDo:"Keep the evidence, do not use the data, and compare members with `cairn verify`."},CHANNEL_MISMATCH:{status:500,retryable:!1,meaning:`The reply comes from a channel with the same name and another channel id.`,whatToDo:`Check the server address, and the given channel id or genesis block.`},CLIENT_CLOSED:{status:503,retryable:!1,meaning:`The client was closed before the request was sent: the transaction will never be in a block.`,whatToDo:`Submit again under the same id with a new client.`},INTERNAL:{status:500,retryable:!1,meaning:`Internal error: this is a bug.`,whatToDo:`Please report it with the surrounding log lines.`}};Object.keys(ws);function Ts(e){return ws[e]}function Es(e){return e instanceof Uint8Array?e.length:e.reduce((e,t)=>e+t.length,0)}function Ds(e){return e instanceof Uint8Array?e:e.length===1?e[0]:Buffer.concat(e)}Object.fromEntries([`vote`,`voteResponse`,`append`,`appendAccepted`,`appendRejected`,`snapshot`,`timeoutNow`,`heartbeats`,`fragment`,`invitation`,`joinRequest`,`removed`,`acknowledged`,`commitQuestion`,`commitAnswer`,`trace`].map((e,t)=>[e,t+1]));let Os=!1;function ks(){Os||(Os=!0,Buffer.allocUnsafeSlow(33488896))}function As(e){let t=e.map(e=>e??-1/0);t.sort((e,t)=>e-t);let n=t[Math.floor((t.length-1)/2)];return n===void 0||n===-1/0?null:n}function js(e){let t=Math.abs(e)/1e3;if(t<120)return`${t.toFixed(1)} s`;let[n,r]=[[`days`,86400],[`hours`,3600],[`minutes`,60]].find(([,e])=>t>=2*e);return`${Math.round(t/r)} ${n}`}const Ms=/^[!-9;-~]+$/;function Ns(e){if(e===void 0)return 0;let n=0;for(let r of Object.keys(e)){let i=e[r];Ps(r,i),n+=r.length+2+t.byteLength(i)+2}return n===0?0:n+8+4}function Ps(e,t){if(!Ms.test(e)||/[\r\n]/.test(t))throw RangeError(`${JSON.stringify(e)} cannot be sent as a header`)}var Fs=class{#e;#t=null;constructor(e){this.#e=e}get(e){this.#t??=Rs(this.#e);let t=Is(this.#t,e);return t===void 0&&e===Z.status?Ls(this.#t):t}};function Is(e,n){let r=`\r
-${n}:`,i=e.indexOf(r);if(i<0)return;let a=i+r.length,o=e.indexOf(`\r
-`,a),s=e.slice(a,o<0?void 0:o);return(zs(s)?s:t.from(s,`latin1`).toString(`utf8`)).trim()}function Ls(e){return/^NATS\/1\.0 +([1-9][0-9]{2})(?![0-9])/.exec(e)?.[1]}function Rs({buffer:e,byteOffset:n,length:r}){return t.from(e,n,r).toString(`latin1`)}function zs(e){for(let t=0;t<e.length;t++)if(e.charCodeAt(t)>127)return!1;return!0}function Bs(e,t={}){let{channel:n,channelId:r,id:i}=t;return{status:Ts(e).status,...n!==void 0&&{channel:n},...r!==void 0&&{channelId:r},...i!==void 0&&{id:i},error:Vs(e,t)}}function Vs(e,t){let n=Ts(e),{leader:r,height:i}=t,a=n.retryable?t.retryAfterMs??n.retryAfterMs:void 0,o=t.proposed??(e!==`DEADLINE_PASSED`&&void 0);return{code:e,message:t.message??n.meaning,retryable:n.retryable,...a!==void 0&&{retryAfterMs:a},...r!==void 0&&{leader:r},...i!==void 0&&{height:i},...o!==void 0&&{proposed:o}}}var Hs=class extends Error{name=`CairnError`;code;refusal;constructor(e,t){super(e.error.message,t),this.code=e.error.code,this.refusal=e}get status(){return this.refusal.status}get retryable(){return this.refusal.error.retryable}};function Q(e,t={},n){return new Hs(Bs(e,t),n===void 0?void 0:{cause:n})}const Us=/^(?:_INBOX|_R_)(?:\.[!-)+,\-/-=?-~]+)+$/;function Ws(e){return e.length<=256&&Us.test(e)}var Gs=class{#e;constructor(e){this.#e=e}receive(e,t){let{reply:n,headerBytes:r}=e;n!==null&&!Ws(n)?this.drop(`badReply`):r>4096?this.#t(n,r):this.run(t,e)}#t(e,t){if(this.drop(`longHeaders`),e===null)return;let{payload:n,headers:r}=Ks(`BAD_HEADER`,`${`The headers have ${t} bytes`}; at most 4096 are allowed.`);this.#e.publish(e,n,{headers:r})}drop(e){this.#e.onDropped?.(e)}run(e,t){try{e(t)}catch(e){this.fail(e)}}fail(e){this.drop(`handlerFailed`),this.#e.onFailure(e)}};function Ks(e,t){let n=Bs(e,{message:t});return{status:n.status,payload:new TextEncoder().encode(JSON.stringify(n)),headers:{[Z.errorCode]:String(n.status),[Z.error]:n.error.message}}}function qs(e){let t=/* @__PURE__ */ new Map,n=null;function r(n,r){let i=t.get(n);i!==void 0&&(t.delete(n),i.timer.cancel(),e.gate.run(i.done,r))}function i(){let n=e.createInbox();return e.subscribe(`${n}.*`,i=>{let a=i.subject.slice(n.length+1);t.has(a)?r(a,Js(i)):e.gate.drop(`unexpectedReply`)},null),n}function a(e){t.get(e)?.timer.cancel(),t.delete(e)}return{request(o,s,c,l){n??=i();let u=e.createToken(),d=e.setTimer(c.timeoutMs,()=>r(u,{kind:`timeout`}));t.set(u,{subject:o,done:l,timer:d});let{headers:f}=c;try{let t=`${n}.${u}`;e.publish(o,s,f?{reply:t,headers:f}:{reply:t})||e.defer(()=>r(u,{kind:`disconnected`}))}catch(e){throw a(u),e}return{cancel:()=>a(u)}},disconnected(){for(let e of[...t.keys()])r(e,{kind:`disconnected`})},notAllowed(e){let i=[...t].filter(([,t])=>t.subject===e);for(let[t]of i)r(t,{kind:`reply`,message:Ys(`${n}.${t}`,e)})}}}function Js(e){return e.payload.length===0&&e.header(Z.status)===`503`?{kind:`noResponders`}:{kind:`reply`,message:e}}function Ys(e,t){let n=`NATS does not allow this user to publish to ${t}.`,r=Bs(`NOT_ALLOWED`,{message:n}),i={[Z.errorCode]:String(r.status),[Z.error]:n};return{subject:e,payload:new TextEncoder().encode(JSON.stringify(r)),reply:null,header:e=>i[e]}}const Xs=`cairn`,Zs=[`PING`,`INFO`,`STATS`];function Qs(e,t,n){let r={id:t,definition:n,started:new Date(e.nowMs()).toISOString(),endpoints:n.endpoints.map(e=>({endpoint:e,statistics:{requests:0,errors:0,lastError:``,processingNs:0}}))},i=[...Zs.flatMap(t=>$s(e,r,t)),...r.endpoints.map(t=>rc(e,t))];return{close(){for(let e of i)e.drain()}}}function $s(e,t,n){let r=0,i=0,a=a=>{if(a.reply===null)return;let o=Math.floor(e.nowMs()/1e3);o!==r&&(i=0),r=o,i+=1,i>500||e.publish(a.reply,new TextEncoder().encode(JSON.stringify(ec(t,n))))},o=`$SRV.${n}`;return[o,`${o}.${Xs}`,`${o}.${Xs}.${t.id}`].map(t=>e.subscribe(t,a,null))}function ec(e,t){let{version:n,metadata:r,description:i}=e.definition,a={name:Xs,id:e.id,version:n,metadata:r};switch(t){case`PING`:return{type:`io.nats.micro.v1.ping_response`,...a};case`INFO`:return{type:`io.nats.micro.v1.info_response`,...a,description:i,endpoints:e.endpoints.map(tc)};case`STATS`:return{type:`io.nats.micro.v1.stats_response`,...a,started:e.started,endpoints:e.endpoints.map(nc)}}}function tc({endpoint:e}){let{name:t,subject:n,metadata:r}=e;return{name:t,subject:n,queue_group:`q`,...r!==void 0&&{metadata:r}}}function nc(e){let{requests:t,errors:n,lastError:r,processingNs:i}=e.statistics;return{name:e.endpoint.name,subject:e.endpoint.subject,queue_group:`q`,num_requests:t,num_errors:n,last_error:r,processing_time:i,average_processing_time:t===0?0:Math.round(i/t)}}function rc(e,t){let{endpoint:n,statistics:r}=t,i=n.payloadBytesMax??1024;return e.subscribe(n.subject,t=>{r.requests+=1;let a=new sc(e,r,t),{length:o}=t.payload;o>i?(e.gate.drop(`longRequest`),ac(a,`MALFORMED_REQUEST`,`The request has ${o} bytes; ${n.name} takes at most ${i}.`)):ic(e,n,a)},`q`)}function ic(e,t,n){try{t.handle(n)}catch(t){e.gate.fail(t),ac(n,`INTERNAL`,`Internal error: this request cannot be answered. This is a bug.`)}}function ac(e,t,n){let{status:r,payload:i}=Ks(t,n);e.respondError(r,n,i)}function oc(e,t){e.errors+=1,e.lastError=t}var sc=class{reply;#e;#t;#n;#r;constructor(e,t,n){this.reply=n.reply,this.#e=e,this.#t=t,this.#r=n,this.#n=e.nowMs()}get#i(){if(this.#r===null)throw Error(`a released request is read no more`);return this.#r}get subject(){return this.#i.subject}get payload(){return this.#i.payload}header(e){return this.#i.header(e)}release(){this.#r=null}respond(e,t){if(e.length+Ns(t)>this.#e.payloadBytesMax())return!1;let n=this.#e.nowMs()-this.#n;return this.#t.processingNs+=Math.round(n*1e6),this.reply!==null&&this.#e.publish(this.reply,e,t===void 0?{}:{headers:t}),!0}respondError(e,t,n,r){let i=t.slice(0,512).replaceAll(/[\r\n]+/g,` `);oc(this.#t,i),this.respond(n,{...r,[Z.errorCode]:String(e),[Z.error]:i})}};function cc(e){if(e===``||/\s/.test(e))throw RangeError(`${JSON.stringify(e)} is not a NATS subject`)}var lc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.TD=e.TE=e.Empty=void 0,e.encode=n,e.decode=r,e.Empty=/* @__PURE__ */ new Uint8Array,e.TE=new TextEncoder,e.TD=new TextDecoder;function t(...e){let t=0;for(let n=0;n<e.length;n++)t+=e[n].length;let n=new Uint8Array(t),r=0;for(let t=0;t<e.length;t++)n.set(e[t],r),r+=e[t].length;return n}function n(...n){let r=[];for(let t=0;t<n.length;t++)r.push(e.TE.encode(n[t]));return r.length===0?e.Empty:r.length===1?r[0]:t(...r)}function r(t){return!t||t.length===0?``:e.TD.decode(t)}})),uc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.nuid=e.Nuid=void 0;let t=`0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ`,n=0xcfd41b9100000;function r(e){for(let t=0;t<e.length;t++)e[t]=Math.floor(Math.random()*255)}function i(e){(globalThis==null?void 0:globalThis.crypto)?.getRandomValues?globalThis.crypto.getRandomValues(e):r(e)}var a=class{constructor(){this.buf=/* @__PURE__ */ new Uint8Array(22),this.inited=!1}init(){this.inited=!0,this.setPre(),this.initSeqAndInc(),this.fillSeq()}initSeqAndInc(){this.seq=Math.floor(Math.random()*n),this.inc=Math.floor(Math.random()*300+33)}setPre(){let e=/* @__PURE__ */ new Uint8Array(12);i(e);for(let n=0;n<12;n++){let r=e[n]%36;this.buf[n]=t.charCodeAt(r)}}fillSeq(){let e=this.seq;for(let n=21;n>=12;n--)this.buf[n]=t.charCodeAt(e%36),e=Math.floor(e/36)}next(){return this.inited||this.init(),this.seq+=this.inc,this.seq>n&&(this.setPre(),this.initSeqAndInc()),this.fillSeq(),String.fromCharCode.apply(String,this.buf)}reset(){this.init()}};e.Nuid=a,e.nuid=new a})),$=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.ServiceVerb=e.DEFAULT_HOST=e.DEFAULT_PORT=e.ServiceError=e.ServiceErrorCodeHeader=e.ServiceErrorHeader=e.ServiceResponseType=e.RequestStrategy=e.Match=e.NatsError=e.Messages=e.ErrorCode=e.DebugEvents=e.Events=void 0,e.isNatsError=c,e.syncIterator=p,e.createInbox=h;let i=uc();var a;(function(e){e.Disconnect=`disconnect`,e.Reconnect=`reconnect`,e.Update=`update`,e.LDM=`ldm`,e.Error=`error`})(a||(e.Events=a={}));var o;(function(e){e.Reconnecting=`reconnecting`,e.PingTimer=`pingTimer`,e.StaleConnection=`staleConnection`,e.ClientInitiatedReconnect=`client initiated reconnect`})(o||(e.DebugEvents=o={}));var s;(function(e){e.ApiError=`BAD API`,e.BadAuthentication=`BAD_AUTHENTICATION`,e.BadCreds=`BAD_CREDS`,e.BadHeader=`BAD_HEADER`,e.BadJson=`BAD_JSON`,e.BadPayload=`BAD_PAYLOAD`,e.BadSubject=`BAD_SUBJECT`,e.Cancelled=`CANCELLED`,e.ConnectionClosed=`CONNECTION_CLOSED`,e.ConnectionDraining=`CONNECTION_DRAINING`,e.ConnectionRefused=`CONNECTION_REFUSED`,e.ConnectionTimeout=`CONNECTION_TIMEOUT`,e.Disconnect=`DISCONNECT`,e.InvalidOption=`INVALID_OPTION`,e.InvalidPayload=`INVALID_PAYLOAD`,e.MaxPayloadExceeded=`MAX_PAYLOAD_EXCEEDED`,e.NoResponders=`503`,e.NotFunction=`NOT_FUNC`,e.RequestError=`REQUEST_ERROR`,e.ServerOptionNotAvailable=`SERVER_OPT_NA`,e.SubClosed=`SUB_CLOSED`,e.SubDraining=`SUB_DRAINING`,e.Timeout=`TIMEOUT`,e.Tls=`TLS`,e.Unknown=`UNKNOWN_ERROR`,e.WssRequired=`WSS_REQUIRED`,e.JetStreamInvalidAck=`JESTREAM_INVALID_ACK`,e.JetStream404NoMessages=`404`,e.JetStream408RequestTimeout=`408`,e.JetStream409MaxAckPendingExceeded=`409`,e.JetStream409=`409`,e.JetStreamNotEnabled=`503`,e.JetStreamIdleHeartBeat=`IDLE_HEARTBEAT`,e.AuthorizationViolation=`AUTHORIZATION_VIOLATION`,e.AuthenticationExpired=`AUTHENTICATION_EXPIRED`,e.ProtocolError=`NATS_PROTOCOL_ERR`,e.PermissionsViolation=`PERMISSIONS_VIOLATION`,e.AuthenticationTimeout=`AUTHENTICATION_TIMEOUT`,e.AccountExpired=`ACCOUNT_EXPIRED`})(s||(e.ErrorCode=s={}));function c(e){return typeof e.code==`string`}var l=class{constructor(){this.messages=/* @__PURE__ */ new Map,this.messages.set(s.InvalidPayload,`Invalid payload type - payloads can be 'binary', 'string', or 'json'`),this.messages.set(s.BadJson,`Bad JSON`),this.messages.set(s.WssRequired,`TLS is required, therefore a secure websocket connection is also required`)}static getMessage(e){return u.getMessage(e)}getMessage(e){return this.messages.get(e)||e}};e.Messages=l;let u=new l;e.NatsError=class e extends Error{constructor(e,t,n){super(e),this.name=`NatsError`,this.message=e,this.code=t,this.chainedError=n}static errorForCode(t,n){let r=l.getMessage(t);return new e(r,t,n)}isAuthError(){return this.code===s.AuthenticationExpired||this.code===s.AuthorizationViolation||this.code===s.AccountExpired}isAuthTimeout(){return this.code===s.AuthenticationTimeout}isPermissionError(){return this.code===s.PermissionsViolation}isProtocolError(){return this.code===s.ProtocolError}isJetStreamError(){return this.api_error!==void 0}jsError(){return this.api_error?this.api_error:null}};var d;(function(e){e[e.Exact=0]=`Exact`,e[e.CanonicalMIME=1]=`CanonicalMIME`,e[e.IgnoreCase=2]=`IgnoreCase`})(d||(e.Match=d={}));var f;(function(e){e.Timer=`timer`,e.Count=`count`,e.JitterTimer=`jitterTimer`,e.SentinelMsg=`sentinelMsg`})(f||(e.RequestStrategy=f={}));function p(e){let t=e[Symbol.asyncIterator]();return{next(){return r(this,void 0,void 0,function*(){let e=yield t.next();return e.done?Promise.resolve(null):Promise.resolve(e.value)})}}}var m;(function(e){e.STATS=`io.nats.micro.v1.stats_response`,e.INFO=`io.nats.micro.v1.info_response`,e.PING=`io.nats.micro.v1.ping_response`})(m||(e.ServiceResponseType=m={})),e.ServiceErrorHeader=`Nats-Service-Error`,e.ServiceErrorCodeHeader=`Nats-Service-Error-Code`,e.ServiceError=class t extends Error{constructor(e,t){super(t),this.code=e}static isServiceError(e){return t.toServiceError(e)!==null}static toServiceError(n){let r=(n?.headers)?.get(e.ServiceErrorCodeHeader)||``;if(r!==``){let i=parseInt(r)||400,a=(n?.headers)?.get(e.ServiceErrorHeader)||``;return new t(i,a.length?a:r)}return null}};function h(e=``){if(e||=`_INBOX`,typeof e!=`string`)throw Error(`prefix must be a string`);return e.split(`.`).forEach(t=>{if(t===`*`||t===`>`)throw Error(`inbox prefixes cannot have wildcards '${e}'`)}),`${e}.${i.nuid.next()}`}e.DEFAULT_PORT=4222,e.DEFAULT_HOST=`127.0.0.1`;var g;(function(e){e.PING=`PING`,e.STATS=`STATS`,e.INFO=`INFO`})(g||(e.ServiceVerb=g={}))})),dc=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.SimpleMutex=e.Perf=void 0,e.extend=s,e.render=c,e.timeout=l,e.delay=u,e.deadline=d,e.deferred=f,e.debugDeferred=p,e.shuffle=m,e.collect=h,e.jitter=g,e.backoffWithMax=_,e.backoff=v,e.nanos=y,e.millis=b;let a=lc(),o=$();function s(e,...t){for(let n=0;n<t.length;n++){let r=t[n];Object.keys(r).forEach(function(t){e[t]=r[t]})}return e}function c(e){return a.TD.decode(e).replace(/\n/g,`␊`).replace(/\r/g,`␍`)}function l(e,t=!0){let n=t?o.NatsError.errorForCode(o.ErrorCode.Timeout):null,r,i,a=new Promise((t,a)=>{r={cancel:()=>{i&&clearTimeout(i)}},i=setTimeout(()=>{a(n===null?o.NatsError.errorForCode(o.ErrorCode.Timeout):n)},e)});return Object.assign(a,r)}function u(e=0){let t,n=new Promise(n=>{let r=setTimeout(()=>{n()},e);t={cancel:()=>{r&&clearTimeout(r)}}});return Object.assign(n,t)}function d(e,t=1e3){let n=/* @__PURE__ */ Error(`deadline exceeded`),r=f(),i=setTimeout(()=>r.reject(n),t);return Promise.race([e,r]).finally(()=>clearTimeout(i))}function f(){let e={},t=new Promise((t,n)=>{e={resolve:t,reject:n}});return Object.assign(t,e)}function p(){let e={},t=new Promise((t,n)=>{e={resolve:e=>{console.trace(`resolve`,e),t(e)},reject:e=>{console.trace(`reject`),n(e)}}});return Object.assign(t,e)}function m(e){for(let t=e.length-1;t>0;t--){let n=Math.floor(Math.random()*(t+1));[e[t],e[n]]=[e[n],e[t]]}return e}function h(e){return r(this,void 0,void 0,function*(){var t,n,r,a,o,s,c;let l=[];try{for(t=!0,n=i(e);r=yield n.next(),a=r.done,!a;t=!0){c=r.value,t=!1;let e=c;l.push(e)}}catch(e){o={error:e}}finally{try{!t&&!a&&(s=n.return)&&(yield s.call(n))}finally{if(o)throw o.error}}return l})}e.Perf=class{constructor(){this.timers=/* @__PURE__ */ new Map,this.measures=/* @__PURE__ */ new Map}mark(e){this.timers.set(e,performance.now())}measure(e,t,n){let r=this.timers.get(t);if(r===void 0)throw Error(`${t} is not defined`);let i=this.timers.get(n);if(i===void 0)throw Error(`${n} is not defined`);this.measures.set(e,i-r)}getEntries(){let e=[];return this.measures.forEach((t,n)=>{e.push({name:n,duration:t})}),e}},e.SimpleMutex=class{constructor(e=1){this.max=e,this.current=0,this.waiting=[]}lock(){if(this.current++,this.current<=this.max)return Promise.resolve();let e=f();return this.waiting.push(e),e}unlock(){this.current--,this.waiting.pop()?.resolve()}};function g(e){return e===0?0:Math.floor(e/2+Math.random()*e)}function _(e=3e4){let t=[e];for(;;){let n=Math.floor(e/2);if(n<100){t.unshift(0);break}t.unshift(n),e=n}return v(t)}function v(e=[0,250,250,500,500,3e3,5e3]){Array.isArray(e)||(e=[0,250,250,500,500,3e3,5e3]);let t=e.length-1;return{backoff(n){return g(n>t?e[t]:e[n])}}}function y(e){return e*1e6}function b(e){return Math.floor(e/1e6)}})),fc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.DataBuffer=void 0;let t=lc();e.DataBuffer=class{constructor(){this.buffers=[],this.byteLength=0}static concat(...e){let t=0;for(let n=0;n<e.length;n++)t+=e[n].length;let n=new Uint8Array(t),r=0;for(let t=0;t<e.length;t++)n.set(e[t],r),r+=e[t].length;return n}static fromAscii(e){return e||=``,t.TE.encode(e)}static toAscii(e){return t.TD.decode(e)}reset(){this.buffers.length=0,this.byteLength=0}pack(){if(this.buffers.length>1){let e=new Uint8Array(this.byteLength),t=0;for(let n=0;n<this.buffers.length;n++)e.set(this.buffers[n],t),t+=this.buffers[n].length;this.buffers.length=0,this.buffers.push(e)}}shift(){if(this.buffers.length){let e=this.buffers.shift();if(e)return this.byteLength-=e.length,e}return/* @__PURE__ */ new Uint8Array}drain(e){if(this.buffers.length){this.pack();let t=this.buffers.pop();if(t){let n=this.byteLength;(e===void 0||e>n)&&(e=n);let r=t.subarray(0,e);return n>e&&this.buffers.push(t.subarray(e)),this.byteLength=n-e,r}}return/* @__PURE__ */ new Uint8Array}fill(e,...t){e&&(this.buffers.push(e),this.byteLength+=e.length);for(let e=0;e<t.length;e++)t[e]&&t[e].length&&(this.buffers.push(t[e]),this.byteLength+=t[e].length)}peek(){return this.buffers.length?(this.pack(),this.buffers[0]):/* @__PURE__ */ new Uint8Array}size(){return this.byteLength}length(){return this.buffers.length}}})),pc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.LF=e.CR=e.CRLF=e.CR_LF_LEN=e.CR_LF=void 0,e.setTransportFactory=a,e.defaultPort=o,e.getUrlParseFn=s,e.newTransport=c,e.getResolveFn=l,e.protoLen=u,e.extractProtocolMessage=d;let t=lc(),n=$(),r=fc(),i;function a(e){i=e}function o(){return i!==void 0&&i.defaultPort!==void 0?i.defaultPort:n.DEFAULT_PORT}function s(){return i!==void 0&&i.urlParseFn?i.urlParseFn:void 0}function c(){if(!i||typeof i.factory!=`function`)throw Error(`transport fn is not set`);return i.factory()}function l(){return i!==void 0&&i.dnsResolveFn?i.dnsResolveFn:void 0}e.CR_LF=`\r
-`,e.CR_LF_LEN=e.CR_LF.length,e.CRLF=r.DataBuffer.fromAscii(e.CR_LF),e.CR=new Uint8Array(e.CRLF)[0],e.LF=new Uint8Array(e.CRLF)[1];function u(t){for(let n=0;n<t.length;n++){let r=n+1;if(t.byteLength>r&&t[n]===e.CR&&t[r]===e.LF)return r+1}return 0}function d(e){let n=u(e);if(n>0){let r=new Uint8Array(e).slice(0,n);return t.TD.decode(r)}return``}})),mc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.ipV4=n,e.isIP=r,e.parseIP=i;let t=16777215;function n(e,t,n,r){let i=/* @__PURE__ */ new Uint8Array(16);return[0,0,0,0,0,0,0,0,0,0,255,255].forEach((e,t)=>{i[t]=e}),i[12]=e,i[13]=t,i[14]=n,i[15]=r,i}function r(e){return i(e)!==void 0}function i(e){for(let t=0;t<e.length;t++)switch(e[t]){case`.`:return a(e);case`:`:return o(e)}}function a(e){let t=/* @__PURE__ */ new Uint8Array(4);for(let n=0;n<4;n++){if(e.length===0)return;if(n>0){if(e[0]!==`.`)return;e=e.substring(1)}let{n:r,c:i,ok:a}=s(e);if(!a||r>255)return;e=e.substring(i),t[n]=r}return n(t[0],t[1],t[2],t[3])}function o(e){let t=/* @__PURE__ */ new Uint8Array(16),n=-1;if(e.length>=2&&e[0]===`:`&&e[1]===`:`&&(n=0,e=e.substring(2),e.length===0))return t;let r=0;for(;r<16;){let{n:i,c:o,ok:s}=c(e);if(!s||i>65535)return;if(o<e.length&&e[o]===`.`){if(n<0&&r!=12||r+4>16)return;let i=a(e);if(i===void 0)return;t[r]=i[12],t[r+1]=i[13],t[r+2]=i[14],t[r+3]=i[15],e=``,r+=4;break}if(t[r]=i>>8,t[r+1]=i,r+=2,e=e.substring(o),e.length===0)break;if(e[0]!==`:`||e.length==1)return;if(e=e.substring(1),e[0]===`:`){if(n>=0)return;if(n=r,e=e.substring(1),e.length===0)break}}if(e.length===0){if(r<16){if(n<0)return;let e=16-r;for(let i=r-1;i>=n;i--)t[i+e]=t[i];for(let r=n+e-1;r>=n;r--)t[r]=0}else if(n>=0)return;return t}}function s(e){let n=0,r=0;for(n=0;n<e.length&&48<=e.charCodeAt(n)&&e.charCodeAt(n)<=57;n++)if(r=r*10+(e.charCodeAt(n)-48),r>=t)return{n:t,c:n,ok:!1};return n===0?{n:0,c:0,ok:!1}:{n:r,c:n,ok:!0}}function c(e){let n=0,r=0;for(r=0;r<e.length;r++){if(48<=e.charCodeAt(r)&&e.charCodeAt(r)<=57)n*=16,n+=e.charCodeAt(r)-48;else if(97<=e.charCodeAt(r)&&e.charCodeAt(r)<=102)n*=16,n+=e.charCodeAt(r)-97+10;else if(65<=e.charCodeAt(r)&&e.charCodeAt(r)<=70)n*=16,n+=e.charCodeAt(r)-65+10;else break;if(n>=t)return{n:0,c:r,ok:!1}}return r===0?{n:0,c:r,ok:!1}:{n,c:r,ok:!0}}})),hc=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.Servers=e.ServerImpl=void 0,e.isIPV4OrHostname=c,e.hostPort=d;let i=pc(),a=dc(),o=mc(),s=$();function c(e){return e.indexOf(`[`)!==-1||e.indexOf(`::`)!==-1?!1:e.indexOf(`.`)!==-1||e.split(`:`).length<=2}function l(e){return!c(e)}function u(e){let t=e.toUpperCase().indexOf(`::FFFF:`);if(t!==-1&&e.indexOf(`.`)!==-1){let n=e.substring(t+7);return n=n.replace(`[`,``),n.replace(`]`,``)}return e}function d(e){e=e.trim(),e.match(/^(.*:\/\/)(.*)/m)&&(e=e.replace(/^(.*:\/\/)(.*)/gm,`$2`)),e=u(e),l(e)&&e.indexOf(`[`)===-1&&(e=`[${e}]`);let t=l(e)?e.match(/(]:)(\d+)/):e.match(/(:)(\d+)/),n=t&&t.length===3&&t[1]&&t[2]?parseInt(t[2]):s.DEFAULT_PORT,r=new URL(`${n===80?`https`:`http`}://${e}`);r.port=`${n}`;let i=r.hostname;return i.charAt(0)===`[`&&(i=i.substring(1,i.length-1)),{listen:r.host,hostname:i,port:n}}var f=class e{constructor(e,t=!1){this.src=e,this.tlsName=``;let n=d(e);this.listen=n.listen,this.hostname=n.hostname,this.port=n.port,this.didConnect=!1,this.reconnects=0,this.lastConnect=0,this.gossiped=t}toString(){return this.listen}resolve(t){return r(this,void 0,void 0,function*(){if(!t.fn||t.resolve===!1)return[this];let n=[];if((0,o.isIP)(this.hostname))return[this];{let r=yield t.fn(this.hostname);t.debug&&console.log(`resolve ${this.hostname} = ${r.join(`,`)}`);for(let t of r){let r=this.port===80?`https`:`http`,i=new URL(`${r}://${l(t)?`[`+t+`]`:t}`);i.port=`${this.port}`;let a=new e(i.host,!1);a.tlsName=this.hostname,n.push(a)}}return t.randomize&&(0,a.shuffle)(n),this.resolves=n,n})}};e.ServerImpl=f,e.Servers=class{constructor(e=[],t={}){this.firstSelect=!0,this.servers=[],this.tlsName=``,this.randomize=t.randomize||!1;let n=(0,i.getUrlParseFn)();e&&(e.forEach(e=>{e=n?n(e):e,this.servers.push(new f(e))}),this.randomize&&(this.servers=(0,a.shuffle)(this.servers))),this.servers.length===0&&this.addServer(`${s.DEFAULT_HOST}:${(0,i.defaultPort)()}`,!1),this.currentServer=this.servers[0]}clear(){this.servers.length=0}updateTLSName(){let e=this.getCurrentServer();(0,o.isIP)(e.hostname)||(this.tlsName=e.hostname,this.servers.forEach(e=>{e.gossiped&&(e.tlsName=this.tlsName)}))}getCurrentServer(){return this.currentServer}addServer(e,t=!1){let n=(0,i.getUrlParseFn)();e=n?n(e):e;let r=new f(e,t);(0,o.isIP)(r.hostname)&&(r.tlsName=this.tlsName),this.servers.push(r)}selectServer(){if(this.firstSelect)return this.firstSelect=!1,this.currentServer;let e=this.servers.shift();return e&&(this.servers.push(e),this.currentServer=e),e}removeCurrentServer(){this.removeServer(this.currentServer)}removeServer(e){if(e){let t=this.servers.indexOf(e);this.servers.splice(t,1)}}length(){return this.servers.length}next(){return this.servers.length?this.servers[0]:void 0}getServers(){return this.servers}update(e,t){let n=[],r=[],a=(0,i.getUrlParseFn)(),o=/* @__PURE__ */ new Map;e.connect_urls&&e.connect_urls.length>0&&e.connect_urls.forEach(e=>{e=a?a(e,t):e;let n=new f(e,!0);o.set(e,n)});let s=[];return this.servers.forEach((e,t)=>{let n=e.listen;e.gossiped&&this.currentServer.listen!==n&&o.get(n)===void 0&&s.push(t),o.delete(n)}),s.reverse(),s.forEach(e=>{let t=this.servers.splice(e,1);r=r.concat(t[0].listen)}),o.forEach((e,t)=>{this.servers.push(e),n.push(t)}),{added:n,deleted:r}}}})),gc=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__await||function(e){return this instanceof r?(this.v=e,this):new r(e)},i=n&&n.__asyncGenerator||function(e,t,n){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var i=n.apply(e,t||[]),a,o=[];return a=Object.create((typeof AsyncIterator==`function`?AsyncIterator:Object).prototype),c(`next`),c(`throw`),c(`return`,s),a[Symbol.asyncIterator]=function(){return this},a;function s(e){return function(t){return Promise.resolve(t).then(e,f)}}function c(e,t){i[e]&&(a[e]=function(t){return new Promise(function(n,r){o.push([e,t,n,r])>1||l(e,t)})},t&&(a[e]=t(a[e])))}function l(e,t){try{u(i[e](t))}catch(e){p(o[0][3],e)}}function u(e){e.value instanceof r?Promise.resolve(e.value.v).then(d,f):p(o[0][2],e)}function d(e){l(`next`,e)}function f(e){l(`throw`,e)}function p(e,t){e(t),o.shift(),o.length&&l(o[0][0],o[0][1])}};Object.defineProperty(e,"__esModule",{value:!0}),e.QueuedIteratorImpl=void 0;let a=dc(),o=$();e.QueuedIteratorImpl=class{constructor(){this.inflight=0,this.filtered=0,this.pendingFiltered=0,this.processed=0,this.received=0,this.noIterator=!1,this.done=!1,this.signal=(0,a.deferred)(),this.yields=[],this.iterClosed=(0,a.deferred)(),this.time=0,this.yielding=!1}[Symbol.asyncIterator](){return this.iterate()}push(e){if(this.done)return;if(typeof e==`function`){this.yields.push(e),this.signal.resolve();return}let{ingest:t,protocol:n}=this.ingestionFilterFn?this.ingestionFilterFn(e,this.ctx||this):{ingest:!0,protocol:!1};t&&(n&&(this.filtered++,this.pendingFiltered++),this.yields.push(e),this.signal.resolve())}iterate(){return i(this,arguments,function*(){if(this.noIterator)throw new o.NatsError(`unsupported iterator`,o.ErrorCode.ApiError);if(this.yielding)throw new o.NatsError(`already yielding`,o.ErrorCode.ApiError);this.yielding=!0;try{for(;;){if(this.yields.length===0&&(yield r(this.signal)),this.err)throw this.err;let e=this.yields;this.inflight=e.length,this.yields=[];for(let t=0;t<e.length;t++)if(typeof e[t]==`function`){let n=e[t];try{n()}catch(e){throw e}if(this.err)throw this.err}else{if(!this.protocolFilterFn||this.protocolFilterFn(e[t])){this.processed++;let n=Date.now();yield yield r(e[t]),this.time=Date.now()-n,this.dispatchedFn&&e[t]&&this.dispatchedFn(e[t])}else this.pendingFiltered--;this.inflight--}if(this.done)break;this.yields.length===0&&(e.length=0,this.yields=e,this.signal=(0,a.deferred)())}}finally{this.stop()}})}stop(e){this.done||(this.err=e,this.done=!0,this.signal.resolve(),this.iterClosed.resolve(e))}getProcessed(){return this.noIterator?this.received:this.processed}getPending(){return this.yields.length+this.inflight-this.pendingFiltered}getReceived(){return this.received-this.filtered}}})),_c=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.MsgHdrsImpl=void 0,e.canonicalMIMEHeaderKey=r,e.headers=i;let t=lc(),n=$();function r(e){let t=!0,r=Array(e.length);for(let i=0;i<e.length;i++){let a=e.charCodeAt(i);if(a===58||a<33||a>126)throw new n.NatsError(`'${e[i]}' is not a valid character for a header key`,n.ErrorCode.BadHeader);t&&97<=a&&a<=122?a-=32:!t&&65<=a&&a<=90&&(a+=32),r[i]=a,t=a==45}return String.fromCharCode(...r)}function i(e=0,t=``){if(e===0&&t!==``||e>0&&t===``)throw Error(`setting status requires both code and description`);return new o(e,t)}let a=`NATS/1.0`;var o=class e{constructor(e=0,t=``){this._code=e,this._description=t,this.headers=/* @__PURE__ */ new Map}[Symbol.iterator](){return this.headers.entries()}size(){return this.headers.size}equals(e){if(e&&this.headers.size===e.headers.size&&this._code===e._code){for(let[t,n]of this.headers){let r=e.values(t);if(n.length!==r.length)return!1;let i=[...n].sort(),a=[...r].sort();for(let e=0;e<i.length;e++)if(i[e]!==a[e])return!1}return!0}return!1}static decode(n){let r=new e,i=t.TD.decode(n).split(`\r
-`),o=i[0];if(o!==a){let e=o.replace(a,``).trim();if(e.length>0){r._code=parseInt(e,10),isNaN(r._code)&&(r._code=0);let t=r._code.toString();e=e.replace(t,``),r._description=e.trim()}}return i.length>=1&&i.slice(1).map(e=>{if(e){let t=e.indexOf(`:`);if(t>-1){let n=e.slice(0,t),i=e.slice(t+1).trim();r.append(n,i)}}}),r}toString(){if(this.headers.size===0&&this._code===0)return``;let e=a;this._code>0&&this._description!==``&&(e+=` ${this._code} ${this._description}`);for(let[t,n]of this.headers)for(let r=0;r<n.length;r++)e=`${e}\r\n${t}: ${n[r]}`;return`${e}\r\n\r\n`}encode(){return t.TE.encode(this.toString())}static validHeaderValue(e){if(/[\r\n]/.test(e))throw new n.NatsError(`invalid header value - \\r and \\n are not allowed.`,n.ErrorCode.BadHeader);return e.trim()}keys(){let e=[];for(let t of this.headers.keys())e.push(t);return e}findKeys(e,t=n.Match.Exact){let i=this.keys();switch(t){case n.Match.Exact:return i.filter(t=>t===e);case n.Match.CanonicalMIME:return e=r(e),i.filter(t=>t===e);default:{let t=e.toLowerCase();return i.filter(e=>t===e.toLowerCase())}}}get(e,t=n.Match.Exact){let r=this.findKeys(e,t);if(r.length){let e=this.headers.get(r[0]);if(e)return Array.isArray(e)?e[0]:e}return``}last(e,t=n.Match.Exact){let r=this.findKeys(e,t);if(r.length){let e=this.headers.get(r[0]);if(e)return Array.isArray(e)?e[e.length-1]:e}return``}has(e,t=n.Match.Exact){return this.findKeys(e,t).length>0}set(e,t,r=n.Match.Exact){this.delete(e,r),this.append(e,t,r)}append(t,i,a=n.Match.Exact){let o=r(t);a===n.Match.CanonicalMIME&&(t=o);let s=this.findKeys(t,a);t=s.length>0?s[0]:t;let c=e.validHeaderValue(i),l=this.headers.get(t);l||(l=[],this.headers.set(t,l)),l.push(c)}values(e,t=n.Match.Exact){let r=[];return this.findKeys(e,t).forEach(e=>{let t=this.headers.get(e);t&&r.push(...t)}),r}delete(e,t=n.Match.Exact){this.findKeys(e,t).forEach(e=>{this.headers.delete(e)})}get hasError(){return this._code>=300}get status(){return`${this._code} ${this._description}`.trim()}toRecord(){let e={};return this.keys().forEach(t=>{e[t]=this.values(t)}),e}get code(){return this._code}get description(){return this._description}static fromRecord(t){let n=new e;for(let e in t)n.headers.set(e,t[e]);return n}};e.MsgHdrsImpl=o})),vc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.StringCodec=r,e.JSONCodec=i;let t=lc(),n=$();function r(){return{encode(e){return t.TE.encode(e)},decode(e){return t.TD.decode(e)}}}function i(e){return{encode(e){try{return e===void 0&&(e=null),t.TE.encode(JSON.stringify(e))}catch(e){throw n.NatsError.errorForCode(n.ErrorCode.BadJson,e)}},decode(r){try{return JSON.parse(t.TD.decode(r),e)}catch(e){throw n.NatsError.errorForCode(n.ErrorCode.BadJson,e)}}}}})),yc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.MsgImpl=void 0,e.isRequestError=a;let t=_c(),n=lc(),r=vc(),i=$();function a(e){return e&&e.data.length===0&&e.headers?.code===503?i.NatsError.errorForCode(i.ErrorCode.NoResponders):null}e.MsgImpl=class{constructor(e,t,n){this._msg=e,this._rdata=t,this.publisher=n}get subject(){return this._subject||=n.TD.decode(this._msg.subject),this._subject}get reply(){return this._reply||=n.TD.decode(this._msg.reply),this._reply}get sid(){return this._msg.sid}get headers(){if(this._msg.hdr>-1&&!this._headers){let e=this._rdata.subarray(0,this._msg.hdr);this._headers=t.MsgHdrsImpl.decode(e)}return this._headers}get data(){return this._rdata?this._msg.hdr>-1?this._rdata.subarray(this._msg.hdr):this._rdata:/* @__PURE__ */ new Uint8Array}respond(e=n.Empty,t){return this.reply?(this.publisher.publish(this.reply,e,t),!0):!1}size(){let e=this._msg.subject.length,t=this._msg.reply?.length||0,n=this._msg.size===-1?0:this._msg.size;return e+t+n}json(e){return(0,r.JSONCodec)(e).decode(this.data)}string(){return n.TD.decode(this.data)}requestInfo(){let e=this.headers?.get(`Nats-Request-Info`);return e?JSON.parse(e,function(e,t){return(e===`start`||e===`stop`)&&t!==``?new Date(Date.parse(t)):t}):null}}})),bc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.MuxSubscription=void 0;let t=yc(),n=$();e.MuxSubscription=class{constructor(){this.reqs=/* @__PURE__ */ new Map}size(){return this.reqs.size}init(e){return this.baseInbox=`${(0,n.createInbox)(e)}.`,this.baseInbox}add(e){isNaN(e.received)||(e.received=0),this.reqs.set(e.token,e)}get(e){return this.reqs.get(e)}cancel(e){this.reqs.delete(e.token)}getToken(e){let t=e.subject||``;return t.indexOf(this.baseInbox)===0?t.substring(this.baseInbox.length):null}all(){return Array.from(this.reqs.values())}handleError(e,t){if(t&&t.permissionContext){if(e)return this.all().forEach(e=>{e.resolver(t,{})}),!0;let n=t.permissionContext;if(n.operation===`publish`){let e=this.all().find(e=>e.requestSubject===n.subject);if(e)return e.resolver(t,{}),!0}}return!1}dispatcher(){return(e,n)=>{let r=this.getToken(n);if(r){let i=this.get(r);i&&(e===null&&n.headers&&(e=(0,t.isRequestError)(n)),i.resolver(e,n))}}}close(){let e=n.NatsError.errorForCode(n.ErrorCode.Timeout);this.reqs.forEach(t=>{t.resolver(e,{})})}}})),xc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.Heartbeat=void 0;let t=dc(),n=$();e.Heartbeat=class{constructor(e,t,n){this.ph=e,this.interval=t,this.maxOut=n,this.pendings=[]}start(){this.cancel(),this._schedule()}cancel(e){this.timer&&=(clearTimeout(this.timer),void 0),this._reset(),e&&this.ph.disconnect()}_schedule(){this.timer=setTimeout(()=>{if(this.ph.dispatchStatus({type:n.DebugEvents.PingTimer,data:`${this.pendings.length+1}`}),this.pendings.length===this.maxOut){this.cancel(!0);return}let e=(0,t.deferred)();this.ph.flush(e).then(()=>{this._reset()}).catch(()=>{this.cancel()}),this.pendings.push(e),this._schedule()},this.interval)}_reset(){this.pendings=this.pendings.filter(e=>(e.resolve(),!1))}}})),Sc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.DenoBuffer=e.MAX_SIZE=e.AssertionError=void 0,e.assert=r,e.concat=o,e.append=s,e.readAll=l,e.writeAll=u;let t=lc();var n=class extends Error{constructor(e){super(e),this.name=`AssertionError`}};e.AssertionError=n;function r(e,t=`Assertion failed.`){if(!e)throw new n(t)}let i=32768;e.MAX_SIZE=2**32-2;function a(e,t,n=0){let r=t.byteLength-n;return e.byteLength>r&&(e=e.subarray(0,r)),t.set(e,n),e.byteLength}function o(e,t){if(e===void 0&&t===void 0)return/* @__PURE__ */ new Uint8Array;if(e===void 0)return t;if(t===void 0)return e;let n=new Uint8Array(e.length+t.length);return n.set(e,0),n.set(t,e.length),n}function s(e,t){return o(e,Uint8Array.of(t))}var c=class{constructor(e){this._off=0,this._buf=e==null?/* @__PURE__ */ new Uint8Array:new Uint8Array(e)}bytes(e={copy:!0}){return e.copy===!1?this._buf.subarray(this._off):this._buf.slice(this._off)}empty(){return this._buf.byteLength<=this._off}get length(){return this._buf.byteLength-this._off}get capacity(){return this._buf.buffer.byteLength}truncate(e){if(e===0)this.reset();else{if(e<0||e>this.length)throw Error(`bytes.Buffer: truncation out of range`);this._reslice(this._off+e)}}reset(){this._reslice(0),this._off=0}_tryGrowByReslice(e){let t=this._buf.byteLength;return e<=this.capacity-t?(this._reslice(t+e),t):-1}_reslice(e){r(e<=this._buf.buffer.byteLength),this._buf=new Uint8Array(this._buf.buffer,0,e)}readByte(){let e=/* @__PURE__ */ new Uint8Array(1);return this.read(e)?e[0]:null}read(e){if(this.empty())return this.reset(),e.byteLength===0?0:null;let t=a(this._buf.subarray(this._off),e);return this._off+=t,t}writeByte(e){return this.write(Uint8Array.of(e))}writeString(e){return this.write(t.TE.encode(e))}write(e){let t=this._grow(e.byteLength);return a(e,this._buf,t)}_grow(t){let n=this.length;n===0&&this._off!==0&&this.reset();let r=this._tryGrowByReslice(t);if(r>=0)return r;let i=this.capacity;if(t<=Math.floor(i/2)-n)a(this._buf.subarray(this._off),this._buf);else if(i+t>e.MAX_SIZE)throw Error(`The buffer cannot be grown beyond the maximum size.`);else{let n=new Uint8Array(Math.min(2*i+t,e.MAX_SIZE));a(this._buf.subarray(this._off),n),this._buf=n}return this._off=0,this._reslice(Math.min(n+t,e.MAX_SIZE)),n}grow(e){if(e<0)throw Error(`Buffer._grow: negative count`);let t=this._grow(e);this._reslice(t)}readFrom(e){let t=0,n=new Uint8Array(i);for(;;){let r=this.capacity-this.length<i,a=r?n:new Uint8Array(this._buf.buffer,this.length),o=e.read(a);if(o===null)return t;r?this.write(a.subarray(0,o)):this._reslice(this.length+o),t+=o}}};e.DenoBuffer=c;function l(e){let t=new c;return t.readFrom(e),t.bytes()}function u(e,t){let n=0;for(;n<t.length;)n+=e.write(t.subarray(n))}})),Cc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.State=e.Parser=e.Kind=void 0,e.describe=i;let t=Sc(),n=lc();var r;(function(e){e[e.OK=0]=`OK`,e[e.ERR=1]=`ERR`,e[e.MSG=2]=`MSG`,e[e.INFO=3]=`INFO`,e[e.PING=4]=`PING`,e[e.PONG=5]=`PONG`})(r||(e.Kind=r={}));function i(e){let t,i=``;switch(e.kind){case r.MSG:t=`MSG`;break;case r.OK:t=`OK`;break;case r.ERR:t=`ERR`,i=n.TD.decode(e.data);break;case r.PING:t=`PING`;break;case r.PONG:t=`PONG`;break;case r.INFO:t=`INFO`,i=n.TD.decode(e.data)}return`${t}: ${i}`}function a(){let e={};return e.sid=-1,e.hdr=-1,e.size=-1,e}e.Parser=class{constructor(e){this.dispatcher=e,this.state=o.OP_START,this.as=0,this.drop=0,this.hdr=0}parse(e){let n=0;for(;n<e.length;n++){let t=e[n];switch(this.state){case o.OP_START:switch(t){case s.M:case s.m:this.state=o.OP_M,this.hdr=-1,this.ma=a();break;case s.H:case s.h:this.state=o.OP_H,this.hdr=0,this.ma=a();break;case s.P:case s.p:this.state=o.OP_P;break;case s.PLUS:this.state=o.OP_PLUS;break;case s.MINUS:this.state=o.OP_MINUS;break;case s.I:case s.i:this.state=o.OP_I;break;default:throw this.fail(e.subarray(n))}break;case o.OP_H:switch(t){case s.M:case s.m:this.state=o.OP_M;break;default:throw this.fail(e.subarray(n))}break;case o.OP_M:switch(t){case s.S:case s.s:this.state=o.OP_MS;break;default:throw this.fail(e.subarray(n))}break;case o.OP_MS:switch(t){case s.G:case s.g:this.state=o.OP_MSG;break;default:throw this.fail(e.subarray(n))}break;case o.OP_MSG:switch(t){case s.SPACE:case s.TAB:this.state=o.OP_MSG_SPC;break;default:throw this.fail(e.subarray(n))}break;case o.OP_MSG_SPC:switch(t){case s.SPACE:case s.TAB:continue;default:this.state=o.MSG_ARG,this.as=n}break;case o.MSG_ARG:switch(t){case s.CR:this.drop=1;break;case s.NL:{let t=this.argBuf?this.argBuf.bytes():e.subarray(this.as,n-this.drop);this.processMsgArgs(t),this.drop=0,this.as=n+1,this.state=o.MSG_PAYLOAD,n=this.as+this.ma.size-1;break}default:this.argBuf&&this.argBuf.writeByte(t)}break;case o.MSG_PAYLOAD:if(this.msgBuf){if(this.msgBuf.length>=this.ma.size){let e=this.msgBuf.bytes({copy:!1});this.dispatcher.push({kind:r.MSG,msg:this.ma,data:e}),this.argBuf=void 0,this.msgBuf=void 0,this.state=o.MSG_END}else{let r=this.ma.size-this.msgBuf.length,i=e.length-n;i<r&&(r=i),r>0?(this.msgBuf.write(e.subarray(n,n+r)),n=n+r-1):this.msgBuf.writeByte(t)}}else n-this.as>=this.ma.size&&(this.dispatcher.push({kind:r.MSG,msg:this.ma,data:e.subarray(this.as,n)}),this.argBuf=void 0,this.msgBuf=void 0,this.state=o.MSG_END);break;case o.MSG_END:switch(t){case s.NL:this.drop=0,this.as=n+1,this.state=o.OP_START;break;default:continue}break;case o.OP_PLUS:switch(t){case s.O:case s.o:this.state=o.OP_PLUS_O;break;default:throw this.fail(e.subarray(n))}break;case o.OP_PLUS_O:switch(t){case s.K:case s.k:this.state=o.OP_PLUS_OK;break;default:throw this.fail(e.subarray(n))}break;case o.OP_PLUS_OK:switch(t){case s.NL:this.dispatcher.push({kind:r.OK}),this.drop=0,this.state=o.OP_START}break;case o.OP_MINUS:switch(t){case s.E:case s.e:this.state=o.OP_MINUS_E;break;default:throw this.fail(e.subarray(n))}break;case o.OP_MINUS_E:switch(t){case s.R:case s.r:this.state=o.OP_MINUS_ER;break;default:throw this.fail(e.subarray(n))}break;case o.OP_MINUS_ER:switch(t){case s.R:case s.r:this.state=o.OP_MINUS_ERR;break;default:throw this.fail(e.subarray(n))}break;case o.OP_MINUS_ERR:switch(t){case s.SPACE:case s.TAB:this.state=o.OP_MINUS_ERR_SPC;break;default:throw this.fail(e.subarray(n))}break;case o.OP_MINUS_ERR_SPC:switch(t){case s.SPACE:case s.TAB:continue;default:this.state=o.MINUS_ERR_ARG,this.as=n}break;case o.MINUS_ERR_ARG:switch(t){case s.CR:this.drop=1;break;case s.NL:{let t;this.argBuf?(t=this.argBuf.bytes(),this.argBuf=void 0):t=e.subarray(this.as,n-this.drop),this.dispatcher.push({kind:r.ERR,data:t}),this.drop=0,this.as=n+1,this.state=o.OP_START;break}default:this.argBuf&&this.argBuf.write(Uint8Array.of(t))}break;case o.OP_P:switch(t){case s.I:case s.i:this.state=o.OP_PI;break;case s.O:case s.o:this.state=o.OP_PO;break;default:throw this.fail(e.subarray(n))}break;case o.OP_PO:switch(t){case s.N:case s.n:this.state=o.OP_PON;break;default:throw this.fail(e.subarray(n))}break;case o.OP_PON:switch(t){case s.G:case s.g:this.state=o.OP_PONG;break;default:throw this.fail(e.subarray(n))}break;case o.OP_PONG:switch(t){case s.NL:this.dispatcher.push({kind:r.PONG}),this.drop=0,this.state=o.OP_START}break;case o.OP_PI:switch(t){case s.N:case s.n:this.state=o.OP_PIN;break;default:throw this.fail(e.subarray(n))}break;case o.OP_PIN:switch(t){case s.G:case s.g:this.state=o.OP_PING;break;default:throw this.fail(e.subarray(n))}break;case o.OP_PING:switch(t){case s.NL:this.dispatcher.push({kind:r.PING}),this.drop=0,this.state=o.OP_START}break;case o.OP_I:switch(t){case s.N:case s.n:this.state=o.OP_IN;break;default:throw this.fail(e.subarray(n))}break;case o.OP_IN:switch(t){case s.F:case s.f:this.state=o.OP_INF;break;default:throw this.fail(e.subarray(n))}break;case o.OP_INF:switch(t){case s.O:case s.o:this.state=o.OP_INFO;break;default:throw this.fail(e.subarray(n))}break;case o.OP_INFO:switch(t){case s.SPACE:case s.TAB:this.state=o.OP_INFO_SPC;break;default:throw this.fail(e.subarray(n))}break;case o.OP_INFO_SPC:switch(t){case s.SPACE:case s.TAB:continue;default:this.state=o.INFO_ARG,this.as=n}break;case o.INFO_ARG:switch(t){case s.CR:this.drop=1;break;case s.NL:{let t;this.argBuf?(t=this.argBuf.bytes(),this.argBuf=void 0):t=e.subarray(this.as,n-this.drop),this.dispatcher.push({kind:r.INFO,data:t}),this.drop=0,this.as=n+1,this.state=o.OP_START;break}default:this.argBuf&&this.argBuf.writeByte(t)}break;default:throw this.fail(e.subarray(n))}}this.state!==o.MSG_ARG&&this.state!==o.MINUS_ERR_ARG&&this.state!==o.INFO_ARG||this.argBuf||(this.argBuf=new t.DenoBuffer(e.subarray(this.as,n-this.drop))),this.state===o.MSG_PAYLOAD&&!this.msgBuf&&(this.argBuf||this.cloneMsgArg(),this.msgBuf=new t.DenoBuffer(e.subarray(this.as)))}cloneMsgArg(){let e=this.ma.subject.length,n=this.ma.reply?this.ma.reply.length:0,r=new Uint8Array(e+n);r.set(this.ma.subject),this.ma.reply&&r.set(this.ma.reply,e),this.argBuf=new t.DenoBuffer(r),this.ma.subject=r.subarray(0,e),this.ma.reply&&(this.ma.reply=r.subarray(e))}processMsgArgs(e){if(this.hdr>=0)return this.processHeaderMsgArgs(e);let t=[],n=-1;for(let r=0;r<e.length;r++)switch(e[r]){case s.SPACE:case s.TAB:case s.CR:case s.NL:n>=0&&(t.push(e.subarray(n,r)),n=-1);break;default:n<0&&(n=r)}switch(n>=0&&t.push(e.subarray(n)),t.length){case 3:this.ma.subject=t[0],this.ma.sid=this.protoParseInt(t[1]),this.ma.reply=void 0,this.ma.size=this.protoParseInt(t[2]);break;case 4:this.ma.subject=t[0],this.ma.sid=this.protoParseInt(t[1]),this.ma.reply=t[2],this.ma.size=this.protoParseInt(t[3]);break;default:throw this.fail(e,`processMsgArgs Parse Error`)}if(this.ma.sid<0)throw this.fail(e,`processMsgArgs Bad or Missing Sid Error`);if(this.ma.size<0)throw this.fail(e,`processMsgArgs Bad or Missing Size Error`)}fail(e,t=``){return t=t?`${t} [${this.state}]`:`parse error [${this.state}]`,/* @__PURE__ */ Error(`${t}: ${n.TD.decode(e)}`)}processHeaderMsgArgs(e){let t=[],n=-1;for(let r=0;r<e.length;r++)switch(e[r]){case s.SPACE:case s.TAB:case s.CR:case s.NL:n>=0&&(t.push(e.subarray(n,r)),n=-1);break;default:n<0&&(n=r)}switch(n>=0&&t.push(e.subarray(n)),t.length){case 4:this.ma.subject=t[0],this.ma.sid=this.protoParseInt(t[1]),this.ma.reply=void 0,this.ma.hdr=this.protoParseInt(t[2]),this.ma.size=this.protoParseInt(t[3]);break;case 5:this.ma.subject=t[0],this.ma.sid=this.protoParseInt(t[1]),this.ma.reply=t[2],this.ma.hdr=this.protoParseInt(t[3]),this.ma.size=this.protoParseInt(t[4]);break;default:throw this.fail(e,`processHeaderMsgArgs Parse Error`)}if(this.ma.sid<0)throw this.fail(e,`processHeaderMsgArgs Bad or Missing Sid Error`);if(this.ma.hdr<0||this.ma.hdr>this.ma.size)throw this.fail(e,`processHeaderMsgArgs Bad or Missing Header Size Error`);if(this.ma.size<0)throw this.fail(e,`processHeaderMsgArgs Bad or Missing Size Error`)}protoParseInt(e){if(e.length===0)return-1;let t=0;for(let n=0;n<e.length;n++){if(e[n]<48||e[n]>57)return-1;t=t*10+(e[n]-48)}return t}};var o;(function(e){e[e.OP_START=0]=`OP_START`,e[e.OP_PLUS=1]=`OP_PLUS`,e[e.OP_PLUS_O=2]=`OP_PLUS_O`,e[e.OP_PLUS_OK=3]=`OP_PLUS_OK`,e[e.OP_MINUS=4]=`OP_MINUS`,e[e.OP_MINUS_E=5]=`OP_MINUS_E`,e[e.OP_MINUS_ER=6]=`OP_MINUS_ER`,e[e.OP_MINUS_ERR=7]=`OP_MINUS_ERR`,e[e.OP_MINUS_ERR_SPC=8]=`OP_MINUS_ERR_SPC`,e[e.MINUS_ERR_ARG=9]=`MINUS_ERR_ARG`,e[e.OP_M=10]=`OP_M`,e[e.OP_MS=11]=`OP_MS`,e[e.OP_MSG=12]=`OP_MSG`,e[e.OP_MSG_SPC=13]=`OP_MSG_SPC`,e[e.MSG_ARG=14]=`MSG_ARG`,e[e.MSG_PAYLOAD=15]=`MSG_PAYLOAD`,e[e.MSG_END=16]=`MSG_END`,e[e.OP_H=17]=`OP_H`,e[e.OP_P=18]=`OP_P`,e[e.OP_PI=19]=`OP_PI`,e[e.OP_PIN=20]=`OP_PIN`,e[e.OP_PING=21]=`OP_PING`,e[e.OP_PO=22]=`OP_PO`,e[e.OP_PON=23]=`OP_PON`,e[e.OP_PONG=24]=`OP_PONG`,e[e.OP_I=25]=`OP_I`,e[e.OP_IN=26]=`OP_IN`,e[e.OP_INF=27]=`OP_INF`,e[e.OP_INFO=28]=`OP_INFO`,e[e.OP_INFO_SPC=29]=`OP_INFO_SPC`,e[e.INFO_ARG=30]=`INFO_ARG`})(o||(e.State=o={}));var s;(function(e){e[e.CR=13]=`CR`,e[e.E=69]=`E`,e[e.e=101]=`e`,e[e.F=70]=`F`,e[e.f=102]=`f`,e[e.G=71]=`G`,e[e.g=103]=`g`,e[e.H=72]=`H`,e[e.h=104]=`h`,e[e.I=73]=`I`,e[e.i=105]=`i`,e[e.K=75]=`K`,e[e.k=107]=`k`,e[e.M=77]=`M`,e[e.m=109]=`m`,e[e.MINUS=45]=`MINUS`,e[e.N=78]=`N`,e[e.n=110]=`n`,e[e.NL=10]=`NL`,e[e.O=79]=`O`,e[e.o=111]=`o`,e[e.P=80]=`P`,e[e.p=112]=`p`,e[e.PLUS=43]=`PLUS`,e[e.R=82]=`R`,e[e.r=114]=`r`,e[e.S=83]=`S`,e[e.s=115]=`s`,e[e.SPACE=32]=`SPACE`,e[e.TAB=9]=`TAB`})(s||={})})),wc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.Features=e.Feature=void 0,e.parseSemVer=t,e.compare=n;function t(e=``){let t=e.match(/(\d+).(\d+).(\d+)/);if(t)return{major:parseInt(t[1]),minor:parseInt(t[2]),micro:parseInt(t[3])};throw Error(`'${e}' is not a semver value`)}function n(e,t){return e.major<t.major?-1:e.major>t.major?1:e.minor<t.minor?-1:e.minor>t.minor?1:e.micro<t.micro?-1:+(e.micro>t.micro)}var r;(function(e){e.JS_KV=`js_kv`,e.JS_OBJECTSTORE=`js_objectstore`,e.JS_PULL_MAX_BYTES=`js_pull_max_bytes`,e.JS_NEW_CONSUMER_CREATE_API=`js_new_consumer_create`,e.JS_ALLOW_DIRECT=`js_allow_direct`,e.JS_MULTIPLE_CONSUMER_FILTER=`js_multiple_consumer_filter`,e.JS_SIMPLIFICATION=`js_simplification`,e.JS_STREAM_CONSUMER_METADATA=`js_stream_consumer_metadata`,e.JS_CONSUMER_FILTER_SUBJECTS=`js_consumer_filter_subjects`,e.JS_STREAM_FIRST_SEQ=`js_stream_first_seq`,e.JS_STREAM_SUBJECT_TRANSFORM=`js_stream_subject_transform`,e.JS_STREAM_SOURCE_SUBJECT_TRANSFORM=`js_stream_source_subject_transform`,e.JS_STREAM_COMPRESSION=`js_stream_compression`,e.JS_DEFAULT_CONSUMER_LIMITS=`js_default_consumer_limits`,e.JS_BATCH_DIRECT_GET=`js_batch_direct_get`})(r||(e.Feature=r={})),e.Features=class{constructor(e){this.features=/* @__PURE__ */ new Map,this.disabled=[],this.update(e)}resetDisabled(){this.disabled.length=0,this.update(this.server)}disable(e){this.disabled.push(e),this.update(this.server)}isDisabled(e){return this.disabled.indexOf(e)!==-1}update(e){typeof e==`string`&&(e=t(e)),this.server=e,this.set(r.JS_KV,`2.6.2`),this.set(r.JS_OBJECTSTORE,`2.6.3`),this.set(r.JS_PULL_MAX_BYTES,`2.8.3`),this.set(r.JS_NEW_CONSUMER_CREATE_API,`2.9.0`),this.set(r.JS_ALLOW_DIRECT,`2.9.0`),this.set(r.JS_MULTIPLE_CONSUMER_FILTER,`2.10.0`),this.set(r.JS_SIMPLIFICATION,`2.9.4`),this.set(r.JS_STREAM_CONSUMER_METADATA,`2.10.0`),this.set(r.JS_CONSUMER_FILTER_SUBJECTS,`2.10.0`),this.set(r.JS_STREAM_FIRST_SEQ,`2.10.0`),this.set(r.JS_STREAM_SUBJECT_TRANSFORM,`2.10.0`),this.set(r.JS_STREAM_SOURCE_SUBJECT_TRANSFORM,`2.10.0`),this.set(r.JS_STREAM_COMPRESSION,`2.10.0`),this.set(r.JS_DEFAULT_CONSUMER_LIMITS,`2.10.0`),this.set(r.JS_BATCH_DIRECT_GET,`2.11.0`),this.disabled.forEach(e=>{this.features.delete(e)})}set(e,r){this.features.set(e,{min:r,ok:n(this.server,t(r))>=0})}get(e){return this.features.get(e)||{min:`unknown`,ok:!1}}supports(e){return this.get(e)?.ok||!1}require(e){return typeof e==`string`&&(e=t(e)),n(this.server,e)>=0}}})),Tc=/* @__PURE__ */ S(((e,t)=>{(function(e){var t=function(e){var t,n=/* @__PURE__ */ new Float64Array(16);if(e)for(t=0;t<e.length;t++)n[t]=e[t];return n},n=function(){throw Error(`no PRNG`)},r=/* @__PURE__ */ new Uint8Array(16),i=/* @__PURE__ */ new Uint8Array(32);i[0]=9;var a=t(),o=t([1]),s=t([56129,1]),c=t([30883,4953,19914,30187,55467,16705,2637,112,59544,30585,16505,36039,65139,11119,27886,20995]),l=t([61785,9906,39828,60374,45398,33411,5274,224,53552,61171,33010,6542,64743,22239,55772,9222]),u=t([54554,36645,11616,51542,42930,38181,51040,26924,56412,64982,57905,49316,21502,52590,14035,8553]),d=t([26200,26214,26214,26214,26214,26214,26214,26214,26214,26214,26214,26214,26214,26214,26214,26214]),f=t([41136,18958,6951,50414,58488,44335,6150,12099,55207,15867,153,11085,57099,20417,9344,11139]);function p(e,t,n,r){e[t]=n>>24&255,e[t+1]=n>>16&255,e[t+2]=n>>8&255,e[t+3]=n&255,e[t+4]=r>>24&255,e[t+5]=r>>16&255,e[t+6]=r>>8&255,e[t+7]=r&255}function m(e,t,n,r,i){var a,o=0;for(a=0;a<i;a++)o|=e[t+a]^n[r+a];return(1&o-1>>>8)-1}function h(e,t,n,r){return m(e,t,n,r,16)}function g(e,t,n,r){return m(e,t,n,r,32)}function _(e,t,n,r){for(var i=r[0]&255|(r[1]&255)<<8|(r[2]&255)<<16|(r[3]&255)<<24,a=n[0]&255|(n[1]&255)<<8|(n[2]&255)<<16|(n[3]&255)<<24,o=n[4]&255|(n[5]&255)<<8|(n[6]&255)<<16|(n[7]&255)<<24,s=n[8]&255|(n[9]&255)<<8|(n[10]&255)<<16|(n[11]&255)<<24,c=n[12]&255|(n[13]&255)<<8|(n[14]&255)<<16|(n[15]&255)<<24,l=r[4]&255|(r[5]&255)<<8|(r[6]&255)<<16|(r[7]&255)<<24,u=t[0]&255|(t[1]&255)<<8|(t[2]&255)<<16|(t[3]&255)<<24,d=t[4]&255|(t[5]&255)<<8|(t[6]&255)<<16|(t[7]&255)<<24,f=t[8]&255|(t[9]&255)<<8|(t[10]&255)<<16|(t[11]&255)<<24,p=t[12]&255|(t[13]&255)<<8|(t[14]&255)<<16|(t[15]&255)<<24,m=r[8]&255|(r[9]&255)<<8|(r[10]&255)<<16|(r[11]&255)<<24,h=n[16]&255|(n[17]&255)<<8|(n[18]&255)<<16|(n[19]&255)<<24,g=n[20]&255|(n[21]&255)<<8|(n[22]&255)<<16|(n[23]&255)<<24,_=n[24]&255|(n[25]&255)<<8|(n[26]&255)<<16|(n[27]&255)<<24,v=n[28]&255|(n[29]&255)<<8|(n[30]&255)<<16|(n[31]&255)<<24,y=r[12]&255|(r[13]&255)<<8|(r[14]&255)<<16|(r[15]&255)<<24,b=i,x=a,S=o,C=s,w=c,T=l,E=u,D=d,O=f,k=p,A=m,j=h,M=g,N=_,P=v,F=y,I,L=0;L<20;L+=2)I=b+M|0,w^=I<<7|I>>>25,I=w+b|0,O^=I<<9|I>>>23,I=O+w|0,M^=I<<13|I>>>19,I=M+O|0,b^=I<<18|I>>>14,I=T+x|0,k^=I<<7|I>>>25,I=k+T|0,N^=I<<9|I>>>23,I=N+k|0,x^=I<<13|I>>>19,I=x+N|0,T^=I<<18|I>>>14,I=A+E|0,P^=I<<7|I>>>25,I=P+A|0,S^=I<<9|I>>>23,I=S+P|0,E^=I<<13|I>>>19,I=E+S|0,A^=I<<18|I>>>14,I=F+j|0,C^=I<<7|I>>>25,I=C+F|0,D^=I<<9|I>>>23,I=D+C|0,j^=I<<13|I>>>19,I=j+D|0,F^=I<<18|I>>>14,I=b+C|0,x^=I<<7|I>>>25,I=x+b|0,S^=I<<9|I>>>23,I=S+x|0,C^=I<<13|I>>>19,I=C+S|0,b^=I<<18|I>>>14,I=T+w|0,E^=I<<7|I>>>25,I=E+T|0,D^=I<<9|I>>>23,I=D+E|0,w^=I<<13|I>>>19,I=w+D|0,T^=I<<18|I>>>14,I=A+k|0,j^=I<<7|I>>>25,I=j+A|0,O^=I<<9|I>>>23,I=O+j|0,k^=I<<13|I>>>19,I=k+O|0,A^=I<<18|I>>>14,I=F+P|0,M^=I<<7|I>>>25,I=M+F|0,N^=I<<9|I>>>23,I=N+M|0,P^=I<<13|I>>>19,I=P+N|0,F^=I<<18|I>>>14;b=b+i|0,x=x+a|0,S=S+o|0,C=C+s|0,w=w+c|0,T=T+l|0,E=E+u|0,D=D+d|0,O=O+f|0,k=k+p|0,A=A+m|0,j=j+h|0,M=M+g|0,N=N+_|0,P=P+v|0,F=F+y|0,e[0]=b>>>0&255,e[1]=b>>>8&255,e[2]=b>>>16&255,e[3]=b>>>24&255,e[4]=x>>>0&255,e[5]=x>>>8&255,e[6]=x>>>16&255,e[7]=x>>>24&255,e[8]=S>>>0&255,e[9]=S>>>8&255,e[10]=S>>>16&255,e[11]=S>>>24&255,e[12]=C>>>0&255,e[13]=C>>>8&255,e[14]=C>>>16&255,e[15]=C>>>24&255,e[16]=w>>>0&255,e[17]=w>>>8&255,e[18]=w>>>16&255,e[19]=w>>>24&255,e[20]=T>>>0&255,e[21]=T>>>8&255,e[22]=T>>>16&255,e[23]=T>>>24&255,e[24]=E>>>0&255,e[25]=E>>>8&255,e[26]=E>>>16&255,e[27]=E>>>24&255,e[28]=D>>>0&255,e[29]=D>>>8&255,e[30]=D>>>16&255,e[31]=D>>>24&255,e[32]=O>>>0&255,e[33]=O>>>8&255,e[34]=O>>>16&255,e[35]=O>>>24&255,e[36]=k>>>0&255,e[37]=k>>>8&255,e[38]=k>>>16&255,e[39]=k>>>24&255,e[40]=A>>>0&255,e[41]=A>>>8&255,e[42]=A>>>16&255,e[43]=A>>>24&255,e[44]=j>>>0&255,e[45]=j>>>8&255,e[46]=j>>>16&255,e[47]=j>>>24&255,e[48]=M>>>0&255,e[49]=M>>>8&255,e[50]=M>>>16&255,e[51]=M>>>24&255,e[52]=N>>>0&255,e[53]=N>>>8&255,e[54]=N>>>16&255,e[55]=N>>>24&255,e[56]=P>>>0&255,e[57]=P>>>8&255,e[58]=P>>>16&255,e[59]=P>>>24&255,e[60]=F>>>0&255,e[61]=F>>>8&255,e[62]=F>>>16&255,e[63]=F>>>24&255}function v(e,t,n,r){for(var i=r[0]&255|(r[1]&255)<<8|(r[2]&255)<<16|(r[3]&255)<<24,a=n[0]&255|(n[1]&255)<<8|(n[2]&255)<<16|(n[3]&255)<<24,o=n[4]&255|(n[5]&255)<<8|(n[6]&255)<<16|(n[7]&255)<<24,s=n[8]&255|(n[9]&255)<<8|(n[10]&255)<<16|(n[11]&255)<<24,c=n[12]&255|(n[13]&255)<<8|(n[14]&255)<<16|(n[15]&255)<<24,l=r[4]&255|(r[5]&255)<<8|(r[6]&255)<<16|(r[7]&255)<<24,u=t[0]&255|(t[1]&255)<<8|(t[2]&255)<<16|(t[3]&255)<<24,d=t[4]&255|(t[5]&255)<<8|(t[6]&255)<<16|(t[7]&255)<<24,f=t[8]&255|(t[9]&255)<<8|(t[10]&255)<<16|(t[11]&255)<<24,p=t[12]&255|(t[13]&255)<<8|(t[14]&255)<<16|(t[15]&255)<<24,m=r[8]&255|(r[9]&255)<<8|(r[10]&255)<<16|(r[11]&255)<<24,h=n[16]&255|(n[17]&255)<<8|(n[18]&255)<<16|(n[19]&255)<<24,g=n[20]&255|(n[21]&255)<<8|(n[22]&255)<<16|(n[23]&255)<<24,_=n[24]&255|(n[25]&255)<<8|(n[26]&255)<<16|(n[27]&255)<<24,v=n[28]&255|(n[29]&255)<<8|(n[30]&255)<<16|(n[31]&255)<<24,y=r[12]&255|(r[13]&255)<<8|(r[14]&255)<<16|(r[15]&255)<<24,b=i,x=a,S=o,C=s,w=c,T=l,E=u,D=d,O=f,k=p,A=m,j=h,M=g,N=_,P=v,F=y,I,L=0;L<20;L+=2)I=b+M|0,w^=I<<7|I>>>25,I=w+b|0,O^=I<<9|I>>>23,I=O+w|0,M^=I<<13|I>>>19,I=M+O|0,b^=I<<18|I>>>14,I=T+x|0,k^=I<<7|I>>>25,I=k+T|0,N^=I<<9|I>>>23,I=N+k|0,x^=I<<13|I>>>19,I=x+N|0,T^=I<<18|I>>>14,I=A+E|0,P^=I<<7|I>>>25,I=P+A|0,S^=I<<9|I>>>23,I=S+P|0,E^=I<<13|I>>>19,I=E+S|0,A^=I<<18|I>>>14,I=F+j|0,C^=I<<7|I>>>25,I=C+F|0,D^=I<<9|I>>>23,I=D+C|0,j^=I<<13|I>>>19,I=j+D|0,F^=I<<18|I>>>14,I=b+C|0,x^=I<<7|I>>>25,I=x+b|0,S^=I<<9|I>>>23,I=S+x|0,C^=I<<13|I>>>19,I=C+S|0,b^=I<<18|I>>>14,I=T+w|0,E^=I<<7|I>>>25,I=E+T|0,D^=I<<9|I>>>23,I=D+E|0,w^=I<<13|I>>>19,I=w+D|0,T^=I<<18|I>>>14,I=A+k|0,j^=I<<7|I>>>25,I=j+A|0,O^=I<<9|I>>>23,I=O+j|0,k^=I<<13|I>>>19,I=k+O|0,A^=I<<18|I>>>14,I=F+P|0,M^=I<<7|I>>>25,I=M+F|0,N^=I<<9|I>>>23,I=N+M|0,P^=I<<13|I>>>19,I=P+N|0,F^=I<<18|I>>>14;e[0]=b>>>0&255,e[1]=b>>>8&255,e[2]=b>>>16&255,e[3]=b>>>24&255,e[4]=T>>>0&255,e[5]=T>>>8&255,e[6]=T>>>16&255,e[7]=T>>>24&255,e[8]=A>>>0&255,e[9]=A>>>8&255,e[10]=A>>>16&255,e[11]=A>>>24&255,e[12]=F>>>0&255,e[13]=F>>>8&255,e[14]=F>>>16&255,e[15]=F>>>24&255,e[16]=E>>>0&255,e[17]=E>>>8&255,e[18]=E>>>16&255,e[19]=E>>>24&255,e[20]=D>>>0&255,e[21]=D>>>8&255,e[22]=D>>>16&255,e[23]=D>>>24&255,e[24]=O>>>0&255,e[25]=O>>>8&255,e[26]=O>>>16&255,e[27]=O>>>24&255,e[28]=k>>>0&255,e[29]=k>>>8&255,e[30]=k>>>16&255,e[31]=k>>>24&255}function y(e,t,n,r){_(e,t,n,r)}function b(e,t,n,r){v(e,t,n,r)}var x=new Uint8Array([101,120,112,97,110,100,32,51,50,45,98,121,116,101,32,107]);function S(e,t,n,r,i,a,o){for(var s=/* @__PURE__ */ new Uint8Array(16),c=/* @__PURE__ */ new Uint8Array(64),l,u=0;u<16;u++)s[u]=0;for(u=0;u<8;u++)s[u]=a[u];for(;i>=64;){for(y(c,s,o,x),u=0;u<64;u++)e[t+u]=n[r+u]^c[u];for(l=1,u=8;u<16;u++)l=l+(s[u]&255)|0,s[u]=l&255,l>>>=8;i-=64,t+=64,r+=64}if(i>0)for(y(c,s,o,x),u=0;u<i;u++)e[t+u]=n[r+u]^c[u];return 0}function w(e,t,n,r,i){for(var a=/* @__PURE__ */ new Uint8Array(16),o=/* @__PURE__ */ new Uint8Array(64),s,c=0;c<16;c++)a[c]=0;for(c=0;c<8;c++)a[c]=r[c];for(;n>=64;){for(y(o,a,i,x),c=0;c<64;c++)e[t+c]=o[c];for(s=1,c=8;c<16;c++)s=s+(a[c]&255)|0,a[c]=s&255,s>>>=8;n-=64,t+=64}if(n>0)for(y(o,a,i,x),c=0;c<n;c++)e[t+c]=o[c];return 0}function T(e,t,n,r,i){var a=/* @__PURE__ */ new Uint8Array(32);b(a,r,i,x);for(var o=/* @__PURE__ */ new Uint8Array(8),s=0;s<8;s++)o[s]=r[s+16];return w(e,t,n,o,a)}function E(e,t,n,r,i,a,o){var s=/* @__PURE__ */ new Uint8Array(32);b(s,a,o,x);for(var c=/* @__PURE__ */ new Uint8Array(8),l=0;l<8;l++)c[l]=a[l+16];return S(e,t,n,r,i,c,s)}var D=function(e){this.buffer=/* @__PURE__ */ new Uint8Array(16),this.r=/* @__PURE__ */ new Uint16Array(10),this.h=/* @__PURE__ */ new Uint16Array(10),this.pad=/* @__PURE__ */ new Uint16Array(8),this.leftover=0,this.fin=0;var t=e[0]&255|(e[1]&255)<<8,n,r,i,a,o,s,c;this.r[0]=t&8191,n=e[2]&255|(e[3]&255)<<8,this.r[1]=(t>>>13|n<<3)&8191,r=e[4]&255|(e[5]&255)<<8,this.r[2]=(n>>>10|r<<6)&7939,i=e[6]&255|(e[7]&255)<<8,this.r[3]=(r>>>7|i<<9)&8191,a=e[8]&255|(e[9]&255)<<8,this.r[4]=(i>>>4|a<<12)&255,this.r[5]=a>>>1&8190,o=e[10]&255|(e[11]&255)<<8,this.r[6]=(a>>>14|o<<2)&8191,s=e[12]&255|(e[13]&255)<<8,this.r[7]=(o>>>11|s<<5)&8065,c=e[14]&255|(e[15]&255)<<8,this.r[8]=(s>>>8|c<<8)&8191,this.r[9]=c>>>5&127,this.pad[0]=e[16]&255|(e[17]&255)<<8,this.pad[1]=e[18]&255|(e[19]&255)<<8,this.pad[2]=e[20]&255|(e[21]&255)<<8,this.pad[3]=e[22]&255|(e[23]&255)<<8,this.pad[4]=e[24]&255|(e[25]&255)<<8,this.pad[5]=e[26]&255|(e[27]&255)<<8,this.pad[6]=e[28]&255|(e[29]&255)<<8,this.pad[7]=e[30]&255|(e[31]&255)<<8};D.prototype.blocks=function(e,t,n){for(var r=this.fin?0:2048,i,a,o,s,c,l,u,d,f,p,m,h,g,_,v,y,b,x,S,C=this.h[0],w=this.h[1],T=this.h[2],E=this.h[3],D=this.h[4],O=this.h[5],k=this.h[6],A=this.h[7],j=this.h[8],M=this.h[9],N=this.r[0],P=this.r[1],F=this.r[2],I=this.r[3],L=this.r[4],R=this.r[5],z=this.r[6],B=this.r[7],V=this.r[8],H=this.r[9];n>=16;)i=e[t+0]&255|(e[t+1]&255)<<8,C+=i&8191,a=e[t+2]&255|(e[t+3]&255)<<8,w+=(i>>>13|a<<3)&8191,o=e[t+4]&255|(e[t+5]&255)<<8,T+=(a>>>10|o<<6)&8191,s=e[t+6]&255|(e[t+7]&255)<<8,E+=(o>>>7|s<<9)&8191,c=e[t+8]&255|(e[t+9]&255)<<8,D+=(s>>>4|c<<12)&8191,O+=c>>>1&8191,l=e[t+10]&255|(e[t+11]&255)<<8,k+=(c>>>14|l<<2)&8191,u=e[t+12]&255|(e[t+13]&255)<<8,A+=(l>>>11|u<<5)&8191,d=e[t+14]&255|(e[t+15]&255)<<8,j+=(u>>>8|d<<8)&8191,M+=d>>>5|r,f=0,p=f,p+=C*N,p+=5*H*w,p+=5*V*T,p+=5*B*E,p+=5*z*D,f=p>>>13,p&=8191,p+=5*R*O,p+=5*L*k,p+=5*I*A,p+=5*F*j,p+=5*P*M,f+=p>>>13,p&=8191,m=f,m+=C*P,m+=w*N,m+=5*H*T,m+=5*V*E,m+=5*B*D,f=m>>>13,m&=8191,m+=5*z*O,m+=5*R*k,m+=5*L*A,m+=5*I*j,m+=5*F*M,f+=m>>>13,m&=8191,h=f,h+=C*F,h+=w*P,h+=T*N,h+=5*H*E,h+=5*V*D,f=h>>>13,h&=8191,h+=5*B*O,h+=5*z*k,h+=5*R*A,h+=5*L*j,h+=5*I*M,f+=h>>>13,h&=8191,g=f,g+=C*I,g+=w*F,g+=T*P,g+=E*N,g+=5*H*D,f=g>>>13,g&=8191,g+=5*V*O,g+=5*B*k,g+=5*z*A,g+=5*R*j,g+=5*L*M,f+=g>>>13,g&=8191,_=f,_+=C*L,_+=w*I,_+=T*F,_+=E*P,_+=D*N,f=_>>>13,_&=8191,_+=5*H*O,_+=5*V*k,_+=5*B*A,_+=5*z*j,_+=5*R*M,f+=_>>>13,_&=8191,v=f,v+=C*R,v+=w*L,v+=T*I,v+=E*F,v+=D*P,f=v>>>13,v&=8191,v+=O*N,v+=5*H*k,v+=5*V*A,v+=5*B*j,v+=5*z*M,f+=v>>>13,v&=8191,y=f,y+=C*z,y+=w*R,y+=T*L,y+=E*I,y+=D*F,f=y>>>13,y&=8191,y+=O*P,y+=k*N,y+=5*H*A,y+=5*V*j,y+=5*B*M,f+=y>>>13,y&=8191,b=f,b+=C*B,b+=w*z,b+=T*R,b+=E*L,b+=D*I,f=b>>>13,b&=8191,b+=O*F,b+=k*P,b+=A*N,b+=5*H*j,b+=5*V*M,f+=b>>>13,b&=8191,x=f,x+=C*V,x+=w*B,x+=T*z,x+=E*R,x+=D*L,f=x>>>13,x&=8191,x+=O*I,x+=k*F,x+=A*P,x+=j*N,x+=5*H*M,f+=x>>>13,x&=8191,S=f,S+=C*H,S+=w*V,S+=T*B,S+=E*z,S+=D*R,f=S>>>13,S&=8191,S+=O*L,S+=k*I,S+=A*F,S+=j*P,S+=M*N,f+=S>>>13,S&=8191,f=(f<<2)+f|0,f=f+p|0,p=f&8191,f>>>=13,m+=f,C=p,w=m,T=h,E=g,D=_,O=v,k=y,A=b,j=x,M=S,t+=16,n-=16;this.h[0]=C,this.h[1]=w,this.h[2]=T,this.h[3]=E,this.h[4]=D,this.h[5]=O,this.h[6]=k,this.h[7]=A,this.h[8]=j,this.h[9]=M},D.prototype.finish=function(e,t){var n=/* @__PURE__ */ new Uint16Array(10),r,i,a,o;if(this.leftover){for(o=this.leftover,this.buffer[o++]=1;o<16;o++)this.buffer[o]=0;this.fin=1,this.blocks(this.buffer,0,16)}for(r=this.h[1]>>>13,this.h[1]&=8191,o=2;o<10;o++)this.h[o]+=r,r=this.h[o]>>>13,this.h[o]&=8191;for(this.h[0]+=r*5,r=this.h[0]>>>13,this.h[0]&=8191,this.h[1]+=r,r=this.h[1]>>>13,this.h[1]&=8191,this.h[2]+=r,n[0]=this.h[0]+5,r=n[0]>>>13,n[0]&=8191,o=1;o<10;o++)n[o]=this.h[o]+r,r=n[o]>>>13,n[o]&=8191;for(n[9]-=8192,i=(r^1)-1,o=0;o<10;o++)n[o]&=i;for(i=~i,o=0;o<10;o++)this.h[o]=this.h[o]&i|n[o];for(this.h[0]=(this.h[0]|this.h[1]<<13)&65535,this.h[1]=(this.h[1]>>>3|this.h[2]<<10)&65535,this.h[2]=(this.h[2]>>>6|this.h[3]<<7)&65535,this.h[3]=(this.h[3]>>>9|this.h[4]<<4)&65535,this.h[4]=(this.h[4]>>>12|this.h[5]<<1|this.h[6]<<14)&65535,this.h[5]=(this.h[6]>>>2|this.h[7]<<11)&65535,this.h[6]=(this.h[7]>>>5|this.h[8]<<8)&65535,this.h[7]=(this.h[8]>>>8|this.h[9]<<5)&65535,a=this.h[0]+this.pad[0],this.h[0]=a&65535,o=1;o<8;o++)a=(this.h[o]+this.pad[o]|0)+(a>>>16)|0,this.h[o]=a&65535;e[t+0]=this.h[0]>>>0&255,e[t+1]=this.h[0]>>>8&255,e[t+2]=this.h[1]>>>0&255,e[t+3]=this.h[1]>>>8&255,e[t+4]=this.h[2]>>>0&255,e[t+5]=this.h[2]>>>8&255,e[t+6]=this.h[3]>>>0&255,e[t+7]=this.h[3]>>>8&255,e[t+8]=this.h[4]>>>0&255,e[t+9]=this.h[4]>>>8&255,e[t+10]=this.h[5]>>>0&255,e[t+11]=this.h[5]>>>8&255,e[t+12]=this.h[6]>>>0&255,e[t+13]=this.h[6]>>>8&255,e[t+14]=this.h[7]>>>0&255,e[t+15]=this.h[7]>>>8&255},D.prototype.update=function(e,t,n){var r,i;if(this.leftover){for(i=16-this.leftover,i>n&&(i=n),r=0;r<i;r++)this.buffer[this.leftover+r]=e[t+r];if(n-=i,t+=i,this.leftover+=i,this.leftover<16)return;this.blocks(this.buffer,0,16),this.leftover=0}if(n>=16&&(i=n-n%16,this.blocks(e,t,i),t+=i,n-=i),n){for(r=0;r<n;r++)this.buffer[this.leftover+r]=e[t+r];this.leftover+=n}};function O(e,t,n,r,i,a){var o=new D(a);return o.update(n,r,i),o.finish(e,t),0}function k(e,t,n,r,i,a){var o=/* @__PURE__ */ new Uint8Array(16);return O(o,0,n,r,i,a),h(e,t,o,0)}function A(e,t,n,r,i){var a;if(n<32)return-1;for(E(e,0,t,0,n,r,i),O(e,16,e,32,n-32,e),a=0;a<16;a++)e[a]=0;return 0}function j(e,t,n,r,i){var a,o=/* @__PURE__ */ new Uint8Array(32);if(n<32||(T(o,0,32,r,i),k(t,16,t,32,n-32,o)!==0))return-1;for(E(e,0,t,0,n,r,i),a=0;a<32;a++)e[a]=0;return 0}function M(e,t){for(var n=0;n<16;n++)e[n]=t[n]|0}function N(e){var t,n,r=1;for(t=0;t<16;t++)n=e[t]+r+65535,r=Math.floor(n/65536),e[t]=n-r*65536;e[0]+=r-1+37*(r-1)}function P(e,t,n){for(var r,i=~(n-1),a=0;a<16;a++)r=i&(e[a]^t[a]),e[a]^=r,t[a]^=r}function F(e,n){var r,i,a,o=t(),s=t();for(r=0;r<16;r++)s[r]=n[r];for(N(s),N(s),N(s),i=0;i<2;i++){for(o[0]=s[0]-65517,r=1;r<15;r++)o[r]=s[r]-65535-(o[r-1]>>16&1),o[r-1]&=65535;o[15]=s[15]-32767-(o[14]>>16&1),a=o[15]>>16&1,o[14]&=65535,P(s,o,1-a)}for(r=0;r<16;r++)e[2*r]=s[r]&255,e[2*r+1]=s[r]>>8}function I(e,t){var n=/* @__PURE__ */ new Uint8Array(32),r=/* @__PURE__ */ new Uint8Array(32);return F(n,e),F(r,t),g(n,0,r,0)}function L(e){var t=/* @__PURE__ */ new Uint8Array(32);return F(t,e),t[0]&1}function R(e,t){for(var n=0;n<16;n++)e[n]=t[2*n]+(t[2*n+1]<<8);e[15]&=32767}function z(e,t,n){for(var r=0;r<16;r++)e[r]=t[r]+n[r]}function B(e,t,n){for(var r=0;r<16;r++)e[r]=t[r]-n[r]}function V(e,t,n){var r,i,a=0,o=0,s=0,c=0,l=0,u=0,d=0,f=0,p=0,m=0,h=0,g=0,_=0,v=0,y=0,b=0,x=0,S=0,C=0,w=0,T=0,E=0,D=0,O=0,k=0,A=0,j=0,M=0,N=0,P=0,F=0,I=n[0],L=n[1],R=n[2],z=n[3],B=n[4],V=n[5],H=n[6],U=n[7],W=n[8],G=n[9],K=n[10],q=n[11],J=n[12],ee=n[13],Y=n[14],te=n[15];r=t[0],a+=r*I,o+=r*L,s+=r*R,c+=r*z,l+=r*B,u+=r*V,d+=r*H,f+=r*U,p+=r*W,m+=r*G,h+=r*K,g+=r*q,_+=r*J,v+=r*ee,y+=r*Y,b+=r*te,r=t[1],o+=r*I,s+=r*L,c+=r*R,l+=r*z,u+=r*B,d+=r*V,f+=r*H,p+=r*U,m+=r*W,h+=r*G,g+=r*K,_+=r*q,v+=r*J,y+=r*ee,b+=r*Y,x+=r*te,r=t[2],s+=r*I,c+=r*L,l+=r*R,u+=r*z,d+=r*B,f+=r*V,p+=r*H,m+=r*U,h+=r*W,g+=r*G,_+=r*K,v+=r*q,y+=r*J,b+=r*ee,x+=r*Y,S+=r*te,r=t[3],c+=r*I,l+=r*L,u+=r*R,d+=r*z,f+=r*B,p+=r*V,m+=r*H,h+=r*U,g+=r*W,_+=r*G,v+=r*K,y+=r*q,b+=r*J,x+=r*ee,S+=r*Y,C+=r*te,r=t[4],l+=r*I,u+=r*L,d+=r*R,f+=r*z,p+=r*B,m+=r*V,h+=r*H,g+=r*U,_+=r*W,v+=r*G,y+=r*K,b+=r*q,x+=r*J,S+=r*ee,C+=r*Y,w+=r*te,r=t[5],u+=r*I,d+=r*L,f+=r*R,p+=r*z,m+=r*B,h+=r*V,g+=r*H,_+=r*U,v+=r*W,y+=r*G,b+=r*K,x+=r*q,S+=r*J,C+=r*ee,w+=r*Y,T+=r*te,r=t[6],d+=r*I,f+=r*L,p+=r*R,m+=r*z,h+=r*B,g+=r*V,_+=r*H,v+=r*U,y+=r*W,b+=r*G,x+=r*K,S+=r*q,C+=r*J,w+=r*ee,T+=r*Y,E+=r*te,r=t[7],f+=r*I,p+=r*L,m+=r*R,h+=r*z,g+=r*B,_+=r*V,v+=r*H,y+=r*U,b+=r*W,x+=r*G,S+=r*K,C+=r*q,w+=r*J,T+=r*ee,E+=r*Y,D+=r*te,r=t[8],p+=r*I,m+=r*L,h+=r*R,g+=r*z,_+=r*B,v+=r*V,y+=r*H,b+=r*U,x+=r*W,S+=r*G,C+=r*K,w+=r*q,T+=r*J,E+=r*ee,D+=r*Y,O+=r*te,r=t[9],m+=r*I,h+=r*L,g+=r*R,_+=r*z,v+=r*B,y+=r*V,b+=r*H,x+=r*U,S+=r*W,C+=r*G,w+=r*K,T+=r*q,E+=r*J,D+=r*ee,O+=r*Y,k+=r*te,r=t[10],h+=r*I,g+=r*L,_+=r*R,v+=r*z,y+=r*B,b+=r*V,x+=r*H,S+=r*U,C+=r*W,w+=r*G,T+=r*K,E+=r*q,D+=r*J,O+=r*ee,k+=r*Y,A+=r*te,r=t[11],g+=r*I,_+=r*L,v+=r*R,y+=r*z,b+=r*B,x+=r*V,S+=r*H,C+=r*U,w+=r*W,T+=r*G,E+=r*K,D+=r*q,O+=r*J,k+=r*ee,A+=r*Y,j+=r*te,r=t[12],_+=r*I,v+=r*L,y+=r*R,b+=r*z,x+=r*B,S+=r*V,C+=r*H,w+=r*U,T+=r*W,E+=r*G,D+=r*K,O+=r*q,k+=r*J,A+=r*ee,j+=r*Y,M+=r*te,r=t[13],v+=r*I,y+=r*L,b+=r*R,x+=r*z,S+=r*B,C+=r*V,w+=r*H,T+=r*U,E+=r*W,D+=r*G,O+=r*K,k+=r*q,A+=r*J,j+=r*ee,M+=r*Y,N+=r*te,r=t[14],y+=r*I,b+=r*L,x+=r*R,S+=r*z,C+=r*B,w+=r*V,T+=r*H,E+=r*U,D+=r*W,O+=r*G,k+=r*K,A+=r*q,j+=r*J,M+=r*ee,N+=r*Y,P+=r*te,r=t[15],b+=r*I,x+=r*L,S+=r*R,C+=r*z,w+=r*B,T+=r*V,E+=r*H,D+=r*U,O+=r*W,k+=r*G,A+=r*K,j+=r*q,M+=r*J,N+=r*ee,P+=r*Y,F+=r*te,a+=38*x,o+=38*S,s+=38*C,c+=38*w,l+=38*T,u+=38*E,d+=38*D,f+=38*O,p+=38*k,m+=38*A,h+=38*j,g+=38*M,_+=38*N,v+=38*P,y+=38*F,i=1,r=a+i+65535,i=Math.floor(r/65536),a=r-i*65536,r=o+i+65535,i=Math.floor(r/65536),o=r-i*65536,r=s+i+65535,i=Math.floor(r/65536),s=r-i*65536,r=c+i+65535,i=Math.floor(r/65536),c=r-i*65536,r=l+i+65535,i=Math.floor(r/65536),l=r-i*65536,r=u+i+65535,i=Math.floor(r/65536),u=r-i*65536,r=d+i+65535,i=Math.floor(r/65536),d=r-i*65536,r=f+i+65535,i=Math.floor(r/65536),f=r-i*65536,r=p+i+65535,i=Math.floor(r/65536),p=r-i*65536,r=m+i+65535,i=Math.floor(r/65536),m=r-i*65536,r=h+i+65535,i=Math.floor(r/65536),h=r-i*65536,r=g+i+65535,i=Math.floor(r/65536),g=r-i*65536,r=_+i+65535,i=Math.floor(r/65536),_=r-i*65536,r=v+i+65535,i=Math.floor(r/65536),v=r-i*65536,r=y+i+65535,i=Math.floor(r/65536),y=r-i*65536,r=b+i+65535,i=Math.floor(r/65536),b=r-i*65536,a+=i-1+37*(i-1),i=1,r=a+i+65535,i=Math.floor(r/65536),a=r-i*65536,r=o+i+65535,i=Math.floor(r/65536),o=r-i*65536,r=s+i+65535,i=Math.floor(r/65536),s=r-i*65536,r=c+i+65535,i=Math.floor(r/65536),c=r-i*65536,r=l+i+65535,i=Math.floor(r/65536),l=r-i*65536,r=u+i+65535,i=Math.floor(r/65536),u=r-i*65536,r=d+i+65535,i=Math.floor(r/65536),d=r-i*65536,r=f+i+65535,i=Math.floor(r/65536),f=r-i*65536,r=p+i+65535,i=Math.floor(r/65536),p=r-i*65536,r=m+i+65535,i=Math.floor(r/65536),m=r-i*65536,r=h+i+65535,i=Math.floor(r/65536),h=r-i*65536,r=g+i+65535,i=Math.floor(r/65536),g=r-i*65536,r=_+i+65535,i=Math.floor(r/65536),_=r-i*65536,r=v+i+65535,i=Math.floor(r/65536),v=r-i*65536,r=y+i+65535,i=Math.floor(r/65536),y=r-i*65536,r=b+i+65535,i=Math.floor(r/65536),b=r-i*65536,a+=i-1+37*(i-1),e[0]=a,e[1]=o,e[2]=s,e[3]=c,e[4]=l,e[5]=u,e[6]=d,e[7]=f,e[8]=p,e[9]=m,e[10]=h,e[11]=g,e[12]=_,e[13]=v,e[14]=y,e[15]=b}function H(e,t){V(e,t,t)}function U(e,n){for(var r=t(),i=0;i<16;i++)r[i]=n[i];for(i=253;i>=0;i--)H(r,r),i!==2&&i!==4&&V(r,r,n);for(i=0;i<16;i++)e[i]=r[i]}function W(e,n){for(var r=t(),i=0;i<16;i++)r[i]=n[i];for(i=250;i>=0;i--)H(r,r),i!==1&&V(r,r,n);for(i=0;i<16;i++)e[i]=r[i]}function G(e,n,r){var i=/* @__PURE__ */ new Uint8Array(32),a=/* @__PURE__ */ new Float64Array(80),o,c,l=t(),u=t(),d=t(),f=t(),p=t(),m=t();for(c=0;c<31;c++)i[c]=n[c];for(i[31]=n[31]&127|64,i[0]&=248,R(a,r),c=0;c<16;c++)u[c]=a[c],f[c]=l[c]=d[c]=0;for(l[0]=f[0]=1,c=254;c>=0;--c)o=i[c>>>3]>>>(c&7)&1,P(l,u,o),P(d,f,o),z(p,l,d),B(l,l,d),z(d,u,f),B(u,u,f),H(f,p),H(m,l),V(l,d,l),V(d,u,p),z(p,l,d),B(l,l,d),H(u,l),B(d,f,m),V(l,d,s),z(l,l,f),V(d,d,l),V(l,f,m),V(f,u,a),H(u,p),P(l,u,o),P(d,f,o);for(c=0;c<16;c++)a[c+16]=l[c],a[c+32]=d[c],a[c+48]=u[c],a[c+64]=f[c];var h=a.subarray(32),g=a.subarray(16);return U(h,h),V(g,g,h),F(e,g),0}function K(e,t){return G(e,t,i)}function q(e,t){return n(t,32),K(e,t)}function J(e,t,n){var i=/* @__PURE__ */ new Uint8Array(32);return G(i,n,t),b(e,r,i,x)}var ee=A,Y=j;function te(e,t,n,r,i,a){var o=/* @__PURE__ */ new Uint8Array(32);return J(o,i,a),ee(e,t,n,r,o)}function ne(e,t,n,r,i,a){var o=/* @__PURE__ */ new Uint8Array(32);return J(o,i,a),Y(e,t,n,r,o)}var re=[1116352408,3609767458,1899447441,602891725,3049323471,3964484399,3921009573,2173295548,961987163,4081628472,1508970993,3053834265,2453635748,2937671579,2870763221,3664609560,3624381080,2734883394,310598401,1164996542,607225278,1323610764,1426881987,3590304994,1925078388,4068182383,2162078206,991336113,2614888103,633803317,3248222580,3479774868,3835390401,2666613458,4022224774,944711139,264347078,2341262773,604807628,2007800933,770255983,1495990901,1249150122,1856431235,1555081692,3175218132,1996064986,2198950837,2554220882,3999719339,2821834349,766784016,2952996808,2566594879,3210313671,3203337956,3336571891,1034457026,3584528711,2466948901,113926993,3758326383,338241895,168717936,666307205,1188179964,773529912,1546045734,1294757372,1522805485,1396182291,2643833823,1695183700,2343527390,1986661051,1014477480,2177026350,1206759142,2456956037,344077627,2730485921,1290863460,2820302411,3158454273,3259730800,3505952657,3345764771,106217008,3516065817,3606008344,3600352804,1432725776,4094571909,1467031594,275423344,851169720,430227734,3100823752,506948616,1363258195,659060556,3750685593,883997877,3785050280,958139571,3318307427,1322822218,3812723403,1537002063,2003034995,1747873779,3602036899,1955562222,1575990012,2024104815,1125592928,2227730452,2716904306,2361852424,442776044,2428436474,593698344,2756734187,3733110249,3204031479,2999351573,3329325298,3815920427,3391569614,3928383900,3515267271,566280711,3940187606,3454069534,4118630271,4000239992,116418474,1914138554,174292421,2731055270,289380356,3203993006,460393269,320620315,685471733,587496836,852142971,1086792851,1017036298,365543100,1126000580,2618297676,1288033470,3409855158,1501505948,4234509866,1607167915,987167468,1816402316,1246189591];function ie(e,t,n,r){for(var i=/* @__PURE__ */ new Int32Array(16),a=/* @__PURE__ */ new Int32Array(16),o,s,c,l,u,d,f,p,m,h,g,_,v,y,b,x,S,C,w,T,E,D,O,k,A,j,M=e[0],N=e[1],P=e[2],F=e[3],I=e[4],L=e[5],R=e[6],z=e[7],B=t[0],V=t[1],H=t[2],U=t[3],W=t[4],G=t[5],K=t[6],q=t[7],J=0;r>=128;){for(w=0;w<16;w++)T=8*w+J,i[w]=n[T+0]<<24|n[T+1]<<16|n[T+2]<<8|n[T+3],a[w]=n[T+4]<<24|n[T+5]<<16|n[T+6]<<8|n[T+7];for(w=0;w<80;w++)if(o=M,s=N,c=P,l=F,u=I,d=L,f=R,p=z,m=B,h=V,g=H,_=U,v=W,y=G,b=K,x=q,E=z,D=q,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=(I>>>14|W<<18)^(I>>>18|W<<14)^(W>>>9|I<<23),D=(W>>>14|I<<18)^(W>>>18|I<<14)^(I>>>9|W<<23),O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,E=I&L^~I&R,D=W&G^~W&K,O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,E=re[w*2],D=re[w*2+1],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,E=i[w%16],D=a[w%16],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,S=A&65535|j<<16,C=O&65535|k<<16,E=S,D=C,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=(M>>>28|B<<4)^(B>>>2|M<<30)^(B>>>7|M<<25),D=(B>>>28|M<<4)^(M>>>2|B<<30)^(M>>>7|B<<25),O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,E=M&N^M&P^N&P,D=B&V^B&H^V&H,O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,p=A&65535|j<<16,x=O&65535|k<<16,E=l,D=_,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=S,D=C,O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,l=A&65535|j<<16,_=O&65535|k<<16,N=o,P=s,F=c,I=l,L=u,R=d,z=f,M=p,V=m,H=h,U=g,W=_,G=v,K=y,q=b,B=x,w%16==15)for(T=0;T<16;T++)E=i[T],D=a[T],O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=i[(T+9)%16],D=a[(T+9)%16],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,S=i[(T+1)%16],C=a[(T+1)%16],E=(S>>>1|C<<31)^(S>>>8|C<<24)^S>>>7,D=(C>>>1|S<<31)^(C>>>8|S<<24)^(C>>>7|S<<25),O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,S=i[(T+14)%16],C=a[(T+14)%16],E=(S>>>19|C<<13)^(C>>>29|S<<3)^S>>>6,D=(C>>>19|S<<13)^(S>>>29|C<<3)^(C>>>6|S<<26),O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,i[T]=A&65535|j<<16,a[T]=O&65535|k<<16;E=M,D=B,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=e[0],D=t[0],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,e[0]=M=A&65535|j<<16,t[0]=B=O&65535|k<<16,E=N,D=V,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=e[1],D=t[1],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,e[1]=N=A&65535|j<<16,t[1]=V=O&65535|k<<16,E=P,D=H,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=e[2],D=t[2],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,e[2]=P=A&65535|j<<16,t[2]=H=O&65535|k<<16,E=F,D=U,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=e[3],D=t[3],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,e[3]=F=A&65535|j<<16,t[3]=U=O&65535|k<<16,E=I,D=W,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=e[4],D=t[4],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,e[4]=I=A&65535|j<<16,t[4]=W=O&65535|k<<16,E=L,D=G,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=e[5],D=t[5],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,e[5]=L=A&65535|j<<16,t[5]=G=O&65535|k<<16,E=R,D=K,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=e[6],D=t[6],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,e[6]=R=A&65535|j<<16,t[6]=K=O&65535|k<<16,E=z,D=q,O=D&65535,k=D>>>16,A=E&65535,j=E>>>16,E=e[7],D=t[7],O+=D&65535,k+=D>>>16,A+=E&65535,j+=E>>>16,k+=O>>>16,A+=k>>>16,j+=A>>>16,e[7]=z=A&65535|j<<16,t[7]=q=O&65535|k<<16,J+=128,r-=128}return r}function ae(e,t,n){var r=/* @__PURE__ */ new Int32Array(8),i=/* @__PURE__ */ new Int32Array(8),a=/* @__PURE__ */ new Uint8Array(256),o,s=n;for(r[0]=1779033703,r[1]=3144134277,r[2]=1013904242,r[3]=2773480762,r[4]=1359893119,r[5]=2600822924,r[6]=528734635,r[7]=1541459225,i[0]=4089235720,i[1]=2227873595,i[2]=4271175723,i[3]=1595750129,i[4]=2917565137,i[5]=725511199,i[6]=4215389547,i[7]=327033209,ie(r,i,t,n),n%=128,o=0;o<n;o++)a[o]=t[s-n+o];for(a[n]=128,n=256-128*(n<112),a[n-9]=0,p(a,n-8,s/536870912|0,s<<3),ie(r,i,a,n),o=0;o<8;o++)p(e,8*o,r[o],i[o]);return 0}function oe(e,n){var r=t(),i=t(),a=t(),o=t(),s=t(),c=t(),u=t(),d=t(),f=t();B(r,e[1],e[0]),B(f,n[1],n[0]),V(r,r,f),z(i,e[0],e[1]),z(f,n[0],n[1]),V(i,i,f),V(a,e[3],n[3]),V(a,a,l),V(o,e[2],n[2]),z(o,o,o),B(s,i,r),B(c,o,a),z(u,o,a),z(d,i,r),V(e[0],s,c),V(e[1],d,u),V(e[2],u,c),V(e[3],s,d)}function se(e,t,n){for(var r=0;r<4;r++)P(e[r],t[r],n)}function ce(e,n){var r=t(),i=t(),a=t();U(a,n[2]),V(r,n[0],a),V(i,n[1],a),F(e,i),e[31]^=L(r)<<7}function le(e,t,n){var r,i;for(M(e[0],a),M(e[1],o),M(e[2],o),M(e[3],a),i=255;i>=0;--i)r=n[i/8|0]>>(i&7)&1,se(e,t,r),oe(t,e),oe(e,e),se(e,t,r)}function ue(e,n){var r=[t(),t(),t(),t()];M(r[0],u),M(r[1],d),M(r[2],o),V(r[3],u,d),le(e,r,n)}function de(e,r,i){var a=/* @__PURE__ */ new Uint8Array(64),o=[t(),t(),t(),t()],s;for(i||n(r,32),ae(a,r,32),a[0]&=248,a[31]&=127,a[31]|=64,ue(o,a),ce(e,o),s=0;s<32;s++)r[s+32]=e[s];return 0}var fe=new Float64Array([237,211,245,92,26,99,18,88,214,156,247,162,222,249,222,20,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,16]);function pe(e,t){for(var n,r=63,i,a;r>=32;--r){for(n=0,i=r-32,a=r-12;i<a;++i)t[i]+=n-16*t[r]*fe[i-(r-32)],n=Math.floor((t[i]+128)/256),t[i]-=n*256;t[i]+=n,t[r]=0}for(n=0,i=0;i<32;i++)t[i]+=n-(t[31]>>4)*fe[i],n=t[i]>>8,t[i]&=255;for(i=0;i<32;i++)t[i]-=n*fe[i];for(r=0;r<32;r++)t[r+1]+=t[r]>>8,e[r]=t[r]&255}function me(e){for(var t=/* @__PURE__ */ new Float64Array(64),n=0;n<64;n++)t[n]=e[n];for(n=0;n<64;n++)e[n]=0;pe(e,t)}function he(e,n,r,i){var a=/* @__PURE__ */ new Uint8Array(64),o=/* @__PURE__ */ new Uint8Array(64),s=/* @__PURE__ */ new Uint8Array(64),c,l,u=/* @__PURE__ */ new Float64Array(64),d=[t(),t(),t(),t()];ae(a,i,32),a[0]&=248,a[31]&=127,a[31]|=64;var f=r+64;for(c=0;c<r;c++)e[64+c]=n[c];for(c=0;c<32;c++)e[32+c]=a[32+c];for(ae(s,e.subarray(32),r+32),me(s),ue(d,s),ce(e,d),c=32;c<64;c++)e[c]=i[c];for(ae(o,e,r+64),me(o),c=0;c<64;c++)u[c]=0;for(c=0;c<32;c++)u[c]=s[c];for(c=0;c<32;c++)for(l=0;l<32;l++)u[c+l]+=o[c]*a[l];return pe(e.subarray(32),u),f}function ge(e,n){var r=t(),i=t(),s=t(),l=t(),u=t(),d=t(),p=t();return M(e[2],o),R(e[1],n),H(s,e[1]),V(l,s,c),B(s,s,e[2]),z(l,e[2],l),H(u,l),H(d,u),V(p,d,u),V(r,p,s),V(r,r,l),W(r,r),V(r,r,s),V(r,r,l),V(r,r,l),V(e[0],r,l),H(i,e[0]),V(i,i,l),I(i,s)&&V(e[0],e[0],f),H(i,e[0]),V(i,i,l),I(i,s)?-1:(L(e[0])===n[31]>>7&&B(e[0],a,e[0]),V(e[3],e[0],e[1]),0)}function _e(e,n,r,i){var a,o=/* @__PURE__ */ new Uint8Array(32),s=/* @__PURE__ */ new Uint8Array(64),c=[t(),t(),t(),t()],l=[t(),t(),t(),t()];if(r<64||ge(l,i))return-1;for(a=0;a<r;a++)e[a]=n[a];for(a=0;a<32;a++)e[a+32]=i[a];if(ae(s,e,r),me(s),le(c,l,s),ue(l,n.subarray(32)),oe(c,l),ce(o,c),r-=64,g(n,0,o,0)){for(a=0;a<r;a++)e[a]=0;return-1}for(a=0;a<r;a++)e[a]=n[a+64];return r}var ve=32,ye=24,be=32,xe=16,Se=32,Ce=32,we=32,Te=32,Ee=32,De=ye,Oe=be,ke=xe,Ae=64,je=32,Me=64,Ne=32,Pe=64;e.lowlevel={crypto_core_hsalsa20:b,crypto_stream_xor:E,crypto_stream:T,crypto_stream_salsa20_xor:S,crypto_stream_salsa20:w,crypto_onetimeauth:O,crypto_onetimeauth_verify:k,crypto_verify_16:h,crypto_verify_32:g,crypto_secretbox:A,crypto_secretbox_open:j,crypto_scalarmult:G,crypto_scalarmult_base:K,crypto_box_beforenm:J,crypto_box_afternm:ee,crypto_box:te,crypto_box_open:ne,crypto_box_keypair:q,crypto_hash:ae,crypto_sign:he,crypto_sign_keypair:de,crypto_sign_open:_e,crypto_secretbox_KEYBYTES:ve,crypto_secretbox_NONCEBYTES:ye,crypto_secretbox_ZEROBYTES:be,crypto_secretbox_BOXZEROBYTES:xe,crypto_scalarmult_BYTES:Se,crypto_scalarmult_SCALARBYTES:Ce,crypto_box_PUBLICKEYBYTES:we,crypto_box_SECRETKEYBYTES:Te,crypto_box_BEFORENMBYTES:Ee,crypto_box_NONCEBYTES:De,crypto_box_ZEROBYTES:Oe,crypto_box_BOXZEROBYTES:ke,crypto_sign_BYTES:Ae,crypto_sign_PUBLICKEYBYTES:je,crypto_sign_SECRETKEYBYTES:Me,crypto_sign_SEEDBYTES:Ne,crypto_hash_BYTES:Pe,gf:t,D:c,L:fe,pack25519:F,unpack25519:R,M:V,A:z,S:H,Z:B,pow2523:W,add:oe,set25519:M,modL:pe,scalarmult:le,scalarbase:ue};function Fe(e,t){if(e.length!==ve)throw Error(`bad key size`);if(t.length!==ye)throw Error(`bad nonce size`)}function Ie(e,t){if(e.length!==we)throw Error(`bad public key size`);if(t.length!==Te)throw Error(`bad secret key size`)}function Le(){for(var e=0;e<arguments.length;e++)if(!(arguments[e]instanceof Uint8Array))throw TypeError(`unexpected type, use Uint8Array`)}function Re(e){for(var t=0;t<e.length;t++)e[t]=0}e.randomBytes=function(e){var t=new Uint8Array(e);return n(t,e),t},e.secretbox=function(e,t,n){Le(e,t,n),Fe(n,t);for(var r=new Uint8Array(be+e.length),i=new Uint8Array(r.length),a=0;a<e.length;a++)r[a+be]=e[a];return A(i,r,r.length,t,n),i.subarray(xe)},e.secretbox.open=function(e,t,n){Le(e,t,n),Fe(n,t);for(var r=new Uint8Array(xe+e.length),i=new Uint8Array(r.length),a=0;a<e.length;a++)r[a+xe]=e[a];return r.length<32||j(i,r,r.length,t,n)!==0?null:i.subarray(be)},e.secretbox.keyLength=ve,e.secretbox.nonceLength=ye,e.secretbox.overheadLength=xe,e.scalarMult=function(e,t){if(Le(e,t),e.length!==Ce)throw Error(`bad n size`);if(t.length!==Se)throw Error(`bad p size`);var n=new Uint8Array(Se);return G(n,e,t),n},e.scalarMult.base=function(e){if(Le(e),e.length!==Ce)throw Error(`bad n size`);var t=new Uint8Array(Se);return K(t,e),t},e.scalarMult.scalarLength=Ce,e.scalarMult.groupElementLength=Se,e.box=function(t,n,r,i){var a=e.box.before(r,i);return e.secretbox(t,n,a)},e.box.before=function(e,t){Le(e,t),Ie(e,t);var n=new Uint8Array(Ee);return J(n,e,t),n},e.box.after=e.secretbox,e.box.open=function(t,n,r,i){var a=e.box.before(r,i);return e.secretbox.open(t,n,a)},e.box.open.after=e.secretbox.open,e.box.keyPair=function(){var e=new Uint8Array(we),t=new Uint8Array(Te);return q(e,t),{publicKey:e,secretKey:t}},e.box.keyPair.fromSecretKey=function(e){if(Le(e),e.length!==Te)throw Error(`bad secret key size`);var t=new Uint8Array(we);return K(t,e),{publicKey:t,secretKey:new Uint8Array(e)}},e.box.publicKeyLength=we,e.box.secretKeyLength=Te,e.box.sharedKeyLength=Ee,e.box.nonceLength=De,e.box.overheadLength=e.secretbox.overheadLength,e.sign=function(e,t){if(Le(e,t),t.length!==Me)throw Error(`bad secret key size`);var n=new Uint8Array(Ae+e.length);return he(n,e,e.length,t),n},e.sign.open=function(e,t){if(Le(e,t),t.length!==je)throw Error(`bad public key size`);var n=new Uint8Array(e.length),r=_e(n,e,e.length,t);if(r<0)return null;for(var i=new Uint8Array(r),a=0;a<i.length;a++)i[a]=n[a];return i},e.sign.detached=function(t,n){for(var r=e.sign(t,n),i=new Uint8Array(Ae),a=0;a<i.length;a++)i[a]=r[a];return i},e.sign.detached.verify=function(e,t,n){if(Le(e,t,n),t.length!==Ae)throw Error(`bad signature size`);if(n.length!==je)throw Error(`bad public key size`);for(var r=new Uint8Array(Ae+e.length),i=new Uint8Array(Ae+e.length),a=0;a<Ae;a++)r[a]=t[a];for(a=0;a<e.length;a++)r[a+Ae]=e[a];return _e(i,r,r.length,n)>=0},e.sign.keyPair=function(){var e=new Uint8Array(je),t=new Uint8Array(Me);return de(e,t),{publicKey:e,secretKey:t}},e.sign.keyPair.fromSecretKey=function(e){if(Le(e),e.length!==Me)throw Error(`bad secret key size`);for(var t=new Uint8Array(je),n=0;n<t.length;n++)t[n]=e[32+n];return{publicKey:t,secretKey:new Uint8Array(e)}},e.sign.keyPair.fromSeed=function(e){if(Le(e),e.length!==Ne)throw Error(`bad seed size`);for(var t=new Uint8Array(je),n=new Uint8Array(Me),r=0;r<32;r++)n[r]=e[r];return de(t,n,!0),{publicKey:t,secretKey:n}},e.sign.publicKeyLength=je,e.sign.secretKeyLength=Me,e.sign.seedLength=Ne,e.sign.signatureLength=Ae,e.hash=function(e){Le(e);var t=new Uint8Array(Pe);return ae(t,e,e.length),t},e.hash.hashLength=Pe,e.verify=function(e,t){return Le(e,t),e.length===0||t.length===0||e.length!==t.length?!1:m(e,0,t,0,e.length)===0},e.setPRNG=function(e){n=e},(function(){var t=typeof self<`u`?self.crypto||self.msCrypto:null;if(t&&t.getRandomValues){var n=65536;e.setPRNG(function(e,r){var i,a=new Uint8Array(r);for(i=0;i<r;i+=n)t.getRandomValues(a.subarray(i,i+Math.min(r-i,n)));for(i=0;i<r;i++)e[i]=a[i];Re(a)})}else C!==void 0&&(t=C(`crypto`),t&&t.randomBytes&&e.setPRNG(function(e,n){var r,i=t.randomBytes(n);for(r=0;r<n;r++)e[r]=i[r];Re(i)}))})()})(t!==void 0&&t.exports?t.exports:self.nacl=self.nacl||{})})),Ec=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.getEd25519Helper=e.setEd25519Helper=void 0;let t;function n(e){t=e}e.setEd25519Helper=n;function r(){return t}e.getEd25519Helper=r})),Dc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.crc16=void 0;let t=new Uint16Array([0,4129,8258,12387,16516,20645,24774,28903,33032,37161,41290,45419,49548,53677,57806,61935,4657,528,12915,8786,21173,17044,29431,25302,37689,33560,45947,41818,54205,50076,62463,58334,9314,13379,1056,5121,25830,29895,17572,21637,42346,46411,34088,38153,58862,62927,50604,54669,13907,9842,5649,1584,30423,26358,22165,18100,46939,42874,38681,34616,63455,59390,55197,51132,18628,22757,26758,30887,2112,6241,10242,14371,51660,55789,59790,63919,35144,39273,43274,47403,23285,19156,31415,27286,6769,2640,14899,10770,56317,52188,64447,60318,39801,35672,47931,43802,27814,31879,19684,23749,11298,15363,3168,7233,60846,64911,52716,56781,44330,48395,36200,40265,32407,28342,24277,20212,15891,11826,7761,3696,65439,61374,57309,53244,48923,44858,40793,36728,37256,33193,45514,41451,53516,49453,61774,57711,4224,161,12482,8419,20484,16421,28742,24679,33721,37784,41979,46042,49981,54044,58239,62302,689,4752,8947,13010,16949,21012,25207,29270,46570,42443,38312,34185,62830,58703,54572,50445,13538,9411,5280,1153,29798,25671,21540,17413,42971,47098,34713,38840,59231,63358,50973,55100,9939,14066,1681,5808,26199,30326,17941,22068,55628,51565,63758,59695,39368,35305,47498,43435,22596,18533,30726,26663,6336,2273,14466,10403,52093,56156,60223,64286,35833,39896,43963,48026,19061,23124,27191,31254,2801,6864,10931,14994,64814,60687,56684,52557,48554,44427,40424,36297,31782,27655,23652,19525,15522,11395,7392,3265,61215,65342,53085,57212,44955,49082,36825,40952,28183,32310,20053,24180,11923,16050,3793,7920]);e.crc16=class e{static checksum(e){let n=0;for(let r=0;r<e.byteLength;r++){let i=e[r];n=n<<8&65535^t[(n>>8^i)&255]}return n}static validate(t,n){return e.checksum(t)==n}}})),Oc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.base32=void 0;let t=`ABCDEFGHIJKLMNOPQRSTUVWXYZ234567`;e.base32=class{static encode(e){let n=0,r=0,i=new Uint8Array(e),a=new Uint8Array(e.byteLength*2),o=0;for(let e=0;e<i.byteLength;e++)for(r=r<<8|i[e],n+=8;n>=5;){let e=r>>>n-5&31;a[o++]=t.charAt(e).charCodeAt(0),n-=5}if(n>0){let e=r<<5-n&31;a[o++]=t.charAt(e).charCodeAt(0)}return a.slice(0,o)}static decode(e){let n=0,r=0,i=0,a=new Uint8Array(e),o=new Uint8Array(a.byteLength*5/8|0);for(let e=0;e<a.byteLength;e++){let s=String.fromCharCode(a[e]),c=t.indexOf(s);if(c===-1)throw Error(`Illegal Base32 character: `+a[e]);r=r<<5|c,n+=5,n>=8&&(o[i++]=r>>>n-8&255,n-=8)}return o.slice(0,i)}}})),kc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.Codec=void 0;let t=Dc(),n=Nc(),r=Oc();e.Codec=class e{static encode(t,r){if(!r||!(r instanceof Uint8Array))throw new n.NKeysError(n.NKeysErrorCode.SerializationError);if(!n.Prefixes.isValidPrefix(t))throw new n.NKeysError(n.NKeysErrorCode.InvalidPrefixByte);return e._encode(!1,t,r)}static encodeSeed(t,r){if(!r)throw new n.NKeysError(n.NKeysErrorCode.ApiError);if(!n.Prefixes.isValidPublicPrefix(t))throw new n.NKeysError(n.NKeysErrorCode.InvalidPrefixByte);if(r.byteLength!==32)throw new n.NKeysError(n.NKeysErrorCode.InvalidSeedLen);return e._encode(!0,t,r)}static decode(t,r){if(!n.Prefixes.isValidPrefix(t))throw new n.NKeysError(n.NKeysErrorCode.InvalidPrefixByte);let i=e._decode(r);if(i[0]!==t)throw new n.NKeysError(n.NKeysErrorCode.InvalidPrefixByte);return i.slice(1)}static decodeSeed(t){let r=e._decode(t),i=e._decodePrefix(r);if(i[0]!=n.Prefix.Seed)throw new n.NKeysError(n.NKeysErrorCode.InvalidSeed);if(!n.Prefixes.isValidPublicPrefix(i[1]))throw new n.NKeysError(n.NKeysErrorCode.InvalidPrefixByte);return{buf:r.slice(2),prefix:i[1]}}static _encode(i,a,o){let s=i?2:1,c=o.byteLength,l=s+c+2,u=s+c,d=new Uint8Array(l);if(i){let t=e._encodePrefix(n.Prefix.Seed,a);d.set(t)}else d[0]=a;d.set(o,s);let f=t.crc16.checksum(d.slice(0,u));return new DataView(d.buffer).setUint16(u,f,!0),r.base32.encode(d)}static _decode(e){if(e.byteLength<4)throw new n.NKeysError(n.NKeysErrorCode.InvalidEncoding);let i;try{i=r.base32.decode(e)}catch(e){throw new n.NKeysError(n.NKeysErrorCode.InvalidEncoding,e)}let a=i.byteLength-2,o=new DataView(i.buffer).getUint16(a,!0),s=i.slice(0,a);if(!t.crc16.validate(s,o))throw new n.NKeysError(n.NKeysErrorCode.InvalidChecksum);return s}static _encodePrefix(e,t){let n=e|t>>5,r=(t&31)<<3;return new Uint8Array([n,r])}static _decodePrefix(e){let t=e[0]&248,n=(e[0]&7)<<5|(e[1]&248)>>3;return new Uint8Array([t,n])}}})),Ac=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.KP=void 0;let t=kc(),n=Nc(),r=Ec();e.KP=class{constructor(e){this.seed=e}getRawSeed(){if(!this.seed)throw new n.NKeysError(n.NKeysErrorCode.ClearedPair);return t.Codec.decodeSeed(this.seed).buf}getSeed(){if(!this.seed)throw new n.NKeysError(n.NKeysErrorCode.ClearedPair);return this.seed}getPublicKey(){if(!this.seed)throw new n.NKeysError(n.NKeysErrorCode.ClearedPair);let e=t.Codec.decodeSeed(this.seed),i=(0,r.getEd25519Helper)().fromSeed(this.getRawSeed()),a=t.Codec.encode(e.prefix,i.publicKey);return new TextDecoder().decode(a)}getPrivateKey(){if(!this.seed)throw new n.NKeysError(n.NKeysErrorCode.ClearedPair);let e=(0,r.getEd25519Helper)().fromSeed(this.getRawSeed());return t.Codec.encode(n.Prefix.Private,e.secretKey)}sign(e){if(!this.seed)throw new n.NKeysError(n.NKeysErrorCode.ClearedPair);let t=(0,r.getEd25519Helper)().fromSeed(this.getRawSeed());return(0,r.getEd25519Helper)().sign(e,t.secretKey)}verify(e,t){if(!this.seed)throw new n.NKeysError(n.NKeysErrorCode.ClearedPair);let i=(0,r.getEd25519Helper)().fromSeed(this.getRawSeed());return(0,r.getEd25519Helper)().verify(e,t,i.publicKey)}clear(){this.seed&&=(this.seed.fill(0),void 0)}seal(e,t,r){throw new n.NKeysError(n.NKeysErrorCode.InvalidNKeyOperation)}open(e,t){throw new n.NKeysError(n.NKeysErrorCode.InvalidNKeyOperation)}}})),jc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.PublicKey=void 0;let t=kc(),n=Nc(),r=Ec();e.PublicKey=class{constructor(e){this.publicKey=e}getPublicKey(){if(!this.publicKey)throw new n.NKeysError(n.NKeysErrorCode.ClearedPair);return new TextDecoder().decode(this.publicKey)}getPrivateKey(){throw this.publicKey?new n.NKeysError(n.NKeysErrorCode.PublicKeyOnly):new n.NKeysError(n.NKeysErrorCode.ClearedPair)}getSeed(){throw this.publicKey?new n.NKeysError(n.NKeysErrorCode.PublicKeyOnly):new n.NKeysError(n.NKeysErrorCode.ClearedPair)}sign(e){throw this.publicKey?new n.NKeysError(n.NKeysErrorCode.CannotSign):new n.NKeysError(n.NKeysErrorCode.ClearedPair)}verify(e,i){if(!this.publicKey)throw new n.NKeysError(n.NKeysErrorCode.ClearedPair);let a=t.Codec._decode(this.publicKey);return(0,r.getEd25519Helper)().verify(e,i,a.slice(1))}clear(){this.publicKey&&=(this.publicKey.fill(0),void 0)}seal(e,t,r){throw new n.NKeysError(n.NKeysErrorCode.InvalidNKeyOperation)}open(e,t){throw new n.NKeysError(n.NKeysErrorCode.InvalidNKeyOperation)}}})),Mc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.CurveKP=e.curveNonceLen=e.curveKeyLen=void 0;let t=Nc(),n=Ec(),r=kc(),i=Fc(),a=Oc(),o=Dc();e.curveKeyLen=32,e.curveNonceLen=24;let s=[120,107,118,49];e.CurveKP=class{constructor(e){this.seed=e}clear(){this.seed&&=(this.seed.fill(0),void 0)}getPrivateKey(){if(!this.seed)throw new t.NKeysError(t.NKeysErrorCode.ClearedPair);return r.Codec.encode(i.Prefix.Private,this.seed)}getPublicKey(){if(!this.seed)throw new t.NKeysError(t.NKeysErrorCode.ClearedPair);let e=(0,n.getEd25519Helper)().scalarBaseMultiply(this.seed),a=r.Codec.encode(i.Prefix.Curve,e);return new TextDecoder().decode(a)}getSeed(){if(!this.seed)throw new t.NKeysError(t.NKeysErrorCode.ClearedPair);return r.Codec.encodeSeed(i.Prefix.Curve,this.seed)}sign(){throw new t.NKeysError(t.NKeysErrorCode.InvalidCurveOperation)}verify(){throw new t.NKeysError(t.NKeysErrorCode.InvalidCurveOperation)}decodePubCurveKey(e){try{let n=a.base32.decode(new TextEncoder().encode(e));if(n.byteLength!==35)throw new t.NKeysError(t.NKeysErrorCode.InvalidCurveKey);if(n[0]!==i.Prefix.Curve)throw new t.NKeysError(t.NKeysErrorCode.InvalidPublicKey);let r=n.byteLength-2,s=new DataView(n.buffer).getUint16(r,!0),c=n.slice(0,r);if(!o.crc16.validate(c,s))throw new t.NKeysError(t.NKeysErrorCode.InvalidChecksum);return c.slice(1)}catch(e){throw new t.NKeysError(t.NKeysErrorCode.InvalidRecipient,e)}}seal(r,i,a){if(!this.seed)throw new t.NKeysError(t.NKeysErrorCode.ClearedPair);a||=(0,n.getEd25519Helper)().randomBytes(e.curveNonceLen);let o=this.decodePubCurveKey(i),c=new Uint8Array(s.length+e.curveNonceLen);c.set(s,0),c.set(a,s.length);let l=(0,n.getEd25519Helper)().seal(r,a,o,this.seed),u=new Uint8Array(c.length+l.length);return u.set(c),u.set(l,c.length),u}open(r,i){if(!this.seed)throw new t.NKeysError(t.NKeysErrorCode.ClearedPair);if(r.length<=e.curveNonceLen+s.length)throw new t.NKeysError(t.NKeysErrorCode.InvalidEncrypted);for(let e=0;e<s.length;e++)if(r[e]!==s[e])throw new t.NKeysError(t.NKeysErrorCode.InvalidEncrypted);let a=this.decodePubCurveKey(i);r=r.slice(s.length);let o=r.slice(0,e.curveNonceLen);return r=r.slice(e.curveNonceLen),(0,n.getEd25519Helper)().open(r,o,a,this.seed)}}})),Nc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.NKeysError=e.NKeysErrorCode=e.Prefixes=e.Prefix=e.fromSeed=e.fromCurveSeed=e.fromPublic=e.createCurve=e.createServer=e.createCluster=e.createUser=e.createAccount=e.createOperator=e.createPair=void 0;let t=Ac(),n=jc(),r=kc(),i=Ec(),a=Mc();function o(e){let n=e===g.Curve?a.curveKeyLen:32,o=(0,i.getEd25519Helper)().randomBytes(n),s=r.Codec.encodeSeed(e,new Uint8Array(o));return e===g.Curve?new a.CurveKP(new Uint8Array(o)):new t.KP(s)}e.createPair=o;function s(){return o(g.Operator)}e.createOperator=s;function c(){return o(g.Account)}e.createAccount=c;function l(){return o(g.User)}e.createUser=l;function u(){return o(g.Cluster)}e.createCluster=u;function d(){return o(g.Server)}e.createServer=d;function f(){return o(g.Curve)}e.createCurve=f;function p(e){let t=new TextEncoder().encode(e),i=r.Codec._decode(t),a=_.parsePrefix(i[0]);if(_.isValidPublicPrefix(a))return new n.PublicKey(t);throw new y(v.InvalidPublicKey)}e.fromPublic=p;function m(e){let t=r.Codec.decodeSeed(e);if(t.prefix!==g.Curve)throw new y(v.InvalidCurveSeed);if(t.buf.byteLength!==a.curveKeyLen)throw new y(v.InvalidSeedLen);return new a.CurveKP(t.buf)}e.fromCurveSeed=m;function h(e){return r.Codec.decodeSeed(e).prefix===g.Curve?m(e):new t.KP(e)}e.fromSeed=h;var g;(function(e){e[e.Unknown=-1]=`Unknown`,e[e.Seed=144]=`Seed`,e[e.Private=120]=`Private`,e[e.Operator=112]=`Operator`,e[e.Server=104]=`Server`,e[e.Cluster=16]=`Cluster`,e[e.Account=0]=`Account`,e[e.User=160]=`User`,e[e.Curve=184]=`Curve`})(g||(e.Prefix=g={}));var _=class{static isValidPublicPrefix(e){return e==g.Server||e==g.Operator||e==g.Cluster||e==g.Account||e==g.User||e==g.Curve}static startsWithValidPrefix(e){let t=e[0];return t==`S`||t==`P`||t==`O`||t==`N`||t==`C`||t==`A`||t==`U`||t==`X`}static isValidPrefix(e){return this.parsePrefix(e)!==g.Unknown}static parsePrefix(e){switch(e){case g.Seed:return g.Seed;case g.Private:return g.Private;case g.Operator:return g.Operator;case g.Server:return g.Server;case g.Cluster:return g.Cluster;case g.Account:return g.Account;case g.User:return g.User;case g.Curve:return g.Curve;default:return g.Unknown}}};e.Prefixes=_;var v;(function(e){e.InvalidPrefixByte=`nkeys: invalid prefix byte`,e.InvalidKey=`nkeys: invalid key`,e.InvalidPublicKey=`nkeys: invalid public key`,e.InvalidSeedLen=`nkeys: invalid seed length`,e.InvalidSeed=`nkeys: invalid seed`,e.InvalidCurveSeed=`nkeys: invalid curve seed`,e.InvalidCurveKey=`nkeys: not a valid curve key`,e.InvalidCurveOperation=`nkeys: curve key is not valid for sign/verify`,e.InvalidNKeyOperation=`keys: only curve key can seal/open`,e.InvalidEncoding=`nkeys: invalid encoded key`,e.InvalidRecipient=`nkeys: not a valid recipient public curve key`,e.InvalidEncrypted=`nkeys: encrypted input is not valid`,e.CannotSign=`nkeys: cannot sign, no private key available`,e.PublicKeyOnly=`nkeys: no seed or private key available`,e.InvalidChecksum=`nkeys: invalid checksum`,e.SerializationError=`nkeys: serialization error`,e.ApiError=`nkeys: api error`,e.ClearedPair=`nkeys: pair is cleared`})(v||(e.NKeysErrorCode=v={}));var y=class extends Error{constructor(e,t){super(e),this.name=`NKeysError`,this.code=e,this.chainedError=t}};e.NKeysError=y})),Pc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.dump=e.decode=e.encode=void 0;function t(e){return btoa(String.fromCharCode(...e))}e.encode=t;function n(e){let t=atob(e),n=new Uint8Array(t.length);for(let e=0;e<t.length;e++)n[e]=t.charCodeAt(e);return n}e.decode=n;function r(e,t){t&&console.log(t);let n=[];for(let t=0;t<e.byteLength;t++){t%8==0&&n.push(`
-`);let r=e[t].toString(16);r.length===1&&(r=`0`+r),n.push(r)}console.log(n.join(`  `))}e.dump=r})),Fc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.encode=e.decode=e.Prefix=e.NKeysErrorCode=e.NKeysError=e.fromSeed=e.fromPublic=e.fromCurveSeed=e.createUser=e.createServer=e.createPair=e.createOperator=e.createCurve=e.createCluster=e.createAccount=void 0;var t=Nc();Object.defineProperty(e,"createAccount",{enumerable:!0,get:function(){return t.createAccount}}),Object.defineProperty(e,"createCluster",{enumerable:!0,get:function(){return t.createCluster}}),Object.defineProperty(e,"createCurve",{enumerable:!0,get:function(){return t.createCurve}}),Object.defineProperty(e,"createOperator",{enumerable:!0,get:function(){return t.createOperator}}),Object.defineProperty(e,"createPair",{enumerable:!0,get:function(){return t.createPair}}),Object.defineProperty(e,"createServer",{enumerable:!0,get:function(){return t.createServer}}),Object.defineProperty(e,"createUser",{enumerable:!0,get:function(){return t.createUser}}),Object.defineProperty(e,"fromCurveSeed",{enumerable:!0,get:function(){return t.fromCurveSeed}}),Object.defineProperty(e,"fromPublic",{enumerable:!0,get:function(){return t.fromPublic}}),Object.defineProperty(e,"fromSeed",{enumerable:!0,get:function(){return t.fromSeed}}),Object.defineProperty(e,"NKeysError",{enumerable:!0,get:function(){return t.NKeysError}}),Object.defineProperty(e,"NKeysErrorCode",{enumerable:!0,get:function(){return t.NKeysErrorCode}}),Object.defineProperty(e,"Prefix",{enumerable:!0,get:function(){return t.Prefix}});var n=Pc();Object.defineProperty(e,"decode",{enumerable:!0,get:function(){return n.decode}}),Object.defineProperty(e,"encode",{enumerable:!0,get:function(){return n.encode}})})),Ic=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__createBinding||(Object.create?(function(e,t,n,r){r===void 0&&(r=n);var i=Object.getOwnPropertyDescriptor(t,n);(!i||(`get`in i?!t.__esModule:i.writable||i.configurable))&&(i={enumerable:!0,get:function(){return t[n]}}),Object.defineProperty(e,r,i)}):(function(e,t,n,r){r===void 0&&(r=n),e[r]=t[n]})),i=n&&n.__exportStar||function(e,t){for(var n in e)n!=="default"&&!Object.prototype.hasOwnProperty.call(t,n)&&r(t,e,n)};Object.defineProperty(e,"__esModule",{value:!0});let a=Tc(),o={randomBytes:a.randomBytes,verify:a.sign.detached.verify,fromSeed:a.sign.keyPair.fromSeed,sign:a.sign.detached,scalarBaseMultiply:a.scalarMult.base,seal:a.box,open:a.box.open};if(typeof TextEncoder>`u`){let e=C(`util`);global.TextEncoder=e.TextEncoder,global.TextDecoder=e.TextDecoder}typeof atob>`u`&&(global.atob=e=>Buffer.from(e,`base64`).toString(`binary`),global.btoa=e=>Buffer.from(e,`binary`).toString(`base64`));let{setEd25519Helper:s}=Ec();s(o),i(Fc(),e)})),Lc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.nkeys=void 0,e.nkeys=Ic()})),Rc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.multiAuthenticator=i,e.noAuthFn=a,e.usernamePasswordAuthenticator=o,e.tokenAuthenticator=s,e.nkeyAuthenticator=c,e.jwtAuthenticator=l,e.credsAuthenticator=u;let t=Lc(),n=lc(),r=$();function i(e){return t=>{let n={};return e.forEach(e=>{let r=e(t)||{};n=Object.assign(n,r)}),n}}function a(){return()=>{}}function o(e,t){return()=>({user:typeof e==`function`?e():e,pass:typeof t==`function`?t():t})}function s(e){return()=>({auth_token:typeof e==`function`?e():e})}function c(e){return r=>{let i=typeof e==`function`?e():e,a=i?t.nkeys.fromSeed(i):void 0,o=a?a.getPublicKey():``,s=n.TE.encode(r||``),c=a!==void 0&&r?a.sign(s):void 0;return{nkey:o,sig:c?t.nkeys.encode(c):``}}}function l(e,t){return n=>{let r=typeof e==`function`?e():e,{nkey:i,sig:a}=c(t)(n);return{jwt:r,nkey:i,sig:a}}}function u(e){let t=typeof e==`function`?e:()=>e,i=()=>{let e=/\s*(?:(?:[-]{3,}[^\n]*[-]{3,}\n)(.+)(?:\n\s*[-]{3,}[^\n]*[-]{3,}\n))/gi,i=n.TD.decode(t()),a=e.exec(i);if(!a)throw r.NatsError.errorForCode(r.ErrorCode.BadCreds);let o=a[1].trim();if(a=e.exec(i),!a||!a)throw r.NatsError.errorForCode(r.ErrorCode.BadCreds);return{jwt:o,seed:n.TE.encode(a[1].trim())}};return l(()=>{let{jwt:e}=i();return e},()=>{let{seed:e}=i();return e})}})),zc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.DEFAULT_RECONNECT_TIME_WAIT=e.DEFAULT_MAX_PING_OUT=e.DEFAULT_PING_INTERVAL=e.DEFAULT_JITTER_TLS=e.DEFAULT_JITTER=e.DEFAULT_MAX_RECONNECT_ATTEMPTS=void 0,e.defaultOptions=o,e.buildAuthenticator=s,e.parseOptions=c,e.checkOptions=l,e.checkUnsupportedOption=u;let t=dc(),n=pc(),r=$(),i=Rc(),a=$();e.DEFAULT_MAX_RECONNECT_ATTEMPTS=10,e.DEFAULT_JITTER=100,e.DEFAULT_JITTER_TLS=1e3,e.DEFAULT_PING_INTERVAL=12e4,e.DEFAULT_MAX_PING_OUT=2,e.DEFAULT_RECONNECT_TIME_WAIT=2e3;function o(){return{maxPingOut:e.DEFAULT_MAX_PING_OUT,maxReconnectAttempts:e.DEFAULT_MAX_RECONNECT_ATTEMPTS,noRandomize:!1,pedantic:!1,pingInterval:e.DEFAULT_PING_INTERVAL,reconnect:!0,reconnectJitter:e.DEFAULT_JITTER,reconnectJitterTLS:e.DEFAULT_JITTER_TLS,reconnectTimeWait:e.DEFAULT_RECONNECT_TIME_WAIT,tls:void 0,verbose:!1,waitOnFirstConnect:!1,ignoreAuthErrorAbort:!1}}function s(e){let t=[];return typeof e.authenticator==`function`&&t.push(e.authenticator),Array.isArray(e.authenticator)&&t.push(...e.authenticator),e.token&&t.push((0,i.tokenAuthenticator)(e.token)),e.user&&t.push((0,i.usernamePasswordAuthenticator)(e.user,e.pass)),t.length===0?(0,i.noAuthFn)():(0,i.multiAuthenticator)(t)}function c(e){let i=`${a.DEFAULT_HOST}:${(0,n.defaultPort)()}`;if(e||={servers:[i]},e.servers=e.servers||[],typeof e.servers==`string`&&(e.servers=[e.servers]),e.servers.length>0&&e.port)throw new a.NatsError(`port and servers options are mutually exclusive`,a.ErrorCode.InvalidOption);e.servers.length===0&&e.port&&(e.servers=[`${a.DEFAULT_HOST}:${e.port}`]),e.servers&&e.servers.length===0&&(e.servers=[i]);let c=(0,t.extend)(o(),e);if(c.authenticator=s(c),[`reconnectDelayHandler`,`authenticator`].forEach(e=>{if(c[e]&&typeof c[e]!=`function`)throw new a.NatsError(`${e} option should be a function`,a.ErrorCode.NotFunction)}),c.reconnectDelayHandler||=()=>{let e=c.tls?c.reconnectJitterTLS:c.reconnectJitter;return e&&=(e++,Math.floor(Math.random()*e)),c.reconnectTimeWait+e},c.inboxPrefix)try{(0,r.createInbox)(c.inboxPrefix)}catch(e){throw new a.NatsError(e.message,a.ErrorCode.ApiError)}if(c.resolve===void 0&&(c.resolve=typeof(0,n.getResolveFn)()==`function`),c.resolve&&typeof(0,n.getResolveFn)()!=`function`)throw new a.NatsError(`'resolve' is not supported on this client`,a.ErrorCode.InvalidOption);return c}function l(e,t){let{proto:n,tls_required:r,tls_available:i}=e;if((n===void 0||n<1)&&t.noEcho)throw new a.NatsError(`noEcho`,a.ErrorCode.ServerOptionNotAvailable);let o=r||i||!1;if(t.tls&&!o)throw new a.NatsError(`tls`,a.ErrorCode.ServerOptionNotAvailable)}function u(e,t){if(t)throw new a.NatsError(e,a.ErrorCode.InvalidOption)}})),Bc=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.ProtocolHandler=e.Subscriptions=e.SubscriptionImpl=e.Connect=e.INFO=void 0;let a=lc(),o=pc(),s=dc(),c=fc(),l=hc(),u=gc(),d=bc(),f=xc(),p=Cc(),m=yc(),h=wc(),g=$(),_=zc();e.INFO=/^INFO\s+([^\r\n]+)\r\n/i;let v=(0,a.encode)(`PONG\r
-`),y=(0,a.encode)(`PING\r
-`);var b=class{constructor(e,t,n){this.protocol=1,this.version=e.version,this.lang=e.lang,this.echo=!t.noEcho&&void 0,this.verbose=t.verbose,this.pedantic=t.pedantic,this.tls_required=t.tls?!0:void 0,this.name=t.name;let r=(t&&typeof t.authenticator==`function`?t.authenticator(n):{})||{};(0,s.extend)(this,r)}};e.Connect=b;var x=class extends u.QueuedIteratorImpl{constructor(e,t,n={}){super(),(0,s.extend)(this,n),this.protocol=e,this.subject=t,this.draining=!1,this.noIterator=typeof n.callback==`function`,this.closed=(0,s.deferred)();let r=!e.options?.noAsyncTraces;n.timeout&&(this.timer=(0,s.timeout)(n.timeout,r),this.timer.then(()=>{this.timer=void 0}).catch(e=>{this.stop(e),this.noIterator&&this.callback(e,{})})),this.noIterator||this.iterClosed.then(()=>{this.closed.resolve(),this.unsubscribe()})}setPrePostHandlers(e){if(this.noIterator){let t=this.callback,n=e.ingestionFilterFn?e.ingestionFilterFn:()=>({ingest:!0,protocol:!1}),r=e.protocolFilterFn?e.protocolFilterFn:()=>!0,i=e.dispatchedFn?e.dispatchedFn:()=>{};this.callback=(e,a)=>{let{ingest:o}=n(a);o&&r(a)&&(t(e,a),i(a))}}else this.protocolFilterFn=e.protocolFilterFn,this.dispatchedFn=e.dispatchedFn}callback(e,t){this.cancelTimeout(),e?this.stop(e):this.push(t)}close(){if(!this.isClosed()){this.cancelTimeout();let e=()=>{if(this.stop(),this.cleanupFn)try{this.cleanupFn(this,this.info)}catch{}this.closed.resolve()};this.noIterator?e():this.push(e)}}unsubscribe(e){this.protocol.unsubscribe(this,e)}cancelTimeout(){this.timer&&=(this.timer.cancel(),void 0)}drain(){return this.protocol.isClosed()?Promise.reject(g.NatsError.errorForCode(g.ErrorCode.ConnectionClosed)):this.isClosed()?Promise.reject(g.NatsError.errorForCode(g.ErrorCode.SubClosed)):(this.drained||=(this.draining=!0,this.protocol.unsub(this),this.protocol.flush((0,s.deferred)()).then(()=>{this.protocol.subscriptions.cancel(this)}).catch(()=>{this.protocol.subscriptions.cancel(this)})),this.drained)}isDraining(){return this.draining}isClosed(){return this.done}getSubject(){return this.subject}getMax(){return this.max}getID(){return this.sid}};e.SubscriptionImpl=x;var S=class{constructor(){this.sidCounter=0,this.mux=null,this.subs=/* @__PURE__ */ new Map}size(){return this.subs.size}add(e){return this.sidCounter++,e.sid=this.sidCounter,this.subs.set(e.sid,e),e}setMux(e){return this.mux=e,e}getMux(){return this.mux}get(e){return this.subs.get(e)}resub(e){return this.sidCounter++,this.subs.delete(e.sid),e.sid=this.sidCounter,this.subs.set(e.sid,e),e}all(){return Array.from(this.subs.values())}cancel(e){e&&(e.close(),this.subs.delete(e.sid))}handleError(e){if(e&&e.permissionContext){let t=e.permissionContext,n=this.all(),r;if(t.operation===`subscription`&&(r=n.find(e=>e.subject===t.subject&&e.queue===t.queue)),t.operation===`publish`&&(r=n.find(e=>e.requestSubject===t.subject)),r)return r.callback(e,{}),r.close(),this.subs.delete(r.sid),r!==this.mux}return!1}close(){this.subs.forEach(e=>{e.close()})}};e.Subscriptions=S,e.ProtocolHandler=class e{constructor(e,t){this._closed=!1,this.connected=!1,this.connectedOnce=!1,this.infoReceived=!1,this.noMorePublishing=!1,this.abortReconnect=!1,this.listeners=[],this.pendingLimit=32768,this.outMsgs=0,this.inMsgs=0,this.outBytes=0,this.inBytes=0,this.options=e,this.publisher=t,this.subscriptions=new S,this.muxSubscriptions=new d.MuxSubscription,this.outbound=new c.DataBuffer,this.pongs=[],this.whyClosed=``,this.pendingLimit=e.pendingLimit||this.pendingLimit,this.features=new h.Features({major:0,minor:0,micro:0}),this.connectPromise=null;let n=typeof e.servers==`string`?[e.servers]:e.servers;this.servers=new l.Servers(n,{randomize:!e.noRandomize}),this.closed=(0,s.deferred)(),this.parser=new p.Parser(this),this.heartbeats=new f.Heartbeat(this,this.options.pingInterval||_.DEFAULT_PING_INTERVAL,this.options.maxPingOut||_.DEFAULT_MAX_PING_OUT)}resetOutbound(){this.outbound.reset();let e=this.pongs;this.pongs=[];let t=g.NatsError.errorForCode(g.ErrorCode.Disconnect);t.stack=``,e.forEach(e=>{e.reject(t)}),this.parser=new p.Parser(this),this.infoReceived=!1}dispatchStatus(e){this.listeners.forEach(t=>{t.push(e)})}status(){let e=new u.QueuedIteratorImpl;return this.listeners.push(e),e}prepare(){this.transport&&this.transport.discard(),this.info=void 0,this.resetOutbound();let e=(0,s.deferred)();return e.catch(()=>{}),this.pongs.unshift(e),this.connectError=t=>{e.reject(t)},this.transport=(0,o.newTransport)(),this.transport.closed().then(e=>r(this,void 0,void 0,function*(){this.connected=!1,this.isClosed()||(yield this.disconnected(this.transport.closeError||this.lastError))})),e}disconnect(){this.dispatchStatus({type:g.DebugEvents.StaleConnection,data:``}),this.transport.disconnect()}reconnect(){return this.connected&&(this.dispatchStatus({type:g.DebugEvents.ClientInitiatedReconnect,data:``}),this.transport.disconnect()),Promise.resolve()}disconnected(e){return r(this,void 0,void 0,function*(){this.dispatchStatus({type:g.Events.Disconnect,data:this.servers.getCurrentServer().toString()}),this.options.reconnect?yield this.dialLoop().then(()=>{this.dispatchStatus({type:g.Events.Reconnect,data:this.servers.getCurrentServer().toString()}),this.lastError?.code===g.ErrorCode.AuthenticationExpired&&(this.lastError=void 0)}).catch(e=>{this._close(e)}):yield this._close(e)})}dial(e){return r(this,void 0,void 0,function*(){let t=this.prepare(),n;try{n=(0,s.timeout)(this.options.timeout||2e4);let t=this.transport.connect(e,this.options);yield Promise.race([t,n]),r(this,void 0,void 0,function*(){var e,t,n,r;try{try{for(var a=!0,o=i(this.transport),s;s=yield o.next(),e=s.done,!e;a=!0){r=s.value,a=!1;let e=r;this.parser.parse(e)}}catch(e){t={error:e}}finally{try{!a&&!e&&(n=o.return)&&(yield n.call(o))}finally{if(t)throw t.error}}}catch(e){console.log(`reader closed`,e)}}).then()}catch(e){t.reject(e)}try{yield Promise.race([n,t]),n&&n.cancel(),this.connected=!0,this.connectError=void 0,this.sendSubscriptions(),this.connectedOnce=!0,this.server.didConnect=!0,this.server.reconnects=0,this.flushPending(),this.heartbeats.start()}catch(e){throw n&&n.cancel(),yield this.transport.close(e),e}})}_doDial(e){return r(this,void 0,void 0,function*(){let{resolve:t}=this.options,n=yield e.resolve({fn:(0,o.getResolveFn)(),debug:this.options.debug,randomize:!this.options.noRandomize,resolve:t}),r=null;for(let e of n)try{r=null,this.dispatchStatus({type:g.DebugEvents.Reconnecting,data:e.toString()}),yield this.dial(e);return}catch(e){r=e}throw r})}dialLoop(){return this.connectPromise===null&&(this.connectPromise=this.dodialLoop(),this.connectPromise.then(()=>{}).catch(()=>{}).finally(()=>{this.connectPromise=null})),this.connectPromise}dodialLoop(){return r(this,void 0,void 0,function*(){let e;for(;;){this._closed&&this.servers.clear();let t=this.options.reconnectDelayHandler?this.options.reconnectDelayHandler():_.DEFAULT_RECONNECT_TIME_WAIT,n=t,r=this.selectServer();if(!r||this.abortReconnect)throw e||(this.lastError?this.lastError:g.NatsError.errorForCode(g.ErrorCode.ConnectionRefused));let i=Date.now();if(r.lastConnect===0||r.lastConnect+t<=i){r.lastConnect=Date.now();try{yield this._doDial(r);break}catch(t){if(e=t,!this.connectedOnce){if(this.options.waitOnFirstConnect)continue;this.servers.removeCurrentServer()}r.reconnects++;let n=this.options.maxReconnectAttempts||0;n!==-1&&r.reconnects>=n&&this.servers.removeCurrentServer()}}else n=Math.min(n,r.lastConnect+t-i),yield(0,s.delay)(n)}})}static connect(t,n){return r(this,void 0,void 0,function*(){let r=new e(t,n);return yield r.dialLoop(),r})}static toError(e){let t=e?e.toLowerCase():``;if(t.indexOf(`permissions violation`)!==-1){let t=new g.NatsError(e,g.ErrorCode.PermissionsViolation),n=e.match(/(Publish|Subscription) to "(\S+)"/);if(n){t.permissionContext={operation:n[1].toLowerCase(),subject:n[2],queue:void 0};let r=e.match(/using queue "(\S+)"/);r&&(t.permissionContext.queue=r[1])}return t}return t.indexOf(`authorization violation`)===-1?t.indexOf(`user authentication expired`)===-1?t.indexOf(`account authentication expired`)==-1?t.indexOf(`authentication timeout`)===-1?new g.NatsError(e,g.ErrorCode.ProtocolError):new g.NatsError(e,g.ErrorCode.AuthenticationTimeout):new g.NatsError(e,g.ErrorCode.AccountExpired):new g.NatsError(e,g.ErrorCode.AuthenticationExpired):new g.NatsError(e,g.ErrorCode.AuthorizationViolation)}processMsg(e,t){if(this.inMsgs++,this.inBytes+=t.length,!this.subscriptions.sidCounter)return;let n=this.subscriptions.get(e.sid);n&&(n.received+=1,n.callback&&n.callback(null,new m.MsgImpl(e,t,this)),n.max!==void 0&&n.received>=n.max&&n.unsubscribe())}processError(t){let n=(0,a.decode)(t),r=e.toError(n),i={type:g.Events.Error,data:r.code};if(r.isPermissionError()){let e=!1;r.permissionContext&&(i.permissionContext=r.permissionContext,e=this.subscriptions.getMux()?.subject===r.permissionContext.subject),this.subscriptions.handleError(r),this.muxSubscriptions.handleError(e,r),e&&this.subscriptions.setMux(null)}this.dispatchStatus(i),this.handleError(r)}handleError(e){e.isAuthError()?this.handleAuthError(e):(e.isProtocolError()||e.isAuthTimeout())&&(this.lastError=e),e.isPermissionError()||(this.lastError=e)}handleAuthError(e){this.lastError&&e.code===this.lastError.code&&this.options.ignoreAuthErrorAbort===!1&&(this.abortReconnect=!0),this.connectError?this.connectError(e):this.disconnect()}processPing(){this.transport.send(v)}processPong(){let e=this.pongs.shift();e&&e.resolve()}processInfo(e){let t=JSON.parse((0,a.decode)(e));this.info=t;let n=this.options&&this.options.ignoreClusterUpdates?void 0:this.servers.update(t,this.transport.isEncrypted());if(!this.infoReceived){this.features.update((0,h.parseSemVer)(t.version)),this.infoReceived=!0,this.transport.isEncrypted()&&this.servers.updateTLSName();let{version:e,lang:n}=this.transport;try{let r=new b({version:e,lang:n},this.options,t.nonce);t.headers&&(r.headers=!0,r.no_responders=!0);let i=JSON.stringify(r);this.transport.send((0,a.encode)(`CONNECT ${i}${o.CR_LF}`)),this.transport.send(y)}catch(e){this._close(e)}}n&&this.dispatchStatus({type:g.Events.Update,data:n}),t.ldm!==void 0&&t.ldm&&this.dispatchStatus({type:g.Events.LDM,data:this.servers.getCurrentServer().toString()})}push(e){switch(e.kind){case p.Kind.MSG:{let{msg:t,data:n}=e;this.processMsg(t,n);break}case p.Kind.OK:break;case p.Kind.ERR:this.processError(e.data);break;case p.Kind.PING:this.processPing();break;case p.Kind.PONG:this.processPong();break;case p.Kind.INFO:this.processInfo(e.data)}}sendCommand(e,...t){let n=this.outbound.length(),r;r=typeof e==`string`?(0,a.encode)(e):e,this.outbound.fill(r,...t),n===0?queueMicrotask(()=>{this.flushPending()}):this.outbound.size()>=this.pendingLimit&&this.flushPending()}publish(e,t=a.Empty,n){let r;if(t instanceof Uint8Array)r=t;else if(typeof t==`string`)r=a.TE.encode(t);else throw g.NatsError.errorForCode(g.ErrorCode.BadPayload);let i=r.length;n||={},n.reply=n.reply||``;let s=a.Empty,c=0;if(n.headers){if(this.info&&!this.info.headers)throw new g.NatsError(`headers`,g.ErrorCode.ServerOptionNotAvailable);s=n.headers.encode(),c=s.length,i=r.length+c}if(this.info&&i>this.info.max_payload)throw g.NatsError.errorForCode(g.ErrorCode.MaxPayloadExceeded);this.outBytes+=i,this.outMsgs++;let l;n.headers?(l=n.reply?`HPUB ${e} ${n.reply} ${c} ${i}\r\n`:`HPUB ${e} ${c} ${i}\r\n`,this.sendCommand(l,s,r,o.CRLF)):(l=n.reply?`PUB ${e} ${n.reply} ${i}\r\n`:`PUB ${e} ${i}\r\n`,this.sendCommand(l,r,o.CRLF))}request(e){return this.initMux(),this.muxSubscriptions.add(e),e}subscribe(e){return this.subscriptions.add(e),this._subunsub(e),e}_sub(e){e.queue?this.sendCommand(`SUB ${e.subject} ${e.queue} ${e.sid}\r\n`):this.sendCommand(`SUB ${e.subject} ${e.sid}\r\n`)}_subunsub(e){return this._sub(e),e.max&&this.unsubscribe(e,e.max),e}unsubscribe(e,t){this.unsub(e,t),(e.max===void 0||e.received>=e.max)&&this.subscriptions.cancel(e)}unsub(e,t){e&&!this.isClosed()&&(t?this.sendCommand(`UNSUB ${e.sid} ${t}\r\n`):this.sendCommand(`UNSUB ${e.sid}\r\n`),e.max=t)}resub(e,t){e&&!this.isClosed()&&(this.unsub(e),e.subject=t,this.subscriptions.resub(e),this._sub(e))}flush(e){return e||=(0,s.deferred)(),this.pongs.push(e),this.outbound.fill(y),this.flushPending(),e}sendSubscriptions(){let e=[];this.subscriptions.all().forEach(t=>{let n=t;n.queue?e.push(`SUB ${n.subject} ${n.queue} ${n.sid}${o.CR_LF}`):e.push(`SUB ${n.subject} ${n.sid}${o.CR_LF}`)}),e.length&&this.transport.send((0,a.encode)(e.join(``)))}_close(e){return r(this,void 0,void 0,function*(){this._closed||(this.whyClosed=(/* @__PURE__ */ Error(`close trace`)).stack||``,this.heartbeats.cancel(),this.connectError&&=(this.connectError(e),void 0),this.muxSubscriptions.close(),this.subscriptions.close(),this.listeners.forEach(e=>{e.stop()}),this._closed=!0,yield this.transport.close(e),yield this.closed.resolve(e))})}close(){return this._close()}isClosed(){return this._closed}drain(){let e=this.subscriptions.all(),t=[];return e.forEach(e=>{t.push(e.drain())}),Promise.all(t).then(()=>r(this,void 0,void 0,function*(){return this.noMorePublishing=!0,yield this.flush(),this.close()})).catch(()=>{})}flushPending(){if(this.infoReceived&&this.connected&&this.outbound.size()){let e=this.outbound.drain();this.transport.send(e)}}initMux(){if(!this.subscriptions.getMux()){let e=this.muxSubscriptions.init(this.options.inboxPrefix),t=new x(this,`${e}*`);t.callback=this.muxSubscriptions.dispatcher(),this.subscriptions.setMux(t),this.subscribe(t)}}selectServer(){let e=this.servers.selectServer();if(e!==void 0)return this.server=e,this.server}getServer(){return this.server}}})),Vc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.Empty=e.NatsError=void 0;var t=$();Object.defineProperty(e,"NatsError",{enumerable:!0,get:function(){return t.NatsError}});var n=lc();Object.defineProperty(e,"Empty",{enumerable:!0,get:function(){return n.Empty}})})),Hc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.RequestOne=e.RequestMany=e.BaseRequest=void 0;let t=dc(),n=uc(),r=$();var i=class{constructor(e,t,r=!0){this.mux=e,this.requestSubject=t,this.received=0,this.token=n.nuid.next(),r&&(this.ctx=/* @__PURE__ */ Error())}};e.BaseRequest=i,e.RequestMany=class extends i{constructor(e,n,r={maxWait:1e3}){if(super(e,n),this.opts=r,typeof this.opts.callback!=`function`)throw Error(`callback is required`);this.callback=this.opts.callback,this.max=typeof r.maxMessages==`number`&&r.maxMessages>0?r.maxMessages:-1,this.done=(0,t.deferred)(),this.done.then(()=>{this.callback(null,null)}),this.timer=setTimeout(()=>{this.cancel()},r.maxWait)}cancel(e){e&&this.callback(e,null),clearTimeout(this.timer),this.mux.cancel(this),this.done.resolve()}resolver(e,t){e?(this.ctx&&(e.stack+=`\n\n${this.ctx.stack}`),this.cancel(e)):(this.callback(null,t),this.opts.strategy===r.RequestStrategy.Count&&(this.max--,this.max===0&&this.cancel()),this.opts.strategy===r.RequestStrategy.JitterTimer&&(clearTimeout(this.timer),this.timer=setTimeout(()=>{this.cancel()},this.opts.jitter||300)),this.opts.strategy===r.RequestStrategy.SentinelMsg&&t&&t.data.length===0&&this.cancel())}},e.RequestOne=class extends i{constructor(e,n,r={timeout:1e3},i=!0){super(e,n,i),this.deferred=(0,t.deferred)(),this.timer=(0,t.timeout)(r.timeout,i)}resolver(e,t){this.timer&&this.timer.cancel(),e?(this.ctx&&(e.stack+=`\n\n${this.ctx.stack}`),this.deferred.reject(e)):this.deferred.resolve(t),this.cancel()}cancel(e){this.timer&&this.timer.cancel(),this.mux.cancel(this),this.deferred.reject(e||r.NatsError.errorForCode(r.ErrorCode.Cancelled))}}})),Uc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.Js409Errors=void 0,e.validateDurableName=a,e.validateStreamName=o,e.minValidation=s,e.validateName=c,e.validName=l,e.isFlowControlMsg=u,e.isHeartbeatMsg=d,e.newJsErrorMsg=f,e.checkJsError=p,e.setMaxWaitingToFail=g,e.isTerminal409=_,e.checkJsErrorCode=v;let t=lc(),n=_c(),r=yc(),i=$();function a(e){return s(`durable`,e)}function o(e){return s(`stream`,e)}function s(e,t=``){if(t===``)throw Error(`${e} name required`);return[`.`,`*`,`>`,`/`,`\\`,` `,`	`,`
-`,`\r`].forEach(n=>{if(t.indexOf(n)!==-1){switch(n){case`
-`:n=`\\n`;break;case`\r`:n=`\\r`;break;case`	`:n=`\\t`}throw Error(`invalid ${e} name - ${e} name cannot contain '${n}'`)}}),``}function c(e,t=``){if(t===``)throw Error(`${e} name required`);let n=l(t);if(n.length)throw Error(`invalid ${e} name - ${e} name ${n}`)}function l(e=``){if(e===``)throw Error(`name required`);let t=/^[-\w]+$/g;if(e.match(t)===null){for(let n of e.split(``))if(n.match(t)===null)return`cannot contain '${n}'`}return``}function u(e){if(e.data.length>0)return!1;let t=e.headers;return t?t.code>=100&&t.code<200:!1}function d(e){return u(e)&&e.headers?.description===`Idle Heartbeat`}function f(e,i,a){let o=(0,n.headers)(e,i),s=new r.MsgImpl({hdr:1,sid:0,size:0},t.Empty,{});return s._headers=o,s._subject=a,s}function p(e){if(e.data.length!==0)return null;let t=e.headers;return t?v(t.code,t.description):null}var m;(function(e){e.MaxBatchExceeded=`exceeded maxrequestbatch of`,e.MaxExpiresExceeded=`exceeded maxrequestexpires of`,e.MaxBytesExceeded=`exceeded maxrequestmaxbytes of`,e.MaxMessageSizeExceeded=`message size exceeds maxbytes`,e.PushConsumer=`consumer is push based`,e.MaxWaitingExceeded=`exceeded maxwaiting`,e.IdleHeartbeatMissed=`idle heartbeats missed`,e.ConsumerDeleted=`consumer deleted`})(m||(e.Js409Errors=m={}));let h=!1;function g(e){h=e}function _(e){if(e.code!==i.ErrorCode.JetStream409)return!1;let t=[m.MaxBatchExceeded,m.MaxExpiresExceeded,m.MaxBytesExceeded,m.MaxMessageSizeExceeded,m.PushConsumer,m.IdleHeartbeatMissed,m.ConsumerDeleted];return h&&t.push(m.MaxWaitingExceeded),t.find(t=>e.message.indexOf(t)!==-1)!==void 0}function v(e,t=``){if(e<300)return null;switch(t=t.toLowerCase(),e){case 404:return new i.NatsError(t,i.ErrorCode.JetStream404NoMessages);case 408:return new i.NatsError(t,i.ErrorCode.JetStream408RequestTimeout);case 409:{let e=t.startsWith(m.IdleHeartbeatMissed)?i.ErrorCode.JetStreamIdleHeartBeat:i.ErrorCode.JetStream409;return new i.NatsError(t,e)}case 503:return i.NatsError.errorForCode(i.ErrorCode.JetStreamNotEnabled,Error(t));default:return t===``&&(t=i.ErrorCode.Unknown),new i.NatsError(t,`${e}`)}}})),Wc=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.BaseApiClient=void 0,e.defaultJsOptions=l;let i=lc(),a=vc(),o=dc(),s=Uc(),c=$();function l(e){return e||={},e.domain&&(e.apiPrefix=`$JS.${e.domain}.API`,delete e.domain),(0,o.extend)({apiPrefix:`$JS.API`,timeout:5e3},e)}e.BaseApiClient=class{constructor(e,t){this.nc=e,this.opts=l(t),this._parseOpts(),this.prefix=this.opts.apiPrefix,this.timeout=this.opts.timeout,this.jc=(0,a.JSONCodec)()}getOptions(){return Object.assign({},this.opts)}_parseOpts(){let e=this.opts.apiPrefix;if(!e||e.length===0)throw Error(`invalid empty prefix`);e[e.length-1]===`.`&&(e=e.substr(0,e.length-1)),this.opts.apiPrefix=e}_request(e){return r(this,arguments,void 0,function*(e,t=null,n){n||={},n.timeout=this.timeout;let r=i.Empty;t&&(r=this.jc.encode(t));let{retries:a}=n;a||=1,a=a===-1?2**53-1:a;let s=(0,o.backoff)();for(let t=0;t<a;t++)try{let t=yield this.nc.request(e,r,n);return this.parseJsResponse(t)}catch(e){let n=e;if((n.code===`503`||n.code===c.ErrorCode.Timeout)&&t+1<a)yield(0,o.delay)(s.backoff(t));else throw e}})}findStream(e){return r(this,void 0,void 0,function*(){let t={subject:e},n=yield this._request(`${this.prefix}.STREAM.NAMES`,t);if(!n.streams||n.streams.length!==1)throw Error(`no stream matches subject`);return n.streams[0]})}getConnection(){return this.nc}parseJsResponse(e){let t=this.jc.decode(e.data),n=t;if(n.error){let e=(0,s.checkJsErrorCode)(n.error.code,n.error.description);if(e!==null)throw e.api_error=n.error,e}return t}}})),Gc=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__await||function(e){return this instanceof i?(this.v=e,this):new i(e)},a=n&&n.__asyncGenerator||function(e,t,n){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var r=n.apply(e,t||[]),a,o=[];return a=Object.create((typeof AsyncIterator==`function`?AsyncIterator:Object).prototype),c(`next`),c(`throw`),c(`return`,s),a[Symbol.asyncIterator]=function(){return this},a;function s(e){return function(t){return Promise.resolve(t).then(e,f)}}function c(e,t){r[e]&&(a[e]=function(t){return new Promise(function(n,r){o.push([e,t,n,r])>1||l(e,t)})},t&&(a[e]=t(a[e])))}function l(e,t){try{u(r[e](t))}catch(e){p(o[0][3],e)}}function u(e){e.value instanceof i?Promise.resolve(e.value.v).then(d,f):p(o[0][2],e)}function d(e){l(`next`,e)}function f(e){l(`throw`,e)}function p(e,t){e(t),o.shift(),o.length&&l(o[0][0],o[0][1])}};Object.defineProperty(e,"__esModule",{value:!0}),e.ListerImpl=void 0,e.ListerImpl=class{constructor(e,t,n,r){if(!e)throw Error(`subject is required`);this.subject=e,this.jsm=n,this.offset=0,this.pageInfo={},this.filter=t,this.payload=r||{}}next(){return r(this,void 0,void 0,function*(){if(this.err||this.pageInfo&&this.offset>=this.pageInfo.total)return[];let e={offset:this.offset};this.payload&&Object.assign(e,this.payload);try{let t=yield this.jsm._request(this.subject,e,{timeout:this.jsm.timeout});this.pageInfo=t;let n=this.countResponse(t);return n===0?[]:(this.offset+=n,this.filter(t))}catch(e){throw this.err=e,e}})}countResponse(e){switch(e?.type){case`io.nats.jetstream.api.v1.stream_names_response`:case`io.nats.jetstream.api.v1.stream_list_response`:return e.streams?.length||0;case`io.nats.jetstream.api.v1.consumer_list_response`:return e.consumers?.length||0;default:return console.error(`jslister.ts: unknown API response for paged output: ${e?.type}`),e.streams?.length||0}return 0}[Symbol.asyncIterator](){return a(this,arguments,function*(){let e=yield i(this.next());for(;e.length>0;){for(let t of e)yield yield i(t);e=yield i(this.next())}})}}})),Kc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.ConsumerApiAction=e.StoreCompression=e.ReplayPolicy=e.AckPolicy=e.DeliverPolicy=e.StorageType=e.DiscardPolicy=e.RetentionPolicy=void 0,e.defaultConsumer=u;let t=dc();var n;(function(e){e.Limits=`limits`,e.Interest=`interest`,e.Workqueue=`workqueue`})(n||(e.RetentionPolicy=n={}));var r;(function(e){e.Old=`old`,e.New=`new`})(r||(e.DiscardPolicy=r={}));var i;(function(e){e.File=`file`,e.Memory=`memory`})(i||(e.StorageType=i={}));var a;(function(e){e.All=`all`,e.Last=`last`,e.New=`new`,e.StartSequence=`by_start_sequence`,e.StartTime=`by_start_time`,e.LastPerSubject=`last_per_subject`})(a||(e.DeliverPolicy=a={}));var o;(function(e){e.None=`none`,e.All=`all`,e.Explicit=`explicit`,e.NotSet=``})(o||(e.AckPolicy=o={}));var s;(function(e){e.Instant=`instant`,e.Original=`original`})(s||(e.ReplayPolicy=s={}));var c;(function(e){e.None=`none`,e.S2=`s2`})(c||(e.StoreCompression=c={}));var l;(function(e){e.CreateOrUpdate=``,e.Update=`update`,e.Create=`create`})(l||(e.ConsumerApiAction=l={}));function u(e,n={}){return Object.assign({name:e,deliver_policy:a.All,ack_policy:o.Explicit,ack_wait:(0,t.nanos)(3e4),replay_policy:s.Instant},n)}})),qc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.ConsumerOptsBuilderImpl=e.kvPrefix=e.RepublishHeaders=e.DirectMsgHeaders=e.KvWatchInclude=e.JsHeaders=e.AdvisoryKind=void 0,e.consumerOpts=u,e.isConsumerOptsBuilder=d;let t=Kc(),n=Uc(),r=dc();var i;(function(e){e.API=`api_audit`,e.StreamAction=`stream_action`,e.ConsumerAction=`consumer_action`,e.SnapshotCreate=`snapshot_create`,e.SnapshotComplete=`snapshot_complete`,e.RestoreCreate=`restore_create`,e.RestoreComplete=`restore_complete`,e.MaxDeliver=`max_deliver`,e.Terminated=`terminated`,e.Ack=`consumer_ack`,e.StreamLeaderElected=`stream_leader_elected`,e.StreamQuorumLost=`stream_quorum_lost`,e.ConsumerLeaderElected=`consumer_leader_elected`,e.ConsumerQuorumLost=`consumer_quorum_lost`})(i||(e.AdvisoryKind=i={}));var a;(function(e){e.StreamSourceHdr=`Nats-Stream-Source`,e.LastConsumerSeqHdr=`Nats-Last-Consumer`,e.LastStreamSeqHdr=`Nats-Last-Stream`,e.ConsumerStalledHdr=`Nats-Consumer-Stalled`,e.MessageSizeHdr=`Nats-Msg-Size`,e.RollupHdr=`Nats-Rollup`,e.RollupValueSubject=`sub`,e.RollupValueAll=`all`,e.PendingMessagesHdr=`Nats-Pending-Messages`,e.PendingBytesHdr=`Nats-Pending-Bytes`})(a||(e.JsHeaders=a={}));var o;(function(e){e.LastValue=``,e.AllHistory=`history`,e.UpdatesOnly=`updates`})(o||(e.KvWatchInclude=o={}));var s;(function(e){e.Stream=`Nats-Stream`,e.Sequence=`Nats-Sequence`,e.TimeStamp=`Nats-Time-Stamp`,e.Subject=`Nats-Subject`})(s||(e.DirectMsgHeaders=s={}));var c;(function(e){e.Stream=`Nats-Stream`,e.Subject=`Nats-Subject`,e.Sequence=`Nats-Sequence`,e.LastSequence=`Nats-Last-Sequence`,e.Size=`Nats-Msg-Size`})(c||(e.RepublishHeaders=c={})),e.kvPrefix=`KV_`;var l=class{constructor(e){this.stream=``,this.mack=!1,this.ordered=!1,this.config=(0,t.defaultConsumer)(``,e||{})}getOpts(){var e;let n={};if(n.config=Object.assign({},this.config),n.config.filter_subject&&(this.filterSubject(n.config.filter_subject),n.config.filter_subject=void 0),n.config.filter_subjects&&((e=n.config.filter_subjects)==null||e.forEach(e=>{this.filterSubject(e)}),n.config.filter_subjects=void 0),n.mack=this.mack,n.stream=this.stream,n.callbackFn=this.callbackFn,n.max=this.max,n.queue=this.qname,n.ordered=this.ordered,n.config.ack_policy=n.ordered?t.AckPolicy.None:n.config.ack_policy,n.isBind=n.isBind||!1,this.filters)switch(this.filters.length){case 0:break;case 1:n.config.filter_subject=this.filters[0];break;default:n.config.filter_subjects=this.filters}return n}description(e){return this.config.description=e,this}deliverTo(e){return this.config.deliver_subject=e,this}durable(e){return(0,n.validateDurableName)(e),this.config.durable_name=e,this}startSequence(e){if(e<=0)throw Error(`sequence must be greater than 0`);return this.config.deliver_policy=t.DeliverPolicy.StartSequence,this.config.opt_start_seq=e,this}startTime(e){return this.config.deliver_policy=t.DeliverPolicy.StartTime,this.config.opt_start_time=e.toISOString(),this}deliverAll(){return this.config.deliver_policy=t.DeliverPolicy.All,this}deliverLastPerSubject(){return this.config.deliver_policy=t.DeliverPolicy.LastPerSubject,this}deliverLast(){return this.config.deliver_policy=t.DeliverPolicy.Last,this}deliverNew(){return this.config.deliver_policy=t.DeliverPolicy.New,this}startAtTimeDelta(e){return this.startTime(new Date(Date.now()-e)),this}headersOnly(){return this.config.headers_only=!0,this}ackNone(){return this.config.ack_policy=t.AckPolicy.None,this}ackAll(){return this.config.ack_policy=t.AckPolicy.All,this}ackExplicit(){return this.config.ack_policy=t.AckPolicy.Explicit,this}ackWait(e){return this.config.ack_wait=(0,r.nanos)(e),this}maxDeliver(e){return this.config.max_deliver=e,this}filterSubject(e){return this.filters=this.filters||[],this.filters.push(e),this}replayInstantly(){return this.config.replay_policy=t.ReplayPolicy.Instant,this}replayOriginal(){return this.config.replay_policy=t.ReplayPolicy.Original,this}sample(e){if(e=Math.trunc(e),e<0||e>100)throw Error(`value must be between 0-100`);return this.config.sample_freq=`${e}%`,this}limit(e){return this.config.rate_limit_bps=e,this}maxWaiting(e){return this.config.max_waiting=e,this}maxAckPending(e){return this.config.max_ack_pending=e,this}idleHeartbeat(e){return this.config.idle_heartbeat=(0,r.nanos)(e),this}flowControl(){return this.config.flow_control=!0,this}deliverGroup(e){return this.queue(e),this}manualAck(){return this.mack=!0,this}maxMessages(e){return this.max=e,this}callback(e){return this.callbackFn=e,this}queue(e){return this.qname=e,this.config.deliver_group=e,this}orderedConsumer(){return this.ordered=!0,this}bind(e,t){return this.stream=e,this.config.durable_name=t,this.isBind=!0,this}bindStream(e){return this.stream=e,this}inactiveEphemeralThreshold(e){return this.config.inactive_threshold=(0,r.nanos)(e),this}maxPullBatch(e){return this.config.max_batch=e,this}maxPullRequestExpires(e){return this.config.max_expires=(0,r.nanos)(e),this}memory(){return this.config.mem_storage=!0,this}numReplicas(e){return this.config.num_replicas=e,this}consumerName(e){return this.config.name=e,this}};e.ConsumerOptsBuilderImpl=l;function u(e){return new l(e)}function d(e){return typeof e.getOpts==`function`}})),Jc=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.ConsumerAPIImpl=void 0;let i=Wc(),a=Gc(),o=Uc(),s=wc(),c=Kc();e.ConsumerAPIImpl=class extends i.BaseApiClient{constructor(e,t){super(e,t)}add(e,t){return r(this,arguments,void 0,function*(e,t,n=c.ConsumerApiAction.Create){if((0,o.validateStreamName)(e),t.deliver_group&&t.flow_control)throw Error(`jetstream flow control is not supported with queue groups`);if(t.deliver_group&&t.idle_heartbeat)throw Error(`jetstream idle heartbeat is not supported with queue groups`);let r={};r.config=t,r.stream_name=e,r.action=n,r.config.durable_name&&(0,o.validateDurableName)(r.config.durable_name);let i=this.nc,{min:a,ok:l}=i.features.get(s.Feature.JS_NEW_CONSUMER_CREATE_API),u=t.name===``?void 0:t.name;if(u&&!l)throw Error(`consumer 'name' requires server ${a}`);if(u)try{(0,o.minValidation)(`name`,u)}catch(e){let t=e.message,n=t.indexOf(`cannot contain`);throw n===-1?e:Error(`consumer 'name' ${t.substring(n)}`)}let d,f=``;if(Array.isArray(t.filter_subjects)){let{min:e,ok:t}=i.features.get(s.Feature.JS_MULTIPLE_CONSUMER_FILTER);if(!t)throw Error(`consumer 'filter_subjects' requires server ${e}`);l=!1}if(t.metadata){let{min:e,ok:t}=i.features.get(s.Feature.JS_STREAM_CONSUMER_METADATA);if(!t)throw Error(`consumer 'metadata' requires server ${e}`)}if(l&&(f=t.name??t.durable_name??``),f!==``){let n=t.filter_subject??void 0;n===`>`&&(n=void 0),d=n===void 0?`${this.prefix}.CONSUMER.CREATE.${e}.${f}`:`${this.prefix}.CONSUMER.CREATE.${e}.${f}.${n}`}else d=t.durable_name?`${this.prefix}.CONSUMER.DURABLE.CREATE.${e}.${t.durable_name}`:`${this.prefix}.CONSUMER.CREATE.${e}`;return yield this._request(d,r)})}update(e,t,n){return r(this,void 0,void 0,function*(){let r=yield this.info(e,t),i=n;return this.add(e,Object.assign(r.config,i),c.ConsumerApiAction.Update)})}info(e,t){return r(this,void 0,void 0,function*(){return(0,o.validateStreamName)(e),(0,o.validateDurableName)(t),yield this._request(`${this.prefix}.CONSUMER.INFO.${e}.${t}`)})}delete(e,t){return r(this,void 0,void 0,function*(){return(0,o.validateStreamName)(e),(0,o.validateDurableName)(t),(yield this._request(`${this.prefix}.CONSUMER.DELETE.${e}.${t}`)).success})}list(e){(0,o.validateStreamName)(e);let t=e=>e.consumers,n=`${this.prefix}.CONSUMER.LIST.${e}`;return new a.ListerImpl(n,t,this)}pause(e,t,n){let r=`${this.prefix}.CONSUMER.PAUSE.${e}.${t}`,i={pause_until:n.toISOString()};return this._request(r,i)}resume(e,t){return this.pause(e,t,/* @__PURE__ */ new Date(0))}}})),Yc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.usernamePasswordAuthenticator=e.tokenAuthenticator=e.syncIterator=e.StringCodec=e.ServiceVerb=e.ServiceResponseType=e.ServiceErrorHeader=e.ServiceErrorCodeHeader=e.ServiceError=e.RequestStrategy=e.nuid=e.Nuid=e.nkeys=e.nkeyAuthenticator=e.NatsError=e.nanos=e.MsgHdrsImpl=e.millis=e.Metric=e.Match=e.jwtAuthenticator=e.JSONCodec=e.headers=e.Events=e.ErrorCode=e.Empty=e.delay=e.deferred=e.DebugEvents=e.deadline=e.credsAuthenticator=e.createInbox=e.canonicalMIMEHeaderKey=e.buildAuthenticator=e.Bench=e.backoff=void 0;var t=fl();Object.defineProperty(e,"backoff",{enumerable:!0,get:function(){return t.backoff}}),Object.defineProperty(e,"Bench",{enumerable:!0,get:function(){return t.Bench}}),Object.defineProperty(e,"buildAuthenticator",{enumerable:!0,get:function(){return t.buildAuthenticator}}),Object.defineProperty(e,"canonicalMIMEHeaderKey",{enumerable:!0,get:function(){return t.canonicalMIMEHeaderKey}}),Object.defineProperty(e,"createInbox",{enumerable:!0,get:function(){return t.createInbox}}),Object.defineProperty(e,"credsAuthenticator",{enumerable:!0,get:function(){return t.credsAuthenticator}}),Object.defineProperty(e,"deadline",{enumerable:!0,get:function(){return t.deadline}}),Object.defineProperty(e,"DebugEvents",{enumerable:!0,get:function(){return t.DebugEvents}}),Object.defineProperty(e,"deferred",{enumerable:!0,get:function(){return t.deferred}}),Object.defineProperty(e,"delay",{enumerable:!0,get:function(){return t.delay}}),Object.defineProperty(e,"Empty",{enumerable:!0,get:function(){return t.Empty}}),Object.defineProperty(e,"ErrorCode",{enumerable:!0,get:function(){return t.ErrorCode}}),Object.defineProperty(e,"Events",{enumerable:!0,get:function(){return t.Events}}),Object.defineProperty(e,"headers",{enumerable:!0,get:function(){return t.headers}}),Object.defineProperty(e,"JSONCodec",{enumerable:!0,get:function(){return t.JSONCodec}}),Object.defineProperty(e,"jwtAuthenticator",{enumerable:!0,get:function(){return t.jwtAuthenticator}}),Object.defineProperty(e,"Match",{enumerable:!0,get:function(){return t.Match}}),Object.defineProperty(e,"Metric",{enumerable:!0,get:function(){return t.Metric}}),Object.defineProperty(e,"millis",{enumerable:!0,get:function(){return t.millis}}),Object.defineProperty(e,"MsgHdrsImpl",{enumerable:!0,get:function(){return t.MsgHdrsImpl}}),Object.defineProperty(e,"nanos",{enumerable:!0,get:function(){return t.nanos}}),Object.defineProperty(e,"NatsError",{enumerable:!0,get:function(){return t.NatsError}}),Object.defineProperty(e,"nkeyAuthenticator",{enumerable:!0,get:function(){return t.nkeyAuthenticator}}),Object.defineProperty(e,"nkeys",{enumerable:!0,get:function(){return t.nkeys}}),Object.defineProperty(e,"Nuid",{enumerable:!0,get:function(){return t.Nuid}}),Object.defineProperty(e,"nuid",{enumerable:!0,get:function(){return t.nuid}}),Object.defineProperty(e,"RequestStrategy",{enumerable:!0,get:function(){return t.RequestStrategy}}),Object.defineProperty(e,"ServiceError",{enumerable:!0,get:function(){return t.ServiceError}}),Object.defineProperty(e,"ServiceErrorCodeHeader",{enumerable:!0,get:function(){return t.ServiceErrorCodeHeader}}),Object.defineProperty(e,"ServiceErrorHeader",{enumerable:!0,get:function(){return t.ServiceErrorHeader}}),Object.defineProperty(e,"ServiceResponseType",{enumerable:!0,get:function(){return t.ServiceResponseType}}),Object.defineProperty(e,"ServiceVerb",{enumerable:!0,get:function(){return t.ServiceVerb}}),Object.defineProperty(e,"StringCodec",{enumerable:!0,get:function(){return t.StringCodec}}),Object.defineProperty(e,"syncIterator",{enumerable:!0,get:function(){return t.syncIterator}}),Object.defineProperty(e,"tokenAuthenticator",{enumerable:!0,get:function(){return t.tokenAuthenticator}}),Object.defineProperty(e,"usernamePasswordAuthenticator",{enumerable:!0,get:function(){return t.usernamePasswordAuthenticator}})})),Xc=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.JsMsgImpl=e.ACK=void 0,e.toJsMsg=m,e.parseInfo=h;let i=fc(),a=vc(),o=Hc(),s=Yc(),c=dc();e.ACK=Uint8Array.of(43,65,67,75);let l=Uint8Array.of(45,78,65,75),u=Uint8Array.of(43,87,80,73),d=Uint8Array.of(43,78,88,84),f=Uint8Array.of(43,84,69,82,77),p=Uint8Array.of(32);function m(e,t=5e3){return new g(e,t)}function h(e){let t=e.split(`.`);if(t.length===9&&t.splice(2,0,`_`,``),t.length<11||t[0]!==`$JS`||t[1]!==`ACK`)throw Error(`not js message`);let n={};return n.domain=t[2]===`_`?``:t[2],n.account_hash=t[3],n.stream=t[4],n.consumer=t[5],n.deliveryCount=parseInt(t[6],10),n.redeliveryCount=n.deliveryCount,n.redelivered=n.deliveryCount>1,n.streamSequence=parseInt(t[7],10),n.deliverySequence=parseInt(t[8],10),n.timestampNanos=parseInt(t[9],10),n.pending=parseInt(t[10],10),n}var g=class{constructor(e,t){this.msg=e,this.didAck=!1,this.timeout=t}get subject(){return this.msg.subject}get sid(){return this.msg.sid}get data(){return this.msg.data}get headers(){return this.msg.headers}get info(){return this.di||=h(this.reply),this.di}get redelivered(){return this.info.deliveryCount>1}get reply(){return this.msg.reply||``}get seq(){return this.info.streamSequence}doAck(e){this.didAck||(this.didAck=!this.isWIP(e),this.msg.respond(e))}isWIP(e){return e.length===4&&e[0]===u[0]&&e[1]===u[1]&&e[2]===u[2]&&e[3]===u[3]}ackAck(t){return r(this,void 0,void 0,function*(){t||={},t.timeout=t.timeout||this.timeout;let n=(0,s.deferred)();if(this.didAck)n.resolve(!1);else if(this.didAck=!0,this.msg.reply){let r=this.msg.publisher,i=!r.options?.noAsyncTraces,a=new o.RequestOne(r.muxSubscriptions,this.msg.reply,{timeout:t.timeout},i);r.request(a);try{r.publish(this.msg.reply,e.ACK,{reply:`${r.muxSubscriptions.baseInbox}${a.token}`})}catch(e){a.cancel(e)}try{yield Promise.race([a.timer,a.deferred]),n.resolve(!0)}catch(e){a.cancel(e),n.reject(e)}}else n.resolve(!1);return n})}ack(){this.doAck(e.ACK)}nak(e){let t=l;e&&(t=(0,a.StringCodec)().encode(`-NAK ${JSON.stringify({delay:(0,c.nanos)(e)})}`)),this.doAck(t)}working(){this.doAck(u)}next(e,t={batch:1}){let n={};n.batch=t.batch||1,n.no_wait=t.no_wait||!1,t.expires&&t.expires>0&&(n.expires=(0,c.nanos)(t.expires));let r=(0,a.JSONCodec)().encode(n),o=i.DataBuffer.concat(d,p,r),s=e?{reply:e}:void 0;this.msg.respond(o,s)}term(e=``){let t=f;e?.length>0&&(t=(0,a.StringCodec)().encode(`+TERM ${e}`)),this.doAck(t)}json(){return this.msg.json()}string(){return this.msg.string()}};e.JsMsgImpl=g})),Zc=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.TypedSubscription=void 0,e.checkFn=s;let i=dc(),a=gc(),o=$();function s(e,t,n=!1){if(n===!0&&!e||e&&typeof e!=`function`)throw o.NatsError.errorForCode(o.ErrorCode.ApiError,/* @__PURE__ */ Error(`${t} is not a function`))}e.TypedSubscription=class extends a.QueuedIteratorImpl{constructor(e,t,n){super(),s(n.adapter,`adapter`,!0),this.adapter=n.adapter,n.callback&&s(n.callback,`callback`),this.noIterator=typeof n.callback==`function`,n.ingestionFilterFn&&(s(n.ingestionFilterFn,`ingestionFilterFn`),this.ingestionFilterFn=n.ingestionFilterFn),n.protocolFilterFn&&(s(n.protocolFilterFn,`protocolFilterFn`),this.protocolFilterFn=n.protocolFilterFn),n.dispatchedFn&&(s(n.dispatchedFn,`dispatchedFn`),this.dispatchedFn=n.dispatchedFn),n.cleanupFn&&s(n.cleanupFn,`cleanupFn`);let a=(e,t)=>{this.callback(e,t)};if(n.callback){let e=n.callback;a=(t,n)=>{let[r,i]=this.adapter(t,n);if(r){e(r,null);return}let{ingest:a}=this.ingestionFilterFn?this.ingestionFilterFn(i,this):{ingest:!0};a&&(!this.protocolFilterFn||this.protocolFilterFn(i))&&(e(r,i),this.dispatchedFn&&i&&this.dispatchedFn(i))}}let{max:o,queue:c,timeout:l}=n,u={queue:c,timeout:l,callback:a};o&&o>0&&(u.max=o),this.sub=e.subscribe(t,u),n.cleanupFn&&(this.sub.cleanupFn=n.cleanupFn),this.noIterator||this.iterClosed.then(()=>{this.unsubscribe()}),this.subIterDone=(0,i.deferred)(),Promise.all([this.sub.closed,this.iterClosed]).then(()=>{this.subIterDone.resolve()}).catch(()=>{this.subIterDone.resolve()}),(e=>r(this,void 0,void 0,function*(){yield e.closed,this.stop()}))(this.sub).then().catch()}unsubscribe(e){this.sub.unsubscribe(e)}drain(){return this.sub.drain()}isDraining(){return this.sub.isDraining()}isClosed(){return this.sub.isClosed()}callback(e,t){this.sub.cancelTimeout();let[n,r]=this.adapter(e,t);n&&this.stop(n),r&&this.push(r)}getSubject(){return this.sub.getSubject()}getReceived(){return this.sub.getReceived()}getProcessed(){return this.sub.getProcessed()}getPending(){return this.sub.getPending()}getID(){return this.sub.getID()}getMax(){return this.sub.getMax()}get closed(){return this.sub.closed}}})),Qc=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.Base64UrlPaddedCodec=e.Base64UrlCodec=e.Base64Codec=void 0;var t=class{static encode(e){if(typeof e==`string`)return btoa(e);let t=Array.from(e);return btoa(String.fromCharCode(...t))}static decode(e,t=!1){let n=atob(e);return t?Uint8Array.from(n,e=>e.charCodeAt(0)):n}};e.Base64Codec=t,e.Base64UrlCodec=class e{static encode(n){return e.toB64URLEncoding(t.encode(n))}static decode(n,r=!1){return t.decode(e.fromB64URLEncoding(n),r)}static toB64URLEncoding(e){return e.replace(/=/g,``).replace(/\+/g,`-`).replace(/\//g,`_`)}static fromB64URLEncoding(e){return e.replace(/_/g,`/`).replace(/-/g,`+`)}},e.Base64UrlPaddedCodec=class e{static encode(n){return e.toB64URLEncoding(t.encode(n))}static decode(t,n=!1){return e.decode(e.fromB64URLEncoding(t),n)}static toB64URLEncoding(e){return e.replace(/\+/g,`-`).replace(/\//g,`_`)}static fromB64URLEncoding(e){return e.replace(/_/g,`/`).replace(/-/g,`+`)}}})),$c=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.sha256=e.sha224=e.default=void 0;function t(e,t){return t.forEach(function(t){t&&typeof t!=`string`&&!Array.isArray(t)&&Object.keys(t).forEach(function(n){if(n!=="default"&&!(n in e)){var r=Object.getOwnPropertyDescriptor(t,n);Object.defineProperty(e,n,r.get?r:{enumerable:!0,get:function(){return t[n]}})}})}),Object.freeze(e)}var n=typeof global<`u`?global:typeof self<`u`?self:typeof window<`u`?window:{};function r(){throw Error(`setTimeout has not been defined`)}function i(){throw Error(`clearTimeout has not been defined`)}var a=r,o=i;function s(e){if(a===setTimeout)return setTimeout(e,0);if((a===r||!a)&&setTimeout)return a=setTimeout,setTimeout(e,0);try{return a(e,0)}catch{try{return a.call(null,e,0)}catch{return a.call(this,e,0)}}}typeof n.setTimeout==`function`&&(a=setTimeout),typeof n.clearTimeout==`function`&&(o=clearTimeout);var c,l=[],u=!1,d=-1;function f(){u&&c&&(u=!1,c.length?l=c.concat(l):d=-1,l.length&&p())}function p(){if(!u){var e=s(f);u=!0;for(var t=l.length;t;){for(c=l,l=[];++d<t;)c&&c[d].run();d=-1,t=l.length}c=null,u=!1,function(e){if(o===clearTimeout)return clearTimeout(e);if((o===i||!o)&&clearTimeout)return o=clearTimeout,clearTimeout(e);try{return o(e)}catch{try{return o.call(null,e)}catch{return o.call(this,e)}}}(e)}}function m(e,t){this.fun=e,this.array=t}m.prototype.run=function(){this.fun.apply(null,this.array)};function h(){}var g=h,_=h,v=h,y=h,b=h,x=h,S=h,C=n.performance||{},w=C.now||C.mozNow||C.msNow||C.oNow||C.webkitNow||function(){return(/* @__PURE__ */ new Date()).getTime()},T=/* @__PURE__ */ new Date,E={nextTick:function(e){var t=Array(arguments.length-1);if(arguments.length>1)for(var n=1;n<arguments.length;n++)t[n-1]=arguments[n];l.push(new m(e,t)),l.length!==1||u||s(p)},title:`browser`,browser:!0,env:{},argv:[],version:``,versions:{},on:g,addListener:_,once:v,off:y,removeListener:b,removeAllListeners:x,emit:S,binding:function(e){throw Error(`process.binding is not supported`)},cwd:function(){return`/`},chdir:function(e){throw Error(`process.chdir is not supported`)},umask:function(){return 0},hrtime:function(e){var t=.001*w.call(C),n=Math.floor(t),r=Math.floor(t%1*1e9);return e&&(n-=e[0],(r-=e[1])<0&&(n--,r+=1e9)),[n,r]},platform:`browser`,release:{},config:{},uptime:function(){return(/* @__PURE__ */ new Date-T)/1e3}},D=typeof globalThis<`u`?globalThis:typeof window<`u`?window:typeof global<`u`?global:typeof self<`u`?self:{};function O(e){if(e.__esModule)return e;var t=Object.defineProperty({},"__esModule",{value:!0});return Object.keys(e).forEach(function(n){var r=Object.getOwnPropertyDescriptor(e,n);Object.defineProperty(t,n,r.get?r:{enumerable:!0,get:function(){return e[n]}})}),t}var k,A={exports:{}},j={},M=O(t({__proto__:null,default:j},[j]));k=A,function(){var e=`input is invalid type`,t=typeof window==`object`,n=t?window:{};n.JS_SHA256_NO_WINDOW&&(t=!1);var r=!t&&typeof self==`object`,i=!n.JS_SHA256_NO_NODE_JS&&E.versions&&E.versions.node;i?n=D:r&&(n=self);var a=!n.JS_SHA256_NO_COMMON_JS&&k.exports,o=!n.JS_SHA256_NO_ARRAY_BUFFER&&typeof ArrayBuffer<`u`,s=`0123456789abcdef`.split(``),c=[-2147483648,8388608,32768,128],l=[24,16,8,0],u=[1116352408,1899447441,3049323471,3921009573,961987163,1508970993,2453635748,2870763221,3624381080,310598401,607225278,1426881987,1925078388,2162078206,2614888103,3248222580,3835390401,4022224774,264347078,604807628,770255983,1249150122,1555081692,1996064986,2554220882,2821834349,2952996808,3210313671,3336571891,3584528711,113926993,338241895,666307205,773529912,1294757372,1396182291,1695183700,1986661051,2177026350,2456956037,2730485921,2820302411,3259730800,3345764771,3516065817,3600352804,4094571909,275423344,430227734,506948616,659060556,883997877,958139571,1322822218,1537002063,1747873779,1955562222,2024104815,2227730452,2361852424,2428436474,2756734187,3204031479,3329325298],d=[`hex`,`array`,`digest`,`arrayBuffer`],f=[];!n.JS_SHA256_NO_NODE_JS&&Array.isArray||(Array.isArray=function(e){return Object.prototype.toString.call(e)===`[object Array]`}),!o||!n.JS_SHA256_NO_ARRAY_BUFFER_IS_VIEW&&ArrayBuffer.isView||(ArrayBuffer.isView=function(e){return typeof e==`object`&&e.buffer&&e.buffer.constructor===ArrayBuffer});var p=function(e,t){return function(n){return new v(t,!0).update(n)[e]()}},m=function(e){var t=p(`hex`,e);i&&(t=h(t,e)),t.create=function(){return new v(e)},t.update=function(e){return t.create().update(e)};for(var n=0;n<d.length;++n){var r=d[n];t[r]=p(r,e)}return t},h=function(t,r){var i,a=M,o=M.Buffer,s=r?`sha224`:`sha256`;return i=o.from&&!n.JS_SHA256_NO_BUFFER_FROM?o.from:function(e){return new o(e)},function(n){if(typeof n==`string`)return a.createHash(s).update(n,`utf8`).digest(`hex`);if(n==null)throw Error(e);return n.constructor===ArrayBuffer&&(n=new Uint8Array(n)),Array.isArray(n)||ArrayBuffer.isView(n)||n.constructor===o?a.createHash(s).update(i(n)).digest(`hex`):t(n)}},g=function(e,t){return function(n,r){return new y(n,t,!0).update(r)[e]()}},_=function(e){var t=g(`hex`,e);t.create=function(t){return new y(t,e)},t.update=function(e,n){return t.create(e).update(n)};for(var n=0;n<d.length;++n){var r=d[n];t[r]=g(r,e)}return t};function v(e,t){t?(f[0]=f[16]=f[1]=f[2]=f[3]=f[4]=f[5]=f[6]=f[7]=f[8]=f[9]=f[10]=f[11]=f[12]=f[13]=f[14]=f[15]=0,this.blocks=f):this.blocks=[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0],e?(this.h0=3238371032,this.h1=914150663,this.h2=812702999,this.h3=4144912697,this.h4=4290775857,this.h5=1750603025,this.h6=1694076839,this.h7=3204075428):(this.h0=1779033703,this.h1=3144134277,this.h2=1013904242,this.h3=2773480762,this.h4=1359893119,this.h5=2600822924,this.h6=528734635,this.h7=1541459225),this.block=this.start=this.bytes=this.hBytes=0,this.finalized=this.hashed=!1,this.first=!0,this.is224=e}function y(t,n,r){var i,a=typeof t;if(a===`string`){var s,c=[],l=t.length,u=0;for(i=0;i<l;++i)(s=t.charCodeAt(i))<128?c[u++]=s:s<2048?(c[u++]=192|s>>>6,c[u++]=128|63&s):s<55296||s>=57344?(c[u++]=224|s>>>12,c[u++]=128|s>>>6&63,c[u++]=128|63&s):(s=65536+((1023&s)<<10|1023&t.charCodeAt(++i)),c[u++]=240|s>>>18,c[u++]=128|s>>>12&63,c[u++]=128|s>>>6&63,c[u++]=128|63&s);t=c}else{if(a!==`object`||t===null)throw Error(e);if(o&&t.constructor===ArrayBuffer)t=new Uint8Array(t);else if(!(Array.isArray(t)||o&&ArrayBuffer.isView(t)))throw Error(e)}t.length>64&&(t=new v(n,!0).update(t).array());var d=[],f=[];for(i=0;i<64;++i){var p=t[i]||0;d[i]=92^p,f[i]=54^p}v.call(this,n,r),this.update(f),this.oKeyPad=d,this.inner=!0,this.sharedMemory=r}v.prototype.update=function(t){if(!this.finalized){var n,r=typeof t;if(r!==`string`){if(r!==`object`||t===null)throw Error(e);if(o&&t.constructor===ArrayBuffer)t=new Uint8Array(t);else if(!(Array.isArray(t)||o&&ArrayBuffer.isView(t)))throw Error(e);n=!0}for(var i,a,s=0,c=t.length,u=this.blocks;s<c;){if(this.hashed&&(this.hashed=!1,u[0]=this.block,this.block=u[16]=u[1]=u[2]=u[3]=u[4]=u[5]=u[6]=u[7]=u[8]=u[9]=u[10]=u[11]=u[12]=u[13]=u[14]=u[15]=0),n)for(a=this.start;s<c&&a<64;++s)u[a>>>2]|=t[s]<<l[3&a++];else for(a=this.start;s<c&&a<64;++s)(i=t.charCodeAt(s))<128?u[a>>>2]|=i<<l[3&a++]:i<2048?(u[a>>>2]|=(192|i>>>6)<<l[3&a++],u[a>>>2]|=(128|63&i)<<l[3&a++]):i<55296||i>=57344?(u[a>>>2]|=(224|i>>>12)<<l[3&a++],u[a>>>2]|=(128|i>>>6&63)<<l[3&a++],u[a>>>2]|=(128|63&i)<<l[3&a++]):(i=65536+((1023&i)<<10|1023&t.charCodeAt(++s)),u[a>>>2]|=(240|i>>>18)<<l[3&a++],u[a>>>2]|=(128|i>>>12&63)<<l[3&a++],u[a>>>2]|=(128|i>>>6&63)<<l[3&a++],u[a>>>2]|=(128|63&i)<<l[3&a++]);this.lastByteIndex=a,this.bytes+=a-this.start,a>=64?(this.block=u[16],this.start=a-64,this.hash(),this.hashed=!0):this.start=a}return this.bytes>4294967295&&(this.hBytes+=this.bytes/4294967296|0,this.bytes%=4294967296),this}},v.prototype.finalize=function(){if(!this.finalized){this.finalized=!0;var e=this.blocks,t=this.lastByteIndex;e[16]=this.block,e[t>>>2]|=c[3&t],this.block=e[16],t>=56&&(this.hashed||this.hash(),e[0]=this.block,e[16]=e[1]=e[2]=e[3]=e[4]=e[5]=e[6]=e[7]=e[8]=e[9]=e[10]=e[11]=e[12]=e[13]=e[14]=e[15]=0),e[14]=this.hBytes<<3|this.bytes>>>29,e[15]=this.bytes<<3,this.hash()}},v.prototype.hash=function(){var e,t,n,r,i,a,o,s,c,l=this.h0,d=this.h1,f=this.h2,p=this.h3,m=this.h4,h=this.h5,g=this.h6,_=this.h7,v=this.blocks;for(e=16;e<64;++e)t=((i=v[e-15])>>>7|i<<25)^(i>>>18|i<<14)^i>>>3,n=((i=v[e-2])>>>17|i<<15)^(i>>>19|i<<13)^i>>>10,v[e]=v[e-16]+t+v[e-7]+n|0;for(c=d&f,e=0;e<64;e+=4)this.first?(this.is224?(a=300032,_=(i=v[0]-1413257819)-150054599|0,p=i+24177077|0):(a=704751109,_=(i=v[0]-210244248)-1521486534|0,p=i+143694565|0),this.first=!1):(t=(l>>>2|l<<30)^(l>>>13|l<<19)^(l>>>22|l<<10),r=(a=l&d)^l&f^c,_=p+(i=_+(n=(m>>>6|m<<26)^(m>>>11|m<<21)^(m>>>25|m<<7))+(m&h^~m&g)+u[e]+v[e])|0,p=i+(t+r)|0),t=(p>>>2|p<<30)^(p>>>13|p<<19)^(p>>>22|p<<10),r=(o=p&l)^p&d^a,g=f+(i=g+(n=(_>>>6|_<<26)^(_>>>11|_<<21)^(_>>>25|_<<7))+(_&m^~_&h)+u[e+1]+v[e+1])|0,t=((f=i+(t+r)|0)>>>2|f<<30)^(f>>>13|f<<19)^(f>>>22|f<<10),r=(s=f&p)^f&l^o,h=d+(i=h+(n=(g>>>6|g<<26)^(g>>>11|g<<21)^(g>>>25|g<<7))+(g&_^~g&m)+u[e+2]+v[e+2])|0,t=((d=i+(t+r)|0)>>>2|d<<30)^(d>>>13|d<<19)^(d>>>22|d<<10),r=(c=d&f)^d&p^s,m=l+(i=m+(n=(h>>>6|h<<26)^(h>>>11|h<<21)^(h>>>25|h<<7))+(h&g^~h&_)+u[e+3]+v[e+3])|0,l=i+(t+r)|0,this.chromeBugWorkAround=!0;this.h0=this.h0+l|0,this.h1=this.h1+d|0,this.h2=this.h2+f|0,this.h3=this.h3+p|0,this.h4=this.h4+m|0,this.h5=this.h5+h|0,this.h6=this.h6+g|0,this.h7=this.h7+_|0},v.prototype.hex=function(){this.finalize();var e=this.h0,t=this.h1,n=this.h2,r=this.h3,i=this.h4,a=this.h5,o=this.h6,c=this.h7,l=s[e>>>28&15]+s[e>>>24&15]+s[e>>>20&15]+s[e>>>16&15]+s[e>>>12&15]+s[e>>>8&15]+s[e>>>4&15]+s[15&e]+s[t>>>28&15]+s[t>>>24&15]+s[t>>>20&15]+s[t>>>16&15]+s[t>>>12&15]+s[t>>>8&15]+s[t>>>4&15]+s[15&t]+s[n>>>28&15]+s[n>>>24&15]+s[n>>>20&15]+s[n>>>16&15]+s[n>>>12&15]+s[n>>>8&15]+s[n>>>4&15]+s[15&n]+s[r>>>28&15]+s[r>>>24&15]+s[r>>>20&15]+s[r>>>16&15]+s[r>>>12&15]+s[r>>>8&15]+s[r>>>4&15]+s[15&r]+s[i>>>28&15]+s[i>>>24&15]+s[i>>>20&15]+s[i>>>16&15]+s[i>>>12&15]+s[i>>>8&15]+s[i>>>4&15]+s[15&i]+s[a>>>28&15]+s[a>>>24&15]+s[a>>>20&15]+s[a>>>16&15]+s[a>>>12&15]+s[a>>>8&15]+s[a>>>4&15]+s[15&a]+s[o>>>28&15]+s[o>>>24&15]+s[o>>>20&15]+s[o>>>16&15]+s[o>>>12&15]+s[o>>>8&15]+s[o>>>4&15]+s[15&o];return this.is224||(l+=s[c>>>28&15]+s[c>>>24&15]+s[c>>>20&15]+s[c>>>16&15]+s[c>>>12&15]+s[c>>>8&15]+s[c>>>4&15]+s[15&c]),l},v.prototype.toString=v.prototype.hex,v.prototype.digest=function(){this.finalize();var e=this.h0,t=this.h1,n=this.h2,r=this.h3,i=this.h4,a=this.h5,o=this.h6,s=this.h7,c=[e>>>24&255,e>>>16&255,e>>>8&255,255&e,t>>>24&255,t>>>16&255,t>>>8&255,255&t,n>>>24&255,n>>>16&255,n>>>8&255,255&n,r>>>24&255,r>>>16&255,r>>>8&255,255&r,i>>>24&255,i>>>16&255,i>>>8&255,255&i,a>>>24&255,a>>>16&255,a>>>8&255,255&a,o>>>24&255,o>>>16&255,o>>>8&255,255&o];return this.is224||c.push(s>>>24&255,s>>>16&255,s>>>8&255,255&s),c},v.prototype.array=v.prototype.digest,v.prototype.arrayBuffer=function(){this.finalize();var e=/* @__PURE__ */ new ArrayBuffer(this.is224?28:32),t=new DataView(e);return t.setUint32(0,this.h0),t.setUint32(4,this.h1),t.setUint32(8,this.h2),t.setUint32(12,this.h3),t.setUint32(16,this.h4),t.setUint32(20,this.h5),t.setUint32(24,this.h6),this.is224||t.setUint32(28,this.h7),e},y.prototype=new v,y.prototype.finalize=function(){if(v.prototype.finalize.call(this),this.inner){this.inner=!1;var e=this.array();v.call(this,this.is224,this.sharedMemory),this.update(this.oKeyPad),this.update(e),v.prototype.finalize.call(this)}};var b=m();b.sha256=b,b.sha224=m(!0),b.sha256.hmac=_(),b.sha224.hmac=_(!0),a?k.exports=b:(n.sha256=b.sha256,n.sha224=b.sha224)}();var N=A.exports,P=A.exports.sha224,F=A.exports.sha256;e.default=N,e.sha224=P,e.sha256=F})),el=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.parseSha256=t,e.checkSha256=c;function t(e){return s(e)}function n(e){if(!/^[0-9A-Fa-f]+$/.test(e))return!1;let t=/^[0-9A-F]+$/.test(e),n=/^[0-9a-f]+$/.test(e);return t||n?e.length%2==0:!1}function r(e){return/^[A-Za-z0-9\-_]*(={0,2})?$/.test(e)||/^[A-Za-z0-9+/]*(={0,2})?$/.test(e)}function i(e){return n(e)?`hex`:r(e)?`b64`:``}function a(e){if(e.length%2!=0)throw Error(`hex string must have an even length`);let t=new Uint8Array(e.length/2);for(let n=0;n<e.length;n+=2)t[n/2]=parseInt(e.substring(n,n+2),16);return t}function o(e){e=e.replace(/-/g,`+`),e=e.replace(/_/g,`/`);let t=atob(e);return Uint8Array.from(t,e=>e.charCodeAt(0))}function s(e){switch(i(e)){case`hex`:return a(e);case`b64`:return o(e)}return null}function c(e,n){let r=typeof e==`string`?t(e):e,i=typeof n==`string`?t(n):n;if(r===null||i===null||r.length!==i.length)return!1;for(let e=0;e<r.length;e++)if(r[e]!==i[e])return!1;return!0}})),tl=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.ObjectStoreImpl=e.ObjectStoreStatusImpl=e.digestType=e.osPrefix=void 0,e.objectStoreStreamName=v,e.objectStoreBucketName=y;let a=il(),o=Qc(),s=vc(),c=uc(),l=dc(),u=fc(),d=_c(),f=qc(),p=gc(),m=$c(),h=Kc(),g=rl(),_=el();e.osPrefix=`OBJ_`,e.digestType=`SHA-256=`;function v(t){return(0,a.validateBucket)(t),`${e.osPrefix}${t}`}function y(t){return t.startsWith(e.osPrefix)?t.substring(4):t}var b=class{constructor(e){this.si=e,this.backingStore=`JetStream`}get bucket(){return y(this.si.config.name)}get description(){return this.si.config.description??``}get ttl(){return this.si.config.max_age}get storage(){return this.si.config.storage}get replicas(){return this.si.config.num_replicas}get sealed(){return this.si.config.sealed}get size(){return this.si.state.bytes}get streamInfo(){return this.si}get metadata(){return this.si.config.metadata}get compression(){return this.si.config.compression?this.si.config.compression!==h.StoreCompression.None:!1}};e.ObjectStoreStatusImpl=b;var x=class{constructor(e){this.info=e}get name(){return this.info.name}get description(){return this.info.description??``}get headers(){return this.hdrs||=d.MsgHdrsImpl.fromRecord(this.info.headers||{}),this.hdrs}get options(){return this.info.options}get bucket(){return this.info.bucket}get chunks(){return this.info.chunks}get deleted(){return this.info.deleted??!1}get digest(){return this.info.digest}get mtime(){return this.info.mtime}get nuid(){return this.info.nuid}get size(){return this.info.size}get revision(){return this.info.revision}get metadata(){return this.info.metadata||{}}isLink(){return this.info.options?.link!==void 0&&this.info.options?.link!==null}};function S(e){let t={name:e.name,description:e.description??``,options:e.options,metadata:e.metadata};return e.headers&&(t.headers=e.headers.toRecord()),t}function C(){return new ReadableStream({pull(e){e.enqueue(/* @__PURE__ */ new Uint8Array),e.close()}})}e.ObjectStoreImpl=class t{constructor(e,t,n){this.name=e,this.jsm=t,this.js=n}_checkNotEmpty(e){return!e||e.length===0?{name:e,error:/* @__PURE__ */ Error(`name cannot be empty`)}:{name:e}}info(e){return r(this,void 0,void 0,function*(){let t=yield this.rawInfo(e);return t?new x(t):null})}list(){return r(this,void 0,void 0,function*(){var e,t,n,r;let a=[],o=yield this.watch({ignoreDeletes:!0,includeHistory:!0});try{for(var s=!0,c=i(o),l;l=yield c.next(),e=l.done,!e;s=!0){r=l.value,s=!1;let e=r;if(e===null)break;a.push(e)}}catch(e){t={error:e}}finally{try{!s&&!e&&(n=c.return)&&(yield n.call(c))}finally{if(t)throw t.error}}return Promise.resolve(a)})}rawInfo(e){return r(this,void 0,void 0,function*(){let{name:t,error:n}=this._checkNotEmpty(e);if(n)return Promise.reject(n);let r=this._metaSubject(t);try{let e=yield this.jsm.streams.getMessage(this.stream,{last_by_subj:r}),t=(0,s.JSONCodec)().decode(e.data);return t.revision=e.seq,t}catch(e){return e.code===`404`?null:Promise.reject(e)}})}_si(e){return r(this,void 0,void 0,function*(){try{return yield this.jsm.streams.info(this.stream,e)}catch(e){return e.code===`404`?null:Promise.reject(e)}})}seal(){return r(this,void 0,void 0,function*(){let e=yield this._si();return e===null?Promise.reject(/* @__PURE__ */ Error(`object store not found`)):(e.config.sealed=!0,e=yield this.jsm.streams.update(this.stream,e.config),Promise.resolve(new b(e)))})}status(e){return r(this,void 0,void 0,function*(){let t=yield this._si(e);return t===null?Promise.reject(/* @__PURE__ */ Error(`object store not found`)):Promise.resolve(new b(t))})}destroy(){return this.jsm.streams.delete(this.stream)}_put(t,n,i){return r(this,void 0,void 0,function*(){let r=this.js.getOptions();i||={timeout:r.timeout},i.timeout=i.timeout||r.timeout,i.previousRevision=i.previousRevision??void 0;let{timeout:a,previousRevision:p}=i,h=this.js.nc.info?.max_payload||1024;t||={},t.options=t.options||{};let _=t.options?.max_chunk_size||131072;_=_>h?h:_,t.options.max_chunk_size=_;let v=yield this.info(t.name),{name:y,error:b}=this._checkNotEmpty(t.name);if(b)return Promise.reject(b);let C=c.nuid.next(),w=this._chunkSubject(C),T=this._metaSubject(y),E=Object.assign({bucket:this.name,nuid:C,size:0,chunks:0},S(t)),D=(0,l.deferred)(),O=[],k=new u.DataBuffer;try{let r=n?n.getReader():null,i=m.sha256.create();for(;;){let{done:n,value:c}=r?yield r.read():{done:!0,value:void 0};if(n){if(k.size()>0){let e=k.drain();i.update(e),E.chunks++,E.size+=e.length,O.push(this.js.publish(w,e,{timeout:a}))}yield Promise.all(O),O.length=0,E.mtime=(/* @__PURE__ */ new Date()).toISOString();let t=o.Base64UrlPaddedCodec.encode(i.digest());E.digest=`${e.digestType}${t}`,E.deleted=!1;let n=(0,d.headers)();if(typeof p==`number`&&n.set(g.PubHeaders.ExpectedLastSubjectSequenceHdr,`${p}`),n.set(f.JsHeaders.RollupHdr,f.JsHeaders.RollupValueSubject),E.revision=(yield this.js.publish(T,(0,s.JSONCodec)().encode(E),{headers:n,timeout:a})).seq,v)try{yield this.jsm.streams.purge(this.stream,{filter:`$O.${this.name}.C.${v.nuid}`})}catch{}D.resolve(new x(E));break}if(c)for(k.fill(c);k.size()>_;){E.chunks++,E.size+=_;let e=k.drain(t.options.max_chunk_size);i.update(e),O.push(this.js.publish(w,e,{timeout:a}))}}}catch(e){yield this.jsm.streams.purge(this.stream,{filter:w}),D.reject(e)}return D})}putBlob(e,t,n){function r(e){return new ReadableStream({pull(t){t.enqueue(e),t.close()}})}return t===null&&(t=/* @__PURE__ */ new Uint8Array),this.put(e,r(t),n)}put(e,t,n){return e?.options?.link?Promise.reject(/* @__PURE__ */ Error(`link cannot be set when putting the object in bucket`)):this._put(e,t,n)}getBlob(e){return r(this,void 0,void 0,function*(){function t(e){return r(this,void 0,void 0,function*(){let t=new u.DataBuffer,n=e.getReader();for(;;){let{done:e,value:r}=yield n.read();if(e)return t.drain();r&&r.length&&t.fill(r)}})}let n=yield this.get(e);if(n===null)return Promise.resolve(null);let i=yield Promise.all([n.error,t(n.data)]);return i[0]?Promise.reject(i[0]):Promise.resolve(i[1])})}get(n){return r(this,void 0,void 0,function*(){let a=yield this.rawInfo(n);if(a===null||a.deleted)return Promise.resolve(null);if(a.options&&a.options.link){let e=a.options.link.name||``;if(e===``)throw Error(`link is a bucket`);return(a.options.link.bucket===this.name?this:yield t.create(this.js,a.options.link.bucket)).get(e)}if(!a.digest.startsWith(e.digestType))return Promise.reject(/* @__PURE__ */ Error(`unknown digest type: ${a.digest}`));let o=(0,_.parseSha256)(a.digest.substring(8));if(o===null)return Promise.reject(/* @__PURE__ */ Error(`unable to parse digest: ${a.digest}`));let s=(0,l.deferred)(),c={info:new x(a),error:s};if(a.size===0)return c.data=C(),s.resolve(null),Promise.resolve(c);let u,d=(0,f.consumerOpts)();d.orderedConsumer();let p=m.sha256.create(),h=`$O.${this.name}.C.${a.nuid}`,g=yield this.js.subscribe(h,d);return r(this,void 0,void 0,function*(){var e,t,n,r;try{for(var s=!0,c=i(g),l;l=yield c.next(),e=l.done,!e;s=!0){r=l.value,s=!1;let e=r;e.data.length>0&&(p.update(e.data),u.enqueue(e.data)),e.info.pending===0&&((0,_.checkSha256)(o,p.digest())?u.close():u.error(/* @__PURE__ */ Error(`received a corrupt object, digests do not match received: ${a.digest} calculated ${o}`)),g.unsubscribe())}}catch(e){t={error:e}}finally{try{!s&&!e&&(n=c.return)&&(yield n.call(c))}finally{if(t)throw t.error}}}).then(()=>{s.resolve()}).catch(e=>{u.error(e),s.reject(e)}),c.data=new ReadableStream({start(e){u=e},cancel(){g.unsubscribe()}}),c})}linkStore(e,n){if(!(n instanceof t))return Promise.reject(`bucket required`);let r=n,{name:i,error:a}=this._checkNotEmpty(e);if(a)return Promise.reject(a);let o={name:i,options:{link:{bucket:r.name}}};return this._put(o,null)}link(e,t){return r(this,void 0,void 0,function*(){let{name:n,error:r}=this._checkNotEmpty(e);if(r)return Promise.reject(r);if(t.deleted)return Promise.reject(/* @__PURE__ */ Error(`src object is deleted`));if(t.isLink())return Promise.reject(/* @__PURE__ */ Error(`src object is a link`));let i=yield this.rawInfo(e);if(i!==null&&!i.deleted)return Promise.reject(/* @__PURE__ */ Error(`an object already exists with that name`));let a={bucket:t.bucket,name:t.name},o={name:n,bucket:t.bucket,options:{link:a}};yield this.js.publish(this._metaSubject(e),JSON.stringify(o));let s=yield this.info(e);return Promise.resolve(s)})}delete(e){return r(this,void 0,void 0,function*(){let t=yield this.rawInfo(e);if(t===null)return Promise.resolve({purged:0,success:!1});t.deleted=!0,t.size=0,t.chunks=0,t.digest=``;let n=(0,s.JSONCodec)(),r=(0,d.headers)();return r.set(f.JsHeaders.RollupHdr,f.JsHeaders.RollupValueSubject),yield this.js.publish(this._metaSubject(t.name),n.encode(t),{headers:r}),this.jsm.streams.purge(this.stream,{filter:this._chunkSubject(t.nuid)})})}update(e){return r(this,arguments,void 0,function*(e,t={}){let n=yield this.rawInfo(e);if(n===null)return Promise.reject(/* @__PURE__ */ Error(`object not found`));if(n.deleted)return Promise.reject(/* @__PURE__ */ Error(`cannot update meta for a deleted object`));t.name=t.name??n.name;let{name:r,error:i}=this._checkNotEmpty(t.name);if(i)return Promise.reject(i);if(e!==t.name){let e=yield this.info(t.name);if(e&&!e.deleted)return Promise.reject(/* @__PURE__ */ Error(`an object already exists with that name`))}t.name=r;let a=Object.assign({},n,S(t)),o=yield this.js.publish(this._metaSubject(a.name),JSON.stringify(a));return e!==t.name&&(yield this.jsm.streams.purge(this.stream,{filter:this._metaSubject(e)})),Promise.resolve(o)})}watch(){return r(this,arguments,void 0,function*(e={}){e.includeHistory=e.includeHistory??!1,e.ignoreDeletes=e.ignoreDeletes??!1;let t=!1,n=new p.QueuedIteratorImpl,r=this._metaSubjectAll();try{yield this.jsm.streams.getMessage(this.stream,{last_by_subj:r})}catch(e){e.code===`404`?(n.push(null),t=!0):n.stop(e)}let i=(0,s.JSONCodec)(),a=(0,f.consumerOpts)();a.orderedConsumer(),e.includeHistory?a.deliverLastPerSubject():(t=!0,a.deliverNew()),a.callback((r,a)=>{if(r)n.stop(r);else if(a!==null){let r=i.decode(a.data);r.deleted&&e.ignoreDeletes===!0||n.push(r),a.info?.pending===0&&!t&&(t=!0,n.push(null))}});let o=yield this.js.subscribe(r,a);return n._data=o,n.iterClosed.then(()=>{o.unsubscribe()}),o.closed.then(()=>{n.stop()}).catch(e=>{n.stop(e)}),n})}_chunkSubject(e){return`$O.${this.name}.C.${e}`}_metaSubject(e){return`$O.${this.name}.M.${o.Base64UrlPaddedCodec.encode(e)}`}_metaSubjectAll(){return`$O.${this.name}.M.>`}init(){return r(this,arguments,void 0,function*(e={}){try{this.stream=v(this.name)}catch(e){return Promise.reject(e)}let t=e?.ttl||0;delete e.ttl;let n=Object.assign({max_age:t},e);n.name=this.stream,n.num_replicas=e.replicas??1,n.allow_direct=!0,n.allow_rollup_hdrs=!0,n.discard=h.DiscardPolicy.New,n.subjects=[`$O.${this.name}.C.>`,`$O.${this.name}.M.>`],e.placement&&(n.placement=e.placement),e.metadata&&(n.metadata=e.metadata),typeof e.compression==`boolean`&&(n.compression=e.compression?h.StoreCompression.S2:h.StoreCompression.None);try{yield this.jsm.streams.info(n.name)}catch(e){e.message===`stream not found`&&(yield this.jsm.streams.add(n))}})}static create(e,n){return r(this,arguments,void 0,function*(e,n,r={}){let i=yield e.jetstreamManager(),a=new t(n,i,e);return yield a.init(r),Promise.resolve(a)})}}})),nl=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.IdleHeartbeatMonitor=void 0,e.IdleHeartbeatMonitor=class{constructor(e,t,n={maxOut:2}){this.interval=e,this.maxOut=n?.maxOut||2,this.cancelAfter=n?.cancelAfter||0,this.last=Date.now(),this.missed=0,this.count=0,this.callback=t,this._schedule()}cancel(){this.autoCancelTimer&&clearTimeout(this.autoCancelTimer),this.timer&&clearInterval(this.timer),this.timer=0,this.autoCancelTimer=0,this.missed=0}work(){this.last=Date.now(),this.missed=0}_change(e,t=0,n=2){this.interval=e,this.maxOut=n,this.cancelAfter=t,this.restart()}restart(){this.cancel(),this._schedule()}_schedule(){this.cancelAfter>0&&(this.autoCancelTimer=setTimeout(()=>{this.cancel()},this.cancelAfter)),this.timer=setInterval(()=>{if(this.count++,Date.now()-this.last>this.interval&&this.missed++,this.missed>=this.maxOut)try{this.callback(this.missed)===!0&&this.cancel()}catch(e){console.log(e)}},this.interval)}}})),rl=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.JetStreamSubscriptionImpl=e.JetStreamClientImpl=e.PubHeaders=void 0;let i=Vc(),a=Wc(),o=Uc(),s=Jc(),c=Xc(),l=Zc(),u=gc(),d=dc(),f=_c(),p=il(),m=wc(),h=tl(),g=nl(),_=ol(),v=qc(),y=$(),b=Kc(),x=uc();var S;(function(e){e.MsgIdHdr=`Nats-Msg-Id`,e.ExpectedStreamHdr=`Nats-Expected-Stream`,e.ExpectedLastSeqHdr=`Nats-Expected-Last-Sequence`,e.ExpectedLastMsgIdHdr=`Nats-Expected-Last-Msg-Id`,e.ExpectedLastSubjectSequenceHdr=`Nats-Expected-Last-Subject-Sequence`})(S||(e.PubHeaders=S={}));var C=class{constructor(e){this.js=e}kv(e,t={}){let{ok:n,min:r}=this.js.nc.features.get(m.Feature.JS_KV);return n?t.bindOnly?p.Bucket.bind(this.js,e,t):p.Bucket.create(this.js,e,t):Promise.reject(/* @__PURE__ */ Error(`kv is only supported on servers ${r} or better`))}os(e,t={}){if(typeof(crypto==null?void 0:crypto.subtle)?.digest!=`function`)return Promise.reject(/* @__PURE__ */ Error(`objectstore: unable to calculate hashes - crypto.subtle.digest with sha256 support is required`));let{ok:n,min:r}=this.js.nc.features.get(m.Feature.JS_OBJECTSTORE);return n?h.ObjectStoreImpl.create(this.js,e,t):Promise.reject(/* @__PURE__ */ Error(`objectstore is only supported on servers ${r} or better`))}};e.JetStreamClientImpl=class e extends a.BaseApiClient{constructor(e,t){super(e,t),this.consumerAPI=new s.ConsumerAPIImpl(e,t),this.streamAPI=new _.StreamAPIImpl(e,t),this.consumers=new _.ConsumersImpl(this.consumerAPI),this.streams=new _.StreamsImpl(this.streamAPI)}jetstreamManager(e){e===void 0&&(e=this.opts.checkAPI);let t=Object.assign({},this.opts,{checkAPI:e});return this.nc.jetstreamManager(t)}get apiPrefix(){return this.prefix}get views(){return new C(this)}publish(e){return r(this,arguments,void 0,function*(e,t=i.Empty,n){n||={},n.expect=n.expect||{};let r=n?.headers||(0,f.headers)();n&&(n.msgID&&r.set(S.MsgIdHdr,n.msgID),n.expect.lastMsgID&&r.set(S.ExpectedLastMsgIdHdr,n.expect.lastMsgID),n.expect.streamName&&r.set(S.ExpectedStreamHdr,n.expect.streamName),typeof n.expect.lastSequence==`number`&&r.set(S.ExpectedLastSeqHdr,`${n.expect.lastSequence}`),typeof n.expect.lastSubjectSequence==`number`&&r.set(S.ExpectedLastSubjectSequenceHdr,`${n.expect.lastSubjectSequence}`));let a=n.timeout||this.timeout,o={};a&&(o.timeout=a),n&&(o.headers=r);let{retries:s,retry_delay:c}=n;s||=1,c||=250;let l;for(let n=0;n<s;n++)try{l=yield this.nc.request(e,t,o);break}catch(e){if(e.code===`503`&&n+1<s)yield(0,d.delay)(c);else throw e}let u=this.parseJsResponse(l);if(u.stream===``)throw i.NatsError.errorForCode(y.ErrorCode.JetStreamInvalidAck);return u.duplicate=u.duplicate?u.duplicate:!1,u})}pull(e,t){return r(this,arguments,void 0,function*(e,t,n=0){(0,o.validateStreamName)(e),(0,o.validateDurableName)(t);let r=this.timeout;n>r&&(r=n),n=n<0?0:(0,d.nanos)(n);let i={batch:1,no_wait:n===0,expires:n},a=yield this.nc.request(`${this.prefix}.CONSUMER.MSG.NEXT.${e}.${t}`,this.jc.encode(i),{noMux:!0,timeout:r}),s=(0,o.checkJsError)(a);if(s)throw s;return(0,c.toJsMsg)(a,this.timeout)})}fetch(e,t,n={}){(0,o.validateStreamName)(e),(0,o.validateDurableName)(t);let a=null,s=(n.max_bytes??0)>0,l=0,f=s?n.max_bytes:0,p=null,h={};if(h.batch=n.batch||1,f){let e=this.nc.features.get(m.Feature.JS_PULL_MAX_BYTES);if(!e.ok)throw Error(`max_bytes is only supported on servers ${e.min} or better`);h.max_bytes=f}h.no_wait=n.no_wait||!1,h.no_wait&&h.expires&&(h.expires=0);let _=n.expires||0;if(_&&(h.expires=(0,d.nanos)(_)),_===0&&h.no_wait===!1)throw Error(`expires or no_wait is required`);let v=n.idle_heartbeat||0;v&&(h.idle_heartbeat=(0,d.nanos)(v),n.delay_heartbeat===!0&&(h.idle_heartbeat=(0,d.nanos)(v*4)));let b=new u.QueuedIteratorImpl,x=h.batch,S=0;b.protocolFilterFn=(e,t=!1)=>{let n=e;return!(0,o.isHeartbeatMsg)(n.msg)||(p?.work(),!1)},b.dispatchedFn=e=>{if(e){if(s&&(l+=e.data.length),S++,a&&e.info.pending===0)return;(b.getPending()===1&&e.info.pending===0||x===S||f>0&&l>=f)&&b.stop()}};let C=(0,y.createInbox)(this.nc.options.inboxPrefix),w=this.nc.subscribe(C,{max:n.batch,callback:(e,t)=>{e===null&&(e=(0,o.checkJsError)(t)),e===null?(p?.work(),b.received++,b.push((0,c.toJsMsg)(t,this.timeout))):(a&&=(a.cancel(),null),(0,y.isNatsError)(e)?b.stop(k(e)===null?void 0:e):b.stop(e))}});return _&&(a=(0,d.timeout)(_),a.catch(()=>{w.isClosed()||(w.drain().catch(()=>{}),a=null),p&&p.cancel()})),r(this,void 0,void 0,function*(){try{v&&(p=new g.IdleHeartbeatMonitor(v,e=>(b.push(()=>{b.err=new i.NatsError(`${o.Js409Errors.IdleHeartbeatMissed}: ${e}`,y.ErrorCode.JetStreamIdleHeartBeat)}),!0)))}catch{}yield w.closed,a!==null&&(a.cancel(),a=null),p&&p.cancel(),b.stop()}).catch(),this.nc.publish(`${this.prefix}.CONSUMER.MSG.NEXT.${e}.${t}`,this.jc.encode(h),{reply:C}),b}pullSubscribe(e){return r(this,arguments,void 0,function*(e,t=(0,v.consumerOpts)()){let n=yield this._processOptions(e,t);if(n.ordered)throw Error(`pull subscribers cannot be be ordered`);if(n.config.deliver_subject)throw Error(`consumer info specifies deliver_subject - pull consumers cannot have deliver_subject set`);let r=n.config.ack_policy;if(r===b.AckPolicy.None||r===b.AckPolicy.All)throw Error(`ack policy for pull consumers must be explicit`);let i=this._buildTypedSubscriptionOpts(n),a=new T(this,n.deliver,i);a.info=n;try{yield this._maybeCreateConsumer(n)}catch(e){throw a.unsubscribe(),e}return a})}subscribe(e){return r(this,arguments,void 0,function*(e,t=(0,v.consumerOpts)()){let n=yield this._processOptions(e,t);if(!n.isBind&&!n.config.deliver_subject)throw Error(`push consumer requires deliver_subject`);let r=this._buildTypedSubscriptionOpts(n),i=new w(this,n.deliver,r);i.info=n;try{yield this._maybeCreateConsumer(n)}catch(e){throw i.unsubscribe(),e}return i._maybeSetupHbMonitoring(),i})}_processOptions(e){return r(this,arguments,void 0,function*(e,t=(0,v.consumerOpts)()){let n=(0,v.isConsumerOptsBuilder)(t)?t.getOpts():t;if(n.isBind=(0,v.isConsumerOptsBuilder)(t)?t.isBind:!1,n.flow_control={heartbeat_count:0,fc_count:0,consumer_restarts:0},n.ordered){if(n.ordered_consumer_sequence={stream_seq:0,delivery_seq:0},n.config.ack_policy!==b.AckPolicy.NotSet&&n.config.ack_policy!==b.AckPolicy.None)throw new i.NatsError(`ordered consumer: ack_policy can only be set to 'none'`,y.ErrorCode.ApiError);if(n.config.durable_name&&n.config.durable_name.length>0)throw new i.NatsError(`ordered consumer: durable_name cannot be set`,y.ErrorCode.ApiError);if(n.config.deliver_subject&&n.config.deliver_subject.length>0)throw new i.NatsError(`ordered consumer: deliver_subject cannot be set`,y.ErrorCode.ApiError);if(n.config.max_deliver!==void 0&&n.config.max_deliver>1)throw new i.NatsError(`ordered consumer: max_deliver cannot be set`,y.ErrorCode.ApiError);if(n.config.deliver_group&&n.config.deliver_group.length>0)throw new i.NatsError(`ordered consumer: deliver_group cannot be set`,y.ErrorCode.ApiError);n.config.deliver_subject=(0,y.createInbox)(this.nc.options.inboxPrefix),n.config.ack_policy=b.AckPolicy.None,n.config.max_deliver=1,n.config.flow_control=!0,n.config.idle_heartbeat=n.config.idle_heartbeat||(0,d.nanos)(5e3),n.config.ack_wait=(0,d.nanos)(792e5),n.config.mem_storage=!0,n.config.num_replicas=1}if(n.config.ack_policy===b.AckPolicy.NotSet&&(n.config.ack_policy=b.AckPolicy.All),n.api=this,n.config=n.config||{},n.stream=n.stream?n.stream:yield this.findStream(e),n.attached=!1,n.config.durable_name)try{let t=yield this.consumerAPI.info(n.stream,n.config.durable_name);if(t){if(t.config.filter_subject&&t.config.filter_subject!==e)throw Error(`subject does not match consumer`);let r=n.config.deliver_group??``;if(r===``&&t.push_bound===!0)throw Error(`duplicate subscription`);let i=t.config.deliver_group??``;if(r!==i)throw Error(i===``?`durable requires no queue group`:`durable requires queue group '${i}'`);n.last=t,n.config=t.config,n.attached=!0,n.config.durable_name||(n.name=t.name)}}catch(e){if(e.code!==`404`)throw e}return!n.attached&&n.config.filter_subject===void 0&&n.config.filter_subjects===void 0&&(n.config.filter_subject=e),n.deliver=n.config.deliver_subject||(0,y.createInbox)(this.nc.options.inboxPrefix),n})}_buildTypedSubscriptionOpts(t){let n={};return n.adapter=E(t.callbackFn===void 0,this.timeout),n.ingestionFilterFn=e.ingestionFn(t.ordered),n.protocolFilterFn=(e,t=!1)=>{let n=e;return!(0,o.isFlowControlMsg)(n.msg)||(t||n.msg.respond(),!1)},!t.mack&&t.config.ack_policy!==b.AckPolicy.None&&(n.dispatchedFn=A),t.callbackFn&&(n.callback=t.callbackFn),n.max=t.max||0,n.queue=t.queue,n}_maybeCreateConsumer(e){return r(this,void 0,void 0,function*(){if(e.attached)return;if(e.isBind)throw Error(`unable to bind - durable consumer ${e.config.durable_name} doesn't exist in ${e.stream}`);e.config=Object.assign({deliver_policy:b.DeliverPolicy.All,ack_policy:b.AckPolicy.Explicit,ack_wait:(0,d.nanos)(3e4),replay_policy:b.ReplayPolicy.Instant},e.config);let t=yield this.consumerAPI.add(e.stream,e.config);if(Array.isArray(e.config.filter_subjects&&!Array.isArray(t.config.filter_subjects)))throw Error(`jetstream server doesn't support consumers with multiple filter subjects`);e.name=t.name,e.config=t.config,e.last=t})}static ingestionFn(e){return(t,n)=>{var r;let i=n;if(!t)return{ingest:!1,protocol:!1};let a=t;if((0,o.checkJsError)(a.msg)||(r=i.monitor)==null||r.work(),(0,o.isHeartbeatMsg)(a.msg)){let t=!e||i._checkHbOrderConsumer(a.msg);return e||i.info.flow_control.heartbeat_count++,{ingest:t,protocol:!0}}return(0,o.isFlowControlMsg)(a.msg)?(i.info.flow_control.fc_count++,{ingest:!0,protocol:!0}):{ingest:!e||i._checkOrderedConsumer(t),protocol:!1}}}};var w=class extends l.TypedSubscription{constructor(e,t,n){super(e.nc,t,n),this.js=e,this.monitor=null,this.sub.closed.then(()=>{this.monitor&&this.monitor.cancel()})}set info(e){this.sub.info=e}get info(){return this.sub.info}_resetOrderedConsumer(e){if(this.info===null||this.sub.isClosed())return;let t=(0,y.createInbox)(this.js.nc.options.inboxPrefix);this.js.nc._resub(this.sub,t);let n=this.info;n.config.name=x.nuid.next(),n.ordered_consumer_sequence.delivery_seq=0,n.flow_control.heartbeat_count=0,n.flow_control.fc_count=0,n.flow_control.consumer_restarts++,n.deliver=t,n.config.deliver_subject=t,n.config.deliver_policy=b.DeliverPolicy.StartSequence,n.config.opt_start_seq=e;let r={};r.stream_name=this.info.stream,r.config=n.config;let a=`${n.api.prefix}.CONSUMER.CREATE.${n.stream}`;this.js._request(a,r,{retries:-1}).then(e=>{let t=e,n=this.sub.info;n.last=t,this.info.config=t.config,this.info.name=t.name}).catch(t=>{let r=new i.NatsError(`unable to recreate ordered consumer ${n.stream} at seq ${e}`,y.ErrorCode.RequestError,t);this.sub.callback(r,{})})}_maybeSetupHbMonitoring(){let e=this.info?.config?.idle_heartbeat||0;e&&this._setupHbMonitoring((0,d.millis)(e))}_setupHbMonitoring(e,t=0){let n={cancelAfter:0,maxOut:2};t&&(n.cancelAfter=t);let r=this.sub,i=e=>{var t;let n=(0,o.newJsErrorMsg)(409,`${o.Js409Errors.IdleHeartbeatMissed}: ${e}`,this.sub.subject);if(!this.info?.ordered)this.sub.callback(null,n);else{if(!this.js.nc.protocol.connected)return!1;let e=this.info?.ordered_consumer_sequence?.stream_seq||0;return this._resetOrderedConsumer(e+1),(t=this.monitor)==null||t.restart(),!1}return!r.noIterator};this.monitor=new g.IdleHeartbeatMonitor(e,i,n)}_checkHbOrderConsumer(e){let t=e.headers.get(v.JsHeaders.ConsumerStalledHdr);t!==``&&this.js.nc.publish(t);let n=parseInt(e.headers.get(v.JsHeaders.LastConsumerSeqHdr),10),r=this.info.ordered_consumer_sequence;return this.info.flow_control.heartbeat_count++,n!==r.delivery_seq&&this._resetOrderedConsumer(r.stream_seq+1),!1}_checkOrderedConsumer(e){let t=this.info.ordered_consumer_sequence,n=e.info.streamSequence,r=e.info.deliverySequence;return r==t.delivery_seq+1?(t.delivery_seq=r,t.stream_seq=n,!0):(this._resetOrderedConsumer(t.stream_seq+1),!1)}destroy(){return r(this,void 0,void 0,function*(){this.isClosed()||(yield this.drain());let e=this.sub.info,t=e.config.durable_name||e.name,n=`${e.api.prefix}.CONSUMER.DELETE.${e.stream}.${t}`;yield e.api._request(n)})}consumerInfo(){return r(this,void 0,void 0,function*(){let e=this.sub.info,t=e.config.durable_name||e.name,n=`${e.api.prefix}.CONSUMER.INFO.${e.stream}.${t}`,r=yield e.api._request(n);return e.last=r,r})}};e.JetStreamSubscriptionImpl=w;var T=class extends w{constructor(e,t,n){super(e,t,n)}pull(e={batch:1}){let{stream:t,config:n,name:r}=this.sub.info,i=n.durable_name??r,a={};if(a.batch=e.batch||1,a.no_wait=e.no_wait||!1,(e.max_bytes??0)>0){let t=this.js.nc.features.get(m.Feature.JS_PULL_MAX_BYTES);if(!t.ok)throw Error(`max_bytes is only supported on servers ${t.min} or better`);a.max_bytes=e.max_bytes}let o=0;e.expires&&e.expires>0&&(o=e.expires,a.expires=(0,d.nanos)(o));let s=0;if(e.idle_heartbeat&&e.idle_heartbeat>0&&(s=e.idle_heartbeat,a.idle_heartbeat=(0,d.nanos)(s)),s&&o===0)throw Error(`idle_heartbeat requires expires`);if(s>o)throw Error(`expires must be greater than idle_heartbeat`);if(this.info){this.monitor&&this.monitor.cancel(),o&&s&&(this.monitor?this.monitor._change(s,o):this._setupHbMonitoring(s,o));let e=this.info.api,n=`${e.prefix}.CONSUMER.MSG.NEXT.${t}.${i}`,r=this.sub.subject;e.nc.publish(n,e.jc.encode(a),{reply:r})}}};function E(e,t){return e?O(t):D(t)}function D(e){return(t,n)=>t||(t=(0,o.checkJsError)(n),t)?[t,null]:[null,(0,c.toJsMsg)(n,e)]}function O(e){return(t,n)=>{if(t)return[t,null];let r=(0,o.checkJsError)(n);return r===null?[null,(0,c.toJsMsg)(n,e)]:[k(r),null]}}function k(e){if(e!==null)switch(e.code){case y.ErrorCode.JetStream404NoMessages:case y.ErrorCode.JetStream408RequestTimeout:return null;case y.ErrorCode.JetStream409:return(0,o.isTerminal409)(e)?e:null;default:return e}return null}function A(e){e&&e.ack()}})),il=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.KvStatusImpl=e.Bucket=e.kvOperationHdr=void 0,e.Base64KeyCodec=h,e.NoopKvCodecs=g,e.defaultBucketOpts=_,e.validateKey=x,e.validateSearchKey=S,e.hasWildcards=C,e.validateBucket=w;let a=$(),o=gc(),s=_c(),c=qc(),l=wc(),u=dc(),d=lc(),f=Kc(),p=rl(),m=uc();function h(){return{encode(e){return btoa(e)},decode(e){return atob(e)}}}function g(){return{key:{encode(e){return e},decode(e){return e}},value:{encode(e){return e},decode(e){return e}}}}function _(){return{replicas:1,history:1,timeout:2e3,max_bytes:-1,maxValueSize:-1,codec:g(),storage:f.StorageType.File}}e.kvOperationHdr=`KV-Operation`;let v=/^[-/=.\w]+$/,y=/^[-/=.>*\w]+$/,b=/^[-\w]+$/;function x(e){if(e.startsWith(`.`)||e.endsWith(`.`)||!v.test(e))throw Error(`invalid key: ${e}`)}function S(e){if(e.startsWith(`.`)||e.endsWith(`.`)||!y.test(e))throw Error(`invalid key: ${e}`)}function C(e){if(e.startsWith(`.`)||e.endsWith(`.`))throw Error(`invalid key: ${e}`);let t=e.split(`.`),n=!1;for(let r=0;r<t.length;r++)switch(t[r]){case`*`:n=!0;break;case`>`:if(r!==t.length-1)throw Error(`invalid key: ${e}`);n=!0}return n}function w(e){if(!b.test(e))throw Error(`invalid bucket name: ${e}`)}e.Bucket=class t{constructor(e,t,n){this.validateKey=x,this.validateSearchKey=S,this.hasWildcards=C,w(e),this.js=t,this.jsm=n,this.bucket=e,this.prefix=`$KV`,this.editPrefix=``,this.useJsPrefix=!1,this._prefixLen=0}static create(e,n){return r(this,arguments,void 0,function*(e,n,r={}){w(n);let i=yield e.jetstreamManager(),a=new t(n,e,i);return yield a.init(r),a})}static bind(e,n){return r(this,arguments,void 0,function*(e,n,r={}){let i=yield e.jetstreamManager(),a={config:{allow_direct:r.allow_direct}};w(n);let o=new t(n,e,i);return a.config.name=r.streamName??o.bucketName(),Object.assign(o,a),o.stream=a.config.name,o.codec=r.codec||g(),o.direct=a.config.allow_direct??!1,o.initializePrefixes(a),o})}init(){return r(this,arguments,void 0,function*(e={}){let t=Object.assign(_(),e);this.codec=t.codec;let n={};this.stream=n.name=e.streamName??this.bucketName(),n.retention=f.RetentionPolicy.Limits,n.max_msgs_per_subject=t.history,t.maxBucketSize&&(t.max_bytes=t.maxBucketSize),t.max_bytes&&(n.max_bytes=t.max_bytes),n.max_msg_size=t.maxValueSize,n.storage=t.storage;let r=e.placementCluster??``;if(r&&(e.placement={},e.placement.cluster=r,e.placement.tags=[]),e.placement&&(n.placement=e.placement),e.republish&&(n.republish=e.republish),e.description&&(n.description=e.description),e.mirror){let t=Object.assign({},e.mirror);t.name.startsWith(c.kvPrefix)||(t.name=`${c.kvPrefix}${t.name}`),n.mirror=t,n.mirror_direct=!0}else e.sources&&(n.sources=e.sources.map(e=>{let t=Object.assign({},e),n=t.name.startsWith(c.kvPrefix)?t.name.substring(c.kvPrefix.length):t.name;return t.name.startsWith(c.kvPrefix)||(t.name=`${c.kvPrefix}${t.name}`),!e.external&&n!==this.bucket&&(t.subject_transforms=[{src:`$KV.${n}.>`,dest:`$KV.${this.bucket}.>`}]),t})),n.subjects=[this.subjectForBucket()];e.metadata&&(n.metadata=e.metadata),typeof e.compression==`boolean`&&(n.compression=e.compression?f.StoreCompression.S2:f.StoreCompression.None);let i=this.js.nc,a=i.getServerVersion();n.discard=a&&(0,l.compare)(a,(0,l.parseSemVer)(`2.7.2`))>=0?f.DiscardPolicy.New:f.DiscardPolicy.Old;let{ok:o,min:s}=i.features.get(l.Feature.JS_ALLOW_DIRECT);if(!o&&e.allow_direct===!0){let e=a?`${a.major}.${a.minor}.${a.micro}`:`unknown`;return Promise.reject(/* @__PURE__ */ Error(`allow_direct is not available on server version ${e} - requires ${s}`))}e.allow_direct=typeof e.allow_direct==`boolean`?e.allow_direct:o,n.allow_direct=e.allow_direct,this.direct=n.allow_direct,n.num_replicas=t.replicas,t.ttl&&(n.max_age=(0,u.nanos)(t.ttl)),n.allow_rollup_hdrs=!0;let d;try{d=yield this.jsm.streams.info(n.name),!d.config.allow_direct&&this.direct===!0&&(this.direct=!1)}catch(e){if(e.message===`stream not found`)d=yield this.jsm.streams.add(n);else throw e}this.initializePrefixes(d)})}initializePrefixes(e){this._prefixLen=0,this.prefix=`$KV.${this.bucket}`,this.useJsPrefix=this.js.apiPrefix!==`$JS.API`;let{mirror:t}=e.config;if(t){let e=t.name;if(e.startsWith(c.kvPrefix)&&(e=e.substring(c.kvPrefix.length)),t.external&&t.external.api!==``){let n=t.name.substring(c.kvPrefix.length);this.useJsPrefix=!1,this.prefix=`$KV.${n}`,this.editPrefix=`${t.external.api}.$KV.${e}`}else this.editPrefix=this.prefix}}bucketName(){return this.stream??`${c.kvPrefix}${this.bucket}`}subjectForBucket(){return`${this.prefix}.${this.bucket}.>`}subjectForKey(e,t=!1){let n=[];return t?(this.useJsPrefix&&n.push(this.js.apiPrefix),this.editPrefix===``?n.push(this.prefix):n.push(this.editPrefix)):this.prefix&&n.push(this.prefix),n.push(e),n.join(`.`)}fullKeyName(e){return this.prefix===``?`$KV.${this.bucket}.${e}`:`${this.prefix}.${e}`}get prefixLen(){return this._prefixLen===0&&(this._prefixLen=this.prefix.length+1),this._prefixLen}encodeKey(e){let t=[];for(let n of e.split(`.`))switch(n){case`>`:case`*`:t.push(n);break;default:t.push(this.codec.key.encode(n))}return t.join(`.`)}decodeKey(e){let t=[];for(let n of e.split(`.`))switch(n){case`>`:case`*`:t.push(n);break;default:t.push(this.codec.key.decode(n))}return t.join(`.`)}close(){return Promise.resolve()}dataLen(e,t){let n=t&&t.get(c.JsHeaders.MessageSizeHdr)||``;return n===``?e.length:parseInt(n,10)}smToEntry(e){return new E(this.bucket,this.prefixLen,e)}jmToEntry(e){let t=this.decodeKey(e.subject.substring(this.prefixLen));return new D(this.bucket,t,e)}create(e,t){return r(this,void 0,void 0,function*(){let n;try{let n=yield this.put(e,t,{previousSeq:0});return Promise.resolve(n)}catch(e){if(n=e,e?.api_error?.err_code!==10071)return Promise.reject(e)}let r=0;try{let i=yield this.get(e);return i?.operation===`DEL`||i?.operation===`PURGE`?(r=i===null?0:i.revision,this.update(e,t,r)):Promise.reject(n)}catch(e){return Promise.reject(e)}})}update(e,t,n){if(n<=0)throw Error(`version must be greater than 0`);return this.put(e,t,{previousSeq:n})}put(e,t){return r(this,arguments,void 0,function*(e,t,n={}){let r=this.encodeKey(e);this.validateKey(r);let i={};if(n.previousSeq!==void 0){let e=(0,s.headers)();i.headers=e,e.set(p.PubHeaders.ExpectedLastSubjectSequenceHdr,`${n.previousSeq}`)}try{return(yield this.js.publish(this.subjectForKey(r,!0),t,i)).seq}catch(e){let t=e;return t.isJetStreamError()?(t.message=t.api_error?.description,t.code=`${t.api_error?.code}`,Promise.reject(t)):Promise.reject(e)}})}get(e,t){return r(this,void 0,void 0,function*(){let n=this.encodeKey(e);this.validateKey(n);let r={last_by_subj:this.subjectForKey(n)};t&&t.revision>0&&(r={seq:t.revision});let i;try{i=this.direct?yield this.jsm.direct.getMessage(this.bucketName(),r):yield this.jsm.streams.getMessage(this.bucketName(),r);let e=this.smToEntry(i);return e.key===n?e:null}catch(e){if(e.code===a.ErrorCode.JetStream404NoMessages)return null;throw e}})}purge(e,t){return this._deleteOrPurge(e,`PURGE`,t)}delete(e,t){return this._deleteOrPurge(e,`DEL`,t)}purgeDeletes(){return r(this,arguments,void 0,function*(e=18e5){let t=(0,u.deferred)(),n=[],a=yield this.watch({key:`>`,initializedFn:()=>{t.resolve()}});r(this,void 0,void 0,function*(){var e,t,r,o;try{for(var s=!0,c=i(a),l;l=yield c.next(),e=l.done,!e;s=!0){o=l.value,s=!1;let e=o;(e.operation===`DEL`||e.operation===`PURGE`)&&n.push(e)}}catch(e){t={error:e}}finally{try{!s&&!e&&(r=c.return)&&(yield r.call(c))}finally{if(t)throw t.error}}}).then(),yield t,a.stop();let o=Date.now()-e,s=n.map(e=>{let t=this.subjectForKey(e.key);return e.created.getTime()>=o?this.jsm.streams.purge(this.stream,{filter:t,keep:1}):this.jsm.streams.purge(this.stream,{filter:t,keep:0})}),c=yield Promise.all(s);return c.unshift({success:!0,purged:0}),c.reduce((e,t)=>(e.purged+=t.purged,e))})}_deleteOrPurge(e,t,n){return r(this,void 0,void 0,function*(){var r,a,o,s;if(!this.hasWildcards(e))return this._doDeleteOrPurge(e,t,n);let c=yield this.keys(e),l=[];try{for(var u=!0,d=i(c),f;f=yield d.next(),r=f.done,!r;u=!0){s=f.value,u=!1;let e=s;l.push(this._doDeleteOrPurge(e,t)),l.length===100&&(yield Promise.all(l),l.length=0)}}catch(e){a={error:e}}finally{try{!u&&!r&&(o=d.return)&&(yield o.call(d))}finally{if(a)throw a.error}}l.length>0&&(yield Promise.all(l))})}_doDeleteOrPurge(t,n,i){return r(this,void 0,void 0,function*(){let r=this.encodeKey(t);this.validateKey(r);let a=(0,s.headers)();a.set(e.kvOperationHdr,n),n===`PURGE`&&a.set(c.JsHeaders.RollupHdr,c.JsHeaders.RollupValueSubject),i?.previousSeq&&a.set(p.PubHeaders.ExpectedLastSubjectSequenceHdr,`${i.previousSeq}`),yield this.js.publish(this.subjectForKey(r,!0),d.Empty,{headers:a})})}_buildCC(e,t,n={}){let r=(Array.isArray(e)?e:[e]).map(e=>{let t=this.encodeKey(e);return this.validateSearchKey(e),this.fullKeyName(t)}),i=f.DeliverPolicy.LastPerSubject;t===c.KvWatchInclude.AllHistory&&(i=f.DeliverPolicy.All),t===c.KvWatchInclude.UpdatesOnly&&(i=f.DeliverPolicy.New);let a;return r.length===1&&(a=r[0],r=void 0),Object.assign({deliver_policy:i,ack_policy:f.AckPolicy.None,filter_subjects:r,filter_subject:a,flow_control:!0,idle_heartbeat:(0,u.nanos)(5e3)},n)}remove(e){return this.purge(e)}history(){return r(this,arguments,void 0,function*(e={}){let t=e.key??`>`,n=new o.QueuedIteratorImpl,r={};r.headers_only=e.headers_only||!1;let i=()=>{n.stop()},a=0,s=this._buildCC(t,c.KvWatchInclude.AllHistory,r),l=s.filter_subject,u=(0,c.consumerOpts)(s);u.bindStream(this.stream),u.orderedConsumer(),u.callback((e,t)=>{if(e)n.stop(e);else if(t){let e=this.jmToEntry(t);n.push(e),n.received++,(i&&a>0&&n.received>=a||t.info.pending===0)&&(n.push(i),i=void 0)}});let d=yield this.js.subscribe(l,u);if(i){let{info:{last:e}}=d,t=e.num_pending+e.delivered.consumer_seq;if(t===0||n.received>=t)try{i()}catch(e){n.stop(e)}finally{i=void 0}else a=t}return n._data=d,n.iterClosed.then(()=>{d.unsubscribe()}),d.closed.then(()=>{n.stop()}).catch(e=>{n.stop(e)}),n})}canSetWatcherName(){let{ok:e}=this.js.nc.features.get(l.Feature.JS_NEW_CONSUMER_CREATE_API);return e}watch(){return r(this,arguments,void 0,function*(e={}){let t=e.key??`>`,n=new o.QueuedIteratorImpl,r={};r.headers_only=e.headers_only||!1;let i=c.KvWatchInclude.LastValue;e.include===c.KvWatchInclude.AllHistory?i=c.KvWatchInclude.AllHistory:e.include===c.KvWatchInclude.UpdatesOnly&&(i=c.KvWatchInclude.UpdatesOnly);let a=e.ignoreDeletes===!0,s=e.initializedFn,l=0,u=this._buildCC(t,i,r),d=u.filter_subject,f=(0,c.consumerOpts)(u);this.canSetWatcherName()&&f.consumerName(m.nuid.next()),f.bindStream(this.stream),e.resumeFromRevision&&e.resumeFromRevision>0&&f.startSequence(e.resumeFromRevision),f.orderedConsumer(),f.callback((e,t)=>{if(e)n.stop(e);else if(t){let e=this.jmToEntry(t);if(a&&e.operation===`DEL`)return;n.push(e),n.received++,s&&(l>0&&n.received>=l||t.info.pending===0)&&(n.push(s),s=void 0)}});let p=yield this.js.subscribe(d,f);if(s){let{info:{last:e}}=p,t=e.num_pending+e.delivered.consumer_seq;if(t===0||n.received>=t)try{s()}catch(e){n.stop(e)}finally{s=void 0}else l=t}return n._data=p,n.iterClosed.then(()=>{p.unsubscribe()}),p.closed.then(()=>{n.stop()}).catch(e=>{n.stop(e)}),n})}keys(){return r(this,arguments,void 0,function*(t=`>`){let n=new o.QueuedIteratorImpl,a=this._buildCC(t,c.KvWatchInclude.LastValue,{headers_only:!0}),s=Array.isArray(t)?`>`:a.filter_subject,l=(0,c.consumerOpts)(a);l.bindStream(this.stream),l.orderedConsumer();let u=yield this.js.subscribe(s,l);return r(this,void 0,void 0,function*(){var t,r,a,o;try{for(var s=!0,c=i(u),l;l=yield c.next(),t=l.done,!t;s=!0){o=l.value,s=!1;let t=o,r=t.headers?.get(e.kvOperationHdr);if(r!==`DEL`&&r!==`PURGE`){let e=this.decodeKey(t.subject.substring(this.prefixLen));n.push(e)}t.info.pending===0&&u.unsubscribe()}}catch(e){r={error:e}}finally{try{!s&&!t&&(a=c.return)&&(yield a.call(c))}finally{if(r)throw r.error}}}).then(()=>{n.stop()}).catch(e=>{n.stop(e)}),u.info.last.num_pending===0&&u.unsubscribe(),n})}purgeBucket(e){return this.jsm.streams.purge(this.bucketName(),e)}destroy(){return this.jsm.streams.delete(this.bucketName())}status(){return r(this,void 0,void 0,function*(){let e=this.js.nc.info?.cluster??``,t=this.bucketName();return new T(yield this.jsm.streams.info(t),e)})}};var T=class{constructor(e,t=``){this.si=e,this.cluster=t}get bucket(){return this.si.config.name.startsWith(c.kvPrefix)?this.si.config.name.substring(c.kvPrefix.length):this.si.config.name}get values(){return this.si.state.messages}get history(){return this.si.config.max_msgs_per_subject}get ttl(){return(0,u.millis)(this.si.config.max_age)}get bucket_location(){return this.cluster}get backingStore(){return this.si.config.storage}get storage(){return this.si.config.storage}get replicas(){return this.si.config.num_replicas}get description(){return this.si.config.description??``}get maxBucketSize(){return this.si.config.max_bytes}get maxValueSize(){return this.si.config.max_msg_size}get max_bytes(){return this.si.config.max_bytes}get placement(){return this.si.config.placement||{cluster:``,tags:[]}}get placementCluster(){return this.si.config.placement?.cluster??``}get republish(){return this.si.config.republish??{src:``,dest:``}}get streamInfo(){return this.si}get size(){return this.si.state.bytes}get metadata(){return this.si.config.metadata??{}}get compression(){return this.si.config.compression?this.si.config.compression!==f.StoreCompression.None:!1}};e.KvStatusImpl=T;var E=class{constructor(e,t,n){this.bucket=e,this.prefixLen=t,this.sm=n}get key(){return this.sm.subject.substring(this.prefixLen)}get value(){return this.sm.data}get delta(){return 0}get created(){return this.sm.time}get revision(){return this.sm.seq}get operation(){return this.sm.header.get(e.kvOperationHdr)||`PUT`}get length(){let e=this.sm.header.get(c.JsHeaders.MessageSizeHdr)||``;return e===``?this.sm.data.length:parseInt(e,10)}json(){return this.sm.json()}string(){return this.sm.string()}},D=class{constructor(e,t,n){this.bucket=e,this.key=t,this.sm=n}get value(){return this.sm.data}get created(){return new Date((0,u.millis)(this.sm.info.timestampNanos))}get revision(){return this.sm.seq}get operation(){return this.sm.headers?.get(e.kvOperationHdr)||`PUT`}get delta(){return this.sm.info.pending}get length(){let e=this.sm.headers?.get(c.JsHeaders.MessageSizeHdr)||``;return e===``?this.sm.data.length:parseInt(e,10)}json(){return this.sm.json()}string(){return this.sm.string()}}})),al=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.OrderedPullConsumerImpl=e.PullConsumerImpl=e.OrderedConsumerMessages=e.PullConsumerMessagesImpl=e.ConsumerDebugEvents=e.ConsumerEvents=void 0;let a=dc(),o=uc(),s=Uc(),c=gc(),l=$(),u=nl(),d=Xc(),f=Kc(),p=qc();var m;(function(e){e[e.Unset=-1]=`Unset`,e[e.Consume=0]=`Consume`,e[e.Fetch=1]=`Fetch`})(m||={});var h;(function(e){e.HeartbeatsMissed=`heartbeats_missed`,e.ConsumerNotFound=`consumer_not_found`,e.StreamNotFound=`stream_not_found`,e.ConsumerDeleted=`consumer_deleted`,e.OrderedConsumerRecreated=`ordered_consumer_recreated`,e.NoResponders=`no_responders`})(h||(e.ConsumerEvents=h={}));var g;(function(e){e.DebugEvent=`debug`,e.Discard=`discard`,e.Reset=`reset`,e.Next=`next`})(g||(e.ConsumerDebugEvents=g={}));var _=class extends c.QueuedIteratorImpl{constructor(e,t,n=!1){super(),this.consumer=e;let r=t;this.opts=this.parseOptions(t,n),this.callback=r.callback||null,this.noIterator=typeof this.callback==`function`,this.monitor=null,this.pong=null,this.pending={msgs:0,bytes:0,requests:0},this.refilling=n,this.timeout=null,this.inbox=(0,l.createInbox)(e.api.nc.options.inboxPrefix),this.listeners=[],this.forOrderedConsumer=!1,this.abortOnMissingResource=r.abort_on_missing_resource===!0,this.bind=r.bind===!0,this.inBackOff=!1,this.start()}start(){let{max_messages:e,max_bytes:t,idle_heartbeat:n,threshold_bytes:a,threshold_messages:o}=this.opts;this.closed().then(e=>{if(this.cleanupHandler)try{this.cleanupHandler(e)}catch{}});let{sub:c}=this;c&&c.unsubscribe(),this.sub=this.consumer.api.nc.subscribe(this.inbox,{callback:(n,r)=>{var i;if(n)this.stop(n);else{if((i=this.monitor)==null||i.work(),r.subject===this.inbox){if((0,s.isHeartbeatMsg)(r))return;let e=r.headers?.code,t=(r.headers?.description)?.toLowerCase()||`unknown`,{msgsLeft:n,bytesLeft:i}=this.parseDiscard(r.headers);if(n>0||i>0)this.pending.msgs-=n,this.pending.bytes-=i,this.pending.requests--,this.notify(g.Discard,{msgsLeft:n,bytesLeft:i});else if(e===400){this.stop(new l.NatsError(t,`${e}`));return}else if(e===409&&t===`consumer deleted`){if(this.notify(h.ConsumerDeleted,`${e} ${t}`),!this.refilling||this.abortOnMissingResource){let n=new l.NatsError(t,`${e}`);this.stop(n);return}}else if(e===503){if(this.notify(h.NoResponders,`${e} No Responders`),!this.refilling||this.abortOnMissingResource){let t=new l.NatsError(`no responders`,`${e}`);this.stop(t);return}}else this.notify(g.DebugEvent,`${e} ${t}`)}else this._push((0,d.toJsMsg)(r,this.consumer.api.timeout)),this.received++,this.pending.msgs&&this.pending.msgs--,this.pending.bytes&&(this.pending.bytes-=r.size());if(this.pending.msgs===0&&this.pending.bytes===0&&(this.pending.requests=0),this.refilling){if(e&&this.pending.msgs<=o||t&&this.pending.bytes<=a){let e=this.pullOptions();this.pull(e)}}else this.pending.requests===0&&this._push(()=>{this.stop()})}}}),this.sub.closed.then(()=>{this.sub.draining&&this._push(()=>{this.stop()})}),n&&(this.monitor=new u.IdleHeartbeatMonitor(n,e=>(this.notify(h.HeartbeatsMissed,e),this.resetPending().then(()=>{}).catch(()=>{}),!1),{maxOut:2})),r(this,void 0,void 0,function*(){var e,t,n,r,a;let o=this.consumer.api.nc.status();this.statusIterator=o;try{for(var s=!0,c=i(o),u;u=yield c.next(),e=u.done,!e;s=!0)switch(r=u.value,s=!1,r.type){case l.Events.Disconnect:(a=this.monitor)==null||a.cancel();break;case l.Events.Reconnect:this.resetPending().then(e=>{var t;e&&((t=this.monitor)==null||t.restart())}).catch(()=>{})}}catch(e){t={error:e}}finally{try{!s&&!e&&(n=c.return)&&(yield n.call(c))}finally{if(t)throw t.error}}}),this.pull(this.pullOptions())}_push(e){if(!this.callback)super.push(e);else{let t=typeof e==`function`?e:null;try{t?t():this.callback(e)}catch(e){this.stop(e)}}}notify(e,t){this.listeners.length>0&&this.listeners.forEach(n=>{n.done||n.push({type:e,data:t})})}resetPending(){return this.bind?this.resetPendingNoInfo():this.resetPendingWithInfo()}resetPendingNoInfo(){return this.pending.msgs=0,this.pending.bytes=0,this.pending.requests=0,this.pull(this.pullOptions()),Promise.resolve(!0)}resetPendingWithInfo(){return r(this,void 0,void 0,function*(){if(this.inBackOff)return!1;let e=0,t=0,n=(0,a.backoff)([this.opts.expires]),r=0;for(;;){if(this.done)return!1;if(this.consumer.api.nc.isClosed())return console.error(`aborting resetPending - connection is closed`),!1;try{return yield this.consumer.info(),this.inBackOff=!1,e=0,this.pending.msgs=0,this.pending.bytes=0,this.pending.requests=0,this.pull(this.pullOptions()),!0}catch(i){if(i.message===`stream not found`){if(t++,this.notify(h.StreamNotFound,t),!this.refilling||this.abortOnMissingResource)return this.stop(i),!1}else if(i.message===`consumer not found`){if(e++,this.notify(h.ConsumerNotFound,e),this.resetHandler)try{this.resetHandler()}catch{}if(!this.refilling||this.abortOnMissingResource)return this.stop(i),!1;if(this.forOrderedConsumer)return!1}else e=0,t=0;this.inBackOff=!0;let o=n.backoff(r),s=(0,a.delay)(o);yield Promise.race([s,this.consumer.api.nc.closed()]),s.cancel(),r++}}})}pull(e){this.pending.bytes+=e.max_bytes??0,this.pending.msgs+=e.batch??0,this.pending.requests++;let t=this.consumer.api.nc;this._push(()=>{t.publish(`${this.consumer.api.prefix}.CONSUMER.MSG.NEXT.${this.consumer.stream}.${this.consumer.name}`,this.consumer.api.jc.encode(e),{reply:this.inbox}),this.notify(g.Next,e)})}pullOptions(){return{batch:this.opts.max_messages-this.pending.msgs,max_bytes:this.opts.max_bytes-this.pending.bytes,idle_heartbeat:(0,a.nanos)(this.opts.idle_heartbeat),expires:(0,a.nanos)(this.opts.expires)}}parseDiscard(e){let t={msgsLeft:0,bytesLeft:0},n=e?.get(p.JsHeaders.PendingMessagesHdr);n&&(t.msgsLeft=parseInt(n));let r=e?.get(p.JsHeaders.PendingBytesHdr);return r&&(t.bytesLeft=parseInt(r)),t}trackTimeout(e){this.timeout=e}close(){return this.stop(),this.iterClosed}closed(){return this.iterClosed}clearTimers(){var e,t;(e=this.monitor)==null||e.cancel(),this.monitor=null,(t=this.timeout)==null||t.cancel(),this.timeout=null}setCleanupHandler(e){this.cleanupHandler=e}stop(e){var t,n;this.done||((t=this.sub)==null||t.unsubscribe(),this.clearTimers(),(n=this.statusIterator)==null||n.stop(),this._push(()=>{super.stop(e),this.listeners.forEach(e=>{e.stop()})}))}parseOptions(e,t=!1){let n=e||{};if(n.max_messages=n.max_messages||0,n.max_bytes=n.max_bytes||0,n.max_messages!==0&&n.max_bytes!==0)throw Error(`only specify one of max_messages or max_bytes`);if(n.max_messages===0&&(n.max_messages=100),n.expires=n.expires||3e4,n.expires<1e3)throw Error(`expires should be at least 1000ms`);if(n.idle_heartbeat=n.idle_heartbeat||n.expires/2,n.idle_heartbeat=n.idle_heartbeat>3e4?3e4:n.idle_heartbeat,t){let e=Math.round(n.max_messages*.75)||1;n.threshold_messages=n.threshold_messages||e;let t=Math.round(n.max_bytes*.75)||1;n.threshold_bytes=n.threshold_bytes||t}return n}status(){let e=new c.QueuedIteratorImpl;return this.listeners.push(e),Promise.resolve(e)}};e.PullConsumerMessagesImpl=_;var v=class extends c.QueuedIteratorImpl{constructor(){super(),this.listeners=[]}setSource(e){this.src&&(this.src.resetHandler=void 0,this.src.setCleanupHandler(),this.src.stop()),this.src=e,this.src.setCleanupHandler(e=>{this.stop(e||void 0)}),r(this,void 0,void 0,function*(){var e,t,n,r;let a=yield this.src.status();try{for(var o=!0,s=i(a),c;c=yield s.next(),e=c.done,!e;o=!0){r=c.value,o=!1;let e=r;this.notify(e.type,e.data)}}catch(e){t={error:e}}finally{try{!o&&!e&&(n=s.return)&&(yield n.call(s))}finally{if(t)throw t.error}}}).catch(()=>{})}notify(e,t){this.listeners.length>0&&this.listeners.forEach(n=>{n.done||n.push({type:e,data:t})})}stop(e){var t;this.done||((t=this.src)==null||t.stop(e),super.stop(e),this.listeners.forEach(e=>{e.stop()}))}close(){return this.stop(),this.iterClosed}closed(){return this.iterClosed}status(){let e=new c.QueuedIteratorImpl;return this.listeners.push(e),Promise.resolve(e)}};e.OrderedConsumerMessages=v;var y=class{constructor(e,t){this.api=e,this._info=t,this.stream=t.stream_name,this.name=t.name}consume(e={max_messages:100,expires:3e4}){return Promise.resolve(new _(this,e,!0))}fetch(e={max_messages:100,expires:3e4}){let t=new _(this,e,!1),n=Math.round(t.opts.expires*1.05),r=(0,a.timeout)(n);return t.closed().catch(()=>{}).finally(()=>{r.cancel()}),r.catch(()=>{t.close().catch()}),t.trackTimeout(r),Promise.resolve(t)}next(e={expires:3e4}){let t=(0,a.deferred)(),n=e;n.max_messages=1;let o=new _(this,n,!1),s=Math.round(o.opts.expires*1.05);s>=6e4&&r(this,void 0,void 0,function*(){var e,n,r,a;try{for(var s=!0,c=i(yield o.status()),l;l=yield c.next(),e=l.done,!e;s=!0){a=l.value,s=!1;let e=a;if(e.type===h.HeartbeatsMissed&&e.data>=2){t.reject(/* @__PURE__ */ Error(`consumer missed heartbeats`));break}}}catch(e){n={error:e}}finally{try{!s&&!e&&(r=c.return)&&(yield r.call(c))}finally{if(n)throw n.error}}}).catch(),r(this,void 0,void 0,function*(){var e,n,r,a;try{for(var s=!0,c=i(o),l;l=yield c.next(),e=l.done,!e;s=!0){a=l.value,s=!1;let e=a;t.resolve(e);break}}catch(e){n={error:e}}finally{try{!s&&!e&&(r=c.return)&&(yield r.call(c))}finally{if(n)throw n.error}}}).catch(()=>{});let c=(0,a.timeout)(s);return o.closed().then(e=>{e?t.reject(e):t.resolve(null)}).catch(e=>{t.reject(e)}).finally(()=>{c.cancel()}),c.catch(e=>{t.resolve(null),o.close().catch()}),o.trackTimeout(c),t}delete(){let{stream_name:e,name:t}=this._info;return this.api.delete(e,t)}info(e=!1){if(e)return Promise.resolve(this._info);let{stream_name:t,name:n}=this._info;return this.api.info(t,n).then(e=>(this._info=e,this._info))}};e.PullConsumerImpl=y,e.OrderedPullConsumerImpl=class{constructor(e,t,n={}){this.api=e,this.stream=t,this.cursor={stream_seq:1,deliver_seq:0},this.namePrefix=o.nuid.next(),typeof n.name_prefix==`string`&&((0,s.minValidation)(`name_prefix`,n.name_prefix),this.namePrefix=n.name_prefix+this.namePrefix),this.serial=0,this.currentConsumer=null,this.userCallback=null,this.iter=null,this.type=m.Unset,this.consumerOpts=n,this.maxInitialReset=30,this.startSeq=this.consumerOpts.opt_start_seq||0,this.cursor.stream_seq=this.startSeq>0?this.startSeq-1:0}getConsumerOpts(e){this.serial++;let t=`${this.namePrefix}_${this.serial}`;e=e===0?1:e;let n={name:t,deliver_policy:f.DeliverPolicy.StartSequence,opt_start_seq:e,ack_policy:f.AckPolicy.None,inactive_threshold:(0,a.nanos)(3e5),num_replicas:1};return this.consumerOpts.headers_only===!0&&(n.headers_only=!0),Array.isArray(this.consumerOpts.filterSubjects)&&(n.filter_subjects=this.consumerOpts.filterSubjects),typeof this.consumerOpts.filterSubjects==`string`&&(n.filter_subject=this.consumerOpts.filterSubjects),this.consumerOpts.replay_policy&&(n.replay_policy=this.consumerOpts.replay_policy),e===this.startSeq+1&&(n.deliver_policy=this.consumerOpts.deliver_policy||f.DeliverPolicy.StartSequence,(this.consumerOpts.deliver_policy===f.DeliverPolicy.LastPerSubject||this.consumerOpts.deliver_policy===f.DeliverPolicy.New||this.consumerOpts.deliver_policy===f.DeliverPolicy.Last)&&(delete n.opt_start_seq,n.deliver_policy=this.consumerOpts.deliver_policy),n.deliver_policy===f.DeliverPolicy.LastPerSubject&&n.filter_subjects===void 0&&n.filter_subject===void 0&&(n.filter_subject=`>`),this.consumerOpts.opt_start_time&&(delete n.opt_start_seq,n.deliver_policy=f.DeliverPolicy.StartTime,n.opt_start_time=this.consumerOpts.opt_start_time),this.consumerOpts.inactive_threshold&&(n.inactive_threshold=(0,a.nanos)(this.consumerOpts.inactive_threshold))),n}resetConsumer(){return r(this,arguments,void 0,function*(e=0){var t,n,r,i;o.nuid.next();let s=this.serial===0;(t=this.consumer)==null||t.delete().catch(()=>{}),e=e===0?1:e,this.cursor.deliver_seq=0;let c=this.getConsumerOpts(e);c.max_deliver=1,c.mem_storage=!0;let l=(0,a.backoff)([this.opts?.expires||3e4]),u;for(let e=0;;e++)try{u=yield this.api.add(this.stream,c),(n=this.iter)==null||n.notify(h.OrderedConsumerRecreated,u.name);break}catch(t){if(t.message===`stream not found`&&((r=this.iter)==null||r.notify(h.StreamNotFound,e),this.type===m.Fetch||this.opts.abort_on_missing_resource===!0))return(i=this.iter)==null||i.stop(t),Promise.reject(t);if(s&&e>=this.maxInitialReset)throw t;yield(0,a.delay)(l.backoff(e+1))}return u})}internalHandler(e){return t=>{var n;if(this.serial!==e)return;let r=t.info.deliverySequence;r===this.cursor.deliver_seq+1?(this.cursor.deliver_seq=r,this.cursor.stream_seq=t.info.streamSequence,this.userCallback?this.userCallback(t):(n=this.iter)==null||n.push(t)):this.notifyOrderedResetAndReset()}}reset(){return r(this,arguments,void 0,function*(e={max_messages:100,expires:3e4},t){var n;t||={};let r=t.fromFetch||!1,i=t.orderedReset||!1;if(this.type===m.Fetch&&i){(n=this.iter)==null||n.src.stop(),yield this.iter?.closed(),this.currentConsumer=null;return}(this.currentConsumer===null||i)&&(this.currentConsumer=yield this.resetConsumer(this.cursor.stream_seq+1)),(this.iter===null||r)&&(this.iter=new v),this.consumer=new y(this.api,this.currentConsumer);let a=e;a.callback=this.internalHandler(this.serial);let o=null;this.type===m.Fetch&&r?o=yield this.consumer.fetch(e):this.type===m.Consume&&(o=yield this.consumer.consume(e));let s=o;s.forOrderedConsumer=!0,s.resetHandler=()=>{this.notifyOrderedResetAndReset()},this.iter.setSource(s)})}notifyOrderedResetAndReset(){var e;(e=this.iter)==null||e.notify(g.Reset,``),this.reset(this.opts,{orderedReset:!0})}consume(){return r(this,arguments,void 0,function*(e={max_messages:100,expires:3e4}){if(e.bind)return Promise.reject(/* @__PURE__ */ Error(`bind is not supported`));if(this.type===m.Fetch)return Promise.reject(/* @__PURE__ */ Error(`ordered consumer initialized as fetch`));if(this.type===m.Consume)return Promise.reject(/* @__PURE__ */ Error(`ordered consumer doesn't support concurrent consume`));let{callback:t}=e;return t&&(this.userCallback=t),this.type=m.Consume,this.opts=e,yield this.reset(e),this.iter})}fetch(){return r(this,arguments,void 0,function*(e={max_messages:100,expires:3e4}){if(e.bind)return Promise.reject(/* @__PURE__ */ Error(`bind is not supported`));if(this.type===m.Consume)return Promise.reject(/* @__PURE__ */ Error(`ordered consumer already initialized as consume`));if(this.iter?.done===!1)return Promise.reject(/* @__PURE__ */ Error(`ordered consumer doesn't support concurrent fetch`));let{callback:t}=e;return t&&(this.userCallback=t),this.type=m.Fetch,this.opts=e,yield this.reset(e,{fromFetch:!0}),this.iter})}next(){return r(this,arguments,void 0,function*(e={expires:3e4}){let t=e;if(t.bind)return Promise.reject(/* @__PURE__ */ Error(`bind is not supported`));t.max_messages=1;let n=(0,a.deferred)();return t.callback=e=>{this.userCallback=null,n.resolve(e)},(yield this.fetch(t)).iterClosed.then(e=>{e&&n.reject(e),n.resolve(null)}).catch(e=>{n.reject(e)}),n})}delete(){return this.currentConsumer?this.api.delete(this.stream,this.currentConsumer.name).then(e=>Promise.resolve(e)).catch(e=>Promise.reject(e)).finally(()=>{this.currentConsumer=null}):Promise.resolve(!1)}info(e){return r(this,void 0,void 0,function*(){return this.currentConsumer==null?(this.currentConsumer=yield this.resetConsumer(this.startSeq),Promise.resolve(this.currentConsumer)):e&&this.currentConsumer?Promise.resolve(this.currentConsumer):this.api.info(this.stream,this.currentConsumer.name)})}}})),ol=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.StreamsImpl=e.StoredMsgImpl=e.StreamAPIImpl=e.StreamImpl=e.ConsumersImpl=void 0,e.convertStreamSourceDomain=_;let i=Vc(),a=Wc(),o=Gc(),s=Uc(),c=_c(),l=il(),u=tl(),d=vc(),f=lc(),p=wc(),m=qc(),h=al(),g=Jc();function _(e){if(e===void 0)return;let{domain:t}=e;if(t===void 0)return e;let n=Object.assign({},e);if(delete n.domain,t===``)return n;if(n.external)throw Error(`domain and external are both set`);return n.external={api:`$JS.${t}.API`},n}var v=class{constructor(e){this.api=e,this.notified=!1}checkVersion(){let e=this.api.nc.features.get(p.Feature.JS_SIMPLIFICATION);return e.ok?Promise.resolve():Promise.reject(/* @__PURE__ */ Error(`consumers framework is only supported on servers ${e.min} or better`))}getPullConsumerFor(e){if(e.config.deliver_subject!==void 0)throw Error(`push consumer not supported`);return new h.PullConsumerImpl(this.api,e)}get(e){return r(this,arguments,void 0,function*(e,t={}){return typeof t==`object`?this.ordered(e,t):(yield this.checkVersion(),this.api.info(e,t).then(e=>e.config.deliver_subject===void 0?new h.PullConsumerImpl(this.api,e):Promise.reject(/* @__PURE__ */ Error(`push consumer not supported`))).catch(e=>Promise.reject(e)))})}ordered(e,t){return r(this,void 0,void 0,function*(){yield this.checkVersion();let n=this.api;return new b(n.nc,n.opts).info(e).then(n=>Promise.resolve(new h.OrderedPullConsumerImpl(this.api,e,t))).catch(e=>Promise.reject(e))})}};e.ConsumersImpl=v;var y=class e{constructor(e,t){this.api=e,this._info=t}get name(){return this._info.config.name}alternates(){return this.info().then(e=>e.alternates?e.alternates:[])}best(){return r(this,void 0,void 0,function*(){if(yield this.info(),this._info.alternates){let t=yield this.api.info(this._info.alternates[0].name);return new e(this.api,t)}return this})}info(e=!1,t){return e?Promise.resolve(this._info):this.api.info(this.name,t).then(e=>(this._info=e,this._info))}getConsumerFromInfo(e){return new v(new g.ConsumerAPIImpl(this.api.nc,this.api.opts)).getPullConsumerFor(e)}getConsumer(e){return new v(new g.ConsumerAPIImpl(this.api.nc,this.api.opts)).get(this.name,e)}getMessage(e){return this.api.getMessage(this.name,e)}deleteMessage(e,t){return this.api.deleteMessage(this.name,e,t)}};e.StreamImpl=y;var b=class extends a.BaseApiClient{constructor(e,t){super(e,t)}checkStreamConfigVersions(e){let t=this.nc;if(e.metadata){let{min:e,ok:n}=t.features.get(p.Feature.JS_STREAM_CONSUMER_METADATA);if(!n)throw Error(`stream 'metadata' requires server ${e}`)}if(e.first_seq){let{min:e,ok:n}=t.features.get(p.Feature.JS_STREAM_FIRST_SEQ);if(!n)throw Error(`stream 'first_seq' requires server ${e}`)}if(e.subject_transform){let{min:e,ok:n}=t.features.get(p.Feature.JS_STREAM_SUBJECT_TRANSFORM);if(!n)throw Error(`stream 'subject_transform' requires server ${e}`)}if(e.compression){let{min:e,ok:n}=t.features.get(p.Feature.JS_STREAM_COMPRESSION);if(!n)throw Error(`stream 'compression' requires server ${e}`)}if(e.consumer_limits){let{min:e,ok:n}=t.features.get(p.Feature.JS_DEFAULT_CONSUMER_LIMITS);if(!n)throw Error(`stream 'consumer_limits' requires server ${e}`)}function n(e,n){if((n?.subject_transforms?.length||0)>0){let{min:n,ok:r}=t.features.get(p.Feature.JS_STREAM_SOURCE_SUBJECT_TRANSFORM);if(!r)throw Error(`${e} 'subject_transforms' requires server ${n}`)}}e.sources&&e.sources.forEach(e=>{n(`stream sources`,e)}),e.mirror&&n(`stream mirror`,e.mirror)}add(){return r(this,arguments,void 0,function*(e={}){this.checkStreamConfigVersions(e),(0,s.validateStreamName)(e.name),e.mirror=_(e.mirror),e.sources=e.sources?.map(_);let t=yield this._request(`${this.prefix}.STREAM.CREATE.${e.name}`,e);return this._fixInfo(t),t})}delete(e){return r(this,void 0,void 0,function*(){return(0,s.validateStreamName)(e),(yield this._request(`${this.prefix}.STREAM.DELETE.${e}`)).success})}update(e){return r(this,arguments,void 0,function*(e,t={}){if(typeof e==`object`){let n=e;e=n.name,t=n,console.trace(`\x1B[33m >> streams.update(config: StreamConfig) api changed to streams.update(name: string, config: StreamUpdateConfig) - this shim will be removed - update your code.  \x1B[0m`)}this.checkStreamConfigVersions(t),(0,s.validateStreamName)(e);let n=yield this.info(e),r=Object.assign(n.config,t);r.mirror=_(r.mirror),r.sources=r.sources?.map(_);let i=yield this._request(`${this.prefix}.STREAM.UPDATE.${e}`,r);return this._fixInfo(i),i})}info(e,t){return r(this,void 0,void 0,function*(){(0,s.validateStreamName)(e);let n=`${this.prefix}.STREAM.INFO.${e}`,r=yield this._request(n,t),{total:i,limit:a}=r,o=r.state.subjects?Object.getOwnPropertyNames(r.state.subjects).length:1;if(i&&i>o){let e=[r],s=t||{},c=0;for(;i>o;){c++,s.offset=a*c;let t=yield this._request(n,s);i=t.total,e.push(t);let r=Object.getOwnPropertyNames(t.state.subjects).length;if(o+=r,r<a)break}let l={};for(let t=0;t<e.length;t++)r=e[t],r.state.subjects&&(l=Object.assign(l,r.state.subjects));r.offset=0,r.total=0,r.limit=0,r.state.subjects=l}return this._fixInfo(r),r})}list(e=``){let t=e?.length?{subject:e}:{},n=e=>{let t=e;return t.streams.forEach(e=>{this._fixInfo(e)}),t.streams},r=`${this.prefix}.STREAM.LIST`;return new o.ListerImpl(r,n,this,t)}_fixInfo(e){e.config.sealed=e.config.sealed||!1,e.config.deny_delete=e.config.deny_delete||!1,e.config.deny_purge=e.config.deny_purge||!1,e.config.allow_rollup_hdrs=e.config.allow_rollup_hdrs||!1}purge(e,t){return r(this,void 0,void 0,function*(){if(t){let{keep:e,seq:n}=t;if(typeof e==`number`&&typeof n==`number`)throw Error(`can specify one of keep or seq`)}return(0,s.validateStreamName)(e),yield this._request(`${this.prefix}.STREAM.PURGE.${e}`,t)})}deleteMessage(e,t){return r(this,arguments,void 0,function*(e,t,n=!0){(0,s.validateStreamName)(e);let r={seq:t};return n||(r.no_erase=!0),(yield this._request(`${this.prefix}.STREAM.MSG.DELETE.${e}`,r)).success})}getMessage(e,t){return r(this,void 0,void 0,function*(){return(0,s.validateStreamName)(e),new x(yield this._request(`${this.prefix}.STREAM.MSG.GET.${e}`,t))})}find(e){return this.findStream(e)}listKvs(){let e=e=>{let t=e.streams.filter(e=>e.config.name.startsWith(m.kvPrefix));t.forEach(e=>{this._fixInfo(e)});let n=``;return t.length&&(n=this.nc.info?.cluster??``),t.map(e=>new l.KvStatusImpl(e,n))},t=`${this.prefix}.STREAM.LIST`;return new o.ListerImpl(t,e,this)}listObjectStores(){let e=e=>{let t=e.streams.filter(e=>e.config.name.startsWith(u.osPrefix));return t.forEach(e=>{this._fixInfo(e)}),t.map(e=>new u.ObjectStoreStatusImpl(e))},t=`${this.prefix}.STREAM.LIST`;return new o.ListerImpl(t,e,this)}names(e=``){let t=e?.length?{subject:e}:{},n=e=>e.streams,r=`${this.prefix}.STREAM.NAMES`;return new o.ListerImpl(r,n,this,t)}get(e){return r(this,void 0,void 0,function*(){let t=yield this.info(e);return Promise.resolve(new y(this,t))})}};e.StreamAPIImpl=b;var x=class{constructor(e){this.smr=e}get subject(){return this.smr.message.subject}get seq(){return this.smr.message.seq}get timestamp(){return this.smr.message.time}get time(){return new Date(Date.parse(this.timestamp))}get data(){return this.smr.message.data?this._parse(this.smr.message.data):i.Empty}get header(){if(!this._header){if(this.smr.message.hdrs){let e=this._parse(this.smr.message.hdrs);this._header=c.MsgHdrsImpl.decode(e)}else this._header=(0,c.headers)()}return this._header}_parse(e){let t=atob(e),n=t.length,r=new Uint8Array(n);for(let e=0;e<n;e++)r[e]=t.charCodeAt(e);return r}json(e){return(0,d.JSONCodec)(e).decode(this.data)}string(){return f.TD.decode(this.data)}};e.StoredMsgImpl=x,e.StreamsImpl=class{constructor(e){this.api=e}get(e){return this.api.info(e).then(e=>new y(this.api,e))}}})),sl=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.JetStreamManagerImpl=e.DirectMsgImpl=e.DirectStreamAPIImpl=void 0;let a=Wc(),o=ol(),s=Jc(),c=gc(),l=qc(),u=$(),d=Uc(),f=lc(),p=vc();var m=class extends a.BaseApiClient{constructor(e,t){super(e,t)}getMessage(e,t){return r(this,void 0,void 0,function*(){(0,d.validateStreamName)(e);let n=t,{last_by_subj:r}=n;r&&(n=null);let i=n?this.jc.encode(n):f.Empty,a=this.opts.apiPrefix||`$JS.API`,o=r?`${a}.DIRECT.GET.${e}.${r}`:`${a}.DIRECT.GET.${e}`,s=yield this.nc.request(o,i,{timeout:this.timeout}),c=(0,d.checkJsError)(s);if(c)return Promise.reject(c);let l=new h(s);return Promise.resolve(l)})}getBatch(e,t){return r(this,void 0,void 0,function*(){(0,d.validateStreamName)(e);let n=`${this.opts.apiPrefix||`$JS.API`}.DIRECT.GET.${e}`;if(!Array.isArray(t.multi_last)||t.multi_last.length===0)return Promise.reject(`multi_last is required`);let a=JSON.stringify(t,(e,t)=>e===`up_to_time`&&t instanceof Date?t.toISOString():t),o=new c.QueuedIteratorImpl,s=yield this.nc.requestMany(n,a,{strategy:u.RequestStrategy.SentinelMsg});return r(this,void 0,void 0,function*(){var e,t,n,r;let a=!1,c=!1,l;try{for(var u=!0,d=i(s),f;f=yield d.next(),e=f.done,!e;u=!0){r=f.value,u=!1;let e=r;if(!a){a=!0;let t=e.headers?.code||0;if(t!==0&&t<200||t>299){l=e.headers?.description.toLowerCase();break}if(e.headers?.get(`Nats-Num-Pending`)===``){c=!0;break}}if(e.data.length===0)break;o.push(new h(e))}}catch(e){t={error:e}}finally{try{!u&&!e&&(n=d.return)&&(yield n.call(d))}finally{if(t)throw t.error}}o.push(()=>{if(c)throw Error(`batch direct get not supported by the server`);if(l)throw Error(`bad request: ${l}`);o.stop()})}),Promise.resolve(o)})}};e.DirectStreamAPIImpl=m;var h=class{constructor(e){if(!e.headers)throw Error(`headers expected`);this.data=e.data,this.header=e.headers}get subject(){return this.header.last(l.DirectMsgHeaders.Subject)}get seq(){let e=this.header.last(l.DirectMsgHeaders.Sequence);return typeof e==`string`?parseInt(e):0}get time(){return new Date(Date.parse(this.timestamp))}get timestamp(){return this.header.last(l.DirectMsgHeaders.TimeStamp)}get stream(){return this.header.last(l.DirectMsgHeaders.Stream)}json(e){return(0,p.JSONCodec)(e).decode(this.data)}string(){return f.TD.decode(this.data)}};e.DirectMsgImpl=h,e.JetStreamManagerImpl=class extends a.BaseApiClient{constructor(e,t){super(e,t),this.streams=new o.StreamAPIImpl(e,t),this.consumers=new s.ConsumerAPIImpl(e,t),this.direct=new m(e,t)}getAccountInfo(){return r(this,void 0,void 0,function*(){return yield this._request(`${this.prefix}.INFO`)})}jetstream(){return this.nc.jetstream(this.getOptions())}advisories(){let e=new c.QueuedIteratorImpl;return this.nc.subscribe(`$JS.EVENT.ADVISORY.>`,{callback:(t,n)=>{if(t)throw t;try{let t=this.parseJsResponse(n),r=t.type.split(`.`),i=r[r.length-1];e.push({kind:i,data:t})}catch(t){e.stop(t)}}}),e}}})),cl=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})};Object.defineProperty(e,"__esModule",{value:!0}),e.ServiceImpl=e.ServiceGroupImpl=e.ServiceMsgImpl=e.ServiceApiPrefix=void 0;let i=dc(),a=_c(),o=vc(),s=uc(),c=gc(),l=Uc(),u=wc(),d=lc(),f=$();e.ServiceApiPrefix=`$SRV`;var p=class{constructor(e){this.msg=e}get data(){return this.msg.data}get sid(){return this.msg.sid}get subject(){return this.msg.subject}get reply(){return this.msg.reply||``}get headers(){return this.msg.headers}respond(e,t){return this.msg.respond(e,t)}respondError(e,t,n,r){var i,o;return r||={},r.headers=r.headers||(0,a.headers)(),(i=r.headers)==null||i.set(f.ServiceErrorCodeHeader,`${e}`),(o=r.headers)==null||o.set(f.ServiceErrorHeader,t),this.msg.respond(n,r)}json(e){return this.msg.json(e)}string(){return this.msg.string()}};e.ServiceMsgImpl=p;var m=class e{constructor(t,n=``,r=``){n!==``&&g(`service group`,n);let i=``;if(t instanceof _)this.srv=t,i=``;else if(t instanceof e){let e=t;this.srv=e.srv,r===``&&e.queue!==``&&(r=e.queue),i=e.subject}else throw Error(`unknown ServiceGroup type`);this.subject=this.calcSubject(i,n),this.queue=r}calcSubject(e,t=``){return t===``?e:e===``?t:`${e}.${t}`}addEndpoint(e=``,t){t||={subject:e};let n=typeof t==`function`?{handler:t,subject:e}:t;(0,l.validateName)(`endpoint`,e);let{subject:r,handler:i,metadata:a,queue:o}=n;r||=e,o||=this.queue,h(`endpoint subject`,r),r=this.calcSubject(this.subject,r);let s={name:e,subject:r,queue:o,handler:i,metadata:a};return this.srv._addEndpoint(s)}addGroup(t=``,n=``){return new e(this,t,n)}};e.ServiceGroupImpl=m;function h(e,t){if(t===``)throw Error(`${e} cannot be empty`);if(t.indexOf(` `)!==-1)throw Error(`${e} cannot contain spaces: '${t}'`);let n=t.split(`.`);n.forEach((r,i)=>{if(r===`>`&&i!==n.length-1)throw Error(`${e} cannot have internal '>': '${t}'`)})}function g(e,t){if(t.indexOf(` `)!==-1)throw Error(`${e} cannot contain spaces: '${t}'`);t.split(`.`).forEach(n=>{if(n===`>`)throw Error(`${e} name cannot contain internal '>': '${t}'`)})}var _=class t{static controlSubject(t,n=``,r=``,i){let a=i??e.ServiceApiPrefix;return n===``&&r===``?`${a}.${t}`:((0,l.validateName)(`control subject name`,n),r===``?`${a}.${t}.${n}`:((0,l.validateName)(`control subject id`,r),`${a}.${t}.${n}.${r}`))}constructor(e,t={name:``,version:``}){this.nc=e,this.config=Object.assign({},t),this.config.queue||(this.config.queue=`q`),(0,l.validateName)(`name`,this.config.name),(0,l.validateName)(`queue`,this.config.queue),(0,u.parseSemVer)(this.config.version),this._id=s.nuid.next(),this.internal=[],this._done=(0,i.deferred)(),this._stopped=!1,this.handlers=[],this.started=(/* @__PURE__ */ new Date()).toISOString(),this.reset(),this.nc.closed().then(()=>{this.close().catch()}).catch(e=>{this.close(e).catch()})}get subjects(){return this.handlers.filter(e=>e.internal===!1).map(e=>e.subject)}get id(){return this._id}get name(){return this.config.name}get description(){return this.config.description??``}get version(){return this.config.version}get metadata(){return this.config.metadata}errorToHeader(e){let t=(0,a.headers)();if(e instanceof f.ServiceError){let n=e;t.set(f.ServiceErrorHeader,n.message),t.set(f.ServiceErrorCodeHeader,`${n.code}`)}else t.set(f.ServiceErrorHeader,e.message),t.set(f.ServiceErrorCodeHeader,`500`);return t}setupHandler(e,t=!1){let n=t?``:e.queue?e.queue:this.config.queue,{name:r,subject:i,handler:a}=e,o=e;o.internal=t,t&&this.internal.push(o),o.stats=new v(r,i,n),o.queue=n;let s=a?(e,t)=>{if(e){this.close(e);return}let n=Date.now();try{a(e,new p(t))}catch(e){o.stats.countError(e),t?.respond(d.Empty,{headers:this.errorToHeader(e)})}finally{o.stats.countLatency(n)}}:void 0;return o.sub=this.nc.subscribe(i,{callback:s,queue:n}),o.sub.closed.then(()=>{this._stopped||this.close(/* @__PURE__ */ Error(`required subscription ${e.subject} stopped`)).catch()}).catch(t=>{if(!this._stopped){let n=/* @__PURE__ */ Error(`required subscription ${e.subject} errored: ${t.message}`);n.stack=t.stack,this.close(n).catch()}}),o}info(){return{type:f.ServiceResponseType.INFO,name:this.name,id:this.id,version:this.version,description:this.description,metadata:this.metadata,endpoints:this.endpoints()}}endpoints(){return this.handlers.map(e=>{let{subject:t,metadata:n,name:r,queue:i}=e;return{subject:t,metadata:n,name:r,queue_group:i}})}stats(){return r(this,void 0,void 0,function*(){let e=[];for(let t of this.handlers){if(typeof this.config.statsHandler==`function`)try{t.stats.data=yield this.config.statsHandler(t)}catch(e){t.stats.countError(e)}e.push(t.stats.stats(t.qi))}return{type:f.ServiceResponseType.STATS,name:this.name,id:this.id,version:this.version,started:this.started,metadata:this.metadata,endpoints:e}})}addInternalHandler(e,t){let n=`${e}`.toUpperCase();this._doAddInternalHandler(`${n}-all`,e,t),this._doAddInternalHandler(`${n}-kind`,e,t,this.name),this._doAddInternalHandler(`${n}`,e,t,this.name,this.id)}_doAddInternalHandler(e,n,r,i=``,a=``){let o={};o.name=e,o.subject=t.controlSubject(n,i,a),o.handler=r,this.setupHandler(o,!0)}start(){let e=(0,o.JSONCodec)(),t=(t,n)=>t?(this.close(t),Promise.reject(t)):this.stats().then(t=>(n?.respond(e.encode(t)),Promise.resolve())),n=(t,n)=>t?(this.close(t),Promise.reject(t)):(n?.respond(e.encode(this.info())),Promise.resolve()),r=e.encode(this.ping());return this.addInternalHandler(f.ServiceVerb.PING,(e,t)=>e?(this.close(e).then().catch(),Promise.reject(e)):(t.respond(r),Promise.resolve())),this.addInternalHandler(f.ServiceVerb.STATS,t),this.addInternalHandler(f.ServiceVerb.INFO,n),this.handlers.forEach(e=>{let{subject:t}=e;typeof t==`string`&&e.handler!==null&&this.setupHandler(e)}),Promise.resolve(this)}close(e){if(this._stopped)return this._done;this._stopped=!0;let t=[];return this.nc.isClosed()||(t=this.handlers.concat(this.internal).map(e=>e.sub.drain())),Promise.allSettled(t).then(()=>{this._done.resolve(e||null)}),this._done}get stopped(){return this._done}get isStopped(){return this._stopped}stop(e){return this.close(e)}ping(){return{type:f.ServiceResponseType.PING,name:this.name,id:this.id,version:this.version,metadata:this.metadata}}reset(){if(this.started=(/* @__PURE__ */ new Date()).toISOString(),this.handlers)for(let e of this.handlers)e.stats.reset(e.qi)}addGroup(e,t){return new m(this,e,t)}addEndpoint(e,t){return new m(this).addEndpoint(e,t)}_addEndpoint(e){let t=new c.QueuedIteratorImpl;t.noIterator=typeof e.handler==`function`,t.noIterator||(e.handler=(e,n)=>{e?this.stop(e).catch():t.push(new p(n))},t.iterClosed.then(()=>{this.close().catch()}));let n=this.setupHandler(e,!1);return n.qi=t,this.handlers.push(n),t}};e.ServiceImpl=_;var v=class{constructor(e,t,n=``){this.name=e,this.subject=t,this.average_processing_time=0,this.num_errors=0,this.num_requests=0,this.processing_time=0,this.queue=n}reset(e){this.num_requests=0,this.processing_time=0,this.average_processing_time=0,this.num_errors=0,this.last_error=void 0,this.data=void 0;let t=e;t&&(t.time=0,t.processed=0)}countLatency(e){this.num_requests++,this.processing_time+=(0,i.nanos)(Date.now()-e),this.average_processing_time=Math.round(this.processing_time/this.num_requests)}countError(e){this.num_errors++,this.last_error=e.message}_stats(){let{name:e,subject:t,average_processing_time:n,num_errors:r,num_requests:i,processing_time:a,last_error:o,data:s,queue:c}=this;return{name:e,subject:t,average_processing_time:n,num_errors:r,num_requests:i,processing_time:a,last_error:o,data:s,queue_group:c}}stats(e){let t=e;return t?.noIterator===!1&&(this.processing_time=(0,i.nanos)(t.time),this.num_requests=t.processed,this.average_processing_time=this.processing_time>0&&this.num_requests>0?this.processing_time/this.num_requests:0),this._stats()}}})),ll=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.ServiceClientImpl=void 0;let a=lc(),o=vc(),s=gc(),c=$(),l=cl(),u=$();e.ServiceClientImpl=class{constructor(e,t={strategy:u.RequestStrategy.JitterTimer,maxWait:2e3},n){this.nc=e,this.prefix=n,this.opts=t}ping(e=``,t=``){return this.q(c.ServiceVerb.PING,e,t)}stats(e=``,t=``){return this.q(c.ServiceVerb.STATS,e,t)}info(e=``,t=``){return this.q(c.ServiceVerb.INFO,e,t)}q(e){return r(this,arguments,void 0,function*(e,t=``,n=``){let c=new s.QueuedIteratorImpl,u=(0,o.JSONCodec)(),d=l.ServiceImpl.controlSubject(e,t,n,this.prefix),f=yield this.nc.requestMany(d,a.Empty,this.opts);return r(this,void 0,void 0,function*(){var e,t,n,r;try{for(var a=!0,o=i(f),s;s=yield o.next(),e=s.done,!e;a=!0){r=s.value,a=!1;let e=r;try{let t=u.decode(e.data);c.push(t)}catch(e){c.push(()=>{c.stop(e)})}}}catch(e){t={error:e}}finally{try{!a&&!e&&(n=o.return)&&(yield n.call(o))}finally{if(t)throw t.error}}c.push(()=>{c.stop()})}).catch(e=>{c.stop(e)}),c})}}})),ul=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.ServicesFactory=e.NatsConnectionImpl=void 0;let a=dc(),o=Bc(),s=lc(),c=Vc(),l=wc(),u=zc(),d=gc(),f=Hc(),p=yc(),m=sl(),h=rl(),g=cl(),_=ll(),v=$();e.NatsConnectionImpl=class e{constructor(e){this.draining=!1,this.options=(0,u.parseOptions)(e),this.listeners=[]}static connect(t={}){return new Promise((n,a)=>{let s=new e(t);o.ProtocolHandler.connect(s.options,s).then(e=>{s.protocol=e,(function(){return r(this,void 0,void 0,function*(){var t,n,r,a;try{for(var o=!0,c=i(e.status()),l;l=yield c.next(),t=l.done,!t;o=!0){a=l.value,o=!1;let e=a;s.listeners.forEach(t=>{t.push(e)})}}catch(e){n={error:e}}finally{try{!o&&!t&&(r=c.return)&&(yield r.call(c))}finally{if(n)throw n.error}}})})(),n(s)}).catch(e=>{a(e)})})}closed(){return this.protocol.closed}close(){return r(this,void 0,void 0,function*(){yield this.protocol.close()})}_check(e,t,n){if(this.isClosed())throw c.NatsError.errorForCode(v.ErrorCode.ConnectionClosed);if(t&&this.isDraining()||n&&this.protocol.noMorePublishing)throw c.NatsError.errorForCode(v.ErrorCode.ConnectionDraining);if(e||=``,e.length===0)throw c.NatsError.errorForCode(v.ErrorCode.BadSubject)}publish(e,t,n){this._check(e,!1,!0),this.protocol.publish(e,t,n)}publishMessage(e){return this.publish(e.subject,e.data,{reply:e.reply,headers:e.headers})}respondMessage(e){return e.reply?(this.publish(e.reply,e.data,{reply:e.reply,headers:e.headers}),!0):!1}subscribe(e,t={}){this._check(e,!0,!1);let n=new o.SubscriptionImpl(this.protocol,e,t);return this.protocol.subscribe(n),n}_resub(e,t,n){this._check(t,!0,!1);let r=e;r.max=n,n&&(r.max=n+r.received),this.protocol.resub(r,t)}requestMany(e,t=s.Empty,n={maxWait:1e3,maxMessages:-1}){let r=!this.protocol.options.noAsyncTraces;try{this._check(e,!0,!0)}catch(e){return Promise.reject(e)}if(n.strategy=n.strategy||v.RequestStrategy.Timer,n.maxWait=n.maxWait||1e3,n.maxWait<1)return Promise.reject(new c.NatsError(`timeout`,v.ErrorCode.InvalidOption));let i=new d.QueuedIteratorImpl;function a(e){i.push(()=>{i.stop(e)})}function o(e,t){e||t===null?a(e===null?void 0:e):i.push(t)}if(n.noMux){let s=r?(/* @__PURE__ */ Error()).stack:null,l=typeof n.maxMessages==`number`&&n.maxMessages>0?n.maxMessages:-1,u=this.subscribe((0,v.createInbox)(this.options.inboxPrefix),{callback:(e,t)=>{t?.data?.length===0&&t?.headers?.status===v.ErrorCode.NoResponders&&(e=c.NatsError.errorForCode(v.ErrorCode.NoResponders)),e?(s&&(e.stack+=`\n\n${s}`),d(e)):(o(null,t),n.strategy===v.RequestStrategy.Count&&(l--,l===0&&d()),n.strategy===v.RequestStrategy.JitterTimer&&(p(),f=setTimeout(()=>{d()},300)),n.strategy===v.RequestStrategy.SentinelMsg&&t&&t.data.length===0&&d())}});u.requestSubject=e,u.closed.then(()=>{a()}).catch(e=>{i.stop(e)});let d=e=>{e&&i.push(()=>{throw e}),p(),u.drain().then(()=>{a()}).catch(e=>{a()})};i.iterClosed.then(()=>{p(),u?.unsubscribe()}).catch(e=>{p(),u?.unsubscribe()});try{this.publish(e,t,{reply:u.getSubject()})}catch(e){d(e)}let f=setTimeout(()=>{d()},n.maxWait),p=()=>{f&&clearTimeout(f)}}else{let r=n;r.callback=o,i.iterClosed.then(()=>{a.cancel()}).catch(e=>{a.cancel(e)});let a=new f.RequestMany(this.protocol.muxSubscriptions,e,r);this.protocol.request(a);try{this.publish(e,t,{reply:`${this.protocol.muxSubscriptions.baseInbox}${a.token}`,headers:n.headers})}catch(e){a.cancel(e)}}return Promise.resolve(i)}request(e,t,n={timeout:1e3,noMux:!1}){try{this._check(e,!0,!0)}catch(e){return Promise.reject(e)}let r=!this.protocol.options.noAsyncTraces;if(n.timeout=n.timeout||1e3,n.timeout<1)return Promise.reject(new c.NatsError(`timeout`,v.ErrorCode.InvalidOption));if(!n.noMux&&n.reply)return Promise.reject(new c.NatsError(`reply can only be used with noMux`,v.ErrorCode.InvalidOption));if(n.noMux){let i=n.reply?n.reply:(0,v.createInbox)(this.options.inboxPrefix),o=(0,a.deferred)(),s=r?/* @__PURE__ */ Error():null,c=this.subscribe(i,{max:1,timeout:n.timeout,callback:(e,t)=>{e?(s&&e.code!==v.ErrorCode.Timeout&&(e.stack+=`\n\n${s.stack}`),c.unsubscribe(),o.reject(e)):(e=(0,p.isRequestError)(t),e?(s&&(e.stack+=`\n\n${s.stack}`),o.reject(e)):o.resolve(t))}});return c.requestSubject=e,this.protocol.publish(e,t,{reply:i,headers:n.headers}),o}{let i=new f.RequestOne(this.protocol.muxSubscriptions,e,n,r);this.protocol.request(i);try{this.publish(e,t,{reply:`${this.protocol.muxSubscriptions.baseInbox}${i.token}`,headers:n.headers})}catch(e){i.cancel(e)}let a=Promise.race([i.timer,i.deferred]);return a.catch(()=>{i.cancel()}),a}}flush(){return this.isClosed()?Promise.reject(c.NatsError.errorForCode(v.ErrorCode.ConnectionClosed)):this.protocol.flush()}drain(){return this.isClosed()?Promise.reject(c.NatsError.errorForCode(v.ErrorCode.ConnectionClosed)):this.isDraining()?Promise.reject(c.NatsError.errorForCode(v.ErrorCode.ConnectionDraining)):(this.draining=!0,this.protocol.drain())}isClosed(){return this.protocol.isClosed()}isDraining(){return this.draining}getServer(){let e=this.protocol.getServer();return e?e.listen:``}status(){let e=new d.QueuedIteratorImpl;return e.iterClosed.then(()=>{let t=this.listeners.indexOf(e);this.listeners.splice(t,1)}),this.listeners.push(e),e}get info(){return this.protocol.isClosed()?void 0:this.protocol.info}context(){return r(this,void 0,void 0,function*(){return(yield this.request(`$SYS.REQ.USER.INFO`)).json((e,t)=>e===`time`?new Date(Date.parse(t)):t)})}stats(){return{inBytes:this.protocol.inBytes,outBytes:this.protocol.outBytes,inMsgs:this.protocol.inMsgs,outMsgs:this.protocol.outMsgs}}jetstreamManager(){return r(this,arguments,void 0,function*(e={}){let t=new m.JetStreamManagerImpl(this,e);if(e.checkAPI!==!1)try{yield t.getAccountInfo()}catch(e){let t=e;throw t.code===v.ErrorCode.NoResponders&&(t.code=v.ErrorCode.JetStreamNotEnabled),t}return t})}jetstream(e={}){return new h.JetStreamClientImpl(this,e)}getServerVersion(){let e=this.info;return e?(0,l.parseSemVer)(e.version):void 0}rtt(){return r(this,void 0,void 0,function*(){if(!this.protocol._closed&&!this.protocol.connected)throw c.NatsError.errorForCode(v.ErrorCode.Disconnect);let e=Date.now();return yield this.flush(),Date.now()-e})}get features(){return this.protocol.features}get services(){return this._services||=new y(this),this._services}reconnect(){return this.isClosed()?Promise.reject(c.NatsError.errorForCode(v.ErrorCode.ConnectionClosed)):this.isDraining()?Promise.reject(c.NatsError.errorForCode(v.ErrorCode.ConnectionDraining)):this.protocol.reconnect()}};var y=class{constructor(e){this.nc=e}add(e){try{return new g.ServiceImpl(this.nc,e).start()}catch(e){return Promise.reject(e)}}client(e,t){return new _.ServiceClientImpl(this.nc,e,t)}};e.ServicesFactory=y})),dl=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__asyncValues||function(e){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var t=e[Symbol.asyncIterator],n;return t?t.call(e):(e=typeof __values==`function`?__values(e):e[Symbol.iterator](),n={},r(`next`),r(`throw`),r(`return`),n[Symbol.asyncIterator]=function(){return this},n);function r(t){n[t]=e[t]&&function(n){return new Promise(function(r,a){n=e[t](n),i(r,a,n.done,n.value)})}}function i(e,t,n,r){Promise.resolve(r).then(function(t){e({value:t,done:n})},t)}};Object.defineProperty(e,"__esModule",{value:!0}),e.Bench=e.Metric=void 0,e.throughput=u,e.msgThroughput=d,e.humanizeBytes=f;let a=Vc(),o=uc(),s=dc(),c=$();var l=class{constructor(e,t){this.name=e,this.duration=t,this.date=Date.now(),this.payload=0,this.msgs=0,this.bytes=0}toString(){let e=this.duration/1e3,t=Math.round(this.msgs/e),n=this.asyncRequests?`asyncRequests`:``,r=``;return this.max&&(r=`${this.min}/${this.max}`),`${this.name}${n?` [asyncRequests]`:``} ${p(t)} msgs/sec - [${e.toFixed(2)} secs] ~ ${u(this.bytes,e)} ${r}`}toCsv(){return`"${this.name}",${new Date(this.date).toISOString()},${this.lang},${this.version},${this.msgs},${this.payload},${this.bytes},${this.duration},${this.asyncRequests?this.asyncRequests:!1}\n`}static header(){return`Test,Date,Lang,Version,Count,MsgPayload,Bytes,Millis,Async
-`}};e.Metric=l,e.Bench=class{constructor(e,t={msgs:1e5,size:128,subject:``,asyncRequests:!1,pub:!1,sub:!1,req:!1,rep:!1}){if(this.nc=e,this.callbacks=t.callbacks||!1,this.msgs=t.msgs||0,this.size=t.size||0,this.subject=t.subject||o.nuid.next(),this.asyncRequests=t.asyncRequests||!1,this.pub=t.pub||!1,this.sub=t.sub||!1,this.req=t.req||!1,this.rep=t.rep||!1,this.perf=new s.Perf,this.payload=this.size?new Uint8Array(this.size):a.Empty,!this.pub&&!this.sub&&!this.req&&!this.rep)throw Error(`no bench option selected`)}run(){return r(this,void 0,void 0,function*(){return this.nc.closed().then(e=>{if(e)throw new c.NatsError(`bench closed with an error: ${e.message}`,c.ErrorCode.Unknown,e)}),this.callbacks?yield this.runCallbacks():yield this.runAsync(),this.processMetrics()})}processMetrics(){let{lang:e,version:t}=this.nc.protocol.transport;this.pub&&this.sub&&this.perf.measure(`pubsub`,`pubStart`,`subStop`),this.req&&this.rep&&this.perf.measure(`reqrep`,`reqStart`,`reqStop`);let n=this.perf.getEntries(),r=n.find(e=>e.name===`pubsub`),i=n.find(e=>e.name===`reqrep`),a=n.find(e=>e.name===`req`),o=n.find(e=>e.name===`rep`),s=n.find(e=>e.name===`pub`),c=n.find(e=>e.name===`sub`),u=this.nc.stats(),d=[];if(r){let{name:n,duration:i}=r,a=new l(n,i);a.msgs=this.msgs*2,a.bytes=u.inBytes+u.outBytes,a.lang=e,a.version=t,a.payload=this.payload.length,d.push(a)}if(i){let{name:n,duration:r}=i,a=new l(n,r);a.msgs=this.msgs*2,a.bytes=u.inBytes+u.outBytes,a.lang=e,a.version=t,a.payload=this.payload.length,d.push(a)}if(s){let{name:n,duration:r}=s,i=new l(n,r);i.msgs=this.msgs,i.bytes=u.outBytes,i.lang=e,i.version=t,i.payload=this.payload.length,d.push(i)}if(c){let{name:n,duration:r}=c,i=new l(n,r);i.msgs=this.msgs,i.bytes=u.inBytes,i.lang=e,i.version=t,i.payload=this.payload.length,d.push(i)}if(o){let{name:n,duration:r}=o,i=new l(n,r);i.msgs=this.msgs,i.bytes=u.inBytes+u.outBytes,i.lang=e,i.version=t,i.payload=this.payload.length,d.push(i)}if(a){let{name:n,duration:r}=a,i=new l(n,r);i.msgs=this.msgs,i.bytes=u.inBytes+u.outBytes,i.lang=e,i.version=t,i.payload=this.payload.length,d.push(i)}return d}runCallbacks(){return r(this,void 0,void 0,function*(){let e=[];if(this.sub){let t=(0,s.deferred)();e.push(t);let n=0;this.nc.subscribe(this.subject,{max:this.msgs,callback:()=>{n++,n===1&&this.perf.mark(`subStart`),n===this.msgs&&(this.perf.mark(`subStop`),this.perf.measure(`sub`,`subStart`,`subStop`),t.resolve())}})}if(this.rep){let t=(0,s.deferred)();e.push(t);let n=0;this.nc.subscribe(this.subject,{max:this.msgs,callback:(e,r)=>{r.respond(this.payload),n++,n===1&&this.perf.mark(`repStart`),n===this.msgs&&(this.perf.mark(`repStop`),this.perf.measure(`rep`,`repStart`,`repStop`),t.resolve())}})}if(this.pub){let t=r(this,void 0,void 0,function*(){this.perf.mark(`pubStart`);for(let e=0;e<this.msgs;e++)this.nc.publish(this.subject,this.payload);yield this.nc.flush(),this.perf.mark(`pubStop`),this.perf.measure(`pub`,`pubStart`,`pubStop`)});e.push(t)}if(this.req){let t=r(this,void 0,void 0,function*(){if(this.asyncRequests){this.perf.mark(`reqStart`);let e=[];for(let t=0;t<this.msgs;t++)e.push(this.nc.request(this.subject,this.payload,{timeout:2e4}));yield Promise.all(e),this.perf.mark(`reqStop`),this.perf.measure(`req`,`reqStart`,`reqStop`)}else{this.perf.mark(`reqStart`);for(let e=0;e<this.msgs;e++)yield this.nc.request(this.subject);this.perf.mark(`reqStop`),this.perf.measure(`req`,`reqStart`,`reqStop`)}});e.push(t)}yield Promise.all(e)})}runAsync(){return r(this,void 0,void 0,function*(){let e=[];if(this.rep){let t=!1,n=this.nc.subscribe(this.subject,{max:this.msgs}),a=r(this,void 0,void 0,function*(){var e,r,a,o;try{for(var s=!0,c=i(n),l;l=yield c.next(),e=l.done,!e;s=!0){o=l.value,s=!1;let e=o;t||=(this.perf.mark(`repStart`),!0),e.respond(this.payload)}}catch(e){r={error:e}}finally{try{!s&&!e&&(a=c.return)&&(yield a.call(c))}finally{if(r)throw r.error}}yield this.nc.flush(),this.perf.mark(`repStop`),this.perf.measure(`rep`,`repStart`,`repStop`)});e.push(a)}if(this.sub){let t=!1,n=this.nc.subscribe(this.subject,{max:this.msgs}),a=r(this,void 0,void 0,function*(){var e,r,a;try{for(var o=!0,s=i(n),c;c=yield s.next(),e=c.done,!e;o=!0)c.value,o=!1,t||=(this.perf.mark(`subStart`),!0)}catch(e){r={error:e}}finally{try{!o&&!e&&(a=s.return)&&(yield a.call(s))}finally{if(r)throw r.error}}this.perf.mark(`subStop`),this.perf.measure(`sub`,`subStart`,`subStop`)});e.push(a)}if(this.pub){let t=r(this,void 0,void 0,function*(){this.perf.mark(`pubStart`);for(let e=0;e<this.msgs;e++)this.nc.publish(this.subject,this.payload);yield this.nc.flush(),this.perf.mark(`pubStop`),this.perf.measure(`pub`,`pubStart`,`pubStop`)});e.push(t)}if(this.req){let t=r(this,void 0,void 0,function*(){if(this.asyncRequests){this.perf.mark(`reqStart`);let e=[];for(let t=0;t<this.msgs;t++)e.push(this.nc.request(this.subject,this.payload,{timeout:2e4}));yield Promise.all(e),this.perf.mark(`reqStop`),this.perf.measure(`req`,`reqStart`,`reqStop`)}else{this.perf.mark(`reqStart`);for(let e=0;e<this.msgs;e++)yield this.nc.request(this.subject);this.perf.mark(`reqStop`),this.perf.measure(`req`,`reqStart`,`reqStop`)}});e.push(t)}yield Promise.all(e)})}};function u(e,t){return`${f(e/t)}/sec`}function d(e,t){return`${Math.floor(e/t)} msgs/sec`}function f(e,t=!1){let n=t?1e3:1024,r=t?[`k`,`M`,`G`,`T`,`P`,`E`]:[`K`,`M`,`G`,`T`,`P`,`E`],i=t?`iB`:`B`;if(e<n)return`${e.toFixed(2)} ${i}`;let a=parseInt(Math.log(e)/Math.log(n)+``),o=parseInt(a-1+``);return`${(e/n**+a).toFixed(2)} ${r[o]}${i}`}function p(e){return e.toString().replace(/\B(?=(\d{3})+(?!\d))/g,`,`)}})),fl=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__createBinding||(Object.create?(function(e,t,n,r){r===void 0&&(r=n);var i=Object.getOwnPropertyDescriptor(t,n);(!i||(`get`in i?!t.__esModule:i.writable||i.configurable))&&(i={enumerable:!0,get:function(){return t[n]}}),Object.defineProperty(e,r,i)}):(function(e,t,n,r){r===void 0&&(r=n),e[r]=t[n]})),i=n&&n.__exportStar||function(e,t){for(var n in e)n!=="default"&&!Object.prototype.hasOwnProperty.call(t,n)&&r(t,e,n)};Object.defineProperty(e,"__esModule",{value:!0}),e.parseIP=e.isIP=e.TE=e.TD=e.Metric=e.Bench=e.writeAll=e.readAll=e.MAX_SIZE=e.DenoBuffer=e.State=e.Parser=e.Kind=e.QueuedIteratorImpl=e.StringCodec=e.JSONCodec=e.usernamePasswordAuthenticator=e.tokenAuthenticator=e.nkeyAuthenticator=e.jwtAuthenticator=e.credsAuthenticator=e.RequestOne=e.checkUnsupportedOption=e.checkOptions=e.buildAuthenticator=e.DataBuffer=e.MuxSubscription=e.Heartbeat=e.MsgHdrsImpl=e.headers=e.canonicalMIMEHeaderKey=e.timeout=e.render=e.nanos=e.millis=e.extend=e.delay=e.deferred=e.deadline=e.collect=e.backoff=e.ProtocolHandler=e.INFO=e.Connect=e.setTransportFactory=e.getResolveFn=e.MsgImpl=e.nuid=e.Nuid=e.NatsConnectionImpl=void 0,e.Subscriptions=e.SubscriptionImpl=e.syncIterator=e.ServiceVerb=e.ServiceResponseType=e.ServiceErrorHeader=e.ServiceErrorCodeHeader=e.ServiceError=e.RequestStrategy=e.NatsError=e.Match=e.isNatsError=e.Events=e.ErrorCode=e.DebugEvents=e.createInbox=e.extractProtocolMessage=e.Empty=e.parseSemVer=e.compare=e.NoopKvCodecs=e.defaultBucketOpts=e.Bucket=e.Base64KeyCodec=e.TypedSubscription=void 0;var a=ul();Object.defineProperty(e,"NatsConnectionImpl",{enumerable:!0,get:function(){return a.NatsConnectionImpl}});var o=uc();Object.defineProperty(e,"Nuid",{enumerable:!0,get:function(){return o.Nuid}}),Object.defineProperty(e,"nuid",{enumerable:!0,get:function(){return o.nuid}});var s=yc();Object.defineProperty(e,"MsgImpl",{enumerable:!0,get:function(){return s.MsgImpl}});var c=pc();Object.defineProperty(e,"getResolveFn",{enumerable:!0,get:function(){return c.getResolveFn}}),Object.defineProperty(e,"setTransportFactory",{enumerable:!0,get:function(){return c.setTransportFactory}});var l=Bc();Object.defineProperty(e,"Connect",{enumerable:!0,get:function(){return l.Connect}}),Object.defineProperty(e,"INFO",{enumerable:!0,get:function(){return l.INFO}}),Object.defineProperty(e,"ProtocolHandler",{enumerable:!0,get:function(){return l.ProtocolHandler}});var u=dc();Object.defineProperty(e,"backoff",{enumerable:!0,get:function(){return u.backoff}}),Object.defineProperty(e,"collect",{enumerable:!0,get:function(){return u.collect}}),Object.defineProperty(e,"deadline",{enumerable:!0,get:function(){return u.deadline}}),Object.defineProperty(e,"deferred",{enumerable:!0,get:function(){return u.deferred}}),Object.defineProperty(e,"delay",{enumerable:!0,get:function(){return u.delay}}),Object.defineProperty(e,"extend",{enumerable:!0,get:function(){return u.extend}}),Object.defineProperty(e,"millis",{enumerable:!0,get:function(){return u.millis}}),Object.defineProperty(e,"nanos",{enumerable:!0,get:function(){return u.nanos}}),Object.defineProperty(e,"render",{enumerable:!0,get:function(){return u.render}}),Object.defineProperty(e,"timeout",{enumerable:!0,get:function(){return u.timeout}});var d=_c();Object.defineProperty(e,"canonicalMIMEHeaderKey",{enumerable:!0,get:function(){return d.canonicalMIMEHeaderKey}}),Object.defineProperty(e,"headers",{enumerable:!0,get:function(){return d.headers}}),Object.defineProperty(e,"MsgHdrsImpl",{enumerable:!0,get:function(){return d.MsgHdrsImpl}});var f=xc();Object.defineProperty(e,"Heartbeat",{enumerable:!0,get:function(){return f.Heartbeat}});var p=bc();Object.defineProperty(e,"MuxSubscription",{enumerable:!0,get:function(){return p.MuxSubscription}});var m=fc();Object.defineProperty(e,"DataBuffer",{enumerable:!0,get:function(){return m.DataBuffer}});var h=zc();Object.defineProperty(e,"buildAuthenticator",{enumerable:!0,get:function(){return h.buildAuthenticator}}),Object.defineProperty(e,"checkOptions",{enumerable:!0,get:function(){return h.checkOptions}}),Object.defineProperty(e,"checkUnsupportedOption",{enumerable:!0,get:function(){return h.checkUnsupportedOption}});var g=Hc();Object.defineProperty(e,"RequestOne",{enumerable:!0,get:function(){return g.RequestOne}});var _=Rc();Object.defineProperty(e,"credsAuthenticator",{enumerable:!0,get:function(){return _.credsAuthenticator}}),Object.defineProperty(e,"jwtAuthenticator",{enumerable:!0,get:function(){return _.jwtAuthenticator}}),Object.defineProperty(e,"nkeyAuthenticator",{enumerable:!0,get:function(){return _.nkeyAuthenticator}}),Object.defineProperty(e,"tokenAuthenticator",{enumerable:!0,get:function(){return _.tokenAuthenticator}}),Object.defineProperty(e,"usernamePasswordAuthenticator",{enumerable:!0,get:function(){return _.usernamePasswordAuthenticator}});var v=vc();Object.defineProperty(e,"JSONCodec",{enumerable:!0,get:function(){return v.JSONCodec}}),Object.defineProperty(e,"StringCodec",{enumerable:!0,get:function(){return v.StringCodec}}),i(Lc(),e);var y=gc();Object.defineProperty(e,"QueuedIteratorImpl",{enumerable:!0,get:function(){return y.QueuedIteratorImpl}});var b=Cc();Object.defineProperty(e,"Kind",{enumerable:!0,get:function(){return b.Kind}}),Object.defineProperty(e,"Parser",{enumerable:!0,get:function(){return b.Parser}}),Object.defineProperty(e,"State",{enumerable:!0,get:function(){return b.State}});var x=Sc();Object.defineProperty(e,"DenoBuffer",{enumerable:!0,get:function(){return x.DenoBuffer}}),Object.defineProperty(e,"MAX_SIZE",{enumerable:!0,get:function(){return x.MAX_SIZE}}),Object.defineProperty(e,"readAll",{enumerable:!0,get:function(){return x.readAll}}),Object.defineProperty(e,"writeAll",{enumerable:!0,get:function(){return x.writeAll}});var S=dl();Object.defineProperty(e,"Bench",{enumerable:!0,get:function(){return S.Bench}}),Object.defineProperty(e,"Metric",{enumerable:!0,get:function(){return S.Metric}});var C=lc();Object.defineProperty(e,"TD",{enumerable:!0,get:function(){return C.TD}}),Object.defineProperty(e,"TE",{enumerable:!0,get:function(){return C.TE}});var w=mc();Object.defineProperty(e,"isIP",{enumerable:!0,get:function(){return w.isIP}}),Object.defineProperty(e,"parseIP",{enumerable:!0,get:function(){return w.parseIP}});var T=Zc();Object.defineProperty(e,"TypedSubscription",{enumerable:!0,get:function(){return T.TypedSubscription}});var E=il();Object.defineProperty(e,"Base64KeyCodec",{enumerable:!0,get:function(){return E.Base64KeyCodec}}),Object.defineProperty(e,"Bucket",{enumerable:!0,get:function(){return E.Bucket}}),Object.defineProperty(e,"defaultBucketOpts",{enumerable:!0,get:function(){return E.defaultBucketOpts}}),Object.defineProperty(e,"NoopKvCodecs",{enumerable:!0,get:function(){return E.NoopKvCodecs}});var D=wc();Object.defineProperty(e,"compare",{enumerable:!0,get:function(){return D.compare}}),Object.defineProperty(e,"parseSemVer",{enumerable:!0,get:function(){return D.parseSemVer}});var O=Vc();Object.defineProperty(e,"Empty",{enumerable:!0,get:function(){return O.Empty}});var k=pc();Object.defineProperty(e,"extractProtocolMessage",{enumerable:!0,get:function(){return k.extractProtocolMessage}});var A=$();Object.defineProperty(e,"createInbox",{enumerable:!0,get:function(){return A.createInbox}}),Object.defineProperty(e,"DebugEvents",{enumerable:!0,get:function(){return A.DebugEvents}}),Object.defineProperty(e,"ErrorCode",{enumerable:!0,get:function(){return A.ErrorCode}}),Object.defineProperty(e,"Events",{enumerable:!0,get:function(){return A.Events}}),Object.defineProperty(e,"isNatsError",{enumerable:!0,get:function(){return A.isNatsError}}),Object.defineProperty(e,"Match",{enumerable:!0,get:function(){return A.Match}}),Object.defineProperty(e,"NatsError",{enumerable:!0,get:function(){return A.NatsError}}),Object.defineProperty(e,"RequestStrategy",{enumerable:!0,get:function(){return A.RequestStrategy}}),Object.defineProperty(e,"ServiceError",{enumerable:!0,get:function(){return A.ServiceError}}),Object.defineProperty(e,"ServiceErrorCodeHeader",{enumerable:!0,get:function(){return A.ServiceErrorCodeHeader}}),Object.defineProperty(e,"ServiceErrorHeader",{enumerable:!0,get:function(){return A.ServiceErrorHeader}}),Object.defineProperty(e,"ServiceResponseType",{enumerable:!0,get:function(){return A.ServiceResponseType}}),Object.defineProperty(e,"ServiceVerb",{enumerable:!0,get:function(){return A.ServiceVerb}}),Object.defineProperty(e,"syncIterator",{enumerable:!0,get:function(){return A.syncIterator}});var j=Bc();Object.defineProperty(e,"SubscriptionImpl",{enumerable:!0,get:function(){return j.SubscriptionImpl}}),Object.defineProperty(e,"Subscriptions",{enumerable:!0,get:function(){return j.Subscriptions}})})),pl=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.ConsumerEvents=e.ConsumerDebugEvents=e.StoreCompression=e.StorageType=e.RetentionPolicy=e.ReplayPolicy=e.DiscardPolicy=e.DeliverPolicy=e.AckPolicy=e.RepublishHeaders=e.KvWatchInclude=e.JsHeaders=e.isConsumerOptsBuilder=e.DirectMsgHeaders=e.consumerOpts=e.AdvisoryKind=e.isHeartbeatMsg=e.isFlowControlMsg=e.checkJsError=void 0;var t=Uc();Object.defineProperty(e,"checkJsError",{enumerable:!0,get:function(){return t.checkJsError}}),Object.defineProperty(e,"isFlowControlMsg",{enumerable:!0,get:function(){return t.isFlowControlMsg}}),Object.defineProperty(e,"isHeartbeatMsg",{enumerable:!0,get:function(){return t.isHeartbeatMsg}});var n=qc();Object.defineProperty(e,"AdvisoryKind",{enumerable:!0,get:function(){return n.AdvisoryKind}}),Object.defineProperty(e,"consumerOpts",{enumerable:!0,get:function(){return n.consumerOpts}}),Object.defineProperty(e,"DirectMsgHeaders",{enumerable:!0,get:function(){return n.DirectMsgHeaders}}),Object.defineProperty(e,"isConsumerOptsBuilder",{enumerable:!0,get:function(){return n.isConsumerOptsBuilder}}),Object.defineProperty(e,"JsHeaders",{enumerable:!0,get:function(){return n.JsHeaders}}),Object.defineProperty(e,"KvWatchInclude",{enumerable:!0,get:function(){return n.KvWatchInclude}}),Object.defineProperty(e,"RepublishHeaders",{enumerable:!0,get:function(){return n.RepublishHeaders}});var r=Kc();Object.defineProperty(e,"AckPolicy",{enumerable:!0,get:function(){return r.AckPolicy}}),Object.defineProperty(e,"DeliverPolicy",{enumerable:!0,get:function(){return r.DeliverPolicy}}),Object.defineProperty(e,"DiscardPolicy",{enumerable:!0,get:function(){return r.DiscardPolicy}}),Object.defineProperty(e,"ReplayPolicy",{enumerable:!0,get:function(){return r.ReplayPolicy}}),Object.defineProperty(e,"RetentionPolicy",{enumerable:!0,get:function(){return r.RetentionPolicy}}),Object.defineProperty(e,"StorageType",{enumerable:!0,get:function(){return r.StorageType}}),Object.defineProperty(e,"StoreCompression",{enumerable:!0,get:function(){return r.StoreCompression}});var i=al();Object.defineProperty(e,"ConsumerDebugEvents",{enumerable:!0,get:function(){return i.ConsumerDebugEvents}}),Object.defineProperty(e,"ConsumerEvents",{enumerable:!0,get:function(){return i.ConsumerEvents}})})),ml=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__createBinding||(Object.create?(function(e,t,n,r){r===void 0&&(r=n);var i=Object.getOwnPropertyDescriptor(t,n);(!i||(`get`in i?!t.__esModule:i.writable||i.configurable))&&(i={enumerable:!0,get:function(){return t[n]}}),Object.defineProperty(e,r,i)}):(function(e,t,n,r){r===void 0&&(r=n),e[r]=t[n]})),i=n&&n.__exportStar||function(e,t){for(var n in e)n!=="default"&&!Object.prototype.hasOwnProperty.call(t,n)&&r(t,e,n)};Object.defineProperty(e,"__esModule",{value:!0}),i(fl(),e),i(pl(),e)})),hl=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__awaiter||function(e,t,n,r){function i(e){return e instanceof n?e:new n(function(t){t(e)})}return new(n||=Promise)(function(n,a){function o(e){try{c(r.next(e))}catch(e){a(e)}}function s(e){try{c(r.throw(e))}catch(e){a(e)}}function c(e){e.done?n(e.value):i(e.value).then(o,s)}c((r=r.apply(e,t||[])).next())})},i=n&&n.__await||function(e){return this instanceof i?(this.v=e,this):new i(e)},a=n&&n.__asyncGenerator||function(e,t,n){if(!Symbol.asyncIterator)throw TypeError(`Symbol.asyncIterator is not defined.`);var r=n.apply(e,t||[]),a,o=[];return a=Object.create((typeof AsyncIterator==`function`?AsyncIterator:Object).prototype),c(`next`),c(`throw`),c(`return`,s),a[Symbol.asyncIterator]=function(){return this},a;function s(e){return function(t){return Promise.resolve(t).then(e,f)}}function c(e,t){r[e]&&(a[e]=function(t){return new Promise(function(n,r){o.push([e,t,n,r])>1||l(e,t)})},t&&(a[e]=t(a[e])))}function l(e,t){try{u(r[e](t))}catch(e){p(o[0][3],e)}}function u(e){e.value instanceof i?Promise.resolve(e.value.v).then(d,f):p(o[0][2],e)}function d(e){l(`next`,e)}function f(e){l(`throw`,e)}function p(e,t){e(t),o.shift(),o.length&&l(o[0][0],o[0][1])}};Object.defineProperty(e,"__esModule",{value:!0}),e.NodeTransport=void 0,e.nodeResolveHost=m;let o=ml(),s=C(`net`),c=dc(),l=C(`tls`),{resolve:u}=C(`path`),{readFile:d,existsSync:f}=C(`fs`),p=C(`dns`);e.NodeTransport=class{constructor(){this.yields=[],this.signal=(0,o.deferred)(),this.closedNotification=(0,o.deferred)(),this.connected=!1,this.tlsName=``,this.done=!1,this.lang=`nats.js`,this.version=`2.29.3`}connect(e,t){return r(this,void 0,void 0,function*(){this.tlsName=e.tlsName,this.options=t;let{tls:n}=this.options,{handshakeFirst:r}=n||{};try{this.socket=r===!0?yield this.tlsFirst(e):yield this.dial(e);let n=yield this.peekInfo();(0,o.checkOptions)(n,t);let{tls_required:i,tls_available:a}=n,s=a===!0&&t.tls!==null;if(!r&&(i||s)&&(this.socket=yield this.startTLS()),i&&this.socket.encrypted!==!0)throw new o.NatsError(`tls`,o.ErrorCode.ServerOptionNotAvailable);return this.connected=!0,this.setupHandlers(),this.signal.resolve(),Promise.resolve()}catch(e){e||=o.NatsError.errorForCode(o.ErrorCode.ConnectionRefused,/* @__PURE__ */ Error(`node provided an undefined error!`));let{code:t}=e,n=t===`ECONNREFUSED`?o.NatsError.errorForCode(o.ErrorCode.ConnectionRefused,e):e;throw this.socket&&this.socket.destroy(),n}})}dial(e){let t=(0,o.deferred)(),n,r=(0,s.createConnection)(e.port,e.hostname,()=>{t.resolve(r),r.removeAllListeners()});return r.on(`error`,e=>{n=e}),r.on(`close`,()=>{r.removeAllListeners(),t.reject(n)}),r.setNoDelay(!0),t}get isClosed(){return this.done}close(e){return this._closed(e,!1)}peekInfo(){let e=(0,o.deferred)(),t;return this.socket.on(`data`,t=>{this.yields.push(t);let n=o.DataBuffer.concat(...this.yields),r=(0,o.extractProtocolMessage)(n);if(r!==``)try{let t=o.INFO.exec(r);if(!t)throw Error(`unexpected response from server`);let n=JSON.parse(t[1]);e.resolve(n)}catch(t){e.reject(t)}finally{this.socket.removeAllListeners()}}),this.socket.on(`error`,e=>{t=e}),this.socket.on(`close`,()=>{this.socket.removeAllListeners(),e.reject(t)}),e}loadFile(e){if(!e)return Promise.resolve();let t=(0,o.deferred)();try{e=u(e),f(e)||t.reject(/* @__PURE__ */ Error(`${e} doesn't exist`)),d(e,(e,n)=>{if(e)return t.reject(e);t.resolve(n)})}catch(e){t.reject(e)}return t}loadClientCerts(){return r(this,void 0,void 0,function*(){let e={},{certFile:t,cert:n,caFile:r,ca:i,keyFile:a,key:o}=this.options.tls;try{if(t){let n=yield this.loadFile(t);n&&(e.cert=n)}else n&&(e.cert=n);if(a){let t=yield this.loadFile(a);t&&(e.key=t)}else o&&(e.key=o);if(r){let t=yield this.loadFile(r);t&&(e.ca=[t])}else i&&(e.ca=i);return Promise.resolve(e)}catch(e){return Promise.reject(e)}})}tlsFirst(e){return r(this,void 0,void 0,function*(){let t,n={servername:this.tlsName,rejectUnauthorized:!0};if(this.socket&&(n.socket=this.socket),typeof this.options.tls==`object`)try{let e=(yield this.loadClientCerts())||{};n=(0,c.extend)(n,this.options.tls,e)}catch(e){return Promise.reject(new o.NatsError(e.message,o.ErrorCode.Tls,e))}let r=(0,o.deferred)();try{let i=(0,l.connect)(e.port,e.hostname,n,()=>{i.removeAllListeners(),r.resolve(i)});i.on(`error`,e=>{t=e}),i.on(`secureConnect`,()=>{if(n.rejectUnauthorized!==!1&&!i.authorized)throw i.authorizationError}),i.on(`close`,()=>{r.reject(t),i.removeAllListeners()}),i.setNoDelay(!0)}catch(e){r.reject(o.NatsError.errorForCode(o.ErrorCode.Tls,e))}return r})}startTLS(){return r(this,void 0,void 0,function*(){let e,t={socket:this.socket,servername:this.tlsName,rejectUnauthorized:!0};if(typeof this.options.tls==`object`)try{let e=(yield this.loadClientCerts())||{};t=(0,c.extend)(t,this.options.tls,e)}catch(e){return Promise.reject(new o.NatsError(e.message,o.ErrorCode.Tls,e))}let n=(0,o.deferred)();try{let r=(0,l.connect)(t,()=>{r.removeAllListeners(),n.resolve(r)});r.on(`error`,t=>{e=t}),r.on(`secureConnect`,()=>{if(t.rejectUnauthorized!==!1&&!r.authorized)throw r.authorizationError}),r.on(`close`,()=>{n.reject(e),r.removeAllListeners()})}catch(e){n.reject(o.NatsError.errorForCode(o.ErrorCode.Tls,e))}return n})}setupHandlers(){let e;this.socket.on(`data`,e=>(this.yields.push(e),this.signal.resolve())),this.socket.on(`error`,t=>{e=t}),this.socket.on(`end`,()=>{var e;this.socket?.destroyed||(e=this.socket)==null||e.write(/* @__PURE__ */ new Uint8Array,()=>{var e;(e=this.socket)==null||e.end()})}),this.socket.on(`close`,()=>{this._closed(e,!1)})}[Symbol.asyncIterator](){return this.iterate()}iterate(){return a(this,arguments,function*(){let e=this.options.debug;for(;;){this.yields.length===0&&(yield i(this.signal));let t=this.yields;this.yields=[];for(let n=0;n<t.length;n++)e&&console.info(`> ${(0,o.render)(t[n])}`),yield yield i(t[n]);if(this.done)break;this.yields.length===0&&(t.length=0,this.yields=t,this.signal=(0,o.deferred)())}})}discard(){}disconnect(){this._closed(void 0,!0).then().catch()}isEncrypted(){return this.socket instanceof l.TLSSocket}_send(e){if(this.isClosed||this.socket===void 0)return Promise.resolve();this.options.debug&&console.info(`< ${(0,o.render)(e)}`);let t=(0,o.deferred)();try{this.socket.write(e,n=>n?(this.options.debug&&console.error(`!!! ${(0,o.render)(e)}: ${n}`),t.reject(n)):t.resolve())}catch(n){this.options.debug&&console.error(`!!! ${(0,o.render)(e)}: ${n}`),t.reject(n)}return t}send(e){this._send(e).catch(e=>{})}_closed(e){return r(this,arguments,void 0,function*(e,t=!0){if(this.connected&&!this.done){if(this.closeError=e,!e&&this.socket&&t)try{yield this._send(new TextEncoder().encode(``))}catch(e){this.options.debug&&console.log(`transport close terminated with an error`,e)}try{this.socket&&=(this.socket.removeAllListeners(),this.socket.destroy(),void 0)}catch(e){console.log(e)}this.done=!0,this.closedNotification.resolve(this.closeError)}})}closed(){return this.closedNotification}};function m(e){return r(this,void 0,void 0,function*(){let t=(0,o.deferred)(),n=(0,o.deferred)();p.resolve4(e,(e,n)=>{e?t.resolve(e):t.resolve(n)}),p.resolve6(e,(e,t)=>{e?n.resolve(e):n.resolve(t)});let r=[],i=yield t;Array.isArray(i)&&r.push(...i);let a=yield n;return Array.isArray(a)&&r.push(...a),r.length===0&&r.push(e),r})}})),gl=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.connect=r;let t=hl(),n=ml();function r(e={}){return(0,n.setTransportFactory)({factory:()=>new t.NodeTransport,dnsResolveFn:t.nodeResolveHost}),n.NatsConnectionImpl.connect(e)}})),_l=/* @__PURE__ */ S((e=>{Object.defineProperty(e,"__esModule",{value:!0}),e.consumerOpts=e.StoreCompression=e.StorageType=e.RetentionPolicy=e.RepublishHeaders=e.ReplayPolicy=e.KvWatchInclude=e.JsHeaders=e.DiscardPolicy=e.DirectMsgHeaders=e.DeliverPolicy=e.ConsumerEvents=e.ConsumerDebugEvents=e.AdvisoryKind=e.AckPolicy=e.isHeartbeatMsg=e.isFlowControlMsg=e.checkJsError=void 0;var t=pl();Object.defineProperty(e,"checkJsError",{enumerable:!0,get:function(){return t.checkJsError}}),Object.defineProperty(e,"isFlowControlMsg",{enumerable:!0,get:function(){return t.isFlowControlMsg}}),Object.defineProperty(e,"isHeartbeatMsg",{enumerable:!0,get:function(){return t.isHeartbeatMsg}});var n=pl();Object.defineProperty(e,"AckPolicy",{enumerable:!0,get:function(){return n.AckPolicy}}),Object.defineProperty(e,"AdvisoryKind",{enumerable:!0,get:function(){return n.AdvisoryKind}}),Object.defineProperty(e,"ConsumerDebugEvents",{enumerable:!0,get:function(){return n.ConsumerDebugEvents}}),Object.defineProperty(e,"ConsumerEvents",{enumerable:!0,get:function(){return n.ConsumerEvents}}),Object.defineProperty(e,"DeliverPolicy",{enumerable:!0,get:function(){return n.DeliverPolicy}}),Object.defineProperty(e,"DirectMsgHeaders",{enumerable:!0,get:function(){return n.DirectMsgHeaders}}),Object.defineProperty(e,"DiscardPolicy",{enumerable:!0,get:function(){return n.DiscardPolicy}}),Object.defineProperty(e,"JsHeaders",{enumerable:!0,get:function(){return n.JsHeaders}}),Object.defineProperty(e,"KvWatchInclude",{enumerable:!0,get:function(){return n.KvWatchInclude}}),Object.defineProperty(e,"ReplayPolicy",{enumerable:!0,get:function(){return n.ReplayPolicy}}),Object.defineProperty(e,"RepublishHeaders",{enumerable:!0,get:function(){return n.RepublishHeaders}}),Object.defineProperty(e,"RetentionPolicy",{enumerable:!0,get:function(){return n.RetentionPolicy}}),Object.defineProperty(e,"StorageType",{enumerable:!0,get:function(){return n.StorageType}}),Object.defineProperty(e,"StoreCompression",{enumerable:!0,get:function(){return n.StoreCompression}});var r=qc();Object.defineProperty(e,"consumerOpts",{enumerable:!0,get:function(){return r.consumerOpts}})})),vl=/* @__PURE__ */ S(((e,t,n)=>{var r=n&&n.__createBinding||(Object.create?(function(e,t,n,r){r===void 0&&(r=n);var i=Object.getOwnPropertyDescriptor(t,n);(!i||(`get`in i?!t.__esModule:i.writable||i.configurable))&&(i={enumerable:!0,get:function(){return t[n]}}),Object.defineProperty(e,r,i)}):(function(e,t,n,r){r===void 0&&(r=n),e[r]=t[n]})),i=n&&n.__exportStar||function(e,t){for(var n in e)n!=="default"&&!Object.prototype.hasOwnProperty.call(t,n)&&r(t,e,n)};if(Object.defineProperty(e,"__esModule",{value:!0}),e.connect=void 0,typeof TextEncoder>`u`){let{TextEncoder:e,TextDecoder:t}=C(`util`);global.TextEncoder=e,global.TextDecoder=t}if(globalThis.crypto===void 0){let e=C(`crypto`);global.crypto=e.webcrypto}if(globalThis.ReadableStream===void 0){let e=process.versions.node.split(`.`);if(parseInt(e[0])>=16){let e=C(`stream/web`);global.ReadableStream=e.ReadableStream}}var a=gl();Object.defineProperty(e,"connect",{enumerable:!0,get:function(){return a.connect}}),i(Yc(),e),i(_l(),e)})),yl=(/* @__PURE__ */ S(((e,t)=>{t.exports=vl()})))();async function bl(e,t,n){let r=performance.now()+(e.connectTimeoutMs??5e3),i=null;for(;;){try{return await t()}catch(t){let a=n(t),o=a.kind!==`unreachable`||performance.now()+150>r,s=xl(e,a,t);if(e.signal?.aborted||o&&!e.waitOnFirstConnect)throw s;a.kind!==i&&e.onError?.(s.message),i=a.kind}await El(150,e.signal)}}function xl(e,t,n){let r=e.servers.map(Ol).join(`, `);switch(t.kind){case`notAuthenticated`:return Q(`NOT_AUTHENTICATED`,{message:`NATS at ${r} refuses ${kl(e).kind===`none`?`a client without a login`:`this login`}.`},n);case`certificateRefused`:return Q(`NOT_AUTHENTICATED`,{message:e.tls?.certFile===void 0?`NATS at ${r} requires a client certificate.`:`NATS at ${r} refuses the client certificate ${e.tls.certFile}: ${t.detail}.`},n);case`notTrusted`:return Q(`NATS_NOT_TRUSTED`,{message:`${`The TLS connection to NATS at ${r} cannot be verified: ${t.detail}.`}${t.isAuthorityUnknown?` ${Ts(`NATS_NOT_TRUSTED`).whatToDo}`:``}`},n);case`unreachable`:return Q(`NO_NATS`,{message:`No NATS server answers at ${r} (${t.detail}): is nats-server or \`cairn up\` running there?`},n)}}const Sl=/ALERT_.*(CERT|UNKNOWN_CA|ACCESS_DENIED)/,Cl=/CERT|^UNABLE_TO_|^ERR_TLS_/,wl={ECONNREFUSED:`no process listens there`,ENOTFOUND:`the host name is unknown`,EAI_AGAIN:`the host name cannot be resolved now`,EHOSTUNREACH:`there is no route to the host`,ENETUNREACH:`there is no route to the host`,ECONNRESET:`the connection was closed at once`,ETIMEDOUT:`the connection timed out`,TIMEOUT:`the connection timed out`};function Tl(e){let{code:t=``,message:n,reason:r=n}=e;return Sl.test(t)?{kind:`certificateRefused`,detail:r.replace(/^.*alert /,``)}:Cl.test(t)?{kind:`notTrusted`,detail:n,isAuthorityUnknown:/SELF_SIGNED|^UNABLE_TO_/.test(t)}:{kind:`unreachable`,detail:wl[t]??n}}function El(e,t){return new Promise(n=>{let r=setTimeout(i,e);t?.addEventListener(`abort`,i,{once:!0});function i(){clearTimeout(r),t?.removeEventListener(`abort`,i),n()}})}const Dl=/^([a-z][a-z0-9+.-]*:\/\/)?(.*)@/i;function Ol(e){return e.replace(Dl,`$1`)}function kl(e){if(e.credentials.kind!==`none`)return e.credentials;for(let t of e.servers){let e=Dl.exec(t)?.[2]??``;if(e!==``)return Al(e)}return e.credentials}function Al(e){let[t=``,n]=e.split(`:`).map(decodeURIComponent);return n===void 0?{kind:`token`,token:t}:{kind:`password`,user:t,password:n}}const jl=Uint8Array.of(13,10);function Ml(e){let{protocol:t}=e;return{isConnected:()=>t?.connected!==!1,outboundBytes:()=>Il(t?.outbound?.byteLength)+Il(t?.transport?.socket?.writableLength),flush(){Fl(t,`flushPending`)&&t.flushPending()},publishInPieces(e,n){return n instanceof Uint8Array||n.length<2||!Fl(t,`sendCommand`)?!1:(t.sendCommand(`PUB ${e} ${Es(n)}\r\n`,...n,jl),!0)}}}function Nl(e){let{protocol:t}=e;t!==void 0&&(Ll(t),Vl(t))}function Pl(e){let{protocol:t}=e,{options:n,info:r,servers:i,transport:a}=t??{};if(n===void 0||!Fl(i,`update`,`updateTLSName`))return;n.ignoreClusterUpdates=!1;let o=a?.isEncrypted?.()===!0;i.update(r,o),o&&i.updateTLSName()}function Fl(e,...t){return t.every(t=>typeof e?.[t]==`function`)}function Il(e){return typeof e==`number`?e:0}function Ll(e){if(!Fl(e,`flushPending`))return;let t=e.flushPending.bind(e);e.flushPending=()=>{Rl(e)||t()}}function Rl({connected:e,infoReceived:t,outbound:n,transport:r}){if(e!==!0||t!==!0)return!1;let i=r?.socket;if(!Fl(n,`reset`)||!Fl(r,`send`)||!Fl(i,`cork`,`uncork`)||!Array.isArray(n.buffers)||!n.buffers.some(zl))return!1;let a=Bl(n.buffers);n.reset(),i.cork();for(let e of a)r.send(e);return i.uncork(),!0}function zl(e){return e.length>=32768}function Bl(e){let t=[],n=[];for(let r of e)zl(r)?(n.length>0&&t.push(Buffer.concat(n)),t.push(r),n=[]):n.push(r);return n.length>0&&t.push(Buffer.concat(n)),t}function Vl(e){let t=Wl(e);if(Hl(e,t),!Fl(e,`resetOutbound`))return;let n=e.resetOutbound.bind(e);e.resetOutbound=()=>{n(),Hl(e,t)}}function Hl(e,t){let{parser:n}=e;if(!Fl(n,`parse`))return;let r=n.parse.bind(n);n.parse=i=>{t(),r(i),Gl(n),Ul(e.heartbeats)}}function Ul(e){let t=e?.pendings;Array.isArray(t)&&t.length>0&&e?._reset?.()}function Wl(e){let t=null,n=null,r=()=>{t=null,n?.resume(),n=null};return()=>{if(t===null)t=performance.now(),setImmediate(r);else if(n===null&&performance.now()-t>10){let t=e.transport?.socket;if(!Fl(t,`pause`,`resume`))return;t.pause(),n=t}}}function Gl({ma:e,msgBuf:t}){let n=e?.size,r=t?._buf;if(t===void 0||!(r instanceof Uint8Array)||t._off!==0||typeof n!=`number`||n>67108864||n<=r.buffer.byteLength)return;let i=new Uint8Array(Buffer.allocUnsafeSlow(n).buffer,0,r.length);i.set(r),t._buf=i}var Kl=class{payload;reply;headerBytes;#e;#t=null;constructor(e){this.#e=e,this.payload=e.data,this.reply=e.reply||null,this.headerBytes=ql(e)}get subject(){return this.#e.subject}header(e){if(!(this.headerBytes===0||this.headerBytes>4096))return this.#t??=new Fs(this.#n()),this.#t.get(e)}#n(){let{_rdata:e}=this.#e;return e instanceof Uint8Array&&Jl(this.#e)!==null?e.subarray(0,this.headerBytes):Yl(this.#e)}};function ql(e){let n=Jl(e);if(n!==null)return Math.max(0,n);let{subject:r,reply:i=``,data:a}=e,o=t.byteLength(r)+t.byteLength(i)+a.length;return(e.size?.()??o)-o}function Jl(e){let t=e._msg?.hdr;return typeof t==`number`?t:null}function Yl(e){try{let n=[...e.headers??[]].flatMap(([e,t])=>t.map(t=>`${e}: ${t}\r\n`)),r=e.headers?.code?` ${e.headers.code}`:``;return t.from(`NATS/1.0${r}\r\n${n.join(``)}\r\n`)}catch{return/* @__PURE__ */ new Uint8Array}}function Xl(e,t={}){let{caFile:n,certFile:r,keyFile:i}=t;return!e.some(e=>/^\s*tls:/i.test(e))&&n===void 0&&r===void 0&&i===void 0?null:($l(t),{...n!==void 0&&{caFile:n},...r!==void 0&&{certFile:r},...i!==void 0&&{keyFile:i},...Ql(e.map(Zl).filter(e=>p(e)!==0))})}const Zl=e=>e.trim().replace(/^[a-z]+:\/\//i,``).replace(/^.*@/,``).replace(/\/$/,``).replace(/:\d+$/,``).replace(/^\[(.*)\]$/,`$1`);function Ql(e){return e.length===0?{}:{checkServerIdentity:(t,n)=>{let r=(t===`localhost`?e:[t]).map(e=>m(e,n));return r.includes(void 0)?void 0:r[0]}}}function $l({caFile:e,certFile:t,keyFile:i}){if(t===void 0!=(i===void 0))throw ru(`A client certificate needs both files: certificate and key.`);if(e!==void 0&&eu(e,`certificate`,e=>new n(e)),t===void 0||i===void 0)return;let a=eu(t,`certificate`,e=>new n(e)),o=eu(i,`private key`,r);if(!a.checkPrivateKey(o))throw ru(`The key in ${i} does not belong to the certificate in ${t}.`)}function eu(e,t,n){let r=tu(e);try{return n(r)}catch{throw ru(`${e} holds no ${t} in PEM format.`)}}function tu(e){try{return d(e)}catch(t){throw ru(`Cannot read ${e}: ${nu(t)}.`)}}const nu=({message:e})=>/^[A-Z]+: ([^,]+)/.exec(e)?.[1]??e,ru=e=>Q(`CREDENTIALS_INVALID`,{message:e}),iu=()=>o(15).toString(`base64url`),au=`_INBOX`,ou=2e3;async function su(e){let t=uu(e),n=await bl(e,()=>cu(t),fu);return e.requiresInbox===!0&&await lu(e,n),new pu(e,n)}async function cu(e){try{let t=await(0,yl.connect)({...e,ignoreClusterUpdates:!0});return Pl(t),t}catch(t){let{tls:n}=e;if(!(t instanceof yl.NatsError)||t.code!==yl.ErrorCode.Timeout||!n)throw t;let r={...n,maxVersion:`TLSv1.2`};throw await(await(0,yl.connect)({...e,tls:r})).close(),t}}async function lu({inboxPrefix:e=au,servers:t},n){let r=!0,i=n.subscribe(`${e}.${iu()}`,{callback:e=>{e!==null&&(r=!1)}});if(await yu(n,ou),i.isClosed()||i.unsubscribe(),!r)throw await n.close(),Q(`NOT_ALLOWED`,{message:`NATS at ${t.map(Ol).join(`, `)} does not let this login receive replies on ${e}.>.`})}function uu(e){let t=du(kl(e)),n=Xl(e.servers,e.tls);return{servers:e.servers.map(Ol),name:e.name,...t!==null&&{authenticator:t},...e.inboxPrefix!==void 0&&{inboxPrefix:e.inboxPrefix},...n!==null&&{tls:n},timeout:ou,maxReconnectAttempts:-1,ignoreAuthErrorAbort:!0,reconnectTimeWait:100,reconnectJitter:150,reconnectJitterTLS:150,pingInterval:2e3,maxPingOut:2,noAsyncTraces:!0,noEcho:e.noEcho??!1}}function du(e){let t=new TextEncoder;switch(e.kind){case`none`:return null;case`nkeySeed`:return(0,yl.nkeyAuthenticator)(t.encode(e.nkeySeed.trim()));case`credsFile`:return(0,yl.credsAuthenticator)(t.encode(e.credsFile));case`password`:return(0,yl.usernamePasswordAuthenticator)(e.user,e.password);case`token`:return(0,yl.tokenAuthenticator)(e.token)}}function fu(e){return e instanceof yl.NatsError?e.isAuthError()?{kind:`notAuthenticated`}:e.code===yl.ErrorCode.Tls?{kind:`notTrusted`,detail:e.message}:e.code===yl.ErrorCode.ServerOptionNotAvailable?{kind:`notTrusted`,detail:`the server offers no TLS`}:Tl(e.chainedError??e):Tl(e)}var pu=class{options;connection;internals;gate;mux;core;listeners=[];announced=!0;closing=!1;lastPayloadBytesMax=1048576;constructor(e,t){this.options=e,this.connection=t,e.patchesLibrary===!0&&Nl(t),this.internals=Ml(t),this.gate=new Gs({publish:(e,t,n)=>this.publish(e,t,n),onDropped:e.onDropped,onFailure:e.onFailure??hu}),this.core=this.createCore(),this.mux=qs(this.core),this.watchStatus(),this.watchEnd()}get connected(){return this.announced&&!this.closing&&this.internals.isConnected()}get payloadBytesMax(){return this.lastPayloadBytesMax=this.connection.info?.max_payload??this.lastPayloadBytesMax,this.lastPayloadBytesMax}publish(e,t,n={}){cc(e);let r=Ns(n.headers),i=this.obstacleTo(Es(t)+r);return i===null?(n.reply===void 0&&r===0&&this.internals.publishInPieces(e,t)||this.connection.publish(e,Ds(t),{...n.reply!==void 0&&{reply:n.reply},...r>0&&{headers:mu(n.headers)}}),!0):(this.options.onDropped?.(i),!1)}obstacleTo(e){if(!this.connected)return`disconnected`;if(e>this.payloadBytesMax)return`tooLarge`;let t=this.options.outboundBytesMax??16777216;return this.internals.outboundBytes()+e>t?`outboundFull`:null}subscribe(e,t,n={}){return this.core.subscribe(e,t,n.queue??null)}request(e,t,n,r){return this.mux.request(e,t,n,r)}serve(e){return Qs(this.core,iu(),e)}createInbox(){return`${this.options.inboxPrefix??au}.${iu()}`}flush(){this.internals.flush()}onConnectionChange(e){this.listeners.push(e)}async close(){if(this.closing)return;let e=this.connected;this.closing=!0,e&&await yu(this.connection,500),await this.connection.close(),this.mux.disconnected()}createCore(){return{gate:this.gate,payloadBytesMax:()=>this.payloadBytesMax,publish:(e,t,n)=>this.publish(e,t,n),subscribe:(e,t,n)=>this.subscribeNative(e,t,n),createInbox:()=>this.createInbox(),createToken:iu,setTimer:_u,defer:queueMicrotask,nowMs:()=>performance.timeOrigin+performance.now()}}subscribeNative(e,t,n){if(cc(e),this.connection.isClosed())return{close(){},drain(){}};let r=this.connection.subscribe(e,{...n!==null&&{queue:n},callback:(e,n)=>{e===null&&this.gate.receive(new Kl(n),t)}});return{close:()=>r.unsubscribe(),drain:()=>vu(r)}}async watchStatus(){for await(let e of this.connection.status())this.acceptStatus(e)}acceptStatus(e){e.type===yl.Events.Disconnect&&this.announce(!1),e.type===yl.Events.Reconnect&&this.announce(!0),e.type===yl.Events.Error&&this.acceptError(e)}acceptError(e){let t=e.permissionContext;this.options.onError?.(gu(e)),t?.operation===`publish`&&this.mux.notAllowed(t.subject)}announce(e){if(this.announced!==e){this.announced=e,e||this.mux.disconnected();for(let t of this.listeners)this.gate.run(t,e)}}async watchEnd(){let e=await this.connection.closed(),t=this.closing;this.announce(!1),this.options.onClosed?.(t?null:String(e??`the connection has ended`))}};function mu(e={}){let t=(0,yl.headers)();for(let[n,r]of Object.entries(e))t.set(n,r);return t}function hu(e){process.emitWarning(e instanceof Error?e:String(e))}function gu(e){let t=e.permissionContext;return t===void 0?String(e.data):`permissions violation: ${t.operation} to ${t.subject}`}function _u(e,t){let n=setTimeout(t,e);return{cancel:()=>clearTimeout(n)}}function vu(e){e.isClosed()||e.drain().catch(()=>{})}async function yu(e,t){let n,r=new Promise(e=>{n=setTimeout(e,t)});await Promise.race([e.flush().catch(()=>{}),r]),clearTimeout(n)}const bu=Buffer.from(`302e020100300506032b657004220420`,`hex`),xu=Buffer.from(`302a300506032b6570032100`,`hex`),Su={sha256:Cu,sha256Into:wu,createSigner:Tu,createVerifier:Eu};function Cu(e){let t=/* @__PURE__ */ new Uint8Array(32);return wu(e,t,0),t}function wu(e,t,n){let r=a(`sha256`,e,`binary`);for(let e=0;e<32;e++)t[n+e]=r.charCodeAt(e)}function Tu(e){if(e.length!==32)throw new w(`BAD_SEED`,`a seed has 32 bytes`);let t=Buffer.concat([bu,e]),n=r({key:t,format:`der`,type:`pkcs8`});return t.fill(0),{publicKey:Du(n),sign:e=>Ou(c(null,e,n))}}function Eu(e){let t=pr(e);if(t!==null)throw t;let n=Buffer.concat([xu,e]),r=i({key:n,format:`der`,type:`spki`});return{publicKey:Uint8Array.from(e),verify:(e,t)=>gr(t)&&l(null,e,r,t)}}function Du(e){let t=i(e).export({format:`der`,type:`spki`});return Uint8Array.from(t.subarray(xu.length))}function Ou(e){return new Uint8Array(e.buffer,e.byteOffset,e.length)}function ku(e){return`_INBOX.${e}`}const Au={line:1024,range:520};function ju(e,t){let n=e-4096;return Math.max(1,Math.floor(n/Au[t]))}const Mu=[`follower`,`pre-candidate`,`candidate`,`leader`,`stopped`];function Nu(e){let t=e.header(Z.timeMs);return t!==void 0&&/^\d{1,15}$/.test(t)?Number(t):void 0}const Pu=e=>e.header(Z.drained)!==void 0,Fu=[`none`,`prepared`,`active`];function Iu({channel:e,channelId:t,id:n},r){return(e===void 0||e===r.channel)&&(t===void 0||r.channelId===null||t===r.channelId)&&(n===void 0||r.id===void 0||n===r.id)}function Lu(e){try{return JSON.parse(e)}catch{return}}function Ru({payload:e}){return Lu(A(e)??``)}function zu(e){if(typeof e!=`object`||!e)return!1;let{status:t,id:n,block:r,index:i,blockHash:a,channel:o,channelId:s}=e;return t===200&&typeof n==`string`&&Hu(r)&&Hu(i)&&typeof a==`string`&&typeof o==`string`&&typeof s==`string`}function Bu(e){if(typeof e!=`object`||!e)return!1;let{status:t,error:n}=e;return Hu(t)&&t>=400&&t<600&&typeof n==`object`&&!!n&&typeof n.code==`string`&&typeof n.message==`string`&&typeof n.retryable==`boolean`}function Vu(e){let t=e.header(Z.errorCode);if(t===void 0)return null;let n=Ru(e);return Bu(n)?n:Bs(`BAD_REPLY`,{message:`The reply is not from a Cairn orderer: status ${t}, ${e.header(Z.error)??`no reason given`}.`})}function Hu(e){return Number.isSafeInteger(e)&&e>=0}function Uu({mode:e,uid:t}){let n=t===process.getuid?.();return process.platform!==`win32`&&!!(e&(n?63:23))}function Wu(e,t=f(e)){return Uu(t)?`The key file ${e} can be read by other users (mode ${(t.mode&511).toString(8)}); run: chmod 600 ${e}`:null}const Gu=2**31-1,Ku={wallMs:()=>Date.now(),monotonicMs:()=>performance.now(),after:(e,t)=>{let n=setTimeout(t,Math.min(e,Gu));return{cancel:()=>clearTimeout(n)}},soon:e=>{setImmediate(e)}},qu={below:e=>s(e),bytes:e=>new Uint8Array(o(e))};async function Ju(e,t,n,r){for(let i=1;;i++){let a=await Yu(r.subjects.admin(e,t),n,r);if(a.kind===`disconnected`)throw Q(`DISCONNECTED`);if(a.kind===`reply`)return Xu(a.message);if(a.kind===`timeout`||i===5)return null;await new Promise(e=>r.clock.after(100,e))}}function Yu(e,t,{bus:n,timeoutMs:r}){return new Promise(i=>{n.request(e,k(JSON.stringify(t)),{timeoutMs:r},i),n.flush()})}function Xu(e){let t=Vu(e);if(t!==null)throw new Hs(t);return e}var Zu=class{#e;#t=/* @__PURE__ */ new Map;constructor(e){this.#e=e}isSigned(e,t){if(e.author===void 0)return!1;let n=this.#n(e.author);return n!==null&&Ma(this.#e,n,t,e)}#n(e){let t=U(e),n=this.#t.get(t);if(n!==void 0)return n;let r=this.#r(e);return this.#t.size>=1e3&&this.#t.clear(),this.#t.set(t,r),r}#r(e){try{return this.#e.createVerifier(e)}catch(e){if(e instanceof w)return null;throw e}}};function Qu(e){try{return d(e,`utf8`)}catch(t){throw rd(`Cannot read ${e}: ${nu(t)}.`)}}const $u=e=>e.startsWith(`SU`)&&!(Wr(e)instanceof w);function ed(e){let t=/^SU[A-Z2-7]{56}$/m.exec(e)?.[0];return e.includes(`BEGIN NATS USER JWT`)&&t!==void 0&&$u(t)}function td(e){let t=Qu(e),n=Wu(e);if(n!==null)throw rd(n);if($u(t.trim()))return{kind:`nkeySeed`,nkeySeed:t.trim()};if(ed(t))return{kind:`credsFile`,credsFile:t};throw rd(`${e} holds neither the seed of a NATS user (SU...) nor a .creds file.`)}function nd(e){let t=h(e,`.nk`);return t!==h(e)&&/^[a-z][a-z0-9-]*$/.test(t)?t:null}const rd=e=>Q(`CREDENTIALS_INVALID`,{message:e});function id(e,t){let n=[],r=Array.from({length:t.length+1},(e,t)=>t);for(let i=1;i<=e.length;i++){let a=[i];for(let o=1;o<=t.length;o++){let s=e[i-1]===t[o-1],c=e[i-1]===t[o-2]&&e[i-2]===t[o-1],l=Math.min(r[o]+1,a[o-1]+1,r[o-1]+ +!s);a.push(c?Math.min(l,n[o-2]+1):l)}[n,r]=[r,a]}return r[t.length]}function ad(e,t){return e.length>64?null:t.map(t=>({name:t,edits:id(e.toLowerCase(),t.toLowerCase())})).filter(({name:e,edits:t})=>t<=Math.max(1,Math.floor(e.length/3))).sort((e,t)=>e.edits-t.edits)[0]?.name??null}const od=(e,t)=>n=>e(n)?null:t,sd=od(e=>typeof e==`string`&&e!==``,`text`),cd=od(e=>typeof e==`boolean`,`true or false`),ld=od(e=>e instanceof Uint8Array,`bytes (a Uint8Array)`),ud=od(e=>typeof e==`number`&&e>=0&&e<1/0,`a number of milliseconds`),dd=od(e=>e instanceof AbortSignal,`an AbortSignal`),fd=(e,t)=>od(t=>typeof Reflect.get(Object(t),e)==`function`,t),pd=e=>{let t=Array.isArray(e)?e:[e];return t.length>0&&t.every(e=>typeof e==`string`&&/^[^\s,]+$/.test(e))?null:`an address such as nats://127.0.0.1:4222, or a list of them`},md=e=>typeof e!=`string`||e===``?`the path of a seed file or .creds file, { nkeySeed } or { credsFile }`:/^SU[A-Z2-7]{20}/.test(e.trim())?`{ nkeySeed } for a seed itself, or its path`:e.includes(`
-`)?`{ credsFile } for the text of a file, or its path`:null,hd={servers:pd,credentials:e=>{if(typeof e!=`object`||!e)return md(e);let{nkeySeed:t,credsFile:n}=e;return typeof t==`string`?$u(t.trim())?null:`a path, or { nkeySeed } with the seed of a NATS user (SU...) itself`:typeof n==`string`?ed(n)?null:`a path, or { credsFile } with the text of a .creds file`:md(null)},context:sd,user:sd,inboxPrefix:sd,prefix:sd,name:sd,crypto:fd(`sha256`,`an implementation of Crypto`),tls:e=>{let t=[`caFile`,`certFile`,`keyFile`];return(typeof e!=`object`||!e?null:Object.entries(e))?.every(([e,n])=>t.includes(e)&&typeof n==`string`)?null:`an object with paths of PEM files: ${t.join(`, `)}`},connectTimeoutMs:ud},gd={channelId:sd,genesis:ld,verify:cd},_d={id:()=>null,timeoutMs:ud,signal:dd,author:fd(`sign`,`a signer`),authorship:od(e=>[`author`,`signature`].every(t=>Reflect.get(Object(e),t)instanceof Uint8Array),`{ author, signature } as bytes`),trace:od(e=>typeof Reflect.get(Object(e),`traceparent`)==`string`,`headers of W3C Trace Context: { traceparent, tracestate? }`)},vd={timeoutMs:ud,concurrency:od(e=>Number.isInteger(e),`a whole number`)},yd={timeoutMs:ud,signal:dd},bd={...yd,waitMs:ud},xd={...yd,settledBy:sd,approvals:od(Array.isArray,`a list of approvals`),dryRun:cd,force:cd},Sd=(...e)=>od(t=>typeof t==`number`||e.includes(t),`a block number or one of ${e.join(`, `)}`),Cd={from:Sd(`oldest`,`newest`),to:Sd(`newest`),stallTimeoutMs:ud,signal:dd},wd={from:Sd(`oldest`,`newest`,`next`),signal:dd};function Td(e,t,n){if(typeof t!=`object`||!t)throw Dd(`${e} takes its options as an object, not ${Od(t)}.`);for(let r in t){let i=t[r];if(i===void 0)continue;let a=n[r];if(a===void 0)throw Dd(`${e} has no option ${JSON.stringify(r)}. ${Ed(r,n)}`);let o=a(i);if(o!==null)throw Dd(`The option ${r} of ${e} must be ${o}.`)}}function Ed(e,t){let n=Object.keys(t),r=ad(e,n);return r===null?`It has ${n.join(`, `)}.`:`Did you mean ${r}?`}const Dd=e=>Q(`MALFORMED_REQUEST`,{message:e});function Od(e){return e==null?String(e):Array.isArray(e)?`an array`:typeof e==`object`?`an object`:`a ${typeof e}`}const kd=2e3,Ad=4096,jd=1e3,Md=6e3;function Nd(e,t,n,r=null){return{id:e.id,transaction:e,bodyBytes:5+ya(e),deadlineMs:t,headers:r,done:n,outcome:null,settled:!1,inFlight:!1,mayBeOrdered:!1,lastRefusal:null}}function Pd(e){return e.status===200}function Fd(e,t,n){return t.inFlight||t.mayBeOrdered?Id(e,t):t.lastRefusal??n}function Id(e,t){let n=t.lastRefusal?.error.message;return Bs(`OUTCOME_UNKNOWN`,{channel:e,id:t.id,message:`Transaction ${t.id} may or may not be in a block: no reply arrived in time. Submit it again under the same id, which is always safe.${n?` Last error: ${n}`:``}`})}const Ld=4*kd,Rd=32*kd;var zd=class{#e;#t=Ld;#n=!1;#r=0;#i=1/0;#a=1/0;#o=!1;#s=16;constructor(e){this.#e=e}get max(){return this.#t}measuring(e){if(this.#n)return e;this.#n=!0;let t=this.#e.monotonicMs();return n=>{this.#n=!1,Pd(n)&&!n.duplicate&&this.#c(this.#e.monotonicMs()-t),e()}}#c(e){this.#i=Math.min(Math.max(1,e),this.#i),this.#r++,this.#r<(this.#o?this.#s:3)||(this.#o?(this.#s=100,this.#a=1/0,this.#u(Ld,!1)):this.#l(this.#i))}#l(e){this.#a=Math.min(this.#a,e),!(e>1.4*this.#a)&&this.#t<Rd?this.#u(2*this.#t,!1):this.#u(1.2*this.#a*this.#t/e,!0)}#u(e,t){this.#t=Math.min(Rd,Math.max(Ld,Math.round(e))),this.#o=t,this.#r=0,this.#i=1/0}};function Bd(e,t,n){if(n!==null)return n+e.below(Math.ceil(n/4)+1);let r=Math.min(500,50*2**Math.min(t,10));return 50+e.below(r-50+1)}const Vd=/* @__PURE__ */ new WeakSet;function Hd(e){Vd.has(e)||(Vd.add(e),queueMicrotask(()=>{Vd.delete(e),e.flush()}))}function Ud(e){return b(0,e),e}function Wd(e,t){if(t===void 0)return{signal:e,release:()=>{}};let n=new AbortController,r=[e,t],i=()=>{n.abort(r.find(({aborted:e})=>e)?.reason)};for(let e of r)Ud(e).addEventListener(`abort`,i);return(e.aborted||t.aborted)&&i(),{signal:Ud(n.signal),release:()=>{for(let e of r)e.removeEventListener(`abort`,i)}}}function Gd(e,t){return e.aborted?Promise.resolve():new Promise(n=>{let r=()=>{e.removeEventListener(`abort`,i),n()},i=()=>{a.cancel(),r()};e.addEventListener(`abort`,i);let a=t(r)})}async function Kd(e,t){let{clock:n,random:r}=e,i=n.monotonicMs()+(t.timeoutMs??1e4),a=0;for(let o=1;;o++){let s=i-n.monotonicMs(),c=await qd(e,t,Math.max(1,s));if(t.signal.throwIfAborted(),c.kind===`answer`)return c.value;if(c.kind===`strange`&&++a<3)continue;let{error:l}=c.refusal,u=Bd(r,o,l.retryAfterMs??null),d=n.monotonicMs()+u>=i,f=t.isNamed===!0&&l.code===`DATA_DAMAGED`;if(!(t.isKnown===!0&&l.code===`BLOCK_NOT_FOUND`||l.retryable&&!f)||d)throw new Hs(c.refusal);await Gd(t.signal,e=>n.after(u,e)),t.signal.throwIfAborted()}}async function qd(e,t,n){if(await Yd(e,n,t.signal),!e.connection.connected)return Qd($d());let{attemptTimeoutMs:r=2e3}=t,i=Math.min(r,n),a=await Jd(e.bus,t,i);switch(a.kind){case`reply`:return Xd(t,a.message);case`noResponders`:return Qd(t.unserved);case`timeout`:return Qd(ef(t.subject));case`disconnected`:return Qd($d())}}async function Jd(e,t,n){let{subject:r,payload:i,headers:a={},signal:o}=t,s={kind:`disconnected`};return await Gd(o,t=>{let o=e.request(r,i,{timeoutMs:n,headers:a},e=>{s=e,t()});return Hd(e),o}),s}function Yd({clock:e,connection:t},n,r){return Gd(r,r=>{let i=e.after(n,()=>{a.cancel(),r()}),a=t.whenConnected(()=>{i.cancel(),r()});return{cancel:()=>{i.cancel(),a.cancel()}}})}function Xd({pin:e,id:t,read:n},r){let i=Vu(r);if(i!==null){let{channel:n,channelId:r}=e;return Iu(i,{channel:n,channelId:r,...t!==void 0&&{id:t}})&&i.error.code!==`BAD_REPLY`?Qd(i):{kind:`strange`,refusal:Zd(e,i)}}try{return{kind:`answer`,value:n(r)}}catch(e){if(!(e instanceof Hs))throw e;return{kind:`strange`,refusal:e.refusal}}}function Zd(e,t){let{channel:n,channelId:r,error:i}=t;return i.code===`BAD_REPLY`?t:r!==void 0&&!Iu({channelId:r},e)&&n===e.channel?e.mismatch(r).refusal:Bs(`BAD_REPLY`,{channel:e.channel})}function Qd(e){return{kind:`refused`,refusal:e}}function $d(){return Bs(`DISCONNECTED`,{message:`There is no connection to NATS. Check the server; the client reconnects by itself.`})}function ef(e){return Bs(`NO_ANSWER`,{message:`No reply arrived on ${e} in time. Retry; if it persists, see \`cairn status\`.`})}var tf=class{#e;#t;#n;#r;#i=[];constructor(e,t,n,r){this.#e=e,this.#t=n,this.#n=t.info(n),this.#r=r}ask(e){if(this.#i.push(e),this.#i.length>1)return;let t={timeoutMs:jd};this.#e.request(this.#n,/* @__PURE__ */ new Uint8Array,t,e=>{let t=e.kind===`noResponders`&&!this.#r.served;this.#a(t?rf(this.#t):this.#o())}),this.#e.flush()}#a(e){let t=this.#i;this.#i=[];for(let n of t)n(e)}#o(){let e=this.#t;return Bs(`NO_LEADER`,{channel:e,leader:null,message:`Channel ${e} has no leader; if this persists, see \`cairn status\`.`})}};function nf(e,t){return t.served?Bs(`NO_ANSWER`,{channel:e,message:`No orderer of channel ${e} answers; if this persists, see \`cairn status\`.`}):rf(e)}function rf(e){return Bs(`CHANNEL_NOT_FOUND`,{channel:e,message:`No orderer serves a channel named ${e}. \`cairn status\` lists the channels and the running orderers.`})}const af=[`committed`,`pending`,`unknown`];function of(e,t){let n=lf(e,t),{height:r,newestHash:i,leader:a,state:o,term:s,configNumber:c,members:l,problem:u=null}=n,{newestTimestampMs:d=0,timeAheadMs:f=0,settledBy:p,frozen:m,removed:h}=n,{voters:g=[],node:_=0}=n;if(!([r,s,c,d,f,_].every(Hu)&&typeof i==`string`&&typeof p==`string`&&typeof m==`boolean`&&typeof h==`boolean`&&(a===null||uf(a))&&Mu.some(e=>e===o)&&Array.isArray(l)&&l.every(ff)&&Array.isArray(g)&&g.every(pf)&&(u===null||df(u))))throw mf(`a field of info is missing or has another form`);return{...n,newestTimestampMs:d,timeAheadMs:f,voters:g,node:_,problem:u}}function sf(e,t){let n=Lu(A(e)??``)?.block;if(typeof n!=`object`||!n)return null;let{channel:r,channelId:i,number:a,hash:o,previousHash:s}=n;return!(Hu(a)&&typeof o==`string`&&typeof s==`string`)||r!==t.channel||!t.accepts(i)?null:n}function cf(e,t,n){let r=lf(e,t),{state:i,height:a,block:o,index:s}=r;if(!(r.id===n&&Hu(a)&&af.some(e=>e===i)&&(i!==`committed`||Hu(o)&&Hu(s))))throw mf(`a field of transaction is missing or has another form`);return r}function lf(e,t){let n=Ru(e);if(typeof n!=`object`||!n)throw mf(`the reply is not a JSON object`);let r=n;if(r.status!==200)throw mf(`the reply has no status 200`);if(r.channel!==t.channel)throw mf(`the reply is not about ${t.channel}`);if(!t.accepts(r.channelId))throw t.mismatch(r.channelId);return r}function uf(e){return typeof e==`string`&&Or(e)}function df(e){if(typeof e!=`object`||!e)return!1;let{code:t,message:n}=e;return typeof t==`string`&&typeof n==`string`}function ff(e){if(typeof e!=`object`||!e)return!1;let{id:t,name:n,role:r,active:i,height:a}=e;return Hu(t)&&uf(n)&&(r===`voter`||r===`learner`)&&typeof i==`boolean`&&Hu(a)}function pf(e){if(typeof e!=`object`||!e)return!1;let{id:t,name:n}=e;return Hu(t)&&uf(n)}function mf(e){return Q(`BAD_REPLY`,{message:`The reply is not from a Cairn orderer: ${e}. Check the subject prefix and the versions.`})}const hf=/* @__PURE__ */ new Uint8Array;var gf=class{#e;#t;#n;#r;#i=()=>this.#h($d());#a=[];#o=null;#s=null;#c=null;#l=0;#u=!1;constructor(e,t){let{subject:n,content:r,start:i,stop:a,signal:o}=t;this.#e=e,this.#r=o,o.addEventListener(`abort`,this.#i);let{bus:s,connection:c}=e,l=s.createInbox();this.#t=s.subscribe(l,e=>this.#p(e)),this.#n=c.onChange(e=>{e||this.#h($d())});let u={start:i,...a!==null&&{stop:a},content:r};s.publish(n,k(JSON.stringify(u)),{reply:l}),s.flush(),this.#g()}async next(){for(this.#d();this.#a.length===0;)await new Promise(e=>{this.#o=e});let e=this.#a.shift();return e.kind===`block`&&(this.#c=e.message,this.#l++),e}close(){this.#u=!0,this.#s?.cancel(),this.#n.cancel(),this.#r.removeEventListener(`abort`,this.#i),this.#t.close()}#d(){this.#c!==null&&(this.#l>=4||this.#a.length===0)&&(this.#f(this.#c),this.#c=null,this.#l=0)}#f(e){e.reply!==null&&(this.#e.bus.publish(e.reply,hf),this.#e.bus.flush())}#p(e){if(this.#u)return;this.#g();let t=_f(e);t===null?this.#a.length===0&&this.#c===null&&this.#f(e):this.#m(t)}#m(e){e.kind===`block`&&this.#a.length>=64||(this.#a.push(e),this.#o?.(),this.#o=null)}#h(e){this.#m({kind:`broken`,refusal:e})}#g(){this.#s?.cancel(),this.#s=this.#e.clock.after(Md,()=>this.#h(bf()))}};function _f(e){let t=e.header(Z.block),n=e.header(Z.status);return n===`100`?null:t===void 0?n===`200`?{kind:`end`}:{kind:`broken`,refusal:vf(e,n)}:{kind:`block`,number:Number(t),message:e}}function vf(e,t){let n=Ru(e);if(Bu(n))return n;let r=e.header(Z.error);return r===void 0&&t===`503`?yf():Bs(`NO_ANSWER`,{message:`The stream of blocks ended ${`with status ${t??`none`}: ${r??`no reason given`}`}`})}function yf(){return Bs(`NO_ANSWER`,{message:`No orderer serves the channel now.`})}function bf(){return Bs(`NO_ANSWER`,{message:`The stream of blocks was silent for ${Md} ms.`})}async function*xf(e,t,n){let{clock:r,connection:i}=e,{from:a,to:o,signal:s}=t,c={next:a,atMs:r.monotonicMs(),failures:0};for(;o===null||c.next<=o;){await Gd(s,e=>i.whenConnected(e)),s.throwIfAborted();let a=yield*Sf(e,t,c,n);if(a===null)return;Tf(a,r.monotonicMs()-c.atMs,t),c.failures++,await Ef(e,s,c.failures,a)}}async function*Sf(e,{subject:t,content:n,to:r,signal:i},a,o){let s=a.next,c=new gf(e,{subject:t,content:n,start:s,stop:r,signal:i});try{for(;r===null||a.next<=r;){let t=await c.next();if(i.throwIfAborted(),t.kind!==`block`||t.number>a.next)return Cf(t,a.next);if(t.number<a.next)continue;let n=await o(t.message.payload,a.next);if(n===null)return wf(`sent something else than block ${a.next}`);yield n,a.next++,a.failures=0,a.atMs=e.clock.monotonicMs()}return null}finally{c.close()}}function Cf(e,t){switch(e.kind){case`block`:return wf(`continued with block ${e.number} instead of ${t}`);case`end`:return wf(`ended before block ${t}`);case`broken`:return e.refusal}}function wf(e){return Bs(`NO_ANSWER`,{message:`The stream of blocks ${e}.`})}function Tf(e,t,{stallTimeoutMs:n}){if(!(e.error.retryable||e.error.code===`BLOCK_NOT_FOUND`)||n!==null&&t>=n)throw new Hs(e)}async function Ef({clock:e,random:t},n,r,i){if(r===1)return;let a=Bd(t,r,i.error.retryAfterMs??null);await Gd(n,t=>e.after(a,t))}function Df(e,t){let n=null;return{...ns(e,t),bytes:e.bytes,get transactions(){return n??=Of(e),n},toJSON:()=>rs(e,t)}}function Of({body:e}){return Array.from({length:e.count},(t,n)=>Ka(e,n))}var kf=class{#e;#t=/* @__PURE__ */ new Map;constructor(e){this.#e=e}read(e,t){let{crypto:n,pin:r}=this.#e,i=go(n,e);if(i instanceof w)throw this.#l(t,i.message);let{header:a}=i;if(t!==null&&a.number!==t)throw this.#l(t,`the block says it is number ${a.number}`);let o=U(a.number===0?i.hash:a.channelId);if(!r.accepts(o))throw r.mismatch(o);return i}checkRoot(e){let{number:t,transactionsRoot:n}=e.header;if(!R(n,vo(this.#e.crypto,e)))throw this.#l(t,`the transactions do not hash to transactionsRoot`,`ROOT`)}async verify(e){let{header:t}=e;if(t.number===0)return this.#n(e);if(t.kind===`config`)return this.#r(t.number,e);if(t.configNumber>=t.number)throw this.#l(t.number,`its configuration, ${t.configNumber}, is not before it`);let n=await this.#r(t.configNumber),r=Lo(e,{crypto:this.#e.crypto,channelId:n.channelId,number:t.number,previousHash:t.previousHash,previousTimestampMs:n.timestampMs,previousTerm:n.term,config:n.config,verifierOf:e=>n.verifiers.get(e)});if(!r.ok)throw this.#l(t.number,r.message,r.reason);return es(this.#e.crypto,n,e)}advance(e,t){let n=this.#c($o(this.#e.crypto,e,t)),{kind:r,number:i}=t.header;return r===`config`&&!this.#t.has(i)&&this.#i(i,Promise.resolve(n)),n}#n(e){let{channel:t,crypto:n,pin:r}=this.#e,i=Yo(n,e);if(i instanceof w)throw this.#l(0,i.message);if(U(i.channelId)!==r.channelId)throw r.mismatch(U(i.channelId));if(i.config.config.channel!==t)throw this.#l(0,`it is the block 0 of a channel named ${i.config.config.channel}`);return i}async#r(e,t){let n=this.#t.get(e),r=n??this.#a(e,t);n===void 0&&this.#i(e,r);let i=await r;if(t===void 0||R(t.hash,i.hash))return i;throw this.#l(e,`there are two: ${U(t.hash)} and ${U(i.hash)}`)}#i(e,t){this.#t.set(e,t),t.catch(()=>this.#t.delete(e))}async#a(e,t){let n=t??await this.#s(e);if(e===0)return this.#n(n);if(n.header.kind!==`config`)throw this.#l(e,`it is not a config block`);let r=await this.#s(Rr(e-1)),i=await this.#o(r);return this.#c($o(this.#e.crypto,i,n))}async#o(e){return e.header.kind===`config`?this.#r(e.header.number,e):this.verify(e)}async#s(e){let{genesis:t,fetch:n}=this.#e,r=e===0&&t!==null?t:await n(e);return this.read(r,e)}#c(e){if(e.ok)return e.state;throw this.#l(e.number,e.message,e.reason)}#l(e,t,n){let{channel:r}=this.#e;return Q(`VERIFICATION_FAILED`,{channel:r,message:`${e===null?`A block`:`Block ${e}`} of ${r} does not verify${n?` (${n})`:``}: ${t}. Do not use it; compare the members with \`cairn verify\`.`})}};const Af=/* @__PURE__ */ new Uint8Array;var jf=class{#e;#t;#n;constructor(e,t){this.#e=e,this.#t=t;let{channel:n,crypto:r,pin:i,genesis:a}=e,o=async e=>(await this.#l(this.#d(`fetch`),e,{},!0)).bytes;this.#n=new kf({channel:n,crypto:r,pin:i,genesis:a,fetch:o})}async block(e,t,n){Pf(e),Td(`block`,t,bd);let r=n===void 0?this.#d(`fetch`):this.#f(`fetch`,n);return this.#s(await this.#l(r,e,t))}async knownBlock(e,t){return this.#s(await this.#l(this.#d(`fetch`),e,t,!0))}async info(e,t){Td(`info`,e,yd);let n=t===void 0?this.#d(`info`):this.#f(`info`,t);return this.#u(n,{payload:Af,read:e=>of(e,this.#e.pin)},e)}async transaction(e,t){let{channel:n,subjects:r,pin:i}=this.#e;if(Td(`transaction`,t,yd),typeof e!=`string`)throw Q(`BAD_ID`,{channel:n,message:`An id is text, not ${Od(e)}.`});let a={subject:r.transaction(n),unserved:nf(n,i)};return this.#u(a,{payload:k(e),id:e,read:t=>cf(t,i,e)},t)}stream(e){return this.#r(e,`bytes`,this.#a())}headers(e){return this.#r(e,`header`,this.#o())}async*#r(e,t,n){let{from:r,to:i}=await this.#i(e),{channel:a,subjects:o,closed:s}=this.#e,{stallTimeoutMs:c}=e,l=o.deliver(a),{signal:u,release:d}=Wd(s,e.signal),f={subject:l,content:t,from:r,to:i,stallTimeoutMs:c,signal:u};try{yield*xf(this.#t,f,n)}finally{d()}}async#i({from:e,to:t,signal:n}){typeof e==`number`&&Pf(e),typeof t==`number`&&Pf(t);let{height:r}=await this.info({signal:n}),i={oldest:0,newest:r-1,next:r};return{from:typeof e==`number`?e:i[e],to:t===`newest`?i.newest:t}}#a(){let e=null;return async(t,n)=>{let r=this.#n.read(t,n);return this.#e.verify?(e=e===null?await this.#n.verify(r):this.#n.advance(e,r),this.#c(r,e)):this.#s(r)}}#o(){let e=null;return async(t,n)=>{let r=sf(t,this.#e.pin);return r===null||r.number!==n||e!==null&&r.previousHash!==e?null:(e=r.hash,r)}}async#s(e){return this.#e.verify?this.#c(e,await this.#n.verify(e)):(this.#n.checkRoot(e),this.#c(e,null))}#c(e,t){let{channel:n,pin:r}=this.#e;return Df(e,{channel:Ar(n),channelId:zr(W(r.channelId)),nameOf:e=>t===null?null:Hi(t.config.config,e)})}#l(e,t,n,r=!1){let{waitMs:i=1e3}=n,a=e=>{let n=this.#n.read(Mf(e),typeof t==`number`?t:null);if(t!==`config`||n.header.kind===`config`)return n;throw mf(`the newest config block is not one`)},o={[Z.accept]:hs.bytes,[Z.waitMs]:String(i)},s=1e3+i,c={payload:k(String(t)),headers:o,attemptTimeoutMs:s,read:a,isKnown:r};return this.#u(e,c,n)}async#u(e,t,n){let{pin:r,closed:i}=this.#e,{timeoutMs:a}=n,{signal:o,release:s}=Wd(i,n.signal);try{return await Kd(this.#t,{...e,...t,pin:r,timeoutMs:a,signal:o})}finally{s()}}#d(e){let{channel:t,subjects:n,pin:r}=this.#e;return{subject:n[e](t),unserved:nf(t,r)}}#f(e,t){let{channel:n,subjects:r}=this.#e;if(!Or(t))throw Q(`MALFORMED_REQUEST`,{channel:n,message:`${JSON.stringify(t)} is not the name of an orderer.`});return{subject:e===`fetch`?r.fetchFrom(n,t):r.infoFrom(n,t),unserved:Bs(`NOT_FOUND`,{channel:n,message:`Orderer ${t} does not serve ${n}, or is not running. See \`cairn status\`.`}),isNamed:!0}}};function Mf(e){if(e.header(Z.contentType)===hs.bytes)return e.payload;throw mf(`the reply is not a block in binary form`)}const Nf=[`newest`,`oldest`,`config`];function Pf(e){if(!(typeof e==`number`?Hu(e):Nf.includes(e)))throw Q(`BAD_NUMBER`,{message:`${typeof e==`object`||typeof e==`bigint`?Od(e):JSON.stringify(e)} is not a block number. Request newest, oldest, config or a whole number from 0.`})}function Ff({configNumber:e,settledBy:t},n){let{config:r}=T(si(n.transactions[0].payload));return{block:e,settledBy:t,config:r}}async function If({asking:e,channel:t,subjects:n,pin:r,closed:i},a,o){let{approvals:s=[],settledBy:c,dryRun:l=!1,force:u=!1,timeoutMs:d}=o,f={config:ri(a),approvals:s,settledBy:c,dryRun:l,force:u},{signal:p,release:m}=Wd(i,o.signal),h=`Channel ${t} has no leader that takes changes; see \`cairn status\`.`;try{return await Kd(e,{pin:r,subject:n.configure(t),payload:k(JSON.stringify(f)),unserved:Bs(`NO_LEADER`,{channel:t,leader:null,message:h}),attemptTimeoutMs:5e3,read:e=>Lf(e,r),timeoutMs:d,signal:p})}finally{m()}}function Lf(e,t){let n=lf(e,t);if(n.dryRun===!0)return null;if(zu(n))return n;throw mf(`the reply is no receipt`)}function Rf(e){if(typeof e==`object`&&e){if(Symbol.asyncIterator in e)return e[Symbol.asyncIterator]();if(Symbol.iterator in e)return e[Symbol.iterator]()}throw Q(`MALFORMED_REQUEST`,{message:`submitMany takes an iterable of { payload, id? }, not ${Od(e)}.`})}var zf=class{#e;#t;#n;#r=()=>this.#_();#i=[];#a=0;#o=0;#s=[];#c=!1;#l=!1;#u=null;constructor(e,t,n){this.#e=t,this.#t=n,this.#n=Rf(e)}[Symbol.asyncIterator](){return this}next(){let e=(this.#s.length===0?this.#v():null)??this.#g();return this.#d(),e}async return(e){return this.#x(),{done:!0,value:e}}async throw(e){throw this.#x(),e}#d(){if(!this.#c){this.#c=!0;try{for(;this.#h();){let e=this.#n.next();if(`then`in e)return void this.#f(e);this.#p(e)}}catch(e){this.#m(e)}this.#c=!1,this.#_()}}async#f(e){try{this.#p(await e)}catch(e){this.#m(e)}this.#c=!1,this.#d()}#p(e){if(!this.#l){if(e.done===!0)this.#l=!0;else try{let t=this.#e(e.value,this.#r);this.#i.push(t),this.#o+=t.bodyBytes}catch(e){this.#m(e),this.#S()}}}#m(e){this.#l||(this.#l=!0,this.#u={error:e})}#h(){let e=this.#i.length-this.#a;return!this.#l&&e<this.#t()&&this.#o<16777216}#g(){return new Promise(e=>this.#s.push(e))}#_(){let e=!1;for(;this.#s.length>0;){let t=this.#v();if(t===null)break;this.#s.shift()(t),e=!0}e&&queueMicrotask(()=>this.#d())}#v(){let e=this.#i[this.#a];return e==null?this.#l?this.#b():null:e.outcome===null?null:(this.#y(e),Promise.resolve({done:!1,value:{id:e.id,outcome:e.outcome}}))}#y(e){this.#o-=e.bodyBytes,this.#i[this.#a++]=null,this.#a<4e3||(this.#i=this.#i.slice(this.#a),this.#a=0)}#b(){let e=this.#u;return this.#u=null,e===null?Promise.resolve({done:!0,value:void 0}):Promise.reject(e.error)}#x(){let e=!this.#l;this.#l=!0,this.#u=null,this.#i=[],this.#a=0,this.#_(),e&&this.#S()}#S(){(async()=>this.#n.return?.())().catch(()=>{})}};function Bf(e,t,n){let{channel:r,pin:i}=e,a=Qf(n.payload);if(a===null)return Gf(t,Zf(r,`the reply is not UTF-8`));let o=a.map(Lu);return n.header(Z.errorCode)!==void 0&&a.length===1?Gf(t,qf(r,i,o[0])):a.length===1&&Vf(o[0])?Hf(e,t,o[0]):a.length===t.length?t.map((e,t)=>Kf(r,i,e,o[t])):Gf(t,Zf(r,`the reply has ${`${a.length} lines for ${t.length} transactions`}`))}function Vf(e){return typeof e==`object`&&!!e&&`ranges`in e}function Hf({channel:e,pin:t},n,{channel:r,channelId:i,ranges:a}){let o=[],s=Array.isArray(a)?a.map(e=>e?.count):[];if(!(s.every(Hu)&&Uf(s)===n.length))return Gf(n,Zf(e,`its ranges are not those of the frame`));for(let{count:s,...c}of a){let a={status:200,channel:r,channelId:i,...c},l=o.length,u=Kf(e,t,n[l]??``,a);for(let e=0;e<s;e++)o.push(Wf(u,e,n[l+e]))}return o}const Uf=e=>e.reduce((e,t)=>e+t,0);function Wf(e,t,n){if(e.kind!==`receipt`)return{kind:e.kind,refusal:{...e.refusal,id:n}};let{status:r,channel:i,channelId:a,block:o,index:s,blockHash:c,duplicate:l}=e.receipt;return{kind:`receipt`,receipt:{status:r,channel:i,channelId:a,id:n,block:o,index:s+t,blockHash:c,duplicate:l}}}function Gf(e,t){return e.map(()=>t)}function Kf(e,t,n,r){return zu(r)?Iu(r,{channel:e,channelId:null,id:n})?t.accepts(r.channelId)?{kind:`receipt`,receipt:r}:Xf(t,r.channelId):Zf(e,`received a receipt for ${`${r.id} of ${r.channel}`} instead of ${n}`):Bu(r)?Iu(r,{channel:e,channelId:null,id:n})?Yf(t,r):Zf(e,`received another refusal instead of one for ${n}`):Zf(e,`a line is neither receipt nor refusal`)}function qf(e,t,n){if(!Bu(n))return Zf(e,`a service error without a refusal`);if(!Iu(n,{channel:e,channelId:null}))return Zf(e,`a refusal for ${n.channel}`);let r=Yf(t,n);return r.kind===`refusal`&&r.refusal===n&&Jf(n)?{kind:`silence`,refusal:n}:r}function Jf({id:e,error:t}){return e===void 0&&!t.retryable&&t.code!==`NOT_ALLOWED`}function Yf(e,t){return t.channelId!==void 0&&!e.accepts(t.channelId)?Xf(e,t.channelId):{kind:`refusal`,refusal:t}}function Xf(e,t){return{kind:`refusal`,refusal:e.mismatch(t).refusal}}function Zf(e,t){return{kind:`silence`,refusal:Bs(`BAD_REPLY`,{channel:e,message:`The reply for ${e} is not from a Cairn orderer: ${t}.`})}}function Qf(e){let t=A(e);if(t===null)return null;let n=t.split(`
-`);return n.at(-1)===``&&n.pop(),n}var $f=class{#e;#t;#n=/* @__PURE__ */ new Set;#r=null;#i=1/0;constructor(e,t){this.#e=e,this.#t=t}get open(){return this.#n}add(e){this.#n.add(e),e.deadlineMs<this.#i&&this.#a(e.deadlineMs)}remove(e){this.#n.delete(e)&&this.#n.size===0&&this.#o()}#a(e){this.#r?.cancel(),this.#i=e;let t=Math.max(0,e-this.#e.monotonicMs());this.#r=this.#e.after(t,()=>this.#s())}#o(){this.#r?.cancel(),this.#r=null,this.#i=1/0}#s(){this.#o();let e=this.#e.monotonicMs();for(let t of[...this.#n])t.deadlineMs<=e&&this.#t(t);let t=1/0;for(let e of this.#n)t=Math.min(t,e.deadlineMs);t<this.#i&&this.#a(t)}};function ep(e){return{bodyBytesMax:Math.min(524288,e-Ad)-5,transactionsMax:Math.min(kd,ju(e,`range`))}}function tp({subjects:e,channel:t},n,r,i){let[a]=n,o={[Z.timeoutMs]:String(Math.min(6e5,Math.max(1,Math.ceil(r.timeoutMs)))),...a?.headers};if(a!==void 0&&a.bodyBytes>r.bodyBytesMax)return{subject:i===null?e.submit(t):e.submitTo(t,i),payload:a.transaction.payload,headers:{...o,...rp(a.transaction)}};let s=i===null?e.batch(t):e.batchTo(t,i),c={...o,[Z.accept]:hs.ranges};return{subject:s,payload:np(n),headers:c}}function np(e){let t=5;for(let n of e)t+=n.bodyBytes;let n=new Uint8Array(t);n[0]=1,N(n,1,e.length);let r=5;for(let{transaction:t}of e)r=Sa(t,n,r);return E(r===t,`a frame is filled by its transactions`),n}function rp({id:e,author:t,signature:n}){let r={[Z.transactionId]:e};return t===void 0||n===void 0?r:{...r,[Z.author]:Hr(t),[Z.signature]:U(n)}}var ip=class{#e;#t;#n;#r=[];constructor(e,t,n,r){this.#e=e,this.#t=t.info(n),this.#n=r}ask(e){this.#r.push(e),this.#r.length===1&&this.#i(1)}#i(e){this.#e.request(this.#t,/* @__PURE__ */ new Uint8Array,{timeoutMs:250},t=>{t.kind===`timeout`&&e<3?this.#i(e+1):this.#o(this.#a(t))}),this.#e.flush()}#a(e){if(e.kind!==`reply`)return null;try{return of(e.message,this.#n).leader}catch{return null}}#o(e){let t=this.#r;this.#r=[];for(let n of t)n(e)}};function ap(e,t){switch(e.kind){case`receipt`:return{kind:`settled`,outcome:e.receipt};case`silence`:return{kind:`again`,refusal:e.refusal,inDoubt:!0};case`refusal`:return op(e.refusal,t)}}function op(e,t){let{retryable:n,proposed:r}=e.error;if(n){let n=e.status===504&&r!==!1;return{kind:`again`,refusal:e,inDoubt:t||n}}return t&&!sp(e)?{kind:`unknown`,refusal:e}:{kind:`settled`,outcome:e}}function sp({error:{code:e}}){return e===`ID_CONFLICT`||e===`CHANNEL_MISMATCH`||e===`CHANNEL_REMOVED`}var cp=class{#e=[];#t=0;#n=0;get bytes(){return this.#n}get isEmpty(){return this.#t===this.#e.length}push(e){this.#e.push(e),this.#n+=e.bodyBytes}takeFrame({bodyBytesMax:e,transactionsMax:t}){let n=[],r=0;for(;;){let i=this.#e[this.#t];if(i===void 0||n.length===t||!i.settled&&n.length>0&&(i.headers!==null||n[0].headers!==null||r+i.bodyBytes>e))break;this.#t++,this.#n-=i.bodyBytes,i.settled||(n.push(i),r+=i.bodyBytes)}return this.#r(),n}#r(){this.#t*2<this.#e.length||(this.#e=this.#e.slice(this.#t),this.#t=0)}},lp=class{#e=0;#t=0;#n=32;#r=0;get isOpen(){return this.#e<Math.floor(this.#n)&&this.#t<16777216}get shrunk(){return this.#r}enter(e){this.#e++,this.#t+=e}leave(e){this.#e--,this.#t-=e}answered(){this.#n=Math.min(32,this.#n+1/this.#n)}timedOut(e){e===this.#r&&(this.#n=Math.max(1,this.#n/2),this.#r++)}},up=class{#e;#t;#n;#r;#i;#a=new cp;#o=/* @__PURE__ */ new Set;#s=new lp;#c;#l=null;#u=0;#d=1/0;#f=!1;#p=!1;constructor(e,t){this.#e=e,this.#t=t;let{channel:n,subjects:r,pin:i}=e;this.#n={subjects:r,channel:n},this.#r=new tf(t.bus,r,n,i),this.#c=new ip(t.bus,r,n,i),this.#i=new $f(t.clock,e=>this.#L(e))}add(e){let t=this.#m(e);t===null?(this.#i.add(e),this.#a.push(e),this.#h()):this.#R(e,this.#z(t,e))}#m({bodyBytes:e}){return this.#p?`CLIENT_CLOSED`:e>this.#t.bus.payloadBytesMax-4096?`TRANSACTION_TOO_LARGE`:this.#a.bytes+e>67108864?`OVERLOADED`:null}abandon(e){e.settled=!0,this.#i.remove(e)}close(){this.#p=!0;for(let e of[...this.#i.open]){let t=this.#z(`CLIENT_CLOSED`,e);this.#R(e,Fd(this.#e.channel,e,t))}for(let e of this.#o)e.cancel()}#h(){this.#f||(this.#f=!0,this.#t.clock.soon(()=>this.#g()))}#g(){for(this.#f=!1;!this.#a.isEmpty&&this.#s.isOpen;){let e=this.#a.takeFrame(this.#_);e.length>0&&this.#v(e)}this.#t.bus.flush()}get#_(){let{bodyBytesMax:e,transactionsMax:t}=ep(this.#t.bus.payloadBytesMax);return{bodyBytesMax:e,transactionsMax:Math.min(t,this.#d)}}#v(e,t=0){let n=pp(e);this.#s.enter(n),this.#b({members:e,bytes:n,attempts:t,timeouts:0})}#y(e){this.#s.leave(e.bytes),this.#a.isEmpty||this.#h()}#b(e){let t=e.members.filter(e=>!e.settled);t.length===0?this.#y(e):this.#t.connection.connected?this.#x(t)?this.#w(e,t):t.length>1?this.#S(e,t):this.#N(e,t,[this.#C(t[0])],`jitter`):this.#E(e,t)}#x(e){let{payloadBytesMax:t}=this.#t.bus;if(e.length===1)return e[0].bodyBytes<=t-Ad;let{bodyBytesMax:n,transactionsMax:r}=this.#_;return e.length<=r&&pp(e)<=n}#S(e,t){this.#s.leave(e.bytes);let n=new cp;for(let e of t)n.push(e);for(;!n.isEmpty;)this.#v(n.takeFrame(this.#_),e.attempts)}#C(e){return{kind:`refusal`,refusal:this.#z(`TRANSACTION_TOO_LARGE`,e)}}#w(e,t){let{bus:n,clock:r}=this.#t,i=this.#l,{bodyBytesMax:a}=ep(n.payloadBytesMax),{earliestMs:o,latestMs:s}=mp(t),c=r.monotonicMs(),l={bodyBytesMax:a,timeoutMs:o-c},{subject:u,payload:d,headers:f}=tp(this.#n,t,l,i);e.attempts++;for(let e of t)e.inFlight=!0;let p=hp(e.timeouts,s-c,this.#u),{shrunk:m}=this.#s,h={frame:e,open:t,startMs:c,timeoutMs:p,orderer:i,shrunk:m};n.request(u,d,{timeoutMs:p,headers:f},e=>this.#T(h,e))}#T(e,t){try{this.#D(e,t)}catch(t){for(let t of e.open)t.mayBeOrdered=!0;throw this.#F(e.frame,`jitter`,null),t}}#E(e,t){for(let e of t)e.lastRefusal=this.#z(`DISCONNECTED`,e);this.#t.connection.whenConnected(()=>this.#I(e))}#D(e,t){let{frame:n,open:r,shrunk:i}=e;for(let e of r)e.inFlight=!1;switch(t.kind){case`reply`:this.#O(e,t.message);break;case`timeout`:for(let e of r)e.mayBeOrdered=!0;this.#s.timedOut(i),this.#c.ask(t=>this.#A(t,e));break;case`disconnected`:this.#d=1/0,this.#N(n,r,Gf(r,this.#M()),`jitter`);break;case`noResponders`:this.#d=1/0,this.#l=null,this.#r.ask(e=>{let t={kind:`refusal`,refusal:e};this.#N(n,r,Gf(r,t),`jitter`)})}}#O({frame:e,open:t,startMs:n},r){e.timeouts=0;let i=this.#t.clock.monotonicMs()-n;this.#u=Math.max(i,this.#u*dp),this.#s.answered(),r.header(Z.errorCode)!==void 0&&(this.#l=null);let a=t.map(({id:e})=>e),o=Bf(this.#e,a,r);if(t.length>1&&o.every(gp))return this.#k(e,t);this.#N(e,t,o,`asked`)}#k(e,t){for(let e of t)e.mayBeOrdered=!0;let n=Math.max(1,Math.floor(t.length/2));this.#d=Math.min(n,this.#d),this.#S(e,t),this.#t.bus.flush()}#A(e,{frame:t,open:n,timeoutMs:r,orderer:i}){t.timeouts=e===i?t.timeouts+1:0,this.#l=e,this.#N(t,n,Gf(n,this.#j(r)),`none`)}#j(e){return{kind:`silence`,refusal:Bs(`OUTCOME_UNKNOWN`,{message:`No reply arrived within ${e} ms.`})}}#M(){return{kind:`silence`,refusal:Bs(`DISCONNECTED`,{message:`The connection to NATS was lost before a reply arrived.`})}}#N(e,t,n,r){let i=null;for(let e=0;e<t.length;e++){let r=t[e];if(r.settled)continue;let a=ap(n[e],r.mayBeOrdered);this.#P(r,a),a.kind===`again`&&(i=_p(i,a.refusal.error.retryAfterMs))}e.members.every(e=>e.settled)?this.#y(e):this.#F(e,r,i)}#P(e,t){switch(t.kind){case`settled`:this.#R(e,t.outcome);break;case`unknown`:e.lastRefusal=t.refusal,this.#R(e,Id(this.#e.channel,e));break;case`again`:e.lastRefusal=t.refusal,e.mayBeOrdered=t.inDoubt}}#F(e,t,n){let{clock:r,random:i}=this.#t,a=t===`asked`?n:null,o=t===`none`?0:Bd(i,e.attempts,a),s=r.after(o,()=>{this.#o.delete(s),this.#I(e)});this.#o.add(s)}#I(e){this.#b(e),this.#t.bus.flush()}#L(e){let t=this.#z(`DEADLINE_PASSED`,e);this.#R(e,Fd(this.#e.channel,e,t))}#R(e,t){e.settled=!0,this.#i.remove(e),e.outcome=Pd(t)?t:{...t,id:e.id},e.done(e.outcome)}#z(e,t){let{channel:n}=this.#e;return Bs(e,{channel:n,id:t.id,message:fp[e]})}};const dp=.95,fp={CLIENT_CLOSED:`The client was closed before the transaction was sent. Submit it with a new client.`,OVERLOADED:`Too many transactions are waiting in this client. Wait for receipts before submitting more, or use submitMany.`,DISCONNECTED:`There is no connection to NATS. Check the server; the client reconnects by itself.`,TRANSACTION_TOO_LARGE:`The transaction exceeds the max_payload of this NATS server. Submit its hash instead.`,DEADLINE_PASSED:`The timeout expired before the transaction was sent: it will never be in a block. Submit it again.`};function pp(e){return e.reduce((e,{bodyBytes:t})=>e+t,0)}function mp(e){let t=1/0,n=0;for(let{deadlineMs:r}of e)t=Math.min(t,r),n=Math.max(n,r);return{earliestMs:t,latestMs:n}}function hp(e,t,n){let r=Math.max(jd,3*n),i=Math.min(r*2**e,4e3);return Math.max(jd,Math.min(i,t))}const gp=e=>e.kind!==`receipt`&&e.refusal.error.code===`BATCH_TOO_LARGE`;function _p(e,t){return t===void 0?e:Math.max(e??0,t)}function vp(e,t,n){yp(t);let{id:r,payload:i}=t,a=r===void 0?n():Fr(r);if(a instanceof w)return xp(a.code===`RESERVED_ID`?`RESERVED_ID`:`BAD_ID`,e,r,`The id ${JSON.stringify(r)} cannot be used: ${a.message}.`);let o={id:a,payload:typeof i==`string`?k(i):i};if(o.payload.length===0)return xp(`EMPTY_TRANSACTION`,e,a,`A payload needs at least one byte.`);let s=ya(o);return s<=655149?o:xp(`TRANSACTION_TOO_LARGE`,e,a,`${`The transaction has ${s} bytes; no channel takes more than ${ur}.`} Submit its hash instead.`)}function yp(e){if(typeof e!=`object`||!e)throw Q(`MALFORMED_REQUEST`,{message:`A submission is an object { payload, id? }, not ${Od(e)}.`});let{id:t,payload:n}=e;if(t!==void 0&&typeof t!=`string`)throw Q(`BAD_ID`,{message:`An id is text, not ${Od(t)}.`});if(typeof n==`string`&&/\p{Surrogate}/u.test(n))throw Q(`MALFORMED_REQUEST`,{message:`The payload has half a character (a lone surrogate), which UTF-8 cannot hold.`});if(!(typeof n==`string`||n instanceof Uint8Array))throw Q(`MALFORMED_REQUEST`,{message:`A payload is text or bytes (a Uint8Array), not ${Od(n)}. JSON.stringify makes text of an object.`})}function bp(e){return`payload`in e}function xp(e,t,n,r){return Bs(e,{channel:t,id:n,message:r})}var Sp=class{name;#e;#t;#n;#r;#i;constructor(e,t){this.name=e.channel,this.#e=e,this.#t=t,this.#n=new up(e,t),this.#r=new jf(e,t),this.#i=new Zu(e.crypto),e.closed.addEventListener(`abort`,()=>this.#n.close(),{once:!0})}get channelId(){return this.#e.pin.channelId}async submit(e,t={}){let{ids:n}=this.#e;Td(`submit`,t,_d),t.signal?.throwIfAborted();let r=vp(this.name,{id:t.id,payload:e},()=>n.next());if(!bp(r))throw new Hs(r);let i=this.#t.clock.monotonicMs()+(t.timeoutMs??1e4),a=t.author===void 0?{...r,...t.authorship}:await this.#a(r,t.author,t),o=await this.#o(a,i,t);if(Pd(o))return o;throw new Hs(o)}submitMany(e,t={}){Td(`submitMany`,t,vd),ks();let{ids:n}=this.#e,{clock:r}=this.#t,{timeoutMs:i=1e4,concurrency:a}=t,o=new zd(r),s=()=>n.next();return new zf(e,(e,t)=>{let n=vp(this.name,e,s);if(!bp(n))return{id:n.id??``,bodyBytes:0,outcome:n};let a=Nd(n,r.monotonicMs()+i,o.measuring(t));return this.#n.add(a),a},a===void 0?()=>o.max:()=>Math.max(1,a))}block(e,t={}){return this.#r.block(e,t)}blockOf(e,t,n={}){return this.#r.block(t,n,e)}blocks(e={}){return Td(`blocks`,e,Cd),this.#r.stream({from:e.from??`oldest`,to:e.to??`newest`,stallTimeoutMs:e.stallTimeoutMs??3e4,signal:e.signal})}follow(e={}){return Td(`follow`,e,wd),this.#r.stream({from:e.from??`next`,to:null,stallTimeoutMs:null,signal:e.signal})}followHeaders(e={}){return Td(`followHeaders`,e,wd),this.#r.headers({from:e.from??`next`,to:null,stallTimeoutMs:null,signal:e.signal})}info(e={}){return this.#r.info(e)}infoOf(e,t={}){return this.#r.info(t,e)}async configuration(e={}){let t=await this.info(e);return Ff(t,await this.#r.knownBlock(t.configNumber,e))}configure(e,t){Td(`configure`,t,xd);let{subjects:n,pin:r,closed:i}=this.#e;return If({asking:this.#t,channel:this.name,subjects:n,pin:r,closed:i},e,t)}transaction(e,t={}){return this.#r.transaction(e,t)}isSignedByAuthor(e){let{channelId:t}=this;return t!==null&&this.#i.isSigned(e,zr(W(t)))}async#a({id:e,payload:t},n,r){let{timeoutMs:i,signal:a}=r,o=this.channelId??(await this.info({timeoutMs:i,signal:a})).channelId;return ja(this.#e.crypto,n,zr(W(o)),{id:e,payload:t})}#o(e,t,{signal:n,trace:r}){return new Promise((i,a)=>{let o=Nd(e,t,e=>{n?.removeEventListener(`abort`,s),i(e)},Cp(r)),s=()=>{this.#n.abandon(o),a(n?.reason)};n!==void 0&&Ud(n).addEventListener(`abort`,s),this.#n.add(o)})}};function Cp(e){if(e===void 0)return null;let{traceparent:t,tracestate:n}=e;return{[Z.traceparent]:t,...n!==void 0&&{[Z.tracestate]:n}}}async function wp(e,t){let{servers:n,credentials:r,inboxPrefix:i,tls:a}=e,{name:o,signal:s,connectTimeoutMs:c=0}=t;try{return await su({servers:n,credentials:r,name:o,connectTimeoutMs:c,requiresInbox:!0,...s!==void 0&&{signal:s},...i!==void 0&&{inboxPrefix:i},...a!==void 0&&{tls:a}})}catch(n){throw n instanceof Hs?Tp(n,e,t.optionNames):n}}function Tp(e,t,n){let{credentials:r,tls:i,addressFrom:a,loginFrom:o}=t,s=[e.message],c=r.kind!==`none`||i!==void 0;return e.code===`NOT_AUTHENTICATED`&&!c&&s.push(`Give one with ${n.credentials}.`),e.code===`NOT_ALLOWED`&&s.push(`Name its NATS user with ${n.user}.`),o!==null&&e.status<500&&s.push(`The login is from ${o}.`),s.push(a===null?`The address is the default, because no local cluster was found here.`:`The address is from ${a}.`),Q(e.code,{message:s.join(` `)},e)}var Ep=class{#e;#t=/* @__PURE__ */ new Set;#n=/* @__PURE__ */ new Set;constructor(e){this.#e=e,e.onConnectionChange(e=>this.#r(e))}get connected(){return this.#e.connected}whenConnected(e){return this.#e.connected?e():this.#t.add(e),{cancel:()=>this.#t.delete(e)}}onChange(e){return this.#n.add(e),{cancel:()=>this.#n.delete(e)}}#r(e){for(let t of[...this.#n])t(e);if(!e)return;let t=[...this.#t];this.#t.clear();for(let e of t)e()}};const Dp=/^[0-9a-f]{64}$/;var Op=class{channel;#e;#t=!1;constructor(e,t){if(t!==null&&!Dp.test(t))throw Q(`MALFORMED_REQUEST`,{channel:e,message:`A channel id is 64 lower-case hexadecimal characters: the hash of block 0.`});this.channel=e,this.#e=t}get channelId(){return this.#e}get served(){return this.#t}accepts(e){let t=this.#e===null?this.#n(e):e===this.#e;return t&&(this.#t=!0),t}#n(e){return typeof e!=`string`||!Dp.test(e)?!1:(this.#e=e,!0)}mismatch(e){return Q(`CHANNEL_MISMATCH`,{channel:this.channel,message:`The answer is from a channel with id ${String(e)}, but ${this.channel} is pinned to ${this.#e}. Check the server and the channel id or genesis block you gave.`})}};const kp=`.cairn`,Ap=`./${kp}`,jp=`cluster.json`;function Mp(e){let t=f(e,{throwIfNoEntry:!1})?.uid,n=process.getuid?.();return t===void 0||n===void 0||t===n||t===0?null:`${e} belongs to another user (${t}); choose a directory of your own`}function Np(e,t=process.cwd()){let{CAIRN_DIR:n}=e;if(n!==void 0&&n!==``)return n;for(let e=t;;e=g(e)){let n=_(e,kp),r=e===t;if(u(_(n,jp))&&(r||Mp(n)===null))return r?Ap:v(t,n);if(e===g(e))return Ap}}function Pp(e){let t=y(e),n=_(t,jp);if(!u(n))return null;let r=Mp(t);if(r!==null)throw Q(`CREDENTIALS_INVALID`,{message:`${r} with CAIRN_DIR.`});try{let{nats:e,creds:r}=JSON.parse(d(n,`utf8`));if(typeof e==`string`&&typeof r==`string`)return{directory:t,nats:e,seedFile:r}}catch{}throw Q(`CREDENTIALS_INVALID`,{message:`${n} is not a cluster file; remove it and run "cairn init" to create it again.`})}const Fp=[`url`,`token`,`user`,`password`,`inbox_prefix`],Ip=[`creds`,`nkey`,`cert`,`key`,`ca`];function Lp(e,t){let{HOME:n=x(),XDG_CONFIG_HOME:r=_(n,`.config`)}=t;return _(r,`nats`,`context`,`${e}.json`)}function Rp(e,t){let n=Lp(e,t),r=Qu(n),{HOME:i=x()}=t;try{let e=Object(JSON.parse(r)),t=[...Fp,...Ip].flatMap(t=>{let n=e[t];if(n==null||n===``)return[];if(typeof n!=`string`)throw TypeError(t);return[[t,Ip.includes(t)?n.replace(/^~(?=\/)/,i):n]]});return Object.fromEntries(t)}catch{throw Q(`CREDENTIALS_INVALID`,{message:`${n} is not a context of the nats tool.`})}}function zp({ca:e,cert:t,key:n}){if(e!==void 0||t!==void 0)return{...e!==void 0&&{caFile:e},...t!==void 0&&{certFile:t},...n!==void 0&&{keyFile:n}}}const Bp=/^(localhost|127\.0\.0\.1|0\.0\.0\.0)$/;function Vp(e){let t=Ol(e.trim()).replace(/^(nats|tls):\/\//i,``);if(/[\s/](?!$)/.test(t))return null;try{let{hostname:e}=new URL(`http://${t}`),n=/:(\d+)\/?$/.exec(t)?.[1]??`4222`;return{host:Bp.test(e)?`localhost`:e,port:String(Number(n))}}catch{return null}}const Hp=e=>Vp(e)!==null;function Up(e,t){let[n,r]=[Vp(e),Vp(t)];return n!==null&&r!==null&&n.host===r.host&&n.port===r.port}const Wp=e=>e.includes(`@`),Gp={servers:[`CAIRN_NATS_URL`,`NATS_URL`],creds:[`CAIRN_CREDS`,`NATS_CREDS`],nkey:[`CAIRN_NKEY`,`NATS_NKEY`],context:[`CAIRN_CONTEXT`,`NATS_CONTEXT`],user:[`CAIRN_USER`],caFile:[`CAIRN_NATS_TLS_CA_FILE`,`NATS_CA`],certFile:[`CAIRN_NATS_TLS_CERT_FILE`,`NATS_CERT`],keyFile:[`CAIRN_NATS_TLS_KEY_FILE`,`NATS_KEY`]};function Kp(e,t,n){let r=(e,n)=>qp(n,Gp[e],t),i=r(`context`,e.context),a=i===null?{}:Rp(i.text,t),o=`the context ${i?.text}`,s=e.directory??Np(t),c=Pp(s),l=r(`servers`,e.servers?.toString())??(a.url===void 0?null:{text:a.url,from:o})??(c===null?null:{text:c.nats,from:`the local cluster in ${s}`}),u=(l?.text??`nats://127.0.0.1:4222`).split(`,`).map(e=>e.trim()),d=u.find(e=>!Hp(e));if(d!==void 0)throw Q(`MALFORMED_REQUEST`,{message:`${JSON.stringify(Ol(d))} is not the address of a NATS server, such as nats://127.0.0.1:4222.`});let f=c!==null&&u.every(e=>Up(e,c.nats)),p=r(`user`,e.user)?.text??null,m=Jp(e.credentials,r)??Xp(a,o)??(c===null||u.some(Wp)?null:Zp(c,p,f)),h=p??m?.user??null;return{servers:u,credentials:m?.credentials??{kind:`none`},user:h!==null&&Or(h)?h:null,inboxPrefix:e.inboxPrefix??a.inbox_prefix??(h===null?void 0:ku(h)),tls:e.tls??Qp(r)??zp(a),cluster:f?c:null,addressFrom:l===null?null:l.from??n.servers,loginFrom:m?.from??null}}function qp(e,t,n){let r=t.find(e=>n[e]),i=r===void 0?void 0:n[r],a=e??i;return a===void 0?null:{text:a,from:a===i&&r!==void 0?r:null}}function Jp(e,t){if(typeof e==`object`)return{credentials:`nkeySeed`in e?{kind:`nkeySeed`,nkeySeed:e.nkeySeed}:{kind:`credsFile`,credsFile:e.credsFile},user:null,from:null};let n=e??t(`creds`)?.text??t(`nkey`)?.text;return n===void 0?null:Yp(n)}const Yp=e=>({credentials:td(e),user:nd(e),from:e});function Xp(e,t){let{creds:n,nkey:r,token:i,user:a,password:o=``}=e,s=n??r;return s===void 0?i===void 0?a===void 0?null:{credentials:{kind:`password`,user:a,password:o},user:null,from:t}:{credentials:{kind:`token`,token:i},user:null,from:t}:{...Yp(s),from:t}}function Zp({directory:e,seedFile:t},n,r){if(n===null)return r?Yp(t):null;let i=_(g(t),`${n}.nk`);if(u(i))return Yp(i);if(!r)return null;throw Q(`CREDENTIALS_INVALID`,{message:`There is no user "${n}" in ${e}; "cairn user add ${n}" adds it.`})}function Qp(e){let[t,n,r]=[e(`caFile`),e(`certFile`),e(`keyFile`)];if(t!==null||n!==null)return{...t!==null&&{caFile:t.text},...n!==null&&{certFile:n.text},...r!==null&&{keyFile:r.text}}}var $p=class{#e;#t;#n=/* @__PURE__ */ new Uint8Array;#r=0;#i=0;#a=0;constructor(e,t){this.#e=e,this.#t=t}next(){this.#r===this.#n.length&&(this.#n=this.#t.bytes(8e3),this.#r=0);let e=this.#r;return this.#r+=10,this.#o(Math.floor(this.#e.wallMs()),e),ls(this.#i,this.#n,e)}#o(e,t){let n=this.#n;e>this.#i?(this.#i=e,this.#a=(n[t]&7)<<8|n[t+1]):this.#a<4095?this.#a+=1:(this.#i+=1,this.#a=0),n[t]=this.#a>>>8,n[t+1]=this.#a&255}};const em={servers:"`servers`",credentials:"`credentials`",user:"`user`"};async function tm(e={}){Td(`connect`,e,hd);let{crypto:t=Su,prefix:n,name:r=`cairn-client`,connectTimeoutMs:i}=e;im(n),am(e.user);let a=Kp(e,process.env,em),o=await wp(a,{name:r,optionNames:em,connectTimeoutMs:i}),s=a.user??void 0;return nm(o,{clock:Ku,random:qu,crypto:t,prefix:n,user:s})}function nm(e,t){return im(t.prefix),am(t.user),new rm(e,t)}var rm=class{#e;#t;#n;#r;#i=new AbortController;#a=/* @__PURE__ */ new Map;constructor(e,t){this.#e=e,this.#t=t,this.#n=new Ep(e),this.#r=new $p(t.clock,t.random),Ud(this.#i.signal)}get connected(){return this.#e.connected}channel(e,t={}){om(e),Td(`channel`,t,gd);let n=this.#l(e,t),r=[e,n??``,t.verify!==!1].join(` `),i=this.#a.get(r);if(i!==void 0)return i;let a=this.#o(e,n,t);return this.#a.set(r,a),a}info(e,t={}){return om(e),new jf(this.#s(e,null,{}),this.#c()).info(t)}async close(){this.#i.signal.aborted||(this.#i.abort(Q(`CLIENT_CLOSED`,{message:`The client was closed. Connect again to continue.`})),await this.#e.close())}#o(e,t,n){return new Sp(this.#s(e,t,n),this.#c())}#s(e,t,n){let{crypto:r,prefix:i,user:a}=this.#t;return{channel:e,subjects:gs(i??`cairn`,a),pin:new Op(e,t),crypto:r,genesis:n.genesis??null,verify:n.verify!==!1,ids:this.#r,closed:this.#i.signal}}#c(){let{clock:e,random:t}=this.#t;return{bus:this.#e,connection:this.#n,clock:e,random:t}}#l(e,{channelId:t,genesis:n}){if(n===void 0)return t??null;let r=Mo(this.#t.crypto,n);if(r instanceof w)throw Q(`VERIFICATION_FAILED`,{channel:e,message:`The genesis block given for ${e} is not one: ${r.message}.`});let i=U(r.block.hash);if(t===void 0||t===i)return i;throw Q(`CHANNEL_MISMATCH`,{channel:e,message:`The genesis block given for ${e} has the hash ${i}, not the channel id given.`})}};function im(e){if(!(e===void 0||ps(e)))throw Q(`MALFORMED_REQUEST`,{message:`${JSON.stringify(e)} cannot be the first token of subjects: use letters, digits, - and _.`})}function am(e){if(!(e===void 0||Or(e)))throw Q(`MALFORMED_REQUEST`,{message:`${JSON.stringify(e)} is not the name of a user: use a-z, 0-9 and -, a letter first.`})}function om(e){if(!(typeof e==`string`&&Or(e)))throw Q(`MALFORMED_REQUEST`,{message:`${JSON.stringify(e)} is not the name of a channel: use a-z, 0-9 and -, a letter first.`})}function sm(e,t){return{channel:e,without:t.filter(({told:e})=>e===`NOT_FOUNDED`).map(({orderer:e})=>e),answers:t.flatMap(({orderer:e,told:t})=>t===null||t===`NOT_FOUNDED`?[]:[{orderer:e,...t}])}}function cm(e){let{channel:t,answers:n,without:r=[]}=e,i=hm(n),a=Math.max(0,...n.map(({info:e})=>e.height)),o=gm(n),s=_m(n,i,a).map(e=>r.includes(e.name)?{...e,state:`lost`}:e),c=(i?.info.voters??[]).map(t=>({...t,state:dm(t,e)})),l={channel:t,channelId:i?.info.channelId??null,leader:o?.orderer??null,term:Math.max(0,...n.map(({info:e})=>e.term)),height:a,voters:c.length,up:c.filter(({state:e})=>e===`up`).length,quorum:Math.floor(c.length/2)+1,members:s},u=n.length===0?ym(t,r):bm(l,c,n);return{...l,problems:[...u,...jm(e)]}}function lm(e,t){return(hm(e.answers)?.info.voters??[]).some(n=>n.name===t&&dm(n,e)===`up`)}function um(e,t){let{up:n,quorum:r}=cm(e);return n===r&&lm(e,t)}function dm({id:e,name:t},{answers:n,without:r}){let i=n.find(({orderer:e})=>e===t);return i===void 0?r?.includes(t)?`lost`:`down`:i.info.state===`stopped`?`stopped`:i.info.node===e?`up`:`lost`}function fm(e,t,n){let r=n.map(cm),i=r.flatMap(e=>e.members),a=/* @__PURE__ */ new Set([...t,...i.map(({name:e})=>e)]),o=e=>n.some(({answers:t,without:n})=>n?.includes(e)||t.some(({orderer:t})=>t===e)),s=e=>n.some(({answers:t})=>t.some(t=>t.orderer===e&&t.isDrained===!0));return{nats:e.map(Ol).join(`,`),orderers:[...a].sort(mm).map(e=>({name:e,up:o(e),...s(e)&&{drained:!0},disk:pm(e,n)})),channels:r}}function pm(e,t){let n=t.flatMap(e=>e.answers).find(t=>t.orderer===e&&t.disk!=null)?.disk;if(n==null)return null;let r=xs(n);return{...n,daysLeft:r===1/0?null:r}}function mm(e,t){return e.localeCompare(t,`en`,{numeric:!0})}function hm(e){return e.toSorted((e,t)=>t.info.configNumber-e.info.configNumber||t.info.height-e.info.height)[0]??null}function gm(e){return e.filter(({orderer:e,info:t})=>t.leader===e).toSorted((e,t)=>t.info.term-e.info.term)[0]??null}function _m(e,t,n){let r=gm(e);return(t?.info.members??[]).map(({id:t,name:i,role:a})=>{let o=e.find(({orderer:e})=>e===i);if(o!==void 0){let e=o===r?`leader`:vm(o),{term:s}=o.info;return{name:i,id:t,role:a,state:e,term:s,height:o.info.height,lag:n-o.info.height}}let s=r?.info.members.find(e=>e.id===t)?.height??0;return{name:i,id:t,role:a,state:`down`,term:null,...s>0?{height:s,lag:n-s}:{height:null,lag:null}}})}function vm({info:e}){return e.state===`leader`?`follower`:e.state}function ym(e,t){return t.length>0?[{code:`NOT_FOUNDED`,message:`${e} does not exist yet: ${t.join(`, `)} hold no data of it. Create it with "cairn channel create"; if it existed before, mount or restore the data directories.`}]:[{code:`NO_ANSWER`,message:`No orderer answers for ${e}: all are down, or it does not exist.`}]}function bm(e,t,n){let{channel:r}=e,i=Tm(e,t);return[...xm(n),...i.length>0?i:[...wm(e),...Em(e)],...Dm(e,t),...Om(r,n),...km(r,n)]}function xm(e){let t=e.flatMap(Cm);return[...t.filter(Sm),...t.filter(e=>!Sm(e))]}const Sm=({code:e})=>e===`CHANNEL_FORKED`;function Cm({orderer:e,info:t}){if(t.problem===null)return[];let{code:n,message:r}=t.problem;if(n===`CHANNEL_FORKED`)return[{code:n,message:`${t.channel} has forked on ${e}: ${r}`}];if(n===`DISK_FULL`)return[{code:n,message:`The disk of ${e} is full: free some space or enlarge it.`}];if(t.state!==`stopped`)return[{code:`DATA_DAMAGED`,message:`${e} has damaged data. ${r}`}];let i=`${e} has stopped ${t.channel} (${n}): ${r}`;return[{code:n===`DATA_DAMAGED`?n:`CHANNEL_STOPPED`,message:i}]}function wm({channel:e,leader:t}){return t===null?[{code:`NO_LEADER`,message:`${e} has no leader now: nothing is ordered until one is elected. Acknowledged transactions are safe.`}]:[]}function Tm({channel:e,leader:t,quorum:n},r){let i=r.filter(({state:e})=>e===`lost`).map(({name:e})=>e);return t!==null||r.length-i.length>=n?[]:[{code:`MAJORITY_LOST`,message:`${`A majority of the voters of ${e} has lost its data (${i.join(`, `)}): it can no longer elect a leader, and nothing is ordered.`} ${`If their directories were only not mounted, mount them and restart these orderers. Otherwise "cairn recover -c ${e}" lets the channel go on with what the others have.`}`}]}function Em({voters:e,up:t,quorum:n}){return t<n?[{code:`NO_QUORUM`,message:`${t} of ${e} voters are up and ${n} are needed: nothing is ordered until another starts; blocks can be read.`}]:t<e&&t===n?[{code:`NO_SPARE`,message:`${t} of ${e} voters are up: one more failure stops ordering.`}]:[]}function Dm({members:e,leader:t},n){let r=t===null?`mount or restore its data directory. A channel with a leader would send it the blocks.`:`it receives them from the other members.`;return e.flatMap(({id:e,name:t,role:i,state:a,lag:o})=>a===`down`?[{code:`MEMBER_DOWN`,message:`${t} does not answer: it is down, or disconnected from NATS.`}]:a===`lost`?[{code:`DATA_LOST`,message:`${t} does not have the blocks of this channel: ${r}`}]:i===`voter`&&!n.some(t=>t.id===e)?[{code:`NO_VOTE`,message:`${t} has no vote yet: it gets one when it has received all blocks. Do not stop another orderer until then.`}]:o===null||o<=64?[]:[{code:`MEMBER_LAGS`,message:`${t} is ${o} blocks behind: it cannot replace a failed member until it has caught up.`}])}function Om(e,t){return new Set(t.map(({info:e})=>e.channelId)).size<=1?[]:[{code:`CHANNEL_ID_DIFFERS`,message:`Orderers serve different channels under the name ${e}: their block 0 differs.`}]}function km(e,t){return t.some(({info:e})=>e.removed)?[{code:`CHANNEL_REMOVED`,message:`${e} was removed and takes no transactions: repeat "cairn channel remove -c ${e}" to delete its blocks.`}]:[]}function Am({answers:e,ownClockMs:t}){return As([t,...e.map(({clockMs:e})=>e)].filter(e=>e!=null))}function jm(e){let t=Am(e);if(t===null)return[];let n=e.answers.flatMap(({orderer:e,clockMs:n})=>{let r=(n??t)-t;return Math.abs(r)<=1e4?[]:[{code:`CLOCK_OFF`,message:`The clock of ${e} is ${js(r)} ${r>0?`ahead`:`behind`}.`}]}),r=Math.max(0,...e.answers.map(({info:e})=>e.newestTimestampMs))-t;return r<=1e4?n:[{code:`TIME_AHEAD`,message:`${`The timestamps of ${e.channel} are ${js(r)} ahead`}: its blocks repeat the newest timestamp until the real time has passed it. Ordering continues.`},...n]}function Mm(e){Nm(e);let t=Rm(e);if(t!==null)return zm(t,e.answers);let n=e.wish.members.filter(({name:t})=>Fm(e.answers,t)===null);if(n.length>0)throw Gm(e.wish.channel,Im(n));return{kind:`found`,genesis:Bm(e)??Hm(e)}}function Nm({wish:{channel:e},kept:t,answers:n}){let r=[...n.values()].filter(e=>e!==null),i=r.length===n.size,a=r.filter(({removed:e})=>e).map(({orderer:e})=>e);if(a.length>0)throw Q(`CHANNEL_REMOVED`,{channel:e,message:`The removal of ${e} is not finished: ${Lm(a)} still has its blocks. Repeat "cairn channel remove -c ${e}".`});let o=t===null?``:U(t.block.hash),s=r.some(({state:e})=>e===`active`);if(i&&!s&&r.some(({left:e})=>e.includes(o)))throw Q(`CHANNEL_REMOVED`,{channel:e,message:`Channel ${e} was removed. Delete its kept block 0 (${e}.genesis) to create a new channel of this name.`})}function Pm({genesis:e,channelId:t,orderer:n},r){if(e===null)return null;let i=Mo(r,ee(e));if(!(i instanceof w)&&U(i.block.hash)===t)return i;throw Q(`BAD_REPLY`,{message:`${n} answers with a block 0 that does not have the id it names.`})}function Fm(e,t){return e.get(t)??null}const Im=e=>e.map(({name:e})=>e),Lm=e=>e.join(`, `);function Rm({wish:e,kept:t,answers:n,crypto:r}){let i=[...n.values()].filter(e=>e?.state===`active`).flatMap(e=>Pm(e,r)??[]),[a]=i,o=[...i,...t===null?[]:[t]].find(({block:e})=>a!==void 0&&!R(e.hash,a.block.hash));if(a===void 0)return t;if(o===void 0)return a;let[s,c]=[a,o].map(({block:e})=>U(e.hash));throw Q(`CHANNEL_EXISTS`,{message:`There are two channels named ${e.channel}, with block 0 ${s} and ${c}.`})}function zm(e,t){let n=U(e.block.hash),r=Im(e.config.members),i=r.filter(e=>Fm(t,e)===null),a=e=>r.filter(r=>{let i=Fm(t,r);return i?.state===e&&i.channelId===n}),[o,s]=[a(`active`),a(`prepared`)],c=r.filter(e=>![...o,...s,...i].includes(e));if([...t.values()].some(e=>e?.state===`active`&&e.channelId===n)||s.length>0)return{kind:`finish`,genesis:e,prepared:s,lost:c,silent:i};throw c.length>0?Wm(e.config.channel,c):Gm(e.config.channel,i)}function Bm(e){return[...e.answers.values()].flatMap(t=>t===null?[]:Pm(t,e.crypto)??[]).filter(({config:t})=>Vm(e,t)).toSorted((e,t)=>U(e.block.hash)<U(t.block.hash)?-1:1)[0]??null}function Vm(e,t){return R(ni(Um(e,t.createdMs)),ni(t))}function Hm(e){let t=Um(e,e.nowMs);return{block:Oo(t,e.crypto),config:t}}function Um({wish:e,answers:t},n){let{channel:r,members:i,batch:a,raft:o}=e;return Do({channel:Ar(r),createdMs:n,members:i.map(({name:e,role:n,key:r})=>({name:Mr(e),role:n,key:r??Fm(t,e).key})),...a!==void 0&&{batch:a},...o!==void 0&&{raft:o}},e=>Fm(t,e).directory)}function Wm(e,t){let n=t.length===1?`has lost its`:`have lost their`;return Q(`DATA_LOST`,{channel:e,message:`Channel ${e} already exists, and ${Lm(t)} ${n} data: mount or restore the data directory. A channel is never created twice.`})}function Gm(e,t){let n=t.length===1?`does`:`do`;return Q(`NO_ANSWER`,{channel:e,message:`${Lm(t)} ${n} not answer: all members of ${e} must be running when the channel is created.`})}const Km=(e,t,n)=>Qm(e,{step:`ask`,channel:t},n),qm=(e,{channel:t,channelId:n},r)=>Qm(e,{step:`expect`,channel:t,channelId:n},r);async function Jm(e,t){let{crypto:n,clock:r,kept:i,keep:a}=t,o=await Ym(e,t),s=Mm({wish:e,answers:o,crypto:n,nowMs:r.wallMs(),kept:i===null?null:T(Mo(n,i))}),{genesis:c}=s;if(s.kind===`found`)return await Xm(c,o,t),a(c.block.bytes),{genesis:c,outcome:`founded`,lost:[],silent:await Zm(c,c.config.members.map(({name:e})=>e),t)};i===null&&a(c.block.bytes);let{prepared:l,lost:u}=s,d=[...s.silent,...await Zm(c,l,t)];return{genesis:c,outcome:l.length>0?`finished`:`existed`,lost:u,silent:d}}async function Ym({channel:e,members:t},n){let r=/* @__PURE__ */ new Map,i={step:`ask`,channel:e},a=n.kept===null?[]:T(Mo(n.crypto,n.kept)).config.members,o=new Set([...t,...a].map(({name:e})=>`${e}`));for(;o.size>0;){let e=await Promise.all([...o].map(async e=>[e,await Qm(e,i,n)]));for(let[t,n]of e)r.set(t,n);let t=e.flatMap(([,e])=>e===null?[]:Pm(e,n.crypto)?.config.members??[]);o=new Set(t.map(({name:e})=>`${e}`).filter(e=>!r.has(e)))}return r}async function Xm({block:e,config:t},n,r){let i=J(e.bytes),a=U(e.hash),o=t.members.map(async({name:e})=>{let o=n.get(e)?.channelId??null;if((await Qm(e,{step:`prepare`,genesis:i,instead:o},r))?.channelId!==a)throw Q(`NO_ANSWER`,{message:`${e} did not answer, so channel ${t.channel} has not started on any member: run the command again.`})});await Promise.all(o)}async function Zm({block:e,config:t},n,r){let i={step:`begin`,channel:t.channel,channelId:U(e.hash)};return(await Promise.all(n.map(async e=>({name:e,answer:await Qm(e,i,r)})))).filter(({answer:e})=>e?.state!==`active`).map(({name:e})=>e)}async function Qm(e,t,n){let r=await Ju(e,`join`,t,n);return r&&eh(e,r)}async function $m(e,t,n){let r=await Ju(e,`leave`,{channel:t},n);return r&&eh(e,r)}function eh(e,t){let n=Ru(t);if(th(n)&&n.orderer===e)return n;throw Q(`BAD_REPLY`,{message:`The reply for ${e} is not from a Cairn orderer.`})}function th(e){if(typeof e!=`object`||!e)return!1;let{orderer:t,key:n,directory:r,channel:i,channels:a,removed:o,left:s,...c}=e,{state:l,channelId:u,genesis:d}=c;return typeof t==`string`&&typeof n==`string`&&typeof r==`number`&&typeof i==`string`&&typeof a==`number`&&typeof o==`boolean`&&Array.isArray(s)&&Fu.some(e=>e===l)&&[u,d].every(e=>e===null||typeof e==`string`)}function nh(e,t){let n=[...e].sort(([e,t],[n,r])=>t-r||e.localeCompare(n,`en`,{numeric:!0})).slice(0,t).map(([e])=>e);for(let t of n)e.set(t,e.get(t)+1);return n.sort()}const rh=/* @__PURE__ */ new Uint8Array;async function ih(e,t,n){let r=(await uh(e)).filter(dh),i=lh(r,n.channels).map(t=>{let i=r.filter(e=>e.channel===t);return ah(e,t,[...n.orderers,...i.map(({orderer:e})=>e)])});return fm(t,[.../* @__PURE__ */ new Set([...n.orderers,...r.map(({orderer:e})=>e)])],await Promise.all(i))}async function ah(e,t,n){let{clock:r,subjects:i,isOrderer:a=!1}=e,o=await ph(e,t),s=[.../* @__PURE__ */ new Set([...(o?.members??[]).map(({name:e})=>e),...n])].map(async n=>({orderer:n,told:await mh(e,t,i.infoFrom(t,n))})),c=sm(t,await Promise.all(s));return a?c:{...c,ownClockMs:r.wallMs()}}async function oh(e,t){let n=lh((await uh(e)).filter(dh),t);return(await Promise.all(n.map(t=>ph(e,t)))).filter(e=>e!==null)}async function sh(e){return lh((await uh(e)).filter(dh),[])}async function ch(e){return[...new Set((await uh(e)).map(({orderer:e})=>e))].sort()}function lh(e,t){return[.../* @__PURE__ */ new Set([...t,...e.map(({channel:e})=>e)])].sort()}function uh({bus:e,clock:t}){return new Promise(n=>{let r=[],i=e.createInbox(),a=t.after(500,c),o=t.after(500,c),s=e.subscribe(i,e=>{let n=fh(Ru(e));n!==null&&r.push(n),a.cancel(),a=t.after(100,c)});e.publish(`$SRV.PING.cairn`,rh,{reply:i}),e.flush();function c(){a.cancel(),o.cancel(),s.close(),n(r)}})}const dh=e=>e.channel!==void 0;function fh(e){let{channel:t,orderer:n}=e?.metadata??{};return[t??n,n].every(e=>typeof e==`string`&&Or(e))?t===void 0?{orderer:n}:{channel:t,orderer:n}:null}async function ph(e,t){let n=await mh(e,t,e.subjects.info(t));return n===null||n===`NOT_FOUNDED`?null:n.info}async function mh(e,t,n){let r=await hh(e,n);if(r.kind!==`reply`)return null;let{message:i}=r,a=Vu(i);if(a!==null)return a.error.code===`NOT_FOUNDED`?`NOT_FOUNDED`:null;try{return{info:of(i,new Op(t,null)),clockMs:Nu(i),isDrained:Pu(i),disk:Ss(i)}}catch{return null}}function hh({bus:e,timeoutMs:t},n){return new Promise(r=>{e.request(n,rh,{timeoutMs:t},r),e.flush()})}export{Hs as CairnError,Sp as ChannelClient,rm as Client,Ju as administer,qm as announceChannel,Km as askOrderer,cm as channelStatus,fm as clusterStatus,tm as connect,wp as connectTarget,nm as createClient,sh as discoverChannels,ch as discoverOrderers,Kp as findTarget,Mp as foreignOwnerOf,Jm as foundChannel,Wp as hasLogin,lm as hasVote,Sm as isFork,um as isNeeded,Pd as isReceipt,$m as leaveChannel,oh as listChannels,Np as localClusterDirectory,ad as nearestOf,nh as placeChannel,Ku as realClock,qu as realRandom,ah as surveyChannel,ih as surveyCluster,Gp as targetVariables};
+// Cairn, Apache-2.0. Generated by deploy/release/keep-library.js. Do not edit.
+// Requires @noble/curves 2.4.0
+// Requires @noble/hashes 2.4.0
+// Requires nats 2.29.3
+import { ed25519 } from "@noble/curves/ed25519.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { Buffer as Buffer$1 } from "node:buffer";
+import { ErrorCode, Events, NatsError, connect as connect$1, credsAuthenticator, headers, nkeyAuthenticator, tokenAuthenticator, usernamePasswordAuthenticator } from "nats";
+import { X509Certificate, createPrivateKey, createPublicKey, hash, randomBytes, randomInt, sign, verify } from "node:crypto";
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { isIP } from "node:net";
+import { checkServerIdentity } from "node:tls";
+import { basename, dirname, join, relative, resolve } from "node:path";
+import { setMaxListeners } from "node:events";
+import { homedir } from "node:os";
+// packages/ledger/dist/errors.js
+var LedgerError = class extends Error {
+	name = "LedgerError";
+	code;
+	constructor(code, message) {
+		super(message);
+		this.code = code;
+	}
+};
+function orThrow(result) {
+	if (result instanceof LedgerError) throw new LedgerError(result.code, result.message);
+	return result;
+}
+function assert(condition, sentence) {
+	if (!condition) throw new LedgerError("ASSERTION", sentence);
+}
+// packages/ledger/dist/bytes.js
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", {
+	fatal: true,
+	ignoreBOM: true
+});
+function utf8(text) {
+	return encoder.encode(text);
+}
+function utf8Decode(bytes) {
+	try {
+		return decoder.decode(bytes);
+	} catch {
+		return null;
+	}
+}
+function readAscii(bytes, start, length) {
+	return decoder.decode(bytes.subarray(start, start + length));
+}
+function readU32(bytes, offset) {
+	return (bytes[offset] << 24 | bytes[offset + 1] << 16 | bytes[offset + 2] << 8 | bytes[offset + 3]) >>> 0;
+}
+function writeU32(target, offset, value) {
+	assert(Number.isInteger(value) && value >= 0 && value <= 4294967295, "a u32 must fit 32 bits");
+	target[offset] = value >>> 24;
+	target[offset + 1] = value >>> 16;
+	target[offset + 2] = value >>> 8;
+	target[offset + 3] = value;
+}
+const TWO_POW_32 = 4294967296;
+function viewOf(bytes, start, end) {
+	assert(start >= 0 && start <= end && end <= bytes.length, "a view lies within its bytes");
+	return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
+}
+function readU64(bytes, offset) {
+	const value = readU32(bytes, offset) * TWO_POW_32 + readU32(bytes, offset + 4);
+	return Number.isSafeInteger(value) ? value : NaN;
+}
+function writeU64(target, offset, value) {
+	assert(Number.isSafeInteger(value) && value >= 0, "a u64 must be a safe, non-negative integer");
+	writeU32(target, offset, Math.floor(value / TWO_POW_32));
+	writeU32(target, offset + 4, value % TWO_POW_32);
+}
+function equalBytes(left, right) {
+	if (left.length !== right.length) return false;
+	for (let i = 0; i < left.length; i++) if (left[i] !== right[i]) return false;
+	return true;
+}
+function compareSlices(left, leftStart, leftLength, right, rightStart, rightLength) {
+	const length = Math.min(leftLength, rightLength);
+	for (let i = 0; i < length; i++) {
+		const difference = left[leftStart + i] - right[rightStart + i];
+		if (difference !== 0) return difference;
+	}
+	return leftLength - rightLength;
+}
+function isZero(bytes) {
+	return bytes.every((byte) => byte === 0);
+}
+function concatBytes(...parts) {
+	const joined = new Uint8Array(parts.reduce((total, part) => total + part.length, 0));
+	let offset = 0;
+	for (const part of parts) {
+		joined.set(part, offset);
+		offset += part.length;
+	}
+	return joined;
+}
+const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
+function toHex(bytes) {
+	let text = "";
+	for (const byte of bytes) text += HEX[byte];
+	return text;
+}
+function fromHex(text) {
+	if (text.length % 2 !== 0 || !/^[0-9a-f]*$/.test(text)) throw new LedgerError("BAD_HEX", "hex must be an even number of the characters 0-9a-f");
+	const bytes = new Uint8Array(text.length / 2);
+	for (let i = 0; i < bytes.length; i++) bytes[i] = Number.parseInt(text.slice(2 * i, 2 * i + 2), 16);
+	return bytes;
+}
+const BASE64 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+const BASE64_CODE = encoder.encode(BASE64);
+const BASE64_VALUE = new Map([...BASE64].map((character, value) => [character, value]));
+const PADDING_CODE = 61;
+function toBase64(bytes) {
+	const codes = new Uint8Array(Math.ceil(bytes.length / 3) * 4).fill(PADDING_CODE);
+	const whole = bytes.length - bytes.length % 3;
+	let offset = 0;
+	for (let i = 0; i < whole; i += 3) {
+		const group = bytes[i] << 16 | bytes[i + 1] << 8 | bytes[i + 2];
+		codes[offset++] = BASE64_CODE[group >>> 18];
+		codes[offset++] = BASE64_CODE[group >>> 12 & 63];
+		codes[offset++] = BASE64_CODE[group >>> 6 & 63];
+		codes[offset++] = BASE64_CODE[group & 63];
+	}
+	if (whole < bytes.length) {
+		const group = bytes[whole] << 16 | (bytes[whole + 1] ?? 0) << 8;
+		codes[offset++] = BASE64_CODE[group >>> 18];
+		codes[offset++] = BASE64_CODE[group >>> 12 & 63];
+		if (whole + 1 < bytes.length) codes[offset] = BASE64_CODE[group >>> 6 & 63];
+	}
+	return decoder.decode(codes);
+}
+function fromBase64(text) {
+	const refuse = () => new LedgerError("BAD_BASE64", "not canonical base64 (RFC 4648 section 4)");
+	if (text.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(text)) throw refuse();
+	const padding = text.endsWith("==") ? 2 : text.endsWith("=") ? 1 : 0;
+	const bytes = new Uint8Array(text.length / 4 * 3 - padding);
+	let buffered = 0;
+	let bits = 0;
+	let offset = 0;
+	for (let i = 0; i < text.length - padding; i++) {
+		buffered = (buffered << 6 | BASE64_VALUE.get(text[i])) & 65535;
+		bits += 6;
+		if (bits < 8) continue;
+		bits -= 8;
+		bytes[offset++] = buffered >>> bits;
+	}
+	if ((buffered & (1 << bits) - 1) !== 0) throw refuse();
+	return bytes;
+}
+// packages/ledger/dist/canonical-json.js
+function canonicalJson(value) {
+	if (value === null || typeof value === "boolean") return String(value);
+	if (typeof value === "number") return canonicalInteger(value);
+	if (typeof value === "string") return canonicalString(value);
+	if (isArray(value)) return `[${value.map(canonicalJson).join(",")}]`;
+	return `{${Object.keys(value).sort().map((key) => `${canonicalString(key)}:${canonicalJson(value[key])}`).join(",")}}`;
+}
+function canonicalInteger(value) {
+	if (Number.isSafeInteger(value)) return String(value === 0 ? 0 : value);
+	throw new LedgerError("CONFIG_FIELD", "numbers are safe integers");
+}
+function canonicalString(value) {
+	if (!/\p{Surrogate}/u.test(value)) return JSON.stringify(value);
+	throw new LedgerError("CONFIG_FIELD", "strings are well-formed Unicode");
+}
+function isArray(value) {
+	return Array.isArray(value);
+}
+// packages/ledger/dist/limits.js
+const BLOCK_BYTES_MAX = 655360;
+const TRANSACTIONS_MAX = 5e3;
+const TRANSACTION_BYTES_MAX = 655149;
+const CONFIG_BYTES_MAX = 65536;
+const TIMESTAMP_MS_MAX = 0xe677d21fdbff;
+const U32_MAX = 4294967295;
+assert(true, "a block must fit one NATS message");
+assert(true, "a config document must fit one block");
+// packages/ledger/dist/crypto.js
+const soundKeys = new Set();
+const SOUND_KEYS_MAX = 1e4;
+function checkPublicKey(publicKey) {
+	if (publicKey.length !== 32) return badKey(`has ${publicKey.length} bytes, not 32`);
+	const text = toHex(publicKey);
+	if (soundKeys.has(text)) return null;
+	const problem = problemOfPoint(publicKey);
+	if (problem !== null) return problem;
+	if (soundKeys.size >= SOUND_KEYS_MAX) soundKeys.clear();
+	soundKeys.add(text);
+	return null;
+}
+function problemOfPoint(publicKey) {
+	const point = decodePoint(publicKey);
+	if (point === null) return badKey("is not the canonical encoding of a point");
+	if (point.isSmallOrder()) return badKey("is of small order");
+	if (!point.isTorsionFree()) return badKey("has a torsion component");
+	return null;
+}
+function isTorsionFreeR(signature) {
+	return decodePoint(signature.subarray(0, 32))?.isTorsionFree() ?? false;
+}
+function isCanonicalSignature(signature) {
+	return signature.length === 64 && isBelow(signature, 32, ORDER_LITTLE_ENDIAN, 255) && isBelow(signature, 0, PRIME_LITTLE_ENDIAN, 127) && !isNegativeZero(signature);
+}
+const ORDER_LITTLE_ENDIAN = Uint8Array.from([
+	237,
+	211,
+	245,
+	92,
+	26,
+	99,
+	18,
+	88,
+	214,
+	156,
+	247,
+	162,
+	222,
+	249,
+	222,
+	20,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	16
+]);
+const PRIME_LITTLE_ENDIAN = Uint8Array.from([
+	237,
+	...new Array(30).fill(255),
+	127
+]);
+function isBelow(bytes, offset, bound, topByteMask) {
+	for (let i = 31; i >= 0; i--) {
+		const byte = bytes[offset + i] & (i === 31 ? topByteMask : 255);
+		if (byte !== bound[i]) return byte < bound[i];
+	}
+	return false;
+}
+function isNegativeZero(encodedPoint) {
+	if ((encodedPoint[31] & 128) === 0) return false;
+	return isY(encodedPoint, 1, 0, 0) || isY(encodedPoint, 236, 255, 127);
+}
+function isY(encodedPoint, first, middle, last) {
+	if (encodedPoint[0] !== first || (encodedPoint[31] & 127) !== last) return false;
+	for (let i = 1; i < 31; i++) if (encodedPoint[i] !== middle) return false;
+	return true;
+}
+function decodePoint(bytes) {
+	try {
+		return ed25519.Point.fromBytes(bytes, false);
+	} catch {
+		return null;
+	}
+}
+function badKey(why) {
+	return new LedgerError("BAD_KEY", `this Ed25519 public key ${why}`);
+}
+// packages/ledger/dist/names.js
+const RESERVED_NAMES = [
+	"submit",
+	"batch",
+	"fetch",
+	"deliver",
+	"transaction",
+	"info",
+	"events",
+	"state",
+	"watch",
+	"configure",
+	"raft",
+	"heartbeat",
+	"admin",
+	"members",
+	"any"
+];
+const NAME_PATTERN = /^[a-z][a-z0-9-]{0,62}$/;
+const ID_PATTERN = /^[\x21-\x7e]{1,64}$/;
+const CONFIG_ID_PREFIX = "config-";
+function isName(text) {
+	return NAME_PATTERN.test(text) && !RESERVED_NAMES.includes(text);
+}
+function checkChannelName$1(text) {
+	return isName(text) ? text : refuseName("BAD_CHANNEL_NAME", "a channel", text);
+}
+function parseChannelName(text) {
+	return orThrow(checkChannelName$1(text));
+}
+function checkOrdererName(text) {
+	return isName(text) ? text : refuseName("BAD_ORDERER_NAME", "an orderer", text);
+}
+function parseOrdererName(text) {
+	return orThrow(checkOrdererName(text));
+}
+function refuseName(code, kind, text) {
+	return new LedgerError(code, `${JSON.stringify(text.slice(0, 64))} is not ${kind} name: ${`it must match ${NAME_PATTERN.source} and be none of ${RESERVED_NAMES.join(", ")}`}`);
+}
+function checkTxId(text) {
+	if (ID_PATTERN.test(text)) return text;
+	return new LedgerError("BAD_TX_ID", "a transaction id is 1 to 64 characters of 0x21 to 0x7E");
+}
+function checkClientTxId(text) {
+	const id = checkTxId(text);
+	if (id instanceof LedgerError || !isReservedId(id)) return id;
+	return new LedgerError("RESERVED_ID", `ids beginning with ${CONFIG_ID_PREFIX} are reserved`);
+}
+function isReservedId(id) {
+	return id.startsWith(CONFIG_ID_PREFIX);
+}
+function configTxId(number) {
+	return `${CONFIG_ID_PREFIX}${number}`;
+}
+function parseBlockNumber(value) {
+	if (Number.isSafeInteger(value) && value >= 0) return value;
+	throw new LedgerError("BAD_BLOCK_NUMBER", "a block number is a non-negative safe integer");
+}
+function asHash(bytes) {
+	if (bytes.length === 32) return bytes;
+	throw new LedgerError("BAD_HASH", `a hash is 32 bytes, not ${bytes.length}`);
+}
+const ZERO_HASH = asHash(new Uint8Array(32));
+// packages/ledger/dist/nkey.js
+const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
+const PREFIX_USER = 160;
+function encodeKey(publicKey) {
+	if (publicKey.length !== 32) throw new LedgerError("BAD_KEY", "a key has 32 bytes");
+	return encodeBase32(withChecksum([PREFIX_USER], publicKey));
+}
+function decodeKey(text) {
+	const body = decodeChecked(text, 33);
+	if (body !== null && body[0] === PREFIX_USER) return body.subarray(1);
+	return new LedgerError("BAD_KEY", "not a user nkey: expected U and 55 base32 characters");
+}
+function decodeSeed(text) {
+	const body = decodeChecked(text, 34);
+	const [first, second] = seedPrefix();
+	if (body !== null && body[0] === first && body[1] === second) return body.subarray(2);
+	return new LedgerError("BAD_SEED", "not a user nkey seed: expected SU and 56 base32 characters");
+}
+function seedPrefix() {
+	return [149, 0];
+}
+function withChecksum(prefix, key) {
+	const bodyLength = prefix.length + key.length;
+	const bytes = new Uint8Array(bodyLength + 2);
+	bytes.set(prefix);
+	bytes.set(key, prefix.length);
+	const checksum = crc16(bytes.subarray(0, bodyLength));
+	bytes[bodyLength] = checksum & 255;
+	bytes[bodyLength + 1] = checksum >>> 8;
+	return bytes;
+}
+function decodeChecked(text, bodyLength) {
+	const bytes = decodeBase32(text, bodyLength + 2);
+	if (bytes === null) return null;
+	const body = bytes.subarray(0, bodyLength);
+	return crc16(body) === (bytes[bodyLength] | bytes[bodyLength + 1] << 8) ? body : null;
+}
+function encodeBase32(bytes) {
+	let text = "";
+	let buffered = 0;
+	let bits = 0;
+	for (const byte of bytes) {
+		buffered = (buffered << 8 | byte) & 65535;
+		bits += 8;
+		for (; bits >= 5; bits -= 5) text += ALPHABET[buffered >>> bits - 5 & 31];
+	}
+	return bits > 0 ? text + ALPHABET[buffered << 5 - bits & 31] : text;
+}
+function decodeBase32(text, length) {
+	if (text.length !== Math.ceil(length * 8 / 5)) return null;
+	const bytes = new Uint8Array(length);
+	let buffered = 0;
+	let bits = 0;
+	let offset = 0;
+	for (const character of text) {
+		const value = ALPHABET.indexOf(character);
+		if (value < 0) return null;
+		buffered = (buffered << 5 | value) & 65535;
+		bits += 5;
+		if (bits < 8) continue;
+		bits -= 8;
+		bytes[offset++] = buffered >>> bits;
+	}
+	return (buffered & (1 << bits) - 1) === 0 ? bytes : null;
+}
+function crc16(bytes) {
+	let checksum = 0;
+	for (const byte of bytes) {
+		checksum ^= byte << 8;
+		for (let bit = 0; bit < 8; bit++) checksum = checksum & 32768 ? (checksum << 1 ^ 4129) & 65535 : checksum << 1;
+	}
+	return checksum;
+}
+// packages/ledger/dist/config.js
+const defaultBatch = {
+	maxTransactions: 2e3,
+	preferredBytes: 524288,
+	maxTransactionBytes: 262144,
+	timeoutMs: 100
+};
+const defaultRaft = {
+	tickMs: 100,
+	electionTicks: 10,
+	heartbeatTicks: 2
+};
+const TIMER_MS_MAX$1 = 2 ** 31 - 1;
+const TICK_MS_MIN = 10;
+const TICK_MS_MAX = 5e3;
+const ELECTION_MS_MIN = 100;
+const ELECTION_MS_MAX = 6e4;
+function bodyBytesMax(batch) {
+	return Math.max(batch.preferredBytes, batch.maxTransactionBytes + 5);
+}
+function encodeConfig(config, approvals = [], recovered) {
+	const bytes = utf8(canonicalJson({
+		approvals,
+		config,
+		...recovered && { recovered }
+	}));
+	orThrow(parseConfig(bytes));
+	return bytes;
+}
+function settingsOf(config) {
+	const { version, channel, createdMs, frozen, removed, members, batch, raft, policies } = config;
+	const settings = {
+		version,
+		channel,
+		createdMs,
+		frozen,
+		members,
+		batch,
+		raft,
+		policies
+	};
+	return removed === void 0 ? settings : {
+		...settings,
+		removed
+	};
+}
+function settingsText(config) {
+	return canonicalJson(settingsOf(config));
+}
+const sameSettings = (left, right) => settingsText(left) === settingsText(right);
+const sameConfig = (left, right) => canonicalJson(left) === canonicalJson(right);
+function parseConfig(bytes) {
+	if (bytes.length > 65536) return new LedgerError("CONFIG_NOT_JSON", `a configuration has at most ${CONFIG_BYTES_MAX} bytes`);
+	const text = utf8Decode(bytes);
+	const value = text === null ? void 0 : parseJson$1(text);
+	if (text === null || value === void 0) return new LedgerError("CONFIG_NOT_JSON", "a configuration is one JSON document in UTF-8");
+	const document = checked(() => readDocument(value));
+	if (document instanceof LedgerError) return document;
+	if (equalBytes(utf8(canonicalJson(document)), bytes)) return document;
+	return new LedgerError("CONFIG_NOT_CANONICAL", "a configuration is canonical JSON (RFC 8785)");
+}
+function readSettings(value) {
+	return checked(() => settingsIn(withSortedLists(object(value, "configuration", SETTINGS, OPTIONAL))));
+}
+function withSortedLists(fields) {
+	const { members, policies } = fields;
+	const { admins } = Object(policies);
+	const { keys } = Object(admins);
+	return {
+		...fields,
+		members: sortedBy(members, (member) => Object(member).name),
+		...Array.isArray(keys) && { policies: {
+			...Object(policies),
+			admins: {
+				...Object(admins),
+				keys: sortedBy(keys, (key) => key)
+			}
+		} }
+	};
+}
+function sortedBy(value, fieldOf) {
+	if (!Array.isArray(value)) return value;
+	const textOf = (item) => {
+		const field = fieldOf(item);
+		return typeof field === "string" ? field : "";
+	};
+	return value.toSorted((left, right) => textOf(left) < textOf(right) ? -1 : 1);
+}
+function checked(read) {
+	try {
+		return read();
+	} catch (error) {
+		if (error instanceof LedgerError) return error;
+		throw error;
+	}
+}
+function parseJson$1(text) {
+	try {
+		return JSON.parse(text);
+	} catch {
+		return;
+	}
+}
+const SETTINGS = [
+	"version",
+	"channel",
+	"createdMs",
+	"frozen",
+	"members",
+	"batch",
+	"raft",
+	"policies"
+];
+const OPTIONAL = ["removed"];
+function readDocument(value) {
+	const fields = object(value, "document", ["approvals", "config"], ["recovered"]);
+	return {
+		approvals: approvalsIn(fields.approvals),
+		config: readConfig(fields.config),
+		...fields.recovered !== void 0 && { recovered: onlyTrue(fields.recovered, "recovered") }
+	};
+}
+function approvalsIn(value) {
+	const approvals = list(value, "approvals").map(readApproval);
+	const keys = approvals.map(({ key }) => key);
+	const twice = repeatedIn(keys);
+	if (twice !== void 0) throw new LedgerError("CONFIG_FIELD", `${twice} has approved the change twice`);
+	if (isAscending(keys)) return approvals;
+	throw new LedgerError("CONFIG_FIELD", "approvals are sorted by key, each key once");
+}
+function readApproval(value) {
+	const { key, signature } = object(value, "approval", ["key", "signature"]);
+	if (typeof signature === "string" && new RegExp(`^[0-9a-f]{128}$`).test(signature)) return {
+		key: publicKey(key),
+		signature
+	};
+	throw new LedgerError("CONFIG_FIELD", `a signature is 64 bytes in hex`);
+}
+const signatureOf$1 = ({ signature }) => fromHex(signature);
+function readConfig(value) {
+	const fields = object(value, "configuration", [
+		...SETTINGS,
+		"nodes",
+		"nextNodeId",
+		"outgoing"
+	], OPTIONAL);
+	const config = {
+		...settingsIn(fields),
+		nodes: list(fields.nodes, "nodes").map(readNode),
+		nextNodeId: integer(fields.nextNodeId, "nextNodeId", 2, U32_MAX),
+		outgoing: list(fields.outgoing, "outgoing").map((id) => integer(id, "outgoing id", 1, U32_MAX))
+	};
+	checkNodes(config);
+	return config;
+}
+function settingsIn(fields) {
+	const settings = {
+		version: integer(fields.version, "version", 2, 2),
+		channel: name(fields.channel, "channel"),
+		createdMs: integer(fields.createdMs, "createdMs", 0, TIMESTAMP_MS_MAX),
+		frozen: truth$1(fields.frozen, "frozen"),
+		...fields.removed !== void 0 && { removed: onlyTrue(fields.removed, "removed") },
+		members: list(fields.members, "members").map(readMember),
+		batch: readBatch(fields.batch),
+		raft: readRaft(fields.raft),
+		policies: readPolicies(fields.policies)
+	};
+	checkMembers(settings.members);
+	checkBatch(settings.batch);
+	return settings;
+}
+function readMember(value) {
+	const fields = object(value, "member", [
+		"name",
+		"key",
+		"role"
+	]);
+	const { role } = fields;
+	if (role !== "voter" && role !== "learner") throw new LedgerError("CONFIG_FIELD", "the role of a member is \"voter\" or \"learner\"");
+	return {
+		name: name(fields.name, "member name"),
+		key: publicKey(fields.key),
+		role
+	};
+}
+function readNode(value) {
+	const fields = object(value, "node", [
+		"id",
+		"name",
+		"key",
+		"directory",
+		"votes"
+	]);
+	return {
+		id: integer(fields.id, "node id", 1, U32_MAX),
+		name: name(fields.name, "node name"),
+		key: publicKey(fields.key),
+		directory: integer(fields.directory, "directory", 1, Number.MAX_SAFE_INTEGER),
+		votes: truth$1(fields.votes, "votes")
+	};
+}
+function readBatch(value) {
+	const fields = object(value, "batch", [
+		"maxTransactions",
+		"preferredBytes",
+		"maxTransactionBytes",
+		"timeoutMs"
+	]);
+	return {
+		maxTransactions: integer(fields.maxTransactions, "maxTransactions", 1, TRANSACTIONS_MAX),
+		preferredBytes: integer(fields.preferredBytes, "preferredBytes", 1, BLOCK_BYTES_MAX),
+		maxTransactionBytes: integer(fields.maxTransactionBytes, "maxTransactionBytes", 5, BLOCK_BYTES_MAX),
+		timeoutMs: integer(fields.timeoutMs, "timeoutMs", 1, TIMER_MS_MAX$1)
+	};
+}
+function readRaft(value) {
+	const fields = object(value, "raft", [
+		"tickMs",
+		"electionTicks",
+		"heartbeatTicks"
+	]);
+	const ticksMax = ELECTION_MS_MAX / TICK_MS_MIN;
+	const heartbeatTicks = integer(fields.heartbeatTicks, "heartbeatTicks", 1, 5999);
+	const tickMs = integer(fields.tickMs, "tickMs", TICK_MS_MIN, TICK_MS_MAX);
+	const electionTicks = integer(fields.electionTicks, "electionTicks", heartbeatTicks + 1, ticksMax);
+	const electionMs = tickMs * electionTicks;
+	if (electionMs >= ELECTION_MS_MIN && electionMs <= ELECTION_MS_MAX) return {
+		tickMs,
+		electionTicks,
+		heartbeatTicks
+	};
+	throw new LedgerError("CONFIG_FIELD", `the election timeout, tickMs times electionTicks, is ${`from ${ELECTION_MS_MIN} to ${ELECTION_MS_MAX} ms`}, not ${electionMs} ms`);
+}
+function readPolicies(value) {
+	if (typeof value === "object" && value !== null && !("admins" in value)) return object(value, "policies", []);
+	const { admins } = object(value, "policies", ["admins"]);
+	const fields = object(admins, "policy \"admins\"", ["keys", "required"]);
+	const keys = list(fields.keys, "keys of administrators").map(publicKey);
+	const twice = repeatedIn(keys);
+	mustHold(twice === void 0, `the administrator's key ${twice} is there twice`);
+	mustHold(isAscending(keys), "keys of administrators are sorted");
+	const required = integer(fields.required, "required", 1, Math.max(1, keys.length));
+	mustHold(required <= keys.length, "at least one administrator has a key");
+	return { admins: {
+		keys,
+		required
+	} };
+}
+function checkBatch(batch) {
+	const largest = 206 + bodyBytesMax(batch);
+	if (largest <= 655360) return;
+	throw new LedgerError("CONFIG_LIMITS", `the largest block could have ${largest} bytes; at most ${BLOCK_BYTES_MAX} are allowed`);
+}
+function checkMembers(members) {
+	const names = members.map((member) => member.name);
+	const twice = repeatedIn(names);
+	mustHold(twice === void 0, `the member ${twice} is there twice`);
+	mustHold(isAscending(names), "members are sorted by name");
+	const key = repeatedIn(members.map((member) => member.key));
+	const sharing = members.filter((member) => member.key === key).map(({ name }) => name);
+	mustHold(key === void 0, `${sharing.join(" and ")} have the same key`);
+	mustHold(members.some((member) => member.role === "voter"), "at least one member is a voter");
+}
+function checkNodes({ members, nodes, outgoing, nextNodeId }) {
+	const ids = nodes.map((node) => node.id);
+	mustHold(isAscending(ids), "nodes are sorted by id, each id once");
+	mustHold(isAscending(outgoing), "outgoing is sorted, each id once");
+	mustHold(ids.every((id) => id < nextNodeId), "ids lie below nextNodeId");
+	mustHold(outgoing.every((id) => ids.includes(id)), "outgoing voters are nodes");
+	mustHold(nodes.some((node) => node.votes), "at least one node votes");
+	mustHold(isUnique(nodes.map((node) => node.directory)), "each node has a directory of its own");
+	const keys = new Map(members.map((member) => [member.name, member.key]));
+	for (const node of nodes) {
+		const key = keys.get(node.name) ?? node.key;
+		mustHold(key === node.key, `the key of ${node.name} cannot be changed: remove this member first, and add it again with its new key and an empty data directory`);
+		keys.set(node.name, key);
+	}
+	mustHold(isUnique([...keys.values()]), "no two orderers have the same key");
+}
+function mustHold(condition, rule) {
+	if (!condition) throw new LedgerError("CONFIG_MEMBERS", rule);
+}
+function isAscending(values) {
+	return values.every((value, i) => i === 0 || values[i - 1] < value);
+}
+function repeatedIn(values) {
+	const seen = new Set();
+	return values.find((value) => seen.size === seen.add(value).size);
+}
+function isUnique(values) {
+	return new Set(values).size === values.length;
+}
+function object(value, what, keys, optional = []) {
+	if (typeof value !== "object" || value === null || Array.isArray(value)) throw new LedgerError("CONFIG_FIELD", `${what} is an object`);
+	const found = Object.keys(value);
+	const unknownKey = found.find((key) => !keys.includes(key) && !optional.includes(key));
+	if (unknownKey !== void 0) throw new LedgerError("CONFIG_FIELD", `${what} has an unknown field ${JSON.stringify(unknownKey.slice(0, 64))}`);
+	const missing = keys.find((key) => !found.includes(key));
+	if (missing === void 0) return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} lacks the field ${missing}`);
+}
+function list(value, what) {
+	if (Array.isArray(value)) return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} is a list`);
+}
+function integer(value, what, min, max) {
+	if (typeof value === "number" && Number.isInteger(value) && value >= min && value <= max) return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} is ${min === max ? `${min}` : `an integer from ${min} to ${max}`}`);
+}
+function truth$1(value, what) {
+	if (typeof value === "boolean") return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} is true or false`);
+}
+function onlyTrue(value, what) {
+	if (value === true) return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} is true, or left out`);
+}
+function name(value, what) {
+	if (typeof value === "string" && isName(value)) return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} is not a valid name`);
+}
+function publicKey(value) {
+	if (typeof value !== "string") throw new LedgerError("BAD_KEY", "a key is a text");
+	const refusal = checkPublicKey(orThrow(decodeKey(value)));
+	if (refusal !== null) throw refusal;
+	return value;
+}
+// packages/ledger/dist/membership.js
+const votersOf = ({ nodes }) => nodes.filter((node) => node.votes);
+function proposersOf({ nodes, outgoing }) {
+	return nodes.filter((node) => node.votes || outgoing.includes(node.id));
+}
+function nodeNameOf({ nodes }, id) {
+	return nodes.find((node) => node.id === id)?.name ?? null;
+}
+function nodeOf({ nodes }, name) {
+	return nodes.findLast((node) => node.name === name);
+}
+function isWanted(config, node) {
+	return nodeOf(config, node.name) === node && config.members.some(({ name }) => name === node.name);
+}
+const idsOf$1 = (nodes) => nodes.map((node) => node.id);
+function recoveredConfig(config, { name, directory }) {
+	const before = proposersOf(config).find((node) => node.name === name);
+	if (before === void 0) throw refuse$3(`${name} had no vote`);
+	if (config.outgoing.length > 0) throw refuse$3("an exchange of voters was under way");
+	const node = {
+		id: config.nextNodeId,
+		name: before.name,
+		key: before.key,
+		directory,
+		votes: true
+	};
+	return {
+		...config,
+		nodes: [...config.nodes.map((each) => ({
+			...each,
+			votes: false
+		})), node],
+		nextNodeId: node.id + 1,
+		outgoing: idsOf$1(votersOf(config))
+	};
+}
+function checkRecovery(previous, next) {
+	const [voter] = votersOf(next);
+	if (voter === void 0) return refuse$3("one node votes after a recovery");
+	try {
+		if (sameConfig(recoveredConfig(previous, voter), next)) return null;
+	} catch (error) {
+		if (error instanceof LedgerError) return error;
+		throw error;
+	}
+	return refuse$3("a recovery changes nothing but the voters");
+}
+function finishExchange(config) {
+	const nodes = config.nodes.filter((node) => node.votes || isWanted(config, node));
+	return {
+		...config,
+		nodes,
+		outgoing: []
+	};
+}
+const voterNamesOf = ({ members }) => members.filter(({ role }) => role === "voter").map(({ name }) => name);
+function checkSuccession(previous, next) {
+	if (next.channel !== previous.channel || next.createdMs !== previous.createdMs) return refuse$3("channel and createdMs never change");
+	if (sameConfig(next, previous)) return refuse$3("the configuration is the one already in force");
+	if (previous.outgoing.length > 0) return sameConfig(next, finishExchange(previous)) ? null : refuse$3("while voters are exchanged, the exchange is finished first");
+	if (!sameSettings(previous, next)) {
+		if (previous.removed === true && !hasFewerMembers(previous, next)) return refuse$3("a channel that was removed stays removed: its members can only leave it");
+		const { nodes, nextNodeId, outgoing } = previous;
+		return sameConfig({
+			...next,
+			nodes,
+			nextNodeId,
+			outgoing
+		}, next) ? null : refuse$3("a change of settings leaves the nodes as they are");
+	}
+	return checkIds(previous, next) ?? checkVotes(previous, next);
+}
+function hasFewerMembers(previous, next) {
+	const kept = previous.members.filter(({ name }) => next.members.some((member) => member.name === name));
+	return sameSettings({
+		...previous,
+		members: kept
+	}, next);
+}
+function checkIds(previous, next) {
+	const added = next.nodes.filter(({ id }) => id >= previous.nextNodeId);
+	if (next.nextNodeId !== previous.nextNodeId + added.length) return refuse$3("ids are given one after the other");
+	for (const node of next.nodes) {
+		const known = previous.nodes.find(({ id }) => id === node.id);
+		if (known === void 0 && !added.includes(node)) return refuse$3(`node id ${node.id} was used before; ids are never reused`);
+		if (!(known === void 0 || known.name === node.name && known.directory === node.directory)) return refuse$3(`node ${node.id} is that of ${known.name} and its data directory`);
+		if (known === void 0 && (node.votes || !isWanted(next, node))) return refuse$3(`node ${node.id} is new: it fills a member and has no vote yet`);
+	}
+	return previous.nodes.filter(({ id }) => !next.nodes.some((node) => node.id === id)).every((node) => !node.votes && !isWanted(next, node)) ? null : refuse$3("a node is dropped only without a vote and without a member");
+}
+function checkVotes(previous, next) {
+	const [before, after] = [idsOf$1(votersOf(previous)), idsOf$1(votersOf(next))];
+	if (next.outgoing.length === 0) return sameIds(before, after) ? null : refuse$3("a change of voters names the previous ones in `outgoing`");
+	if (!sameIds(before, next.outgoing)) return refuse$3("`outgoing` names exactly the previous voters");
+	if (!sameIds(idsOf$1(previous.nodes), idsOf$1(next.nodes))) return refuse$3("no node comes or goes while voters change");
+	const fewest = Math.min(before.length, voterNamesOf(next).length);
+	return after.length >= fewest ? null : refuse$3(`at least ${fewest} nodes vote`);
+}
+const sameIds = (left, right) => left.length === right.length && left.every((id, at) => id === right[at]);
+function refuse$3(rule) {
+	return new LedgerError("CONFIG_CHANGE", rule);
+}
+// packages/ledger/dist/approvals.js
+const SETTINGS_DOMAIN = utf8("cairn-config-v1\0");
+const NODE_DOMAIN = utf8("cairn-lost-v1\0");
+const RECOVERY_DOMAIN = utf8("cairn-recover-v1\0");
+function settingsSigningBytes(crypto, { channelId, settledBy }, settings) {
+	const hash = crypto.sha256(utf8(settingsText(settings)));
+	return concatBytes(SETTINGS_DOMAIN, channelId, settledBy, hash);
+}
+function nodeSigningBytes(channelId, { replaced, directory }) {
+	const numbers = new Uint8Array(12);
+	writeU32(numbers, 0, replaced);
+	writeU64(numbers, 4, directory);
+	return concatBytes(NODE_DOMAIN, channelId, numbers);
+}
+function recoverySigningBytes(place) {
+	const { channelId, previousHash, orderer } = place;
+	return concatBytes(RECOVERY_DOMAIN, channelId, previousHash, utf8(orderer));
+}
+function checkRecoveryApprovals(crypto, { policies }, place, approvals) {
+	const { admins } = policies;
+	const stranger = approvals.find(({ key }) => admins?.keys.includes(key) !== true);
+	if (stranger !== void 0) return refuse$2(`${stranger.key} signed the recovery and is not an administrator's key`);
+	const lacking = admins === void 0 ? null : lackingIn({
+		...admins,
+		isNew: false
+	}, approvals);
+	if (lacking !== null) return refuse$2(lacking);
+	return firstFalse(crypto, approvals, () => recoverySigningBytes(place));
+}
+function checkApprovals(crypto, channelId, before, { config, approvals }) {
+	if (!sameSettings(before.config, config)) {
+		const policies = policiesFor(before.config, config);
+		const message = settingsSigningBytes(crypto, {
+			channelId,
+			settledBy: before.settledBy
+		}, config);
+		const stranger = approvals.find(({ key }) => !policies.some(({ keys }) => keys.includes(key)));
+		if (stranger !== void 0) return refuse$2(`${stranger.key} signed the change and is not an administrator's key`);
+		const refusal = policies.map((policy) => lackingIn(policy, approvals)).find((sentence) => sentence !== null);
+		return refusal === void 0 ? firstFalse(crypto, approvals, () => message) : refuse$2(refusal);
+	}
+	const added = config.nodes.filter(({ id }) => id >= before.config.nextNodeId);
+	if (!(approvals.length === added.length && added.every((node) => approvals.some(({ key }) => key === node.key)))) return refuse$2("each new node is approved by its own orderer, and nothing else");
+	return firstFalse(crypto, approvals, ({ key }) => {
+		const node = added.find((each) => each.key === key);
+		return nodeSigningBytes(channelId, {
+			replaced: replacedBy(before, node),
+			directory: node.directory
+		});
+	});
+}
+function policiesFor({ policies: { admins: before } }, { policies: { admins: after } }) {
+	const isSame = before?.required === after?.required && before?.keys.join() === after?.keys.join();
+	return [...before === void 0 ? [] : [{
+		...before,
+		isNew: false
+	}], ...after === void 0 || isSame ? [] : [{
+		...after,
+		isNew: true
+	}]];
+}
+const KEYS_NAMED_MAX = 5;
+function lackingIn({ keys, required, isNew }, approvals) {
+	const unsigned = keys.filter((key) => !approvals.some((approval) => approval.key === key));
+	const signed = keys.length - unsigned.length;
+	if (signed >= required) return null;
+	const others = unsigned.length - KEYS_NAMED_MAX;
+	const named = unsigned.slice(0, KEYS_NAMED_MAX).join(", ");
+	const missing = others > 0 ? `${named} and ${others} others` : named;
+	return `${isNew ? "the new policy takes effect only if its own administrators sign the change" : "administrators have to sign the change"}: ${signed} of ${required} signatures are there, missing are those of ${missing}`;
+}
+const replacedBy = ({ config }, { name }) => nodeOf(config, name)?.id ?? 0;
+function firstFalse(crypto, approvals, messageFor) {
+	for (const approval of approvals) {
+		if (crypto.createVerifier(orThrow(decodeKey(approval.key))).verify(messageFor(approval), signatureOf$1(approval))) continue;
+		return refuse$2(`the signature of ${approval.key} is not one of this change`);
+	}
+	return null;
+}
+function refuse$2(rule) {
+	return new LedgerError("CONFIG_APPROVAL", rule);
+}
+// packages/ledger/dist/id-order.js
+function orderIds(ids) {
+	const positions = Uint32Array.from({ length: ids.count }, (_, position) => position);
+	const isAscending = ascends(ids);
+	let isDistinct = true;
+	if (!isAscending) positions.sort((one, other) => {
+		const order = compareAt(ids, one, other);
+		if (order === 0) isDistinct = false;
+		return order;
+	});
+	return {
+		positions,
+		isAscending,
+		isDistinct
+	};
+}
+function ascends(ids) {
+	for (let i = 1; i < ids.count; i++) if (compareAt(ids, i - 1, i) >= 0) return false;
+	return true;
+}
+function compareAt({ bytes, idStarts, idLengths }, one, other) {
+	return compareSlices(bytes, idStarts[one], idLengths[one], bytes, idStarts[other], idLengths[other]);
+}
+const AUTHORSHIP_BYTES = 96;
+const SIGNING_DOMAIN$1 = utf8("cairn-transaction-v1\0");
+function encodedTransactionBytes(transaction) {
+	const authorship = transaction.author === void 0 ? 0 : AUTHORSHIP_BYTES;
+	return 3 + transaction.id.length + authorship + transaction.payload.length;
+}
+function encodeTransaction(transaction) {
+	const bytes = new Uint8Array(encodedTransactionBytes(transaction));
+	writeTransaction(transaction, bytes, 0);
+	return bytes;
+}
+function encodeBodyTransaction(transaction) {
+	const bytes = new Uint8Array(5 + encodedTransactionBytes(transaction));
+	writeBodyTransaction(transaction, bytes, 0);
+	return bytes;
+}
+function writeBodyTransaction(transaction, target, start) {
+	const length = encodedTransactionBytes(transaction);
+	writeU32(target, start, length);
+	target[start + 4] = 0;
+	writeTransaction(transaction, target, start + 5);
+	return start + 5 + length;
+}
+function writeTransaction(transaction, target, start) {
+	checkEncodable(transaction);
+	const { id, author, signature, payload } = transaction;
+	target[start] = 1;
+	target[start + 1] = author === void 0 ? 0 : 1;
+	target[start + 2] = id.length;
+	let offset = start + 3;
+	writeId(target, offset, id);
+	offset += id.length;
+	if (author !== void 0 && signature !== void 0) {
+		target.set(author, offset);
+		target.set(signature, offset + 32);
+		offset += AUTHORSHIP_BYTES;
+	}
+	target.set(payload, offset);
+	offset += payload.length;
+	assert(offset === start + encodedTransactionBytes(transaction), "a transaction fills its bytes");
+}
+function writeId(target, start, id) {
+	for (let i = 0; i < id.length; i++) {
+		const code = id.charCodeAt(i);
+		if (code < 33 || code > 126) throw badId();
+		target[start + i] = code;
+	}
+}
+function checkEncodable(transaction) {
+	const { id, author, signature, payload } = transaction;
+	if (id.length < 1 || id.length > 64) throw badId();
+	if (payload.length === 0) throw emptyPayload();
+	if (encodedTransactionBytes(transaction) > 655149) throw tooLarge$1(TRANSACTION_BYTES_MAX);
+	const authorOk = author === void 0 || author.length === 32;
+	const signatureOk = signature === void 0 || signature.length === 64;
+	if (!authorOk || !signatureOk || author === void 0 !== (signature === void 0)) throw new LedgerError("TX_SIGNATURE", "author (32 bytes) and signature (64 bytes) are given together or not at all");
+}
+const faults = {
+	truncated: new LedgerError("TX_TRUNCATED", "the bytes end inside a transaction"),
+	version: new LedgerError("TX_VERSION", "a transaction begins with version 0x01"),
+	flags: new LedgerError("TX_FLAGS", "only bit 0 of a transaction's flags may be set"),
+	badId: badId(),
+	emptyPayload: emptyPayload()
+};
+function checkTransaction(bytes, start, end, bytesMax) {
+	if (end - start > bytesMax) return tooLarge$1(bytesMax);
+	if (end - start < 3) return faults.truncated;
+	if (bytes[start] !== 1) return faults.version;
+	const flags = bytes[start + 1];
+	if ((flags & -2) !== 0) return faults.flags;
+	const idStart = start + 3;
+	const idEnd = idStart + bytes[start + 2];
+	if (idEnd > end) return faults.truncated;
+	if (idEnd === idStart || idEnd - idStart > 64) return faults.badId;
+	for (let i = idStart; i < idEnd; i++) if (bytes[i] < 33 || bytes[i] > 126) return faults.badId;
+	const payloadStart = idEnd + flags * AUTHORSHIP_BYTES;
+	if (payloadStart > end) return faults.truncated;
+	return payloadStart === end ? faults.emptyPayload : null;
+}
+function readTransaction(bytes, start, end) {
+	const idStart = start + 3;
+	const idEnd = idStart + bytes[start + 2];
+	const id = readAscii(bytes, idStart, idEnd - idStart);
+	if (bytes[start + 1] !== 1) return {
+		id,
+		payload: bytes.subarray(idEnd, end)
+	};
+	const authorEnd = idEnd + 32;
+	const signatureEnd = authorEnd + 64;
+	return {
+		id,
+		author: bytes.subarray(idEnd, authorEnd),
+		signature: bytes.subarray(authorEnd, signatureEnd),
+		payload: bytes.subarray(signatureEnd, end)
+	};
+}
+function leafHash(crypto, transactionBytes) {
+	return asHash(crypto.sha256(concatBytes(Uint8Array.of(0), transactionBytes)));
+}
+function transactionSigningBytes(crypto, channelId, author, content) {
+	assert(author.length === 32, "an author is a 32-byte public key");
+	assert(channelId.length === 32, "a channel id is a 32-byte hash");
+	const unsigned = encodeTransaction({
+		id: content.id,
+		payload: content.payload
+	});
+	return concatBytes(SIGNING_DOMAIN$1, channelId, author, leafHash(crypto, unsigned));
+}
+function signTransaction(crypto, signer, channelId, content) {
+	const message = transactionSigningBytes(crypto, channelId, signer.publicKey, content);
+	return {
+		...content,
+		author: signer.publicKey,
+		signature: signer.sign(message)
+	};
+}
+function verifyTransactionSignature(crypto, verifier, channelId, transaction) {
+	const { author, signature } = transaction;
+	if (author === void 0 || signature === void 0) return false;
+	return verifier.verify(transactionSigningBytes(crypto, channelId, author, transaction), signature);
+}
+function badId() {
+	return new LedgerError("TX_ID", "a transaction id is 1 to 64 bytes of 0x21 to 0x7E");
+}
+function emptyPayload() {
+	return new LedgerError("TX_PAYLOAD_EMPTY", "a payload has at least one byte");
+}
+function tooLarge$1(bytesMax) {
+	return new LedgerError("TX_TOO_LARGE", `an encoded transaction has at most ${bytesMax} bytes`);
+}
+// packages/ledger/dist/body.js
+const RESERVED_START = utf8(CONFIG_ID_PREFIX);
+const formatLimits = {
+	maxTransactions: TRANSACTIONS_MAX,
+	maxTransactionBytes: TRANSACTION_BYTES_MAX
+};
+function scanBody(bytes, offset, end, count, limits = formatLimits) {
+	assert(offset >= 0 && offset <= end && end <= bytes.length, "a body lies within its buffer");
+	const refusal = checkCount$1(count, end - offset, limits);
+	if (refusal !== null) return refusal;
+	const body = emptyIndex(bytes, count);
+	let position = offset;
+	for (let i = 0; i < count; i++) {
+		const start = position + 5;
+		if (start > end) return truncated();
+		const transactionEnd = start + readU32(bytes, position);
+		const problem = checkAt(bytes, start, transactionEnd, end, limits);
+		if (problem !== null) return problem;
+		body.starts[i] = start;
+		body.ends[i] = transactionEnd;
+		body.idStarts[i] = start + 3;
+		body.idLengths[i] = bytes[start + 2];
+		position = transactionEnd;
+	}
+	if (position === end) return body;
+	return new LedgerError("BODY_TRAILING_BYTES", "bytes follow the last transaction");
+}
+function checkAt(bytes, start, transactionEnd, end, limits) {
+	if (transactionEnd > end) return truncated();
+	if (bytes[start - 1] !== 0) return new LedgerError("TX_PREFIX", "a transaction in a body is preceded by 0x00");
+	return checkTransaction(bytes, start, transactionEnd, limits.maxTransactionBytes);
+}
+function checkCount$1(count, bodyBytes, limits) {
+	if (!Number.isInteger(count) || count < 1 || count > limits.maxTransactions) return new LedgerError("BODY_COUNT", `a body has ${`1 to ${limits.maxTransactions}`} transactions, not ${count}`);
+	return bodyBytes < count * 10 ? truncated() : null;
+}
+function emptyIndex(bytes, count) {
+	return {
+		bytes,
+		count,
+		starts: new Uint32Array(count),
+		ends: new Uint32Array(count),
+		idStarts: new Uint32Array(count),
+		idLengths: new Uint8Array(count),
+		ids: void 0,
+		idOrder: void 0
+	};
+}
+function countTransactions(bytes, offset, end, countMax) {
+	let count = 0;
+	for (let position = offset; position < end && count <= countMax; count++) {
+		position += 5;
+		if (position <= end) position += readU32(bytes, position - 5);
+	}
+	return count;
+}
+function idAt(body, index) {
+	assert(index >= 0 && index < body.count, "a transaction index lies within its body");
+	return readAscii(body.bytes, body.idStarts[index], body.idLengths[index]);
+}
+function idsOf(body) {
+	body.ids ??= Array.from({ length: body.count }, (_, index) => idAt(body, index));
+	return body.ids;
+}
+function idOrderOf(body) {
+	body.idOrder ??= orderIds(body);
+	return body.idOrder;
+}
+function transactionAt(body, index) {
+	assert(index >= 0 && index < body.count, "a transaction index lies within its body");
+	return readTransaction(body.bytes, body.starts[index], body.ends[index]);
+}
+function hasReservedId(body) {
+	for (let i = 0; i < body.count; i++) if (isReservedAt(body, i)) return true;
+	return false;
+}
+function isReservedAt({ bytes, idStarts, idLengths }, index) {
+	const { length } = RESERVED_START;
+	if (idLengths[index] < length) return false;
+	return compareSlices(bytes, idStarts[index], length, RESERVED_START, 0, length) === 0;
+}
+function duplicateId(body) {
+	if (idOrderOf(body).isDistinct) return null;
+	const seen = new Set();
+	for (const id of idsOf(body)) {
+		if (seen.has(id)) return id;
+		seen.add(id);
+	}
+	return null;
+}
+function truncated() {
+	return new LedgerError("TX_TRUNCATED", "the bytes end inside a transaction");
+}
+const BLOCK_HASH_PREFIX = Uint8Array.of(2);
+const SIGNING_DOMAIN = utf8("cairn-block-v1\0");
+const OFFSET = {
+	version: 0,
+	kind: 1,
+	channelId: 2,
+	number: 34,
+	previousHash: 42,
+	transactionsRoot: 74,
+	transactionCount: 106,
+	bodyBytes: 110,
+	timestampMs: 114,
+	term: 122,
+	proposer: 130,
+	configNumber: 134
+};
+assert(OFFSET.configNumber + 8 === 142, "the header layout fills the header");
+function writeHeader(header, target) {
+	target[OFFSET.version] = 1;
+	target[OFFSET.kind] = header.kind === "config" ? 1 : 0;
+	writeHash(target, OFFSET.channelId, header.channelId);
+	writeU64(target, OFFSET.number, header.number);
+	writeHash(target, OFFSET.previousHash, header.previousHash);
+	writeHash(target, OFFSET.transactionsRoot, header.transactionsRoot);
+	writeU32(target, OFFSET.transactionCount, header.transactionCount);
+	writeU32(target, OFFSET.bodyBytes, header.bodyBytes);
+	writeU64(target, OFFSET.timestampMs, header.timestampMs);
+	writeU64(target, OFFSET.term, header.term);
+	writeU32(target, OFFSET.proposer, header.proposer);
+	writeU64(target, OFFSET.configNumber, header.configNumber);
+}
+function writeHash(target, offset, hash) {
+	assert(hash.length === 32, "a hash in a header has 32 bytes");
+	target.set(hash, offset);
+}
+function decodeHeader(bytes) {
+	if (bytes.length !== 142) return new LedgerError("HEADER_LENGTH", `a header has 142 bytes`);
+	if (bytes[OFFSET.version] !== 1) return new LedgerError("HEADER_VERSION", "a header begins with version 0x01");
+	if (bytes[OFFSET.kind] > 1) return new LedgerError("HEADER_KIND", "the kind of a block is 0 (data) or 1 (config)");
+	const header = readFields(bytes);
+	return checkNumbers(header) ?? checkCount(header) ?? header;
+}
+function readFields(bytes) {
+	return {
+		kind: bytes[OFFSET.kind] === 1 ? "config" : "data",
+		channelId: readHash(bytes, OFFSET.channelId),
+		number: readU64(bytes, OFFSET.number),
+		previousHash: readHash(bytes, OFFSET.previousHash),
+		transactionsRoot: readHash(bytes, OFFSET.transactionsRoot),
+		transactionCount: readU32(bytes, OFFSET.transactionCount),
+		bodyBytes: readU32(bytes, OFFSET.bodyBytes),
+		timestampMs: readU64(bytes, OFFSET.timestampMs),
+		term: readU64(bytes, OFFSET.term),
+		proposer: readU32(bytes, OFFSET.proposer),
+		configNumber: readU64(bytes, OFFSET.configNumber)
+	};
+}
+function checkNumbers(header) {
+	const { number, term, configNumber, timestampMs } = header;
+	if (Number.isSafeInteger(number) && Number.isSafeInteger(term) && Number.isSafeInteger(configNumber) && timestampMs <= 0xe677d21fdbff) return null;
+	return new LedgerError("HEADER_NUMBER_RANGE", "number, term and configNumber lie below 2^53 and timestampMs before the year 10000");
+}
+function checkCount({ kind, transactionCount }) {
+	if (transactionCount < 1) return new LedgerError("HEADER_COUNT", "there are no empty blocks");
+	if (kind === "data" || transactionCount === 1) return null;
+	return new LedgerError("HEADER_CONFIG_COUNT", "a config block holds exactly one transaction");
+}
+function readHash(bytes, offset) {
+	return asHash(viewOf(bytes, offset, offset + 32));
+}
+function blockHash(crypto, headerBytes) {
+	assert(headerBytes.length === 142, "a block hash is taken of exactly one header");
+	return asHash(crypto.sha256(concatBytes(BLOCK_HASH_PREFIX, headerBytes)));
+}
+function signingBytes(hash) {
+	const bytes = new Uint8Array(SIGNING_DOMAIN.length + 32);
+	bytes.set(SIGNING_DOMAIN);
+	bytes.set(hash, SIGNING_DOMAIN.length);
+	return bytes;
+}
+// packages/ledger/dist/merkle.js
+const NODE_PREFIX = 1;
+const PAIR_BYTES = 64;
+const NODE_INPUT_BYTES = 65;
+function merkleLeaves(crypto, bytes, body) {
+	const leaves = new Uint8Array(body.count * 32);
+	for (let i = 0; i < body.count; i++) {
+		const slice = bytes.subarray(body.starts[i] - 1, body.ends[i]);
+		crypto.sha256Into(slice, leaves, i * 32);
+	}
+	return leaves;
+}
+function merkleRoot(crypto, leaves, count) {
+	assert(leaves.length === count * 32, "leaves are 32 bytes each");
+	if (count === 0) return asHash(crypto.sha256(leaves));
+	if (count === 1) return asHash(leaves.slice());
+	const buffer = new Uint8Array(NODE_INPUT_BYTES + leaves.length);
+	buffer[0] = NODE_PREFIX;
+	buffer.set(leaves, NODE_INPUT_BYTES);
+	const input = buffer.subarray(0, NODE_INPUT_BYTES);
+	for (let width = count; width > 1; width = width + 1 >>> 1) halve(crypto, buffer, input, width);
+	return asHash(buffer.slice(NODE_INPUT_BYTES, 97));
+}
+function halve(crypto, buffer, input, width) {
+	const pairs = width >>> 1;
+	for (let i = 0; i < pairs; i++) {
+		const left = NODE_INPUT_BYTES + i * PAIR_BYTES;
+		buffer.copyWithin(1, left, left + PAIR_BYTES);
+		crypto.sha256Into(input, buffer, NODE_INPUT_BYTES + i * 32);
+	}
+	if (width % 2 === 0) return;
+	const last = NODE_INPUT_BYTES + (width - 1) * 32;
+	buffer.copyWithin(NODE_INPUT_BYTES + pairs * 32, last, last + 32);
+}
+// packages/ledger/dist/block.js
+function buildBlock({ crypto, signer, header: fields, parts }) {
+	assert(signer === null === (fields.number === 0), "exactly block 0 is unsigned");
+	const bytes = joinParts(parts);
+	const count = countTransactions(bytes, 206, bytes.length, formatLimits.maxTransactions);
+	const body = orThrow(scanBody(bytes, 206, bytes.length, count));
+	const leaves = merkleLeaves(crypto, bytes, body);
+	const transactionsRoot = merkleRoot(crypto, leaves, count);
+	const bodyBytes = bytes.length - 206;
+	writeHeader({
+		...fields,
+		transactionsRoot,
+		transactionCount: count,
+		bodyBytes
+	}, bytes);
+	const headerBytes = viewOf(bytes, 0, 142);
+	const header = orThrow(decodeHeader(headerBytes));
+	const hash = blockHash(crypto, headerBytes);
+	if (signer !== null) bytes.set(signer.sign(signingBytes(hash)), 142);
+	return {
+		header,
+		hash,
+		signature: signatureOf(bytes),
+		bytes,
+		body,
+		leaves
+	};
+}
+function joinParts(parts) {
+	let length = 206;
+	for (const part of parts) length += part.length;
+	if (length > 655360) throw tooLarge(length);
+	const bytes = new Uint8Array(length);
+	let offset = 206;
+	for (const part of parts) {
+		bytes.set(part, offset);
+		offset += part.length;
+	}
+	return bytes;
+}
+function decodeBlockHead(crypto, bytes) {
+	if (bytes.length > 655360) return tooLarge(bytes.length);
+	if (bytes.length < 206) return new LedgerError("HEADER_LENGTH", `a block has at least 206 bytes`);
+	const headerBytes = viewOf(bytes, 0, 142);
+	const header = decodeHeader(headerBytes);
+	if (header instanceof LedgerError) return header;
+	return {
+		header,
+		hash: blockHash(crypto, headerBytes),
+		signature: signatureOf(bytes)
+	};
+}
+function decodeBlockBody(head, bytes, limits = formatLimits) {
+	const { bodyBytes, transactionCount } = head.header;
+	if (bodyBytes !== bytes.length - 206) return new LedgerError("BLOCK_BODY_BYTES", `the header says ${bodyBytes} bytes of body, there are ${bytes.length - 206}`);
+	const body = scanBody(bytes, 206, bytes.length, transactionCount, limits);
+	if (body instanceof LedgerError) return body;
+	const { header, hash, signature } = head;
+	return {
+		header,
+		hash,
+		signature,
+		bytes,
+		body,
+		leaves: void 0
+	};
+}
+function decodeBlock(crypto, bytes, limits = formatLimits) {
+	const head = decodeBlockHead(crypto, bytes);
+	return head instanceof LedgerError ? head : decodeBlockBody(head, bytes, limits);
+}
+function leavesOf(crypto, block) {
+	block.leaves ??= merkleLeaves(crypto, block.bytes, block.body);
+	return block.leaves;
+}
+function rootOf(crypto, block) {
+	return merkleRoot(crypto, leavesOf(crypto, block), block.body.count);
+}
+function verifySignature(head, verifier) {
+	return verifier.verify(signingBytes(head.hash), head.signature);
+}
+function signatureOf(bytes) {
+	return viewOf(bytes, 142, 206);
+}
+function tooLarge(length) {
+	return new LedgerError("BLOCK_TOO_LARGE", `a block has at most ${BLOCK_BYTES_MAX} bytes, not ${length}`);
+}
+// packages/ledger/dist/noble.js
+const nobleCrypto = {
+	sha256: (data) => sha256(data),
+	sha256Into: (data, target, offset) => target.set(sha256(data), offset),
+	createSigner: createSigner$1,
+	createVerifier: createVerifier$1
+};
+function createSigner$1(seed) {
+	if (seed.length !== 32) throw new LedgerError("BAD_SEED", "a seed has 32 bytes");
+	const secret = Uint8Array.from(seed);
+	return {
+		publicKey: ed25519.getPublicKey(secret),
+		sign: (message) => ed25519.sign(message, secret)
+	};
+}
+function createVerifier$1(publicKey) {
+	const refusal = checkPublicKey(publicKey);
+	if (refusal !== null) throw refusal;
+	const key = Uint8Array.from(publicKey);
+	return {
+		publicKey: key,
+		verify: (message, signature) => isCanonicalSignature(signature) && ed25519.verify(signature, message, key, { zip215: false }) && isTorsionFreeR(signature)
+	};
+}
+// packages/ledger/dist/genesis.js
+const GENESIS_NUMBER = parseBlockNumber(0);
+function initialSettings(definition) {
+	const { channel, createdMs, members, batch, raft, policies = {} } = definition;
+	return orThrow(readSettings({
+		version: 2,
+		channel,
+		createdMs,
+		frozen: false,
+		members: members.map(({ name, key, role }) => ({
+			name,
+			key,
+			role
+		})).sort((left, right) => left.name < right.name ? -1 : 1),
+		batch: {
+			...defaultBatch,
+			...batch
+		},
+		raft: {
+			...defaultRaft,
+			...raft
+		},
+		policies
+	}));
+}
+function initialConfig(definition, directoryOf) {
+	const { members } = definition;
+	const nodes = members.map(({ name, key, role }, at) => {
+		const directory = directoryOf(name);
+		return {
+			id: at + 1,
+			name,
+			key,
+			directory,
+			votes: role === "voter"
+		};
+	});
+	const nextNodeId = nodes.length + 1;
+	return orThrow(parseConfig(encodeConfig({
+		...initialSettings(definition),
+		nodes,
+		nextNodeId,
+		outgoing: []
+	}))).config;
+}
+function genesisBlock(config, crypto = nobleCrypto) {
+	const block = buildBlock({
+		crypto,
+		signer: null,
+		header: {
+			kind: "config",
+			channelId: ZERO_HASH,
+			number: GENESIS_NUMBER,
+			previousHash: ZERO_HASH,
+			timestampMs: config.createdMs,
+			term: 1,
+			proposer: 0,
+			configNumber: GENESIS_NUMBER
+		},
+		parts: [configBlockPart(GENESIS_NUMBER, config)]
+	});
+	orThrow(checkGenesis(crypto, block));
+	return block;
+}
+function configBlockPart(number, config, approvals = [], recovered) {
+	return encodeBodyTransaction({
+		id: configTxId(number),
+		payload: encodeConfig(config, approvals, recovered)
+	});
+}
+function configOf$1(block) {
+	const document = documentOf(block);
+	return document instanceof LedgerError ? document : document.config;
+}
+function documentOf(block) {
+	if (block.header.kind !== "config") return new LedgerError("CONFIG_FIELD", "a data block holds no configuration");
+	const { id, author, payload } = transactionAt(block.body, 0);
+	const expected = configTxId(block.header.number);
+	if (id !== expected || author !== void 0) return new LedgerError("CONFIG_FIELD", `its transaction has id ${expected} and no author`);
+	return parseConfig(payload);
+}
+function decodeGenesis(crypto, bytes) {
+	const block = decodeBlock(crypto, bytes);
+	if (block instanceof LedgerError) return block;
+	const config = checkGenesis(crypto, block);
+	return config instanceof LedgerError ? config : {
+		block,
+		config
+	};
+}
+function checkGenesis(crypto, block) {
+	const document = documentOf(block);
+	if (document instanceof LedgerError) return document;
+	const { config } = document;
+	const broken = brokenGenesisRule(crypto, block, document);
+	return broken === null ? config : new LedgerError("BAD_GENESIS", `block 0 ${broken}`);
+}
+function brokenGenesisRule(crypto, block, { config, approvals, recovered }) {
+	const { header, signature } = block;
+	if (header.number !== GENESIS_NUMBER) return "has number 0";
+	if (header.configNumber !== GENESIS_NUMBER) return "has configNumber 0";
+	if (header.term !== 1) return "has term 1";
+	if (header.proposer !== 0) return "has proposer 0";
+	if (!isZero(header.channelId)) return "has a channel id of zeros";
+	if (!isZero(header.previousHash)) return "has a previous hash of zeros";
+	if (!isZero(signature)) return "has a signature of zeros";
+	if (header.timestampMs !== config.createdMs) return "has createdMs as its time";
+	if (approvals.length > 0) return "has no approvals";
+	if (recovered) return "recovers nothing";
+	if (config.outgoing.length > 0) return "has no outgoing voters";
+	if (config.removed) return "does not remove its channel";
+	if (!hasFirstNodes(config)) return "has one node for each member, numbered 1 to n";
+	return equalBytes(header.transactionsRoot, rootOf(crypto, block)) ? null : "has a false root";
+}
+function hasFirstNodes({ members, nodes, nextNodeId }) {
+	return nodes.every(({ id }, at) => id === at + 1) && nextNodeId === nodes.length + 1 && nodes.length === members.length && members.every(({ name, role }) => {
+		return nodes.find((each) => each.name === name)?.votes === (role === "voter");
+	});
+}
+// packages/ledger/dist/verify.js
+const OK = { ok: true };
+function verifyBlock(block, expectations) {
+	const signed = verifyProposer(block, expectations.verifierOf);
+	return signed.ok ? verifyBlockRules(block, expectations) : signed;
+}
+function verifyProposer(head, verifierOf) {
+	const { proposer } = head.header;
+	const verifier = verifierOf(proposer);
+	if (verifier === void 0) return fault("PROPOSER", `node ${proposer} may not propose here`);
+	if (verifySignature(head, verifier)) return OK;
+	return fault("SIGNATURE", `the signature is not that of node ${proposer}`);
+}
+function verifyBlockRules(block, expectations) {
+	return brokenLink(block, expectations) ?? brokenOrder(block, expectations) ?? brokenLimit(block, expectations.config.config) ?? brokenContent(block, expectations) ?? OK;
+}
+function brokenLink({ header }, expected) {
+	if (header.number !== expected.number) return fault("NUMBER", `number ${header.number} instead of ${expected.number}`);
+	if (!equalBytes(header.channelId, expected.channelId)) return fault("CHANNEL_ID", "the block belongs to another channel");
+	if (!equalBytes(header.previousHash, expected.previousHash)) return fault("PREVIOUS_HASH", "the block does not contain the hash of the previous block");
+	const configNumber = header.kind === "config" ? header.number : expected.config.number;
+	if (header.configNumber === configNumber) return null;
+	return fault("CONFIG_NUMBER", `configNumber ${header.configNumber}, not ${configNumber}`);
+}
+function brokenOrder({ header }, expected) {
+	const { entryTerm, previousTerm, previousTimestampMs } = expected;
+	if (entryTerm !== void 0 && header.term !== entryTerm) return fault("TERM", `term ${header.term} in an entry of term ${entryTerm}`);
+	if (header.term < previousTerm) return fault("TERM", `term ${header.term} after term ${previousTerm}`);
+	if (header.timestampMs >= previousTimestampMs) return null;
+	return fault("TIME", `time ${header.timestampMs} after ${previousTimestampMs}`);
+}
+function brokenLimit(block, { batch, frozen, removed }) {
+	const { kind, bodyBytes } = block.header;
+	if (bodyBytes !== block.bytes.length - 206) return fault("BODY_BYTES", `bodyBytes ${bodyBytes} is not the size of the body`);
+	if (kind === "config") return null;
+	if (removed) return fault("REMOVED", "a channel that was removed takes no transactions");
+	if (frozen) return fault("FROZEN", "a frozen channel takes no transactions");
+	if (block.body.count > batch.maxTransactions || block.body.count > 5e3) return fault("LIMITS", `${block.body.count} transactions, at most ${batch.maxTransactions}`);
+	if (bodyBytes > bodyBytesMax(batch)) return fault("LIMITS", `${bodyBytes} bytes of body, at most ${bodyBytesMax(batch)}`);
+	return longestTransaction(block) <= batch.maxTransactionBytes ? null : fault("LIMITS", `a transaction has over ${batch.maxTransactionBytes} bytes`);
+}
+function longestTransaction({ body }) {
+	let longest = 0;
+	for (let i = 0; i < body.count; i++) longest = Math.max(longest, body.ends[i] - body.starts[i]);
+	return longest;
+}
+function brokenContent(block, expected) {
+	if (!equalBytes(block.header.transactionsRoot, rootOf(expected.crypto, block))) return fault("ROOT", "the transactions do not hash to transactionsRoot");
+	return block.header.kind === "config" ? brokenConfig(block, expected) : brokenIds(block);
+}
+function brokenIds({ body }) {
+	const twice = duplicateId(body);
+	if (twice !== null) return fault("DUPLICATE_ID", `id ${twice} occurs in the block twice`);
+	return hasReservedId(body) ? fault("RESERVED_ID", "a config- id in a data block") : null;
+}
+function brokenConfig(block, expected) {
+	const { crypto, channelId, config: inForce } = expected;
+	const next = documentOf(block);
+	if (next instanceof LedgerError) return fault("CONFIG_SHAPE", next.message);
+	if (next.recovered) return brokenRecovery(next, expected);
+	const refusal = checkSuccession(inForce.config, next.config);
+	if (refusal !== null) return fault("CONFIG_CHANGE", refusal.message);
+	const unapproved = checkApprovals(crypto, channelId, inForce, next);
+	return unapproved === null ? null : fault("CONFIG_APPROVAL", unapproved.message);
+}
+function brokenRecovery({ config, approvals }, { crypto, channelId, previousHash, config: inForce }) {
+	const refusal = checkRecovery(inForce.config, config);
+	if (refusal !== null) return fault("CONFIG_CHANGE", refusal.message);
+	const place = {
+		channelId,
+		previousHash,
+		orderer: votersOf(config)[0].name
+	};
+	const unapproved = checkRecoveryApprovals(crypto, inForce.config, place, approvals);
+	return unapproved === null ? null : fault("CONFIG_APPROVAL", unapproved.message);
+}
+function fault(reason, message) {
+	return {
+		ok: false,
+		reason,
+		message
+	};
+}
+// packages/ledger/dist/chain.js
+function startChain(crypto, genesis) {
+	const config = checkGenesis(crypto, genesis);
+	if (config instanceof LedgerError) return config;
+	return stateAfter(crypto, genesis, {
+		channelId: genesis.hash,
+		config: {
+			number: GENESIS_NUMBER,
+			config,
+			settledBy: genesis.hash
+		},
+		verifiers: new Map()
+	});
+}
+function stateAfter(crypto, { header, hash }, known) {
+	return {
+		channelId: known.channelId,
+		number: header.number,
+		hash,
+		timestampMs: header.timestampMs,
+		term: header.term,
+		config: known.config,
+		verifiers: proposerVerifiers(crypto, known.config, known.verifiers)
+	};
+}
+function proposerVerifiers(crypto, config, known = new Map()) {
+	const entries = proposersOf(config.config).map(({ id, key }) => {
+		const publicKey = orThrow(decodeKey(key));
+		const before = known.get(id);
+		return [id, (before?.publicKey.every((byte, i) => byte === publicKey[i]) ?? false) && before ? before : crypto.createVerifier(publicKey)];
+	});
+	return new Map(entries);
+}
+function expectationsOf(crypto, state, entryTerm) {
+	return {
+		crypto,
+		channelId: state.channelId,
+		number: parseBlockNumber(state.number + 1),
+		previousHash: state.hash,
+		previousTimestampMs: state.timestampMs,
+		previousTerm: state.term,
+		config: state.config,
+		verifierOf: (proposer) => state.verifiers.get(proposer),
+		entryTerm
+	};
+}
+function advanceChain(crypto, state, block) {
+	const verdict = verifyBlock(block, expectationsOf(crypto, state));
+	if (!verdict.ok) return {
+		ok: false,
+		number: parseBlockNumber(state.number + 1),
+		reason: verdict.reason,
+		message: verdict.message
+	};
+	return {
+		ok: true,
+		state: stepOver(crypto, state, block)
+	};
+}
+function stepOver(crypto, state, block) {
+	if (block.header.kind === "data") {
+		const { channelId, config, verifiers } = state;
+		const { number, timestampMs, term } = block.header;
+		return {
+			channelId,
+			number,
+			hash: block.hash,
+			timestampMs,
+			term,
+			config,
+			verifiers
+		};
+	}
+	return stateAfter(crypto, block, {
+		channelId: state.channelId,
+		config: configAfter(state.config, block, orThrow(configOf$1(block))),
+		verifiers: state.verifiers
+	});
+}
+function configAfter(before, { header: { number }, hash }, config) {
+	return {
+		number,
+		config,
+		settledBy: before !== null && sameSettings(before.config, config) ? before.settledBy : hash
+	};
+}
+// packages/ledger/dist/json.js
+function jsonOfHeader({ header, hash, signature }, naming) {
+	return {
+		channel: naming.channel,
+		channelId: toHex(naming.channelId),
+		number: header.number,
+		kind: header.kind,
+		hash: toHex(hash),
+		previousHash: toHex(header.previousHash),
+		transactionsRoot: toHex(header.transactionsRoot),
+		transactionCount: header.transactionCount,
+		bodyBytes: header.bodyBytes,
+		timestamp: new Date(header.timestampMs).toISOString(),
+		timestampMs: header.timestampMs,
+		term: header.term,
+		proposer: naming.nameOf(header.proposer),
+		proposerId: header.proposer,
+		configNumber: header.configNumber,
+		signature: toHex(signature)
+	};
+}
+function jsonOfBlock(block, naming) {
+	const transactions = Array.from({ length: block.body.count }, (_, i) => jsonOfTransaction(transactionAt(block.body, i)));
+	return {
+		...jsonOfHeader(block, naming),
+		transactions
+	};
+}
+function jsonOfTransaction(transaction) {
+	const { id, payload, author, signature } = transaction;
+	const json = {
+		id,
+		payload: toBase64(payload)
+	};
+	if (author === void 0 || signature === void 0) return json;
+	return {
+		...json,
+		author: encodeKey(author),
+		signature: toHex(signature)
+	};
+}
+// packages/ledger/dist/uuid.js
+const TIME_MS_MAX = 2 ** 48 - 1;
+const RANDOM_BYTES$1 = 10;
+const DIGITS = utf8("0123456789abcdef");
+const text$1 = utf8("00000000-0000-7000-8000-000000000000");
+let writtenMs = 0;
+function txIdUuidV7(nowMs, randomBytes, start = 0) {
+	if (start < 0 || start + RANDOM_BYTES$1 > randomBytes.length) throw new LedgerError("BAD_TX_ID", `a UUIDv7 takes ${RANDOM_BYTES$1} random bytes`);
+	if (nowMs !== writtenMs) writeTime(nowMs);
+	writeHex(14, 112 | randomBytes[start] & 15);
+	writeHex(16, randomBytes[start + 1]);
+	writeHex(19, 128 | randomBytes[start + 2] & 63);
+	writeHex(21, randomBytes[start + 3]);
+	for (let i = 4; i < RANDOM_BYTES$1; i++) writeHex(16 + 2 * i, randomBytes[start + i]);
+	return readAscii(text$1, 0, text$1.length);
+}
+function writeTime(nowMs) {
+	if (!Number.isInteger(nowMs) || nowMs < 0 || nowMs > TIME_MS_MAX) throw new LedgerError("BAD_TIME", "a UUIDv7 takes whole milliseconds of 48 bits");
+	const digits = utf8(nowMs.toString(16).padStart(12, "0"));
+	text$1.set(digits.subarray(0, 8), 0);
+	text$1.set(digits.subarray(8), 9);
+	writtenMs = nowMs;
+}
+function writeHex(offset, byte) {
+	text$1[offset] = DIGITS[byte >>> 4];
+	text$1[offset + 1] = DIGITS[byte & 15];
+}
+// packages/transport/dist/subjects.js
+const prefixPattern = /^[A-Za-z0-9_-]{1,64}$/;
+function isSubjectPrefix(prefix) {
+	return prefixPattern.test(prefix);
+}
+const defaultSubjectPrefix = "cairn";
+const MEMBERS = "members";
+const headerNames = {
+	transactionId: "Nats-Msg-Id",
+	timeoutMs: "Cairn-Timeout-Ms",
+	waitMs: "Cairn-Wait-Ms",
+	author: "Cairn-Author",
+	signature: "Cairn-Signature",
+	accept: "Accept",
+	contentType: "Content-Type",
+	block: "Cairn-Block",
+	sequence: "Cairn-Sequence",
+	status: "Status",
+	errorCode: "Nats-Service-Error-Code",
+	error: "Nats-Service-Error",
+	timeMs: "Cairn-Time-Ms",
+	drained: "Cairn-Drained",
+	diskRoomBytes: "Cairn-Disk-Room-Bytes",
+	diskBytesPerDay: "Cairn-Disk-Bytes-Per-Day",
+	damagedOn: "Cairn-Damaged-On",
+	traceparent: "traceparent",
+	tracestate: "tracestate"
+};
+const contentTypes = {
+	bytes: "application/octet-stream",
+	json: "application/json",
+	ranges: "application/vnd.cairn.ranges+json"
+};
+function subjectsOf(prefix = defaultSubjectPrefix, user = null) {
+	const toAny = user === null ? "" : `.any.${user}`;
+	const from = user === null ? "" : `.${user}`;
+	return {
+		prefix,
+		user,
+		submit: (channel) => `${prefix}.${channel}.submit${toAny}`,
+		submitTo: (channel, orderer) => `${prefix}.${channel}.submit.${orderer}${from}`,
+		batch: (channel) => `${prefix}.${channel}.batch${toAny}`,
+		batchTo: (channel, orderer) => `${prefix}.${channel}.batch.${orderer}${from}`,
+		fetch: (channel) => `${prefix}.${channel}.fetch${toAny}`,
+		fetchFrom: (channel, orderer) => `${prefix}.${channel}.fetch.${orderer}${from}`,
+		deliver: (channel) => `${prefix}.${channel}.deliver${toAny}`,
+		transaction: (channel) => `${prefix}.${channel}.transaction${toAny}`,
+		info: (channel) => `${prefix}.${channel}.info${toAny}`,
+		infoFrom: (channel, orderer) => `${prefix}.${channel}.info.${orderer}${from}`,
+		events: (channel) => `${prefix}.${channel}.events`,
+		state: (channel, orderer) => `${prefix}.${channel}.state.${orderer}`,
+		watch: (channel) => `${prefix}.${channel}.watch`,
+		configure: (channel) => `${prefix}.${channel}.configure`,
+		raft: ({ channel, to, from }) => `${prefix}.${channel}.raft.${to}.${from}`,
+		raftToMembers: (channel, from) => `${prefix}.${channel}.raft.${MEMBERS}.${from}`,
+		raftForMembers: (channel) => `${prefix}.${channel}.raft.${MEMBERS}.*`,
+		raftFor: (channel, to) => `${prefix}.${channel}.raft.${to}.*`,
+		heartbeat: ({ to, from }) => `${prefix}.heartbeat.${to}.${from}`,
+		heartbeatFor: (to) => `${prefix}.heartbeat.${to}.*`,
+		admin: (orderer, verb) => `${prefix}.admin.${orderer}.${verb}`,
+		adminFor: (orderer) => `${prefix}.admin.${orderer}.*`,
+		parseRaft: remembered((subject) => parseRaft(prefix, subject)),
+		parseHeartbeat: remembered((subject) => parseHeartbeat(prefix, subject))
+	};
+}
+const REMEMBERED_MAX = 1e4;
+function remembered(parse) {
+	const known = new Map();
+	return (subject) => {
+		const before = known.get(subject);
+		if (before !== void 0) return before;
+		const address = parse(subject);
+		if (address === null) return null;
+		if (known.size >= REMEMBERED_MAX) known.clear();
+		known.set(subject, address);
+		return address;
+	};
+}
+function parseRaft(prefix, subject) {
+	const [first, channel, verb, to, from, ...rest] = subject.split(".");
+	if (first !== prefix || verb !== "raft" || rest.length > 0) return null;
+	if (!isNameToken(channel) || !isNameToken(from)) return null;
+	return to === "members" || isNameToken(to) ? {
+		channel,
+		to,
+		from
+	} : null;
+}
+function parseHeartbeat(prefix, subject) {
+	const [first, verb, to, from, ...rest] = subject.split(".");
+	if (first !== prefix || verb !== "heartbeat" || rest.length > 0) return null;
+	if (!isNameToken(to) || !isNameToken(from)) return null;
+	return {
+		to,
+		from
+	};
+}
+function isNameToken(token) {
+	return token !== void 0 && isName(token);
+}
+// packages/transport/dist/disk-outlook.js
+function diskDaysLeft({ roomBytes, bytesPerDay }) {
+	if (roomBytes <= 0) return 0;
+	return bytesPerDay === null ? null : Math.floor(roomBytes / bytesPerDay);
+}
+function diskIn(reply) {
+	const roomBytes = countIn(reply.header(headerNames.diskRoomBytes));
+	if (roomBytes === null) return null;
+	return {
+		roomBytes,
+		bytesPerDay: countIn(reply.header(headerNames.diskBytesPerDay))
+	};
+}
+const countIn = (text) => text !== void 0 && /^\d{1,15}$/.test(text) ? Number(text) : null;
+// packages/transport/dist/error-table.js
+const errorTable = {
+	MALFORMED_REQUEST: {
+		status: 400,
+		retryable: false,
+		meaning: "The request is malformed for this subject or route.",
+		whatToDo: "Compare the request with the reference page of that subject or route."
+	},
+	MALFORMED_TRANSACTION: {
+		status: 400,
+		retryable: false,
+		meaning: "The bytes are not a transaction in canonical form.",
+		whatToDo: "Encode transactions with the client library, or send a bare payload to submit."
+	},
+	EMPTY_TRANSACTION: {
+		status: 400,
+		retryable: false,
+		meaning: "A transaction needs at least one byte of payload.",
+		whatToDo: "Send a payload."
+	},
+	BAD_ID: {
+		status: 400,
+		retryable: false,
+		meaning: "The transaction id is not 1 to 64 printable ASCII characters without spaces.",
+		whatToDo: "Choose another id, a UUID for example."
+	},
+	RESERVED_ID: {
+		status: 400,
+		retryable: false,
+		meaning: "The transaction id begins with a reserved prefix.",
+		whatToDo: "Choose another id."
+	},
+	BAD_HEADER: {
+		status: 400,
+		retryable: false,
+		meaning: "A request header has an invalid value.",
+		whatToDo: "Correct the header that the message names."
+	},
+	BAD_NUMBER: {
+		status: 400,
+		retryable: false,
+		meaning: "The block number is neither newest, oldest, config nor a whole number.",
+		whatToDo: "Request newest, oldest, config or a number from 0."
+	},
+	NO_CHANGE: {
+		status: 400,
+		retryable: false,
+		meaning: "The channel has these settings already.",
+		whatToDo: "Nothing is to be done."
+	},
+	CREDENTIALS_INVALID: {
+		status: 400,
+		retryable: false,
+		meaning: "A file with credentials or certificates cannot be used.",
+		whatToDo: "Mend the file or the option that the message names."
+	},
+	NOT_AUTHENTICATED: {
+		status: 401,
+		retryable: false,
+		meaning: "The request is not authenticated.",
+		whatToDo: "Send valid credentials, or sign the transaction if the channel requires authors."
+	},
+	NOT_ALLOWED: {
+		status: 403,
+		retryable: false,
+		meaning: "The sender has no permission for this request.",
+		whatToDo: "Ask a channel administrator for the permission."
+	},
+	NOT_APPROVED: {
+		status: 403,
+		retryable: false,
+		meaning: "Too few administrators of the channel have signed this change.",
+		whatToDo: "Collect signatures with `cairn channel config sign`."
+	},
+	CHANNEL_NOT_FOUND: {
+		status: 404,
+		retryable: false,
+		meaning: "No orderer serves a channel with this name.",
+		whatToDo: "Check the name with `cairn status`, which lists the channels, or create it with `cairn channel create`."
+	},
+	BLOCK_NOT_FOUND: {
+		status: 404,
+		retryable: false,
+		meaning: "The channel has no block with this number yet.",
+		whatToDo: "Retry when the height exceeds the number, or follow the channel."
+	},
+	NOT_FOUND: {
+		status: 404,
+		retryable: false,
+		meaning: "No route matches this path.",
+		whatToDo: "See /openapi.json for the routes."
+	},
+	MAJORITY_ANSWERS: {
+		status: 409,
+		retryable: false,
+		meaning: "A majority of the voters answers, so the channel needs no recovery.",
+		whatToDo: "Wait a few seconds for a leader; `cairn doctor` says what keeps it from being elected."
+	},
+	BACKUP_FAILED: {
+		status: 503,
+		retryable: false,
+		meaning: "The data directory could not be copied.",
+		whatToDo: "Mend what the message names, mostly free space on the disk, and repeat the backup."
+	},
+	NOT_FOUNDED: {
+		status: 503,
+		retryable: false,
+		meaning: "This orderer has no data for the channel and does not take part in it.",
+		whatToDo: "Wait a few seconds if the channel exists: its leader sends it to every member. Create a new channel with `cairn channel create`."
+	},
+	CHANNEL_EXISTS: {
+		status: 409,
+		retryable: false,
+		meaning: "The orderer already has a channel with this name and a different block 0.",
+		whatToDo: "Choose another name, or use the block 0 of the existing channel."
+	},
+	DATA_LOST: {
+		status: 409,
+		retryable: false,
+		meaning: "The channel exists, but no majority of its voters has its data.",
+		whatToDo: "Mount or restore the data directories. With those of a majority, the other members receive the blocks by themselves. A channel is never created twice."
+	},
+	CONFIG_STALE: {
+		status: 409,
+		retryable: false,
+		meaning: "The settings of the channel have changed since this change was made.",
+		whatToDo: "Read the settings again, repeat the change on them, and collect new signatures."
+	},
+	CHANGE_IN_PROGRESS: {
+		status: 409,
+		retryable: true,
+		retryAfterMs: 500,
+		meaning: "Another change of this channel is not finished yet.",
+		whatToDo: "Repeat the same change: it is made once."
+	},
+	QUORUM_AT_RISK: {
+		status: 409,
+		retryable: false,
+		meaning: "After this change no majority of the voters would be up.",
+		whatToDo: "Start the members that are down first, or remove those instead."
+	},
+	NOT_A_VOTER: {
+		status: 409,
+		retryable: false,
+		meaning: "Only a voter of the channel can lead it, and this orderer is none.",
+		whatToDo: "Choose a voter: `cairn status` lists them."
+	},
+	ID_CONFLICT: {
+		status: 409,
+		retryable: false,
+		meaning: "The channel already has a transaction with this id and other bytes.",
+		whatToDo: "Use a new id for a new transaction. Repeat an id only with the same bytes."
+	},
+	TRANSACTION_TOO_LARGE: {
+		status: 413,
+		retryable: false,
+		meaning: "The encoded transaction is larger than the channel's maxTransactionBytes.",
+		whatToDo: "Submit a smaller payload, or store the data elsewhere and submit its hash."
+	},
+	BATCH_TOO_LARGE: {
+		status: 413,
+		retryable: false,
+		meaning: "The batch exceeds the transaction or byte limit of one frame.",
+		whatToDo: "Split the batch: at most 2,000 transactions and 512 KiB per frame."
+	},
+	REPLY_TOO_LARGE: {
+		status: 413,
+		retryable: false,
+		meaning: "The JSON reply exceeds the maximum size of a NATS message.",
+		whatToDo: "Send the header Accept: application/octet-stream. A block in binary form always fits."
+	},
+	UNSUPPORTED_MEDIA_TYPE: {
+		status: 415,
+		retryable: false,
+		meaning: "The body is compressed or a multipart form. Cairn orders the body as it is and decodes neither.",
+		whatToDo: "Send the payload itself, without Content-Encoding and not as a multipart form."
+	},
+	HOST_NOT_ALLOWED: {
+		status: 421,
+		retryable: false,
+		meaning: "The Host header names a host that this HTTP listener does not accept.",
+		whatToDo: "Use the IP address, or add the name to the orderer setting `hosts`."
+	},
+	THROTTLED: {
+		status: 429,
+		retryable: true,
+		retryAfterMs: 1e3,
+		meaning: "This user has reached its share while other users are waiting.",
+		whatToDo: "Wait retryAfterMs, then retry; submit under the same id. Each user has its own share."
+	},
+	NOT_LEADER: {
+		status: 503,
+		retryable: true,
+		retryAfterMs: 200,
+		meaning: "This orderer is not the leader of the channel.",
+		whatToDo: "Submit again under the same id. The field leader names the leader, if it is known."
+	},
+	NO_LEADER: {
+		status: 503,
+		retryable: true,
+		retryAfterMs: 500,
+		meaning: "The channel has no leader.",
+		whatToDo: "Retry under the same id. If the error persists, run `cairn status`: a majority may be down."
+	},
+	OVERLOADED: {
+		status: 503,
+		retryable: true,
+		retryAfterMs: 200,
+		meaning: "The queue of the leader is full.",
+		whatToDo: "Wait retryAfterMs, then submit again under the same id, at a lower rate."
+	},
+	STOPPING: {
+		status: 503,
+		retryable: true,
+		retryAfterMs: 200,
+		meaning: "This orderer is stopping.",
+		whatToDo: "Retry under the same id. Another orderer answers."
+	},
+	DISK_FULL: {
+		status: 507,
+		retryable: true,
+		retryAfterMs: 5e3,
+		meaning: "A majority of the orderers is out of disk space. Blocks can be read, but no transactions are ordered.",
+		whatToDo: "Submit again under the same id when space is free. Operators: enlarge the disks that `cairn status` names."
+	},
+	FROZEN: {
+		status: 503,
+		retryable: true,
+		retryAfterMs: 5e3,
+		meaning: "The channel is frozen: it serves blocks but accepts no transactions.",
+		whatToDo: "Wait until an administrator unfreezes the channel."
+	},
+	CHANNEL_REMOVED: {
+		status: 410,
+		retryable: false,
+		meaning: "The channel was removed: it never accepts a transaction again.",
+		whatToDo: "Use another channel. A transaction that has a receipt was ordered before."
+	},
+	STILL_A_MEMBER: {
+		status: 409,
+		retryable: false,
+		meaning: "This orderer is a member of the channel, so it must keep the blocks.",
+		whatToDo: "Remove it from the channel first with `cairn member remove`, or the channel with `cairn channel remove`."
+	},
+	CHANNEL_FAILED: {
+		status: 503,
+		retryable: true,
+		retryAfterMs: 1e3,
+		meaning: "The channel has stopped on this orderer because a protocol rule was violated.",
+		whatToDo: "Retry under the same id: another orderer may answer. Operators: see `cairn status`."
+	},
+	CHANNEL_FORKED: {
+		status: 503,
+		retryable: true,
+		retryAfterMs: 1e3,
+		meaning: "This orderer committed another block than the majority committed. The channel has stopped here.",
+		whatToDo: "Retry under the same id: another orderer answers. Operators: see the runbook CairnChannelForked."
+	},
+	DATA_DAMAGED: {
+		status: 503,
+		retryable: true,
+		retryAfterMs: 200,
+		meaning: "The requested data is damaged on the disk of this orderer.",
+		whatToDo: "Retry: another orderer answers. Operators: see the runbook CairnDataDamaged."
+	},
+	DISCONNECTED: {
+		status: 503,
+		retryable: true,
+		retryAfterMs: 200,
+		meaning: "The connection to NATS is down.",
+		whatToDo: "Retry under the same id. The client reconnects by itself."
+	},
+	NO_NATS: {
+		status: 503,
+		retryable: true,
+		retryAfterMs: 1e3,
+		meaning: "No NATS server answers at the given address.",
+		whatToDo: "Check the address (--server, CAIRN_NATS_URL) and that nats-server or `cairn up` is running."
+	},
+	NATS_NOT_TRUSTED: {
+		status: 503,
+		retryable: false,
+		meaning: "The TLS certificate of the NATS server cannot be verified.",
+		whatToDo: "Set the certificate authority: `tls.caFile` in the client library, `--tls-ca-file`, `nats.tls.caFile` of an orderer, or `ca` in a context of the nats tool."
+	},
+	NO_ANSWER: {
+		status: 503,
+		retryable: true,
+		retryAfterMs: 200,
+		meaning: "No orderer answered in time.",
+		whatToDo: "Retry. If the error persists, run `cairn status`."
+	},
+	OUTCOME_UNKNOWN: {
+		status: 504,
+		retryable: true,
+		retryAfterMs: 200,
+		meaning: "No answer arrived in time: the transaction may or may not be in a block.",
+		whatToDo: "Submit again under the same id, which is always safe, or look the transaction up."
+	},
+	DEADLINE_PASSED: {
+		status: 504,
+		retryable: true,
+		retryAfterMs: 200,
+		meaning: "The timeout expired before the transaction was cut into a block: it will never be in one.",
+		whatToDo: "Submit again under the same id, with a longer timeout."
+	},
+	BAD_REPLY: {
+		status: 500,
+		retryable: false,
+		meaning: "The reply is not a valid Cairn reply.",
+		whatToDo: "Check the subject prefix and the versions of client and orderers."
+	},
+	VERIFICATION_FAILED: {
+		status: 500,
+		retryable: false,
+		meaning: "A hash, signature or channel id does not match: the received data is not what was ordered.",
+		whatToDo: "Keep the evidence, do not use the data, and compare members with `cairn verify`."
+	},
+	CHANNEL_MISMATCH: {
+		status: 500,
+		retryable: false,
+		meaning: "The reply comes from a channel with the same name and another channel id.",
+		whatToDo: "Check the server address, and the given channel id or genesis block."
+	},
+	CLIENT_CLOSED: {
+		status: 503,
+		retryable: false,
+		meaning: "The client was closed before the request was sent: the transaction will never be in a block.",
+		whatToDo: "Submit again under the same id with a new client."
+	},
+	INTERNAL: {
+		status: 500,
+		retryable: false,
+		meaning: "Internal error: this is a bug.",
+		whatToDo: "Please report it with the surrounding log lines."
+	}
+};
+Object.keys(errorTable);
+function errorRow(code) {
+	return errorTable[code];
+}
+// packages/transport/dist/pieces.js
+function bytesIn$1(payload) {
+	if (payload instanceof Uint8Array) return payload.length;
+	return payload.reduce((bytes, piece) => bytes + piece.length, 0);
+}
+function whole(payload) {
+	if (payload instanceof Uint8Array) return payload;
+	return payload.length === 1 ? payload[0] : Buffer.concat(payload);
+}
+Object.fromEntries([
+	"vote",
+	"voteResponse",
+	"append",
+	"appendAccepted",
+	"appendRejected",
+	"snapshot",
+	"timeoutNow",
+	"heartbeats",
+	"fragment",
+	"invitation",
+	"joinRequest",
+	"removed",
+	"acknowledged",
+	"commitQuestion",
+	"commitAnswer",
+	"trace"
+].map((kind, at) => [kind, at + 1]));
+// packages/transport/dist/freed-memory.js
+const BYTES = 33488896;
+let isKept = false;
+function keepFreedMemory() {
+	if (isKept) return;
+	isKept = true;
+	Buffer.allocUnsafeSlow(BYTES);
+}
+function medianClock(clocksMs) {
+	const sorted = clocksMs.map((clockMs) => clockMs ?? Number.NEGATIVE_INFINITY);
+	sorted.sort((left, right) => left - right);
+	const median = sorted[Math.floor((sorted.length - 1) / 2)];
+	return median === void 0 || median === Number.NEGATIVE_INFINITY ? null : median;
+}
+function spanText(ms) {
+	const seconds = Math.abs(ms) / 1e3;
+	if (seconds < 120) return `${seconds.toFixed(1)} s`;
+	const [name, size] = [
+		["days", 86400],
+		["hours", 3600],
+		["minutes", 60]
+	].find(([, length]) => seconds >= 2 * length);
+	return `${Math.round(seconds / size)} ${name}`;
+}
+// packages/transport/dist/headers.js
+const namePattern = /^[!-9;-~]+$/;
+const lineEnd$1 = "\r\n";
+function headerBytesOf(headers) {
+	if (headers === void 0) return 0;
+	let bytes = 0;
+	for (const name of Object.keys(headers)) {
+		const value = headers[name];
+		assertHeader(name, value);
+		bytes += name.length + 2 + Buffer$1.byteLength(value) + 2;
+	}
+	return bytes === 0 ? 0 : bytes + 8 + 4;
+}
+function assertHeader(name, value) {
+	if (namePattern.test(name) && !/[\r\n]/.test(value)) return;
+	throw new RangeError(`${JSON.stringify(name)} cannot be sent as a header`);
+}
+var HeaderBlock = class {
+	#bytes;
+	#text = null;
+	constructor(bytes) {
+		this.#bytes = bytes;
+	}
+	get(name) {
+		this.#text ??= latin1Of(this.#bytes);
+		const value = valueIn(this.#text, name);
+		return value === void 0 && name === headerNames.status ? statusIn(this.#text) : value;
+	}
+};
+function valueIn(text, name) {
+	const lineStart = `${lineEnd$1}${name}:`;
+	const found = text.indexOf(lineStart);
+	if (found < 0) return void 0;
+	const start = found + lineStart.length;
+	const end = text.indexOf(lineEnd$1, start);
+	const value = text.slice(start, end < 0 ? void 0 : end);
+	return (isAscii(value) ? value : Buffer$1.from(value, "latin1").toString("utf8")).trim();
+}
+function statusIn(text) {
+	return /^NATS\/1\.0 +([1-9][0-9]{2})(?![0-9])/.exec(text)?.[1];
+}
+function latin1Of({ buffer, byteOffset, length }) {
+	return Buffer$1.from(buffer, byteOffset, length).toString("latin1");
+}
+function isAscii(text) {
+	for (let at = 0; at < text.length; at++) if (text.charCodeAt(at) > 127) return false;
+	return true;
+}
+// packages/transport/dist/refusals.js
+function refusal(code, details = {}) {
+	const { channel, channelId, id } = details;
+	return {
+		status: errorRow(code).status,
+		...channel !== void 0 && { channel },
+		...channelId !== void 0 && { channelId },
+		...id !== void 0 && { id },
+		error: refusalError(code, details)
+	};
+}
+function refusalError(code, details) {
+	const row = errorRow(code);
+	const { leader, height } = details;
+	const retryAfterMs = row.retryable ? details.retryAfterMs ?? row.retryAfterMs : void 0;
+	const proposed = details.proposed ?? (code === "DEADLINE_PASSED" ? false : void 0);
+	return {
+		code,
+		message: details.message ?? row.meaning,
+		retryable: row.retryable,
+		...retryAfterMs !== void 0 && { retryAfterMs },
+		...leader !== void 0 && { leader },
+		...height !== void 0 && { height },
+		...proposed !== void 0 && { proposed }
+	};
+}
+var CairnError = class extends Error {
+	name = "CairnError";
+	code;
+	refusal;
+	constructor(answer, options) {
+		super(answer.error.message, options);
+		this.code = answer.error.code;
+		this.refusal = answer;
+	}
+	get status() {
+		return this.refusal.status;
+	}
+	get retryable() {
+		return this.refusal.error.retryable;
+	}
+};
+function cairnError(code, details = {}, cause) {
+	return new CairnError(refusal(code, details), cause === void 0 ? void 0 : { cause });
+}
+const HEADER_BLOCK_BYTES_MAX = 4096;
+const replyPattern = /^(?:_INBOX|_R_)(?:\.[!-)+,\-/-=?-~]+)+$/;
+function isReplySubject(subject) {
+	return subject.length <= 256 && replyPattern.test(subject);
+}
+var ArrivalGate = class {
+	#ports;
+	constructor(ports) {
+		this.#ports = ports;
+	}
+	receive(message, handle) {
+		const { reply, headerBytes } = message;
+		if (reply !== null && !isReplySubject(reply)) this.drop("badReply");
+		else if (headerBytes > 4096) this.#refuseHeaders(reply, headerBytes);
+		else this.run(handle, message);
+	}
+	#refuseHeaders(reply, headerBytes) {
+		this.drop("longHeaders");
+		if (reply === null) return;
+		const { payload, headers } = refusalMessage("BAD_HEADER", `${`The headers have ${headerBytes} bytes`}; at most ${HEADER_BLOCK_BYTES_MAX} are allowed.`);
+		this.#ports.publish(reply, payload, { headers });
+	}
+	drop(reason) {
+		this.#ports.onDropped?.(reason);
+	}
+	run(handle, value) {
+		try {
+			handle(value);
+		} catch (error) {
+			this.fail(error);
+		}
+	}
+	fail(error) {
+		this.drop("handlerFailed");
+		this.#ports.onFailure(error);
+	}
+};
+function refusalMessage(code, message) {
+	const answer = refusal(code, { message });
+	return {
+		status: answer.status,
+		payload: new TextEncoder().encode(JSON.stringify(answer)),
+		headers: {
+			[headerNames.errorCode]: String(answer.status),
+			[headerNames.error]: answer.error.message
+		}
+	};
+}
+// packages/transport/dist/request-mux.js
+function createRequestMux(core) {
+	const pending = new Map();
+	let inbox = null;
+	function settle(token, outcome) {
+		const request = pending.get(token);
+		if (request === void 0) return;
+		pending.delete(token);
+		request.timer.cancel();
+		core.gate.run(request.done, outcome);
+	}
+	function openInbox() {
+		const opened = core.createInbox();
+		const accept = (message) => {
+			const token = message.subject.slice(opened.length + 1);
+			if (pending.has(token)) settle(token, outcomeOf(message));
+			else core.gate.drop("unexpectedReply");
+		};
+		core.subscribe(`${opened}.*`, accept, null);
+		return opened;
+	}
+	function forget(token) {
+		pending.get(token)?.timer.cancel();
+		pending.delete(token);
+	}
+	return {
+		request(subject, payload, options, done) {
+			inbox ??= openInbox();
+			const token = core.createToken();
+			const expire = () => settle(token, { kind: "timeout" });
+			const timer = core.setTimer(options.timeoutMs, expire);
+			pending.set(token, {
+				subject,
+				done,
+				timer
+			});
+			const { headers } = options;
+			try {
+				const reply = `${inbox}.${token}`;
+				if (!core.publish(subject, payload, headers ? {
+					reply,
+					headers
+				} : { reply })) core.defer(() => settle(token, { kind: "disconnected" }));
+			} catch (error) {
+				forget(token);
+				throw error;
+			}
+			return { cancel: () => forget(token) };
+		},
+		disconnected() {
+			for (const token of [...pending.keys()]) settle(token, { kind: "disconnected" });
+		},
+		notAllowed(subject) {
+			const refused = [...pending].filter(([, request]) => request.subject === subject);
+			for (const [token] of refused) settle(token, {
+				kind: "reply",
+				message: createNotAllowed(`${inbox}.${token}`, subject)
+			});
+		}
+	};
+}
+function outcomeOf(message) {
+	return message.payload.length === 0 && message.header(headerNames.status) === "503" ? { kind: "noResponders" } : {
+		kind: "reply",
+		message
+	};
+}
+function createNotAllowed(reply, subject) {
+	const message = `NATS does not allow this user to publish to ${subject}.`;
+	const answer = refusal("NOT_ALLOWED", { message });
+	const headers = {
+		[headerNames.errorCode]: String(answer.status),
+		[headerNames.error]: message
+	};
+	return {
+		subject: reply,
+		payload: new TextEncoder().encode(JSON.stringify(answer)),
+		reply: null,
+		header: (name) => headers[name]
+	};
+}
+// packages/transport/dist/services.js
+const serviceName = "cairn";
+const DISCOVERY_PER_SECOND_MAX = 500;
+const verbs = [
+	"PING",
+	"INFO",
+	"STATS"
+];
+const ERROR_LENGTH_MAX = 512;
+function startService(core, id, definition) {
+	const service = {
+		id,
+		definition,
+		started: new Date(core.nowMs()).toISOString(),
+		endpoints: definition.endpoints.map((endpoint) => ({
+			endpoint,
+			statistics: {
+				requests: 0,
+				errors: 0,
+				lastError: "",
+				processingNs: 0
+			}
+		}))
+	};
+	const subscriptions = [...verbs.flatMap((verb) => subscribeVerb(core, service, verb)), ...service.endpoints.map((running) => subscribeEndpoint(core, running))];
+	return { close() {
+		for (const subscription of subscriptions) subscription.drain();
+	} };
+}
+function subscribeVerb(core, service, verb) {
+	let secondOfLast = 0;
+	let answers = 0;
+	const answer = (message) => {
+		if (message.reply === null) return;
+		const second = Math.floor(core.nowMs() / 1e3);
+		if (second !== secondOfLast) answers = 0;
+		secondOfLast = second;
+		answers += 1;
+		if (answers > DISCOVERY_PER_SECOND_MAX) return;
+		core.publish(message.reply, new TextEncoder().encode(JSON.stringify(describe(service, verb))));
+	};
+	const subject = `$SRV.${verb}`;
+	return [
+		subject,
+		`${subject}.${serviceName}`,
+		`${subject}.${serviceName}.${service.id}`
+	].map((name) => core.subscribe(name, answer, null));
+}
+function describe(service, verb) {
+	const { version, metadata, description } = service.definition;
+	const identity = {
+		name: serviceName,
+		id: service.id,
+		version,
+		metadata
+	};
+	switch (verb) {
+		case "PING": return {
+			type: "io.nats.micro.v1.ping_response",
+			...identity
+		};
+		case "INFO": return {
+			type: "io.nats.micro.v1.info_response",
+			...identity,
+			description,
+			endpoints: service.endpoints.map(describeEndpoint)
+		};
+		case "STATS": return {
+			type: "io.nats.micro.v1.stats_response",
+			...identity,
+			started: service.started,
+			endpoints: service.endpoints.map(describeStatistics)
+		};
+	}
+}
+function describeEndpoint({ endpoint }) {
+	const { name, subject, metadata } = endpoint;
+	return {
+		name,
+		subject,
+		queue_group: "q",
+		...metadata !== void 0 && { metadata }
+	};
+}
+function describeStatistics(running) {
+	const { requests, errors, lastError, processingNs } = running.statistics;
+	return {
+		name: running.endpoint.name,
+		subject: running.endpoint.subject,
+		queue_group: "q",
+		num_requests: requests,
+		num_errors: errors,
+		last_error: lastError,
+		processing_time: processingNs,
+		average_processing_time: requests === 0 ? 0 : Math.round(processingNs / requests)
+	};
+}
+function subscribeEndpoint(core, running) {
+	const { endpoint, statistics } = running;
+	const bytesMax = endpoint.payloadBytesMax ?? 1024;
+	const accept = (message) => {
+		statistics.requests += 1;
+		const request = new Request(core, statistics, message);
+		const { length } = message.payload;
+		if (length > bytesMax) {
+			core.gate.drop("longRequest");
+			refuse$1(request, "MALFORMED_REQUEST", `The request has ${length} bytes; ${endpoint.name} takes at most ${bytesMax}.`);
+		} else handle(core, endpoint, request);
+	};
+	return core.subscribe(endpoint.subject, accept, "q");
+}
+function handle(core, endpoint, request) {
+	try {
+		endpoint.handle(request);
+	} catch (error) {
+		core.gate.fail(error);
+		refuse$1(request, "INTERNAL", "Internal error: this request cannot be answered. This is a bug.");
+	}
+}
+function refuse$1(request, code, message) {
+	const { status, payload } = refusalMessage(code, message);
+	request.respondError(status, message, payload);
+}
+function countError(statistics, message) {
+	statistics.errors += 1;
+	statistics.lastError = message;
+}
+var Request = class {
+	reply;
+	#core;
+	#statistics;
+	#startedMs;
+	#message;
+	constructor(core, statistics, message) {
+		this.reply = message.reply;
+		this.#core = core;
+		this.#statistics = statistics;
+		this.#message = message;
+		this.#startedMs = core.nowMs();
+	}
+	get #received() {
+		if (this.#message === null) throw new Error("a released request is read no more");
+		return this.#message;
+	}
+	get subject() {
+		return this.#received.subject;
+	}
+	get payload() {
+		return this.#received.payload;
+	}
+	header(name) {
+		return this.#received.header(name);
+	}
+	release() {
+		this.#message = null;
+	}
+	respond(payload, headers) {
+		if (payload.length + headerBytesOf(headers) > this.#core.payloadBytesMax()) return false;
+		const tookMs = this.#core.nowMs() - this.#startedMs;
+		this.#statistics.processingNs += Math.round(tookMs * 1e6);
+		if (this.reply !== null) this.#core.publish(this.reply, payload, headers === void 0 ? {} : { headers });
+		return true;
+	}
+	respondError(status, text, payload, headers) {
+		const oneLine = text.slice(0, ERROR_LENGTH_MAX).replaceAll(/[\r\n]+/g, " ");
+		countError(this.#statistics, oneLine);
+		this.respond(payload, {
+			...headers,
+			[headerNames.errorCode]: String(status),
+			[headerNames.error]: oneLine
+		});
+	}
+};
+// packages/transport/dist/subject-table.js
+function assertSubject(subject) {
+	if (subject === "" || /\s/.test(subject)) throw new RangeError(`${JSON.stringify(subject)} is not a NATS subject`);
+}
+// packages/transport/dist/nats-connect.js
+const connectTimeoutMsDefault = 5e3;
+const retryDelayMs = 150;
+async function dialUntilConnected(options, dial, failureOf) {
+	const deadlineMs = performance.now() + (options.connectTimeoutMs ?? connectTimeoutMsDefault);
+	let lastReported = null;
+	for (;;) {
+		try {
+			return await dial();
+		} catch (error) {
+			const failure = failureOf(error);
+			const isFinal = failure.kind !== "unreachable" || performance.now() + retryDelayMs > deadlineMs;
+			const final = connectError(options, failure, error);
+			if (options.signal?.aborted || isFinal && !options.waitOnFirstConnect) throw final;
+			if (failure.kind !== lastReported) options.onError?.(final.message);
+			lastReported = failure.kind;
+		}
+		await sleep(retryDelayMs, options.signal);
+	}
+}
+function connectError(options, failure, cause) {
+	const where = options.servers.map(withoutSecrets).join(", ");
+	switch (failure.kind) {
+		case "notAuthenticated": return cairnError("NOT_AUTHENTICATED", { message: `NATS at ${where} refuses ${credentialsOf(options).kind === "none" ? "a client without a login" : "this login"}.` }, cause);
+		case "certificateRefused": return cairnError("NOT_AUTHENTICATED", { message: options.tls?.certFile === void 0 ? `NATS at ${where} requires a client certificate.` : `NATS at ${where} refuses the client certificate ${options.tls.certFile}: ${failure.detail}.` }, cause);
+		case "notTrusted": return cairnError("NATS_NOT_TRUSTED", { message: `${`The TLS connection to NATS at ${where} cannot be verified: ${failure.detail}.`}${failure.isAuthorityUnknown ? ` ${errorRow("NATS_NOT_TRUSTED").whatToDo}` : ""}` }, cause);
+		case "unreachable": return cairnError("NO_NATS", { message: `No NATS server answers at ${where} (${failure.detail}): is nats-server or \`cairn up\` running there?` }, cause);
+	}
+}
+const REFUSAL_CODES = /ALERT_.*(CERT|UNKNOWN_CA|ACCESS_DENIED)/;
+const CERTIFICATE_CODES = /CERT|^UNABLE_TO_|^ERR_TLS_/;
+const reasons = {
+	ECONNREFUSED: "no process listens there",
+	ENOTFOUND: "the host name is unknown",
+	EAI_AGAIN: "the host name cannot be resolved now",
+	EHOSTUNREACH: "there is no route to the host",
+	ENETUNREACH: "there is no route to the host",
+	ECONNRESET: "the connection was closed at once",
+	ETIMEDOUT: "the connection timed out",
+	TIMEOUT: "the connection timed out"
+};
+function dialFailureOf(error) {
+	const { code = "", message, reason = message } = error;
+	if (REFUSAL_CODES.test(code)) return {
+		kind: "certificateRefused",
+		detail: reason.replace(/^.*alert /, "")
+	};
+	if (CERTIFICATE_CODES.test(code)) return {
+		kind: "notTrusted",
+		detail: message,
+		isAuthorityUnknown: /SELF_SIGNED|^UNABLE_TO_/.test(code)
+	};
+	return {
+		kind: "unreachable",
+		detail: reasons[code] ?? message
+	};
+}
+function sleep(delayMs, signal) {
+	return new Promise((resolve) => {
+		const timer = setTimeout(finish, delayMs);
+		signal?.addEventListener("abort", finish, { once: true });
+		function finish() {
+			clearTimeout(timer);
+			signal?.removeEventListener("abort", finish);
+			resolve();
+		}
+	});
+}
+const beforeHost = /^([a-z][a-z0-9+.-]*:\/\/)?(.*)@/i;
+function withoutSecrets(server) {
+	return server.replace(beforeHost, "$1");
+}
+function credentialsOf(options) {
+	if (options.credentials.kind !== "none") return options.credentials;
+	for (const server of options.servers) {
+		const userInfo = beforeHost.exec(server)?.[2] ?? "";
+		if (userInfo !== "") return credentialsIn(userInfo);
+	}
+	return options.credentials;
+}
+function credentialsIn(userInfo) {
+	const [user = "", password] = userInfo.split(":").map(decodeURIComponent);
+	return password === void 0 ? {
+		kind: "token",
+		token: user
+	} : {
+		kind: "password",
+		user,
+		password
+	};
+}
+// packages/transport/dist/nats-internals.js
+const largeBytes = 32768;
+const messageBytesMax = 67108864;
+const readingMsMax = 10;
+const lineEnd = Uint8Array.of(13, 10);
+function natsInternalsOf(connection) {
+	const { protocol } = connection;
+	return {
+		isConnected: () => protocol?.connected !== false,
+		outboundBytes: () => bytesOr0(protocol?.outbound?.byteLength) + bytesOr0(protocol?.transport?.socket?.writableLength),
+		flush() {
+			if (has(protocol, "flushPending")) protocol.flushPending();
+		},
+		publishInPieces(subject, payload) {
+			if (payload instanceof Uint8Array || payload.length < 2) return false;
+			if (!has(protocol, "sendCommand")) return false;
+			protocol.sendCommand(`PUB ${subject} ${bytesIn$1(payload)}\r\n`, ...payload, lineEnd);
+			return true;
+		}
+	};
+}
+function patchNatsLibrary(connection) {
+	const { protocol } = connection;
+	if (protocol === void 0) return;
+	sendLargeBuffersUncopied(protocol);
+	readWithShortcuts(protocol);
+}
+function followCluster(connection) {
+	const { protocol } = connection;
+	const { options, info, servers, transport } = protocol ?? {};
+	if (options === void 0 || !has(servers, "update", "updateTLSName")) return;
+	options.ignoreClusterUpdates = false;
+	const isEncrypted = transport?.isEncrypted?.() === true;
+	servers.update(info, isEncrypted);
+	if (isEncrypted) servers.updateTLSName();
+}
+function has(owner, ...names) {
+	return names.every((name) => typeof owner?.[name] === "function");
+}
+function bytesOr0(value) {
+	return typeof value === "number" ? value : 0;
+}
+function sendLargeBuffersUncopied(protocol) {
+	if (!has(protocol, "flushPending")) return;
+	const flushPending = protocol.flushPending.bind(protocol);
+	protocol.flushPending = () => {
+		if (!sendPieces(protocol)) flushPending();
+	};
+}
+function sendPieces({ connected, infoReceived, outbound, transport }) {
+	if (connected !== true || infoReceived !== true) return false;
+	const socket = transport?.socket;
+	if (!has(outbound, "reset") || !has(transport, "send") || !has(socket, "cork", "uncork")) return false;
+	if (!Array.isArray(outbound.buffers) || !outbound.buffers.some(isLarge)) return false;
+	const pieces = packSmallBuffers(outbound.buffers);
+	outbound.reset();
+	socket.cork();
+	for (const piece of pieces) transport.send(piece);
+	socket.uncork();
+	return true;
+}
+function isLarge(buffer) {
+	return buffer.length >= largeBytes;
+}
+function packSmallBuffers(buffers) {
+	const pieces = [];
+	let small = [];
+	for (const buffer of buffers) {
+		if (!isLarge(buffer)) {
+			small.push(buffer);
+			continue;
+		}
+		if (small.length > 0) pieces.push(Buffer.concat(small));
+		pieces.push(buffer);
+		small = [];
+	}
+	if (small.length > 0) pieces.push(Buffer.concat(small));
+	return pieces;
+}
+function readWithShortcuts(protocol) {
+	const takeTurn = turnsOf(protocol);
+	prepareParser(protocol, takeTurn);
+	if (!has(protocol, "resetOutbound")) return;
+	const resetOutbound = protocol.resetOutbound.bind(protocol);
+	protocol.resetOutbound = () => {
+		resetOutbound();
+		prepareParser(protocol, takeTurn);
+	};
+}
+function prepareParser(protocol, takeTurn) {
+	const { parser } = protocol;
+	if (!has(parser, "parse")) return;
+	const parse = parser.parse.bind(parser);
+	parser.parse = (chunk) => {
+		takeTurn();
+		parse(chunk);
+		makeRoomForMessage(parser);
+		forgetPings(protocol.heartbeats);
+	};
+}
+function forgetPings(heartbeats) {
+	const pings = heartbeats?.pendings;
+	if (Array.isArray(pings) && pings.length > 0) heartbeats?._reset?.();
+}
+function turnsOf(protocol) {
+	let startedAtMs = null;
+	let paused = null;
+	const end = () => {
+		startedAtMs = null;
+		paused?.resume();
+		paused = null;
+	};
+	return () => {
+		if (startedAtMs === null) {
+			startedAtMs = performance.now();
+			setImmediate(end);
+		} else if (paused === null && performance.now() - startedAtMs > readingMsMax) {
+			const socket = protocol.transport?.socket;
+			if (!has(socket, "pause", "resume")) return;
+			socket.pause();
+			paused = socket;
+		}
+	};
+}
+function makeRoomForMessage({ ma, msgBuf }) {
+	const size = ma?.size;
+	const read = msgBuf?._buf;
+	if (msgBuf === void 0 || !(read instanceof Uint8Array) || msgBuf._off !== 0) return;
+	if (typeof size !== "number" || size > messageBytesMax) return;
+	if (size <= read.buffer.byteLength) return;
+	const room = new Uint8Array(Buffer.allocUnsafeSlow(size).buffer, 0, read.length);
+	room.set(read);
+	msgBuf._buf = room;
+}
+// packages/transport/dist/nats-message.js
+var NatsMessage = class {
+	payload;
+	reply;
+	headerBytes;
+	#native;
+	#headers = null;
+	constructor(native) {
+		this.#native = native;
+		this.payload = native.data;
+		this.reply = native.reply || null;
+		this.headerBytes = headerBytesIn(native);
+	}
+	get subject() {
+		return this.#native.subject;
+	}
+	header(name) {
+		if (this.headerBytes === 0 || this.headerBytes > 4096) return void 0;
+		this.#headers ??= new HeaderBlock(this.#block());
+		return this.#headers.get(name);
+	}
+	#block() {
+		const { _rdata: received } = this.#native;
+		return received instanceof Uint8Array && headerLengthIn(this.#native) !== null ? received.subarray(0, this.headerBytes) : blockByLibrary(this.#native);
+	}
+};
+function headerBytesIn(native) {
+	const length = headerLengthIn(native);
+	if (length !== null) return Math.max(0, length);
+	const { subject, reply = "", data } = native;
+	const others = Buffer$1.byteLength(subject) + Buffer$1.byteLength(reply) + data.length;
+	return (native.size?.() ?? others) - others;
+}
+function headerLengthIn(native) {
+	const length = native._msg?.hdr;
+	return typeof length === "number" ? length : null;
+}
+function blockByLibrary(native) {
+	try {
+		const lines = [...native.headers ?? []].flatMap(([name, values]) => values.map((value) => `${name}: ${value}\r\n`));
+		const status = native.headers?.code ? ` ${native.headers.code}` : "";
+		return Buffer$1.from(`NATS/1.0${status}\r\n${lines.join("")}\r\n`);
+	} catch {
+		return new Uint8Array(0);
+	}
+}
+// packages/transport/dist/nats-tls.js
+function tlsOptionsOf(servers, tls = {}) {
+	const { caFile, certFile, keyFile } = tls;
+	if (!servers.some((server) => /^\s*tls:/i.test(server)) && caFile === void 0 && certFile === void 0 && keyFile === void 0) return null;
+	checkFiles(tls);
+	return {
+		...caFile !== void 0 && { caFile },
+		...certFile !== void 0 && { certFile },
+		...keyFile !== void 0 && { keyFile },
+		...identityCheck(servers.map(hostOf).filter((host) => isIP(host) !== 0))
+	};
+}
+const hostOf = (server) => server.trim().replace(/^[a-z]+:\/\//i, "").replace(/^.*@/, "").replace(/\/$/, "").replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
+function identityCheck(addresses) {
+	if (addresses.length === 0) return {};
+	return { checkServerIdentity: (host, certificate) => {
+		const errors = (host === "localhost" ? addresses : [host]).map((name) => checkServerIdentity(name, certificate));
+		return errors.includes(void 0) ? void 0 : errors[0];
+	} };
+}
+function checkFiles({ caFile, certFile, keyFile }) {
+	if (certFile === void 0 !== (keyFile === void 0)) throw invalid$1("A client certificate needs both files: certificate and key.");
+	if (caFile !== void 0) read(caFile, "certificate", (pem) => new X509Certificate(pem));
+	if (certFile === void 0 || keyFile === void 0) return;
+	const certificate = read(certFile, "certificate", (pem) => new X509Certificate(pem));
+	const key = read(keyFile, "private key", createPrivateKey);
+	if (!certificate.checkPrivateKey(key)) throw invalid$1(`The key in ${keyFile} does not belong to the certificate in ${certFile}.`);
+}
+function read(path, what, parse) {
+	const pem = readOrThrow(path);
+	try {
+		return parse(pem);
+	} catch {
+		throw invalid$1(`${path} holds no ${what} in PEM format.`);
+	}
+}
+function readOrThrow(path) {
+	try {
+		return readFileSync(path);
+	} catch (error) {
+		throw invalid$1(`Cannot read ${path}: ${systemReasonOf(error)}.`);
+	}
+}
+const systemReasonOf = ({ message }) => /^[A-Z]+: ([^,]+)/.exec(message)?.[1] ?? message;
+const invalid$1 = (message) => cairnError("CREDENTIALS_INVALID", { message });
+// packages/transport/dist/unique-token.js
+const TOKEN_BYTES = 15;
+const uniqueToken = () => randomBytes(TOKEN_BYTES).toString("base64url");
+// packages/transport/dist/nats-bus.js
+const inboxPrefixDefault = "_INBOX";
+const outboundBytesMaxDefault = 16777216;
+const payloadBytesMaxDefault = 1048576;
+const handshakeTimeoutMs = 2e3;
+const reconnectWaitMs = 100;
+const reconnectJitterMs = 150;
+const pingIntervalMs = 2e3;
+const pingsOutMax = 2;
+const closeFlushMs = 500;
+async function connectNatsBus(options) {
+	const natsOptions = natsOptionsOf(options);
+	const connection = await dialUntilConnected(options, () => dial(natsOptions), failureOf);
+	if (options.requiresInbox === true) await requireInbox(options, connection);
+	return new NatsBus(options, connection);
+}
+async function dial(options) {
+	try {
+		const connection = await connect$1({
+			...options,
+			ignoreClusterUpdates: true
+		});
+		followCluster(connection);
+		return connection;
+	} catch (error) {
+		const { tls } = options;
+		if (!(error instanceof NatsError) || error.code !== ErrorCode.Timeout || !tls) throw error;
+		const older = {
+			...tls,
+			maxVersion: "TLSv1.2"
+		};
+		await (await connect$1({
+			...options,
+			tls: older
+		})).close();
+		throw error;
+	}
+}
+async function requireInbox({ inboxPrefix = inboxPrefixDefault, servers }, connection) {
+	let isAllowed = true;
+	const probe = connection.subscribe(`${inboxPrefix}.${uniqueToken()}`, { callback: (error) => {
+		if (error !== null) isAllowed = false;
+	} });
+	await flushWithin(connection, handshakeTimeoutMs);
+	if (!probe.isClosed()) probe.unsubscribe();
+	if (isAllowed) return;
+	await connection.close();
+	throw cairnError("NOT_ALLOWED", { message: `NATS at ${servers.map(withoutSecrets).join(", ")} does not let this login receive replies on ${inboxPrefix}.>.` });
+}
+function natsOptionsOf(options) {
+	const authenticator = authenticatorOf(credentialsOf(options));
+	const tls = tlsOptionsOf(options.servers, options.tls);
+	return {
+		servers: options.servers.map(withoutSecrets),
+		name: options.name,
+		...authenticator !== null && { authenticator },
+		...options.inboxPrefix !== void 0 && { inboxPrefix: options.inboxPrefix },
+		...tls !== null && { tls },
+		timeout: handshakeTimeoutMs,
+		maxReconnectAttempts: -1,
+		ignoreAuthErrorAbort: true,
+		reconnectTimeWait: reconnectWaitMs,
+		reconnectJitter: reconnectJitterMs,
+		reconnectJitterTLS: reconnectJitterMs,
+		pingInterval: pingIntervalMs,
+		maxPingOut: pingsOutMax,
+		noAsyncTraces: true,
+		noEcho: options.noEcho ?? false
+	};
+}
+function authenticatorOf(credentials) {
+	const encoder = new TextEncoder();
+	switch (credentials.kind) {
+		case "none": return null;
+		case "nkeySeed": return nkeyAuthenticator(encoder.encode(credentials.nkeySeed.trim()));
+		case "credsFile": return credsAuthenticator(encoder.encode(credentials.credsFile));
+		case "password": return usernamePasswordAuthenticator(credentials.user, credentials.password);
+		case "token": return tokenAuthenticator(credentials.token);
+	}
+}
+function failureOf(error) {
+	if (!(error instanceof NatsError)) return dialFailureOf(error);
+	if (error.isAuthError()) return { kind: "notAuthenticated" };
+	if (error.code === ErrorCode.Tls) return {
+		kind: "notTrusted",
+		detail: error.message
+	};
+	if (error.code === ErrorCode.ServerOptionNotAvailable) return {
+		kind: "notTrusted",
+		detail: "the server offers no TLS"
+	};
+	return dialFailureOf(error.chainedError ?? error);
+}
+var NatsBus = class {
+	options;
+	connection;
+	internals;
+	gate;
+	mux;
+	core;
+	listeners = [];
+	announced = true;
+	closing = false;
+	lastPayloadBytesMax = payloadBytesMaxDefault;
+	constructor(options, connection) {
+		this.options = options;
+		this.connection = connection;
+		if (options.patchesLibrary === true) patchNatsLibrary(connection);
+		this.internals = natsInternalsOf(connection);
+		this.gate = new ArrivalGate({
+			publish: (subject, payload, publishing) => this.publish(subject, payload, publishing),
+			onDropped: options.onDropped,
+			onFailure: options.onFailure ?? warnOfFailure
+		});
+		this.core = this.createCore();
+		this.mux = createRequestMux(this.core);
+		this.watchStatus();
+		this.watchEnd();
+	}
+	get connected() {
+		return this.announced && !this.closing && this.internals.isConnected();
+	}
+	get payloadBytesMax() {
+		this.lastPayloadBytesMax = this.connection.info?.max_payload ?? this.lastPayloadBytesMax;
+		return this.lastPayloadBytesMax;
+	}
+	publish(subject, payload, options = {}) {
+		assertSubject(subject);
+		const headerBytes = headerBytesOf(options.headers);
+		const obstacle = this.obstacleTo(bytesIn$1(payload) + headerBytes);
+		if (obstacle !== null) {
+			this.options.onDropped?.(obstacle);
+			return false;
+		}
+		if (options.reply === void 0 && headerBytes === 0 && this.internals.publishInPieces(subject, payload)) return true;
+		this.connection.publish(subject, whole(payload), {
+			...options.reply !== void 0 && { reply: options.reply },
+			...headerBytes > 0 && { headers: natsHeaders(options.headers) }
+		});
+		return true;
+	}
+	obstacleTo(bytes) {
+		if (!this.connected) return "disconnected";
+		if (bytes > this.payloadBytesMax) return "tooLarge";
+		const outboundBytesMax = this.options.outboundBytesMax ?? outboundBytesMaxDefault;
+		return this.internals.outboundBytes() + bytes > outboundBytesMax ? "outboundFull" : null;
+	}
+	subscribe(subject, handle, options = {}) {
+		return this.core.subscribe(subject, handle, options.queue ?? null);
+	}
+	request(subject, payload, options, done) {
+		return this.mux.request(subject, payload, options, done);
+	}
+	serve(definition) {
+		return startService(this.core, uniqueToken(), definition);
+	}
+	createInbox() {
+		return `${this.options.inboxPrefix ?? inboxPrefixDefault}.${uniqueToken()}`;
+	}
+	flush() {
+		this.internals.flush();
+	}
+	onConnectionChange(handle) {
+		this.listeners.push(handle);
+	}
+	async close() {
+		if (this.closing) return;
+		const wasConnected = this.connected;
+		this.closing = true;
+		if (wasConnected) await flushWithin(this.connection, closeFlushMs);
+		await this.connection.close();
+		this.mux.disconnected();
+	}
+	createCore() {
+		return {
+			gate: this.gate,
+			payloadBytesMax: () => this.payloadBytesMax,
+			publish: (subject, payload, options) => this.publish(subject, payload, options),
+			subscribe: (subject, handle, queue) => this.subscribeNative(subject, handle, queue),
+			createInbox: () => this.createInbox(),
+			createToken: uniqueToken,
+			setTimer: startTimer,
+			defer: queueMicrotask,
+			nowMs: () => performance.timeOrigin + performance.now()
+		};
+	}
+	subscribeNative(subject, handle, queue) {
+		assertSubject(subject);
+		if (this.connection.isClosed()) return {
+			close() {},
+			drain() {}
+		};
+		const native = this.connection.subscribe(subject, {
+			...queue !== null && { queue },
+			callback: (error, message) => {
+				if (error === null) this.gate.receive(new NatsMessage(message), handle);
+			}
+		});
+		return {
+			close: () => native.unsubscribe(),
+			drain: () => drainQuietly(native)
+		};
+	}
+	async watchStatus() {
+		for await (const status of this.connection.status()) this.acceptStatus(status);
+	}
+	acceptStatus(status) {
+		if (status.type === Events.Disconnect) this.announce(false);
+		if (status.type === Events.Reconnect) this.announce(true);
+		if (status.type === Events.Error) this.acceptError(status);
+	}
+	acceptError(status) {
+		const context = status.permissionContext;
+		this.options.onError?.(errorTextOf(status));
+		if (context?.operation === "publish") this.mux.notAllowed(context.subject);
+	}
+	announce(connected) {
+		if (this.announced === connected) return;
+		this.announced = connected;
+		if (!connected) this.mux.disconnected();
+		for (const listener of this.listeners) this.gate.run(listener, connected);
+	}
+	async watchEnd() {
+		const error = await this.connection.closed();
+		const wasWanted = this.closing;
+		this.announce(false);
+		this.options.onClosed?.(wasWanted ? null : String(error ?? "the connection has ended"));
+	}
+};
+function natsHeaders(record = {}) {
+	const headers$1 = headers();
+	for (const [name, value] of Object.entries(record)) headers$1.set(name, value);
+	return headers$1;
+}
+function warnOfFailure(error) {
+	process.emitWarning(error instanceof Error ? error : String(error));
+}
+function errorTextOf(status) {
+	const context = status.permissionContext;
+	return context === void 0 ? String(status.data) : `permissions violation: ${context.operation} to ${context.subject}`;
+}
+function startTimer(delayMs, fire) {
+	const timer = setTimeout(fire, delayMs);
+	return { cancel: () => clearTimeout(timer) };
+}
+function drainQuietly(subscription) {
+	if (subscription.isClosed()) return;
+	subscription.drain().catch(() => {});
+}
+async function flushWithin(connection, limitMs) {
+	let timer;
+	const limit = new Promise((resolve) => {
+		timer = setTimeout(resolve, limitMs);
+	});
+	await Promise.race([connection.flush().catch(() => {}), limit]);
+	clearTimeout(timer);
+}
+// packages/transport/dist/node-crypto.js
+const HASH_BYTES = 32;
+const PKCS8_PREFIX = Buffer.from("302e020100300506032b657004220420", "hex");
+const SPKI_PREFIX = Buffer.from("302a300506032b6570032100", "hex");
+const nodeCrypto = {
+	sha256: sha256$1,
+	sha256Into,
+	createSigner,
+	createVerifier
+};
+function sha256$1(data) {
+	const target = new Uint8Array(HASH_BYTES);
+	sha256Into(data, target, 0);
+	return target;
+}
+function sha256Into(data, target, offset) {
+	const text = hash("sha256", data, "binary");
+	for (let i = 0; i < HASH_BYTES; i++) target[offset + i] = text.charCodeAt(i);
+}
+function createSigner(seed) {
+	if (seed.length !== 32) throw new LedgerError("BAD_SEED", "a seed has 32 bytes");
+	const der = Buffer.concat([PKCS8_PREFIX, seed]);
+	const key = createPrivateKey({
+		key: der,
+		format: "der",
+		type: "pkcs8"
+	});
+	der.fill(0);
+	return {
+		publicKey: publicBytes(key),
+		sign: (message) => plain(sign(null, message, key))
+	};
+}
+function createVerifier(publicKey) {
+	const refusal = checkPublicKey(publicKey);
+	if (refusal !== null) throw refusal;
+	const der = Buffer.concat([SPKI_PREFIX, publicKey]);
+	const key = createPublicKey({
+		key: der,
+		format: "der",
+		type: "spki"
+	});
+	return {
+		publicKey: Uint8Array.from(publicKey),
+		verify: (message, signature) => isCanonicalSignature(signature) && verify(null, message, key, signature)
+	};
+}
+function publicBytes(key) {
+	const der = createPublicKey(key).export({
+		format: "der",
+		type: "spki"
+	});
+	return Uint8Array.from(der.subarray(SPKI_PREFIX.length));
+}
+function plain(buffer) {
+	return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length);
+}
+// packages/transport/dist/permissions.js
+function inboxPrefixOf(user) {
+	return `_INBOX.${user}`;
+}
+// packages/transport/dist/replies.js
+const ANSWER_BYTES_MAX = {
+	line: 1024,
+	range: 520
+};
+const REPLY_HEADER_BYTES_MAX = 4096;
+function answersMax(payloadBytesMax, form) {
+	const room = payloadBytesMax - REPLY_HEADER_BYTES_MAX;
+	return Math.max(1, Math.floor(room / ANSWER_BYTES_MAX[form]));
+}
+const raftStates = [
+	"follower",
+	"pre-candidate",
+	"candidate",
+	"leader",
+	"stopped"
+];
+function clockIn(reply) {
+	const text = reply.header(headerNames.timeMs);
+	return text !== void 0 && /^\d{1,15}$/.test(text) ? Number(text) : void 0;
+}
+const isDrainedIn = (reply) => reply.header(headerNames.drained) !== void 0;
+const joinStates = [
+	"none",
+	"prepared",
+	"active"
+];
+// packages/transport/dist/reply-checks.js
+function isAbout({ channel, channelId, id }, asked) {
+	return (channel === void 0 || channel === asked.channel) && (channelId === void 0 || asked.channelId === null || channelId === asked.channelId) && (id === void 0 || asked.id === void 0 || id === asked.id);
+}
+function parseJson(text) {
+	try {
+		return JSON.parse(text);
+	} catch {
+		return;
+	}
+}
+function jsonIn({ payload }) {
+	return parseJson(utf8Decode(payload) ?? "");
+}
+function isReceipt$1(value) {
+	if (typeof value !== "object" || value === null) return false;
+	const { status, id, block, index, blockHash, channel, channelId } = value;
+	return status === 200 && typeof id === "string" && isCount(block) && isCount(index) && typeof blockHash === "string" && typeof channel === "string" && typeof channelId === "string";
+}
+function isRefusal(value) {
+	if (typeof value !== "object" || value === null) return false;
+	const { status, error } = value;
+	return isCount(status) && status >= 400 && status < 600 && typeof error === "object" && error !== null && typeof error.code === "string" && typeof error.message === "string" && typeof error.retryable === "boolean";
+}
+function refusalIn(message) {
+	const code = message.header(headerNames.errorCode);
+	if (code === void 0) return null;
+	const value = jsonIn(message);
+	if (isRefusal(value)) return value;
+	return refusal("BAD_REPLY", { message: `The reply is not from a Cairn orderer: status ${code}, ${message.header(headerNames.error) ?? "no reason given"}.` });
+}
+function isCount(value) {
+	return Number.isSafeInteger(value) && value >= 0;
+}
+// packages/transport/dist/request-headers.js
+const TIMEOUT_MS_MAX = 6e5;
+// packages/transport/dist/secret-file.js
+function isExposed({ mode, uid }) {
+	const isOwn = uid === process.getuid?.();
+	return process.platform !== "win32" && (mode & (isOwn ? 63 : 23)) !== 0;
+}
+function exposureOf(path, stats = statSync(path)) {
+	if (!isExposed(stats)) return null;
+	return `The key file ${path} can be read by other users (mode ${(stats.mode & 511).toString(8)}); run: chmod 600 ${path}`;
+}
+// packages/transport/dist/surroundings.js
+const TIMER_MS_MAX = 2 ** 31 - 1;
+const realClock = {
+	wallMs: () => Date.now(),
+	monotonicMs: () => performance.now(),
+	after: (delayMs, callback) => {
+		const timer = setTimeout(callback, Math.min(delayMs, TIMER_MS_MAX));
+		return { cancel: () => clearTimeout(timer) };
+	},
+	soon: (callback) => {
+		setImmediate(callback);
+	}
+};
+const realRandom = {
+	below: (limit) => randomInt(limit),
+	bytes: (count) => new Uint8Array(randomBytes(count))
+};
+// packages/client/dist/administration.js
+const ATTEMPTS_MAX = 5;
+const RETRY_MS = 100;
+async function administer(orderer, verb, body, ports) {
+	for (let attempt = 1;; attempt++) {
+		const outcome = await requestOnce$2(ports.subjects.admin(orderer, verb), body, ports);
+		if (outcome.kind === "disconnected") throw cairnError("DISCONNECTED");
+		if (outcome.kind === "reply") return unrefused(outcome.message);
+		if (outcome.kind === "timeout" || attempt === ATTEMPTS_MAX) return null;
+		await new Promise((resolve) => ports.clock.after(RETRY_MS, resolve));
+	}
+}
+function requestOnce$2(subject, body, { bus, timeoutMs }) {
+	return new Promise((resolve) => {
+		bus.request(subject, utf8(JSON.stringify(body)), { timeoutMs }, resolve);
+		bus.flush();
+	});
+}
+function unrefused(message) {
+	const refused = refusalIn(message);
+	if (refused !== null) throw new CairnError(refused);
+	return message;
+}
+// packages/client/dist/authors.js
+const VERIFIERS_MAX = 1e3;
+var AuthorVerifier = class {
+	#crypto;
+	#verifiers = new Map();
+	constructor(crypto) {
+		this.#crypto = crypto;
+	}
+	isSigned(transaction, channelId) {
+		if (transaction.author === void 0) return false;
+		const verifier = this.#verifierOf(transaction.author);
+		if (verifier === null) return false;
+		return verifyTransactionSignature(this.#crypto, verifier, channelId, transaction);
+	}
+	#verifierOf(author) {
+		const key = toHex(author);
+		const known = this.#verifiers.get(key);
+		if (known !== void 0) return known;
+		const made = this.#make(author);
+		if (this.#verifiers.size >= VERIFIERS_MAX) this.#verifiers.clear();
+		this.#verifiers.set(key, made);
+		return made;
+	}
+	#make(author) {
+		try {
+			return this.#crypto.createVerifier(author);
+		} catch (error) {
+			if (error instanceof LedgerError) return null;
+			throw error;
+		}
+	}
+};
+// packages/client/dist/login.js
+function readTextFile(path) {
+	try {
+		return readFileSync(path, "utf8");
+	} catch (error) {
+		throw invalid(`Cannot read ${path}: ${systemReasonOf(error)}.`);
+	}
+}
+const isUserSeed = (text) => text.startsWith("SU") && !(decodeSeed(text) instanceof LedgerError);
+function isCredsFile(text) {
+	const seed = /^SU[A-Z2-7]{56}$/m.exec(text)?.[0];
+	return text.includes("BEGIN NATS USER JWT") && seed !== void 0 && isUserSeed(seed);
+}
+function readLogin(path) {
+	const text = readTextFile(path);
+	const exposure = exposureOf(path);
+	if (exposure !== null) throw invalid(exposure);
+	if (isUserSeed(text.trim())) return {
+		kind: "nkeySeed",
+		nkeySeed: text.trim()
+	};
+	if (isCredsFile(text)) return {
+		kind: "credsFile",
+		credsFile: text
+	};
+	throw invalid(`${path} holds neither the seed of a NATS user (SU...) nor a .creds file.`);
+}
+function userOfSeedFile(path) {
+	const name = basename(path, ".nk");
+	return name !== basename(path) && /^[a-z][a-z0-9-]*$/.test(name) ? name : null;
+}
+const invalid = (message) => cairnError("CREDENTIALS_INVALID", { message });
+// packages/client/dist/nearest.js
+function distance(left, right) {
+	let beforeLast = [];
+	let last = Array.from({ length: right.length + 1 }, (_, i) => i);
+	for (let i = 1; i <= left.length; i++) {
+		const row = [i];
+		for (let j = 1; j <= right.length; j++) {
+			const isSame = left[i - 1] === right[j - 1];
+			const isSwapped = left[i - 1] === right[j - 2] && left[i - 2] === right[j - 1];
+			const edited = Math.min(last[j] + 1, row[j - 1] + 1, last[j - 1] + (isSame ? 0 : 1));
+			row.push(isSwapped ? Math.min(edited, beforeLast[j - 2] + 1) : edited);
+		}
+		[beforeLast, last] = [last, row];
+	}
+	return last[right.length];
+}
+function nearestOf(word, names) {
+	if (word.length > 64) return null;
+	return names.map((name) => ({
+		name,
+		edits: distance(word.toLowerCase(), name.toLowerCase())
+	})).filter(({ name, edits }) => edits <= Math.max(1, Math.floor(name.length / 3))).sort((left, right) => left.edits - right.edits)[0]?.name ?? null;
+}
+// packages/client/dist/checks.js
+const must = (holds, what) => (value) => holds(value) ? null : what;
+const text = must((value) => typeof value === "string" && value !== "", "text");
+const truth = must((value) => typeof value === "boolean", "true or false");
+const bytes = must((value) => value instanceof Uint8Array, "bytes (a Uint8Array)");
+const duration = must((value) => typeof value === "number" && value >= 0 && value < Number.POSITIVE_INFINITY, "a number of milliseconds");
+const signal = must((value) => value instanceof AbortSignal, "an AbortSignal");
+const having = (method, what) => must((value) => typeof Reflect.get(Object(value), method) === "function", what);
+const servers = (value) => {
+	const all = Array.isArray(value) ? value : [value];
+	const isAddress = (each) => typeof each === "string" && /^[^\s,]+$/.test(each);
+	return all.length > 0 && all.every(isAddress) ? null : "an address such as nats://127.0.0.1:4222, or a list of them";
+};
+const path = (value) => {
+	if (typeof value !== "string" || value === "") return "the path of a seed file or .creds file, { nkeySeed } or { credsFile }";
+	if (/^SU[A-Z2-7]{20}/.test(value.trim())) return "{ nkeySeed } for a seed itself, or its path";
+	return value.includes("\n") ? "{ credsFile } for the text of a file, or its path" : null;
+};
+const credentials = (value) => {
+	if (value === null || typeof value !== "object") return path(value);
+	const { nkeySeed, credsFile } = value;
+	if (typeof nkeySeed === "string") return isUserSeed(nkeySeed.trim()) ? null : "a path, or { nkeySeed } with the seed of a NATS user (SU...) itself";
+	if (typeof credsFile === "string") return isCredsFile(credsFile) ? null : "a path, or { credsFile } with the text of a .creds file";
+	return path(null);
+};
+const tlsFiles = (value) => {
+	const known = [
+		"caFile",
+		"certFile",
+		"keyFile"
+	];
+	return (value === null || typeof value !== "object" ? null : Object.entries(value))?.every(([name, path]) => known.includes(name) && typeof path === "string") ? null : `an object with paths of PEM files: ${known.join(", ")}`;
+};
+const connectChecks = {
+	servers,
+	credentials,
+	context: text,
+	user: text,
+	inboxPrefix: text,
+	prefix: text,
+	name: text,
+	crypto: having("sha256", "an implementation of Crypto"),
+	tls: tlsFiles,
+	connectTimeoutMs: duration
+};
+const channelChecks = {
+	channelId: text,
+	genesis: bytes,
+	verify: truth
+};
+const submitChecks = {
+	id: () => null,
+	timeoutMs: duration,
+	signal,
+	author: having("sign", "a signer"),
+	authorship: must((value) => ["author", "signature"].every((n) => Reflect.get(Object(value), n) instanceof Uint8Array), "{ author, signature } as bytes"),
+	trace: must((value) => typeof Reflect.get(Object(value), "traceparent") === "string", "headers of W3C Trace Context: { traceparent, tracestate? }")
+};
+const submitManyChecks = {
+	timeoutMs: duration,
+	concurrency: must((value) => Number.isInteger(value), "a whole number")
+};
+const readChecks = {
+	timeoutMs: duration,
+	signal
+};
+const blockChecks = {
+	...readChecks,
+	waitMs: duration
+};
+const configureChecks = {
+	...readChecks,
+	settledBy: text,
+	approvals: must(Array.isArray, "a list of approvals"),
+	dryRun: truth,
+	force: truth
+};
+const startOf = (...names) => must((value) => typeof value === "number" || names.includes(value), `a block number or one of ${names.join(", ")}`);
+const blocksChecks = {
+	from: startOf("oldest", "newest"),
+	to: startOf("newest"),
+	stallTimeoutMs: duration,
+	signal
+};
+const followChecks = {
+	from: startOf("oldest", "newest", "next"),
+	signal
+};
+function checkOptions(call, options, checks) {
+	if (options === null || typeof options !== "object") throw malformed(`${call} takes its options as an object, not ${kindOf(options)}.`);
+	for (const name in options) {
+		const value = options[name];
+		if (value === void 0) continue;
+		const check = checks[name];
+		if (check === void 0) throw malformed(`${call} has no option ${JSON.stringify(name)}. ${advice(name, checks)}`);
+		const wanted = check(value);
+		if (wanted !== null) throw malformed(`The option ${name} of ${call} must be ${wanted}.`);
+	}
+}
+function advice(name, checks) {
+	const known = Object.keys(checks);
+	const nearest = nearestOf(name, known);
+	return nearest === null ? `It has ${known.join(", ")}.` : `Did you mean ${nearest}?`;
+}
+const malformed = (message) => cairnError("MALFORMED_REQUEST", { message });
+function kindOf(value) {
+	if (value === null || value === void 0) return String(value);
+	if (Array.isArray(value)) return "an array";
+	return typeof value === "object" ? "an object" : `a ${typeof value}`;
+}
+// packages/client/dist/limits.js
+const FRAME_TRANSACTIONS_MAX = 2e3;
+const FRAME_BYTES_MAX = 524288;
+const ENVELOPE_BYTES = 4096;
+const TIMEOUT_MS_DEFAULT = 1e4;
+const ATTEMPT_TIMEOUT_MS$1 = 1e3;
+const ATTEMPT_TIMEOUT_MS_MAX = 4e3;
+const READ_WAIT_MS = 1e3;
+const READ_ATTEMPT_TIMEOUT_MS = 2e3;
+const STREAM_SILENCE_MS = 6e3;
+// packages/client/dist/pending.js
+function pendingOf(transaction, deadlineMs, done, headers = null) {
+	return {
+		id: transaction.id,
+		transaction,
+		bodyBytes: 5 + encodedTransactionBytes(transaction),
+		deadlineMs,
+		headers,
+		done,
+		outcome: null,
+		settled: false,
+		inFlight: false,
+		mayBeOrdered: false,
+		lastRefusal: null
+	};
+}
+function isReceipt(outcome) {
+	return outcome.status === 200;
+}
+function lastKnownTruth(channel, pending, otherwise) {
+	if (pending.inFlight || pending.mayBeOrdered) return outcomeUnknown(channel, pending);
+	return pending.lastRefusal ?? otherwise;
+}
+function outcomeUnknown(channel, pending) {
+	const last = pending.lastRefusal?.error.message;
+	return refusal("OUTCOME_UNKNOWN", {
+		channel,
+		id: pending.id,
+		message: `Transaction ${pending.id} may or may not be in a block: no reply arrived in time. Submit it again under the same id, which is always safe.${last ? ` Last error: ${last}` : ""}`
+	});
+}
+// packages/client/dist/open-limit.js
+const OPEN_TRANSACTIONS_MIN = 4 * FRAME_TRANSACTIONS_MAX;
+const OPEN_TRANSACTIONS_MAX = 32 * FRAME_TRANSACTIONS_MAX;
+const TRIAL_OUTCOMES = 3;
+const REST_OUTCOMES = 100;
+const FIRST_REST_OUTCOMES = 16;
+const LONGER_MAX = 1.4;
+const QUEUE_SHARE = 1.2;
+var OpenLimit = class {
+	#clock;
+	#max = OPEN_TRANSACTIONS_MIN;
+	#isMeasuring = false;
+	#outcomes = 0;
+	#quickestMs = Number.POSITIVE_INFINITY;
+	#distanceMs = Number.POSITIVE_INFINITY;
+	#isResting = false;
+	#restOutcomes = FIRST_REST_OUTCOMES;
+	constructor(clock) {
+		this.#clock = clock;
+	}
+	get max() {
+		return this.#max;
+	}
+	measuring(settled) {
+		if (this.#isMeasuring) return settled;
+		this.#isMeasuring = true;
+		const startMs = this.#clock.monotonicMs();
+		return (outcome) => {
+			this.#isMeasuring = false;
+			if (isReceipt(outcome) && !outcome.duplicate) this.#took(this.#clock.monotonicMs() - startMs);
+			settled();
+		};
+	}
+	#took(durationMs) {
+		this.#quickestMs = Math.min(Math.max(1, durationMs), this.#quickestMs);
+		this.#outcomes++;
+		if (this.#outcomes < (this.#isResting ? this.#restOutcomes : TRIAL_OUTCOMES)) return;
+		if (this.#isResting) {
+			this.#restOutcomes = REST_OUTCOMES;
+			this.#distanceMs = Number.POSITIVE_INFINITY;
+			this.#set(OPEN_TRANSACTIONS_MIN, false);
+		} else this.#endTrial(this.#quickestMs);
+	}
+	#endTrial(tookMs) {
+		this.#distanceMs = Math.min(this.#distanceMs, tookMs);
+		if (!(tookMs > LONGER_MAX * this.#distanceMs) && this.#max < OPEN_TRANSACTIONS_MAX) this.#set(2 * this.#max, false);
+		else this.#set(QUEUE_SHARE * this.#distanceMs * this.#max / tookMs, true);
+	}
+	#set(max, isResting) {
+		this.#max = Math.min(OPEN_TRANSACTIONS_MAX, Math.max(OPEN_TRANSACTIONS_MIN, Math.round(max)));
+		this.#isResting = isResting;
+		this.#outcomes = 0;
+		this.#quickestMs = Number.POSITIVE_INFINITY;
+	}
+};
+// packages/client/dist/backoff.js
+function backoffMs(random, attempt, retryAfterMs) {
+	if (retryAfterMs !== null) return retryAfterMs + random.below(Math.ceil(retryAfterMs / 4) + 1);
+	const ceilingMs = Math.min(500, 50 * 2 ** Math.min(attempt, 10));
+	return 50 + random.below(ceilingMs - 50 + 1);
+}
+// packages/client/dist/flush.js
+const waiting = new WeakSet();
+function flushSoon(bus) {
+	if (waiting.has(bus)) return;
+	waiting.add(bus);
+	queueMicrotask(() => {
+		waiting.delete(bus);
+		bus.flush();
+	});
+}
+// packages/client/dist/signals.js
+function withManyListeners(signal) {
+	setMaxListeners(0, signal);
+	return signal;
+}
+function eitherSignal(first, second) {
+	if (second === void 0) return {
+		signal: first,
+		release: () => {}
+	};
+	const either = new AbortController();
+	const sources = [first, second];
+	const abort = () => {
+		either.abort(sources.find(({ aborted }) => aborted)?.reason);
+	};
+	for (const source of sources) withManyListeners(source).addEventListener("abort", abort);
+	if (first.aborted || second.aborted) abort();
+	return {
+		signal: withManyListeners(either.signal),
+		release: () => {
+			for (const source of sources) source.removeEventListener("abort", abort);
+		}
+	};
+}
+function untilDoneOrAborted(signal, begin) {
+	if (signal.aborted) return Promise.resolve();
+	return new Promise((resolve) => {
+		const finish = () => {
+			signal.removeEventListener("abort", abort);
+			resolve();
+		};
+		const abort = () => {
+			begun.cancel();
+			finish();
+		};
+		signal.addEventListener("abort", abort);
+		const begun = begin(finish);
+	});
+}
+// packages/client/dist/asking.js
+async function ask(ports, question) {
+	const { clock, random } = ports;
+	const deadlineMs = clock.monotonicMs() + (question.timeoutMs ?? 1e4);
+	let strangeReplies = 0;
+	for (let attempt = 1;; attempt++) {
+		const remainingMs = deadlineMs - clock.monotonicMs();
+		const result = await attemptOnce(ports, question, Math.max(1, remainingMs));
+		question.signal.throwIfAborted();
+		if (result.kind === "answer") return result.value;
+		if (result.kind === "strange" && ++strangeReplies < 3) continue;
+		const { error } = result.refusal;
+		const pauseMs = backoffMs(random, attempt, error.retryAfterMs ?? null);
+		const isLast = clock.monotonicMs() + pauseMs >= deadlineMs;
+		const isFinal = question.isNamed === true && error.code === "DATA_DAMAGED";
+		if (!(question.isKnown === true && error.code === "BLOCK_NOT_FOUND" || error.retryable && !isFinal) || isLast) throw new CairnError(result.refusal);
+		await untilDoneOrAborted(question.signal, (done) => clock.after(pauseMs, done));
+		question.signal.throwIfAborted();
+	}
+}
+async function attemptOnce(ports, question, remainingMs) {
+	await connectedWithin(ports, remainingMs, question.signal);
+	if (!ports.connection.connected) return refused(notConnected());
+	const { attemptTimeoutMs = READ_ATTEMPT_TIMEOUT_MS } = question;
+	const timeoutMs = Math.min(attemptTimeoutMs, remainingMs);
+	const outcome = await requestOnce$1(ports.bus, question, timeoutMs);
+	switch (outcome.kind) {
+		case "reply": return judge(question, outcome.message);
+		case "noResponders": return refused(question.unserved);
+		case "timeout": return refused(noAnswer(question.subject));
+		case "disconnected": return refused(notConnected());
+	}
+}
+async function requestOnce$1(bus, question, timeoutMs) {
+	const { subject, payload, headers = {}, signal } = question;
+	let outcome = { kind: "disconnected" };
+	await untilDoneOrAborted(signal, (done) => {
+		const request = bus.request(subject, payload, {
+			timeoutMs,
+			headers
+		}, (received) => {
+			outcome = received;
+			done();
+		});
+		flushSoon(bus);
+		return request;
+	});
+	return outcome;
+}
+function connectedWithin({ clock, connection }, timeoutMs, signal) {
+	return untilDoneOrAborted(signal, (done) => {
+		const timer = clock.after(timeoutMs, () => {
+			waiting.cancel();
+			done();
+		});
+		const waiting = connection.whenConnected(() => {
+			timer.cancel();
+			done();
+		});
+		return { cancel: () => {
+			timer.cancel();
+			waiting.cancel();
+		} };
+	});
+}
+function judge({ pin, id, read }, message) {
+	const found = refusalIn(message);
+	if (found !== null) {
+		const { channel, channelId } = pin;
+		if (isAbout(found, {
+			channel,
+			channelId,
+			...id !== void 0 && { id }
+		}) && found.error.code !== "BAD_REPLY") return refused(found);
+		return {
+			kind: "strange",
+			refusal: whyStrange(pin, found)
+		};
+	}
+	try {
+		return {
+			kind: "answer",
+			value: read(message)
+		};
+	} catch (error) {
+		if (!(error instanceof CairnError)) throw error;
+		return {
+			kind: "strange",
+			refusal: error.refusal
+		};
+	}
+}
+function whyStrange(pin, found) {
+	const { channel, channelId, error } = found;
+	if (error.code === "BAD_REPLY") return found;
+	return channelId !== void 0 && !isAbout({ channelId }, pin) && channel === pin.channel ? pin.mismatch(channelId).refusal : refusal("BAD_REPLY", { channel: pin.channel });
+}
+function refused(why) {
+	return {
+		kind: "refused",
+		refusal: why
+	};
+}
+function notConnected() {
+	return refusal("DISCONNECTED", { message: "There is no connection to NATS. Check the server; the client reconnects by itself." });
+}
+function noAnswer(subject) {
+	return refusal("NO_ANSWER", { message: `No reply arrived on ${subject} in time. Retry; if it persists, see \`cairn status\`.` });
+}
+// packages/client/dist/presence.js
+var Presence = class {
+	#bus;
+	#channel;
+	#subject;
+	#pin;
+	#asking = [];
+	constructor(bus, subjects, channel, pin) {
+		this.#bus = bus;
+		this.#channel = channel;
+		this.#subject = subjects.info(channel);
+		this.#pin = pin;
+	}
+	ask(done) {
+		this.#asking.push(done);
+		if (this.#asking.length > 1) return;
+		const options = { timeoutMs: ATTEMPT_TIMEOUT_MS$1 };
+		this.#bus.request(this.#subject, new Uint8Array(0), options, (outcome) => {
+			const isUnknown = outcome.kind === "noResponders" && !this.#pin.served;
+			this.#answer(isUnknown ? noSuchChannel(this.#channel) : this.#noLeader());
+		});
+		this.#bus.flush();
+	}
+	#answer(answer) {
+		const asking = this.#asking;
+		this.#asking = [];
+		for (const done of asking) done(answer);
+	}
+	#noLeader() {
+		const channel = this.#channel;
+		return refusal("NO_LEADER", {
+			channel,
+			leader: null,
+			message: `Channel ${channel} has no leader; if this persists, see \`cairn status\`.`
+		});
+	}
+};
+function notServed(channel, pin) {
+	if (!pin.served) return noSuchChannel(channel);
+	return refusal("NO_ANSWER", {
+		channel,
+		message: `No orderer of channel ${channel} answers; if this persists, see \`cairn status\`.`
+	});
+}
+function noSuchChannel(channel) {
+	return refusal("CHANNEL_NOT_FOUND", {
+		channel,
+		message: `No orderer serves a channel named ${channel}. \`cairn status\` lists the channels and the running orderers.`
+	});
+}
+// packages/client/dist/read-replies.js
+const states = [
+	"committed",
+	"pending",
+	"unknown"
+];
+function infoIn(message, pin) {
+	const fields = fieldsIn(message, pin);
+	const { height, newestHash, leader, state, term, configNumber, members, problem = null } = fields;
+	const { newestTimestampMs = 0, timeAheadMs = 0, settledBy, frozen, removed } = fields;
+	const { voters = [], node = 0 } = fields;
+	if (!([
+		height,
+		term,
+		configNumber,
+		newestTimestampMs,
+		timeAheadMs,
+		node
+	].every(isCount) && typeof newestHash === "string" && typeof settledBy === "string" && typeof frozen === "boolean" && typeof removed === "boolean" && (leader === null || isOrdererName(leader)) && raftStates.some((known) => known === state) && Array.isArray(members) && members.every(isMember) && Array.isArray(voters) && voters.every(isVoter) && (problem === null || isProblem(problem)))) throw badReply("a field of info is missing or has another form");
+	return {
+		...fields,
+		newestTimestampMs,
+		timeAheadMs,
+		voters,
+		node,
+		problem
+	};
+}
+function headerIn(payload, pin) {
+	const header = parseJson(utf8Decode(payload) ?? "")?.block;
+	if (typeof header !== "object" || header === null) return null;
+	const { channel, channelId, number, hash, previousHash } = header;
+	if (!(isCount(number) && typeof hash === "string" && typeof previousHash === "string") || channel !== pin.channel || !pin.accepts(channelId)) return null;
+	return header;
+}
+function transactionReplyIn(message, pin, id) {
+	const fields = fieldsIn(message, pin);
+	const { state, height, block, index } = fields;
+	if (!(fields.id === id && isCount(height) && states.some((known) => known === state) && (state !== "committed" || isCount(block) && isCount(index)))) throw badReply("a field of transaction is missing or has another form");
+	return fields;
+}
+function fieldsIn(message, pin) {
+	const value = jsonIn(message);
+	if (typeof value !== "object" || value === null) throw badReply("the reply is not a JSON object");
+	const fields = value;
+	if (fields.status !== 200) throw badReply("the reply has no status 200");
+	if (fields.channel !== pin.channel) throw badReply(`the reply is not about ${pin.channel}`);
+	if (!pin.accepts(fields.channelId)) throw pin.mismatch(fields.channelId);
+	return fields;
+}
+function isOrdererName(value) {
+	return typeof value === "string" && isName(value);
+}
+function isProblem(value) {
+	if (typeof value !== "object" || value === null) return false;
+	const { code, message } = value;
+	return typeof code === "string" && typeof message === "string";
+}
+function isMember(value) {
+	if (typeof value !== "object" || value === null) return false;
+	const { id, name, role, active, height } = value;
+	return isCount(id) && isOrdererName(name) && (role === "voter" || role === "learner") && typeof active === "boolean" && isCount(height);
+}
+function isVoter(value) {
+	if (typeof value !== "object" || value === null) return false;
+	const { id, name } = value;
+	return isCount(id) && isOrdererName(name);
+}
+function badReply(why) {
+	return cairnError("BAD_REPLY", { message: `The reply is not from a Cairn orderer: ${why}. Check the subject prefix and the versions.` });
+}
+// packages/client/dist/delivery.js
+const NOTHING$2 = new Uint8Array(0);
+var Delivery = class {
+	#ports;
+	#subscription;
+	#watch;
+	#signal;
+	#aborted = () => this.#broken(notConnected());
+	#arrived = [];
+	#wake = null;
+	#silence = null;
+	#taken = null;
+	#takenCount = 0;
+	#closed = false;
+	constructor(ports, request) {
+		const { subject, content, start, stop, signal } = request;
+		this.#ports = ports;
+		this.#signal = signal;
+		signal.addEventListener("abort", this.#aborted);
+		const { bus, connection } = ports;
+		const inbox = bus.createInbox();
+		this.#subscription = bus.subscribe(inbox, (message) => this.#received(message));
+		this.#watch = connection.onChange((connected) => {
+			if (!connected) this.#broken(notConnected());
+		});
+		const wish = {
+			start,
+			...stop !== null && { stop },
+			content
+		};
+		bus.publish(subject, utf8(JSON.stringify(wish)), { reply: inbox });
+		bus.flush();
+		this.#listen();
+	}
+	async next() {
+		this.#acknowledge();
+		while (this.#arrived.length === 0) await new Promise((resolve) => {
+			this.#wake = resolve;
+		});
+		const arrival = this.#arrived.shift();
+		if (arrival.kind === "block") {
+			this.#taken = arrival.message;
+			this.#takenCount++;
+		}
+		return arrival;
+	}
+	close() {
+		this.#closed = true;
+		this.#silence?.cancel();
+		this.#watch.cancel();
+		this.#signal.removeEventListener("abort", this.#aborted);
+		this.#subscription.close();
+	}
+	#acknowledge() {
+		if (this.#taken === null) return;
+		if (!(this.#takenCount >= 4 || this.#arrived.length === 0)) return;
+		this.#reply(this.#taken);
+		this.#taken = null;
+		this.#takenCount = 0;
+	}
+	#reply(message) {
+		if (message.reply === null) return;
+		this.#ports.bus.publish(message.reply, NOTHING$2);
+		this.#ports.bus.flush();
+	}
+	#received(message) {
+		if (this.#closed) return;
+		this.#listen();
+		const arrival = arrivalOf(message);
+		if (arrival !== null) this.#arrive(arrival);
+		else if (this.#arrived.length === 0 && this.#taken === null) this.#reply(message);
+	}
+	#arrive(arrival) {
+		if (arrival.kind === "block" && this.#arrived.length >= 64) return;
+		this.#arrived.push(arrival);
+		this.#wake?.();
+		this.#wake = null;
+	}
+	#broken(why) {
+		this.#arrive({
+			kind: "broken",
+			refusal: why
+		});
+	}
+	#listen() {
+		this.#silence?.cancel();
+		this.#silence = this.#ports.clock.after(STREAM_SILENCE_MS, () => this.#broken(silence()));
+	}
+};
+function arrivalOf(message) {
+	const number = message.header(headerNames.block);
+	const status = message.header(headerNames.status);
+	if (status === "100") return null;
+	if (number !== void 0) return {
+		kind: "block",
+		number: Number(number),
+		message
+	};
+	if (status === "200") return { kind: "end" };
+	return {
+		kind: "broken",
+		refusal: refusalOf(message, status)
+	};
+}
+function refusalOf(message, status) {
+	const value = jsonIn(message);
+	if (isRefusal(value)) return value;
+	const sentence = message.header(headerNames.error);
+	if (sentence === void 0 && status === "503") return noResponders();
+	return refusal("NO_ANSWER", { message: `The stream of blocks ended ${`with status ${status ?? "none"}: ${sentence ?? "no reason given"}`}` });
+}
+function noResponders() {
+	return refusal("NO_ANSWER", { message: "No orderer serves the channel now." });
+}
+function silence() {
+	return refusal("NO_ANSWER", { message: `The stream of blocks was silent for ${STREAM_SILENCE_MS} ms.` });
+}
+// packages/client/dist/stream.js
+async function* streamBlocks(ports, options, check) {
+	const { clock, connection } = ports;
+	const { from, to, signal } = options;
+	const progress = {
+		next: from,
+		atMs: clock.monotonicMs(),
+		failures: 0
+	};
+	while (to === null || progress.next <= to) {
+		await untilDoneOrAborted(signal, (done) => connection.whenConnected(done));
+		signal.throwIfAborted();
+		const why = yield* oneStream(ports, options, progress, check);
+		if (why === null) return;
+		throwIfHopeless(why, clock.monotonicMs() - progress.atMs, options);
+		progress.failures++;
+		await pause(ports, signal, progress.failures, why);
+	}
+}
+async function* oneStream(ports, { subject, content, to, signal }, progress, check) {
+	const start = progress.next;
+	const delivery = new Delivery(ports, {
+		subject,
+		content,
+		start,
+		stop: to,
+		signal
+	});
+	try {
+		while (to === null || progress.next <= to) {
+			const arrival = await delivery.next();
+			signal.throwIfAborted();
+			if (arrival.kind !== "block" || arrival.number > progress.next) return interruption(arrival, progress.next);
+			if (arrival.number < progress.next) continue;
+			const checked = await check(arrival.message.payload, progress.next);
+			if (checked === null) return interrupted(`sent something else than block ${progress.next}`);
+			yield checked;
+			progress.next++;
+			progress.failures = 0;
+			progress.atMs = ports.clock.monotonicMs();
+		}
+		return null;
+	} finally {
+		delivery.close();
+	}
+}
+function interruption(arrival, next) {
+	switch (arrival.kind) {
+		case "block": return interrupted(`continued with block ${arrival.number} instead of ${next}`);
+		case "end": return interrupted(`ended before block ${next}`);
+		case "broken": return arrival.refusal;
+	}
+}
+function interrupted(how) {
+	return refusal("NO_ANSWER", { message: `The stream of blocks ${how}.` });
+}
+function throwIfHopeless(why, stalledMs, { stallTimeoutMs }) {
+	if (!(why.error.retryable || why.error.code === "BLOCK_NOT_FOUND") || stallTimeoutMs !== null && stalledMs >= stallTimeoutMs) throw new CairnError(why);
+}
+async function pause({ clock, random }, signal, failures, why) {
+	if (failures === 1) return;
+	const delayMs = backoffMs(random, failures, why.error.retryAfterMs ?? null);
+	await untilDoneOrAborted(signal, (done) => clock.after(delayMs, done));
+}
+// packages/client/dist/verified-block.js
+function verifiedBlockOf(block, naming) {
+	let decoded = null;
+	return {
+		...jsonOfHeader(block, naming),
+		bytes: block.bytes,
+		get transactions() {
+			decoded ??= transactionsOf(block);
+			return decoded;
+		},
+		toJSON: () => jsonOfBlock(block, naming)
+	};
+}
+function transactionsOf({ body }) {
+	return Array.from({ length: body.count }, (_, index) => transactionAt(body, index));
+}
+// packages/client/dist/verifier.js
+var BlockVerifier = class {
+	#options;
+	#configurations = new Map();
+	constructor(options) {
+		this.#options = options;
+	}
+	read(bytes, number) {
+		const { crypto, pin } = this.#options;
+		const block = decodeBlock(crypto, bytes);
+		if (block instanceof LedgerError) throw this.#failed(number, block.message);
+		const { header } = block;
+		if (number !== null && header.number !== number) throw this.#failed(number, `the block says it is number ${header.number}`);
+		const channelId = toHex(header.number === 0 ? block.hash : header.channelId);
+		if (!pin.accepts(channelId)) throw pin.mismatch(channelId);
+		return block;
+	}
+	checkRoot(block) {
+		const { number, transactionsRoot } = block.header;
+		if (equalBytes(transactionsRoot, rootOf(this.#options.crypto, block))) return;
+		throw this.#failed(number, "the transactions do not hash to transactionsRoot", "ROOT");
+	}
+	async verify(block) {
+		const { header } = block;
+		if (header.number === 0) return this.#begin(block);
+		if (header.kind === "config") return this.#configuration(header.number, block);
+		if (header.configNumber >= header.number) throw this.#failed(header.number, `its configuration, ${header.configNumber}, is not before it`);
+		const inForce = await this.#configuration(header.configNumber);
+		const verdict = verifyBlock(block, {
+			crypto: this.#options.crypto,
+			channelId: inForce.channelId,
+			number: header.number,
+			previousHash: header.previousHash,
+			previousTimestampMs: inForce.timestampMs,
+			previousTerm: inForce.term,
+			config: inForce.config,
+			verifierOf: (proposer) => inForce.verifiers.get(proposer)
+		});
+		if (!verdict.ok) throw this.#failed(header.number, verdict.message, verdict.reason);
+		return stepOver(this.#options.crypto, inForce, block);
+	}
+	advance(state, block) {
+		const next = this.#believed(advanceChain(this.#options.crypto, state, block));
+		const { kind, number } = block.header;
+		if (kind === "config" && !this.#configurations.has(number)) this.#remember(number, Promise.resolve(next));
+		return next;
+	}
+	#begin(block) {
+		const { channel, crypto, pin } = this.#options;
+		const state = startChain(crypto, block);
+		if (state instanceof LedgerError) throw this.#failed(0, state.message);
+		if (toHex(state.channelId) !== pin.channelId) throw pin.mismatch(toHex(state.channelId));
+		if (state.config.config.channel !== channel) throw this.#failed(0, `it is the block 0 of a channel named ${state.config.config.channel}`);
+		return state;
+	}
+	async #configuration(number, known) {
+		const remembered = this.#configurations.get(number);
+		const found = remembered ?? this.#verifyConfiguration(number, known);
+		if (remembered === void 0) this.#remember(number, found);
+		const state = await found;
+		if (known === void 0 || equalBytes(known.hash, state.hash)) return state;
+		throw this.#failed(number, `there are two: ${toHex(known.hash)} and ${toHex(state.hash)}`);
+	}
+	#remember(number, found) {
+		this.#configurations.set(number, found);
+		found.catch(() => this.#configurations.delete(number));
+	}
+	async #verifyConfiguration(number, known) {
+		const block = known ?? await this.#fetch(number);
+		if (number === 0) return this.#begin(block);
+		if (block.header.kind !== "config") throw this.#failed(number, "it is not a config block");
+		const before = await this.#fetch(parseBlockNumber(number - 1));
+		const state = await this.#stateAfter(before);
+		return this.#believed(advanceChain(this.#options.crypto, state, block));
+	}
+	async #stateAfter(block) {
+		return block.header.kind === "config" ? this.#configuration(block.header.number, block) : this.verify(block);
+	}
+	async #fetch(number) {
+		const { genesis, fetch } = this.#options;
+		const bytes = number === 0 && genesis !== null ? genesis : await fetch(number);
+		return this.read(bytes, number);
+	}
+	#believed(verdict) {
+		if (verdict.ok) return verdict.state;
+		throw this.#failed(verdict.number, verdict.message, verdict.reason);
+	}
+	#failed(number, why, reason) {
+		const { channel } = this.#options;
+		return cairnError("VERIFICATION_FAILED", {
+			channel,
+			message: `${number === null ? "A block" : `Block ${number}`} of ${channel} does not verify${reason ? ` (${reason})` : ""}: ${why}. Do not use it; compare the members with \`cairn verify\`.`
+		});
+	}
+};
+// packages/client/dist/reader.js
+const NOTHING$1 = new Uint8Array(0);
+var ChannelReader = class {
+	#options;
+	#ports;
+	#verifier;
+	constructor(options, ports) {
+		this.#options = options;
+		this.#ports = ports;
+		const { channel, crypto, pin, genesis } = options;
+		const fetch = async (number) => (await this.#fetch(this.#anyOrderer("fetch"), number, {}, true)).bytes;
+		this.#verifier = new BlockVerifier({
+			channel,
+			crypto,
+			pin,
+			genesis,
+			fetch
+		});
+	}
+	async block(name, options, orderer) {
+		checkBlockName(name);
+		checkOptions("block", options, blockChecks);
+		const source = orderer === void 0 ? this.#anyOrderer("fetch") : this.#onlyFrom("fetch", orderer);
+		return this.#prove(await this.#fetch(source, name, options));
+	}
+	async knownBlock(number, options) {
+		return this.#prove(await this.#fetch(this.#anyOrderer("fetch"), number, options, true));
+	}
+	async info(options, orderer) {
+		checkOptions("info", options, readChecks);
+		const source = orderer === void 0 ? this.#anyOrderer("info") : this.#onlyFrom("info", orderer);
+		const read = (message) => infoIn(message, this.#options.pin);
+		return this.#ask(source, {
+			payload: NOTHING$1,
+			read
+		}, options);
+	}
+	async transaction(id, options) {
+		const { channel, subjects, pin } = this.#options;
+		checkOptions("transaction", options, readChecks);
+		if (typeof id !== "string") throw cairnError("BAD_ID", {
+			channel,
+			message: `An id is text, not ${kindOf(id)}.`
+		});
+		const source = {
+			subject: subjects.transaction(channel),
+			unserved: notServed(channel, pin)
+		};
+		const read = (message) => transactionReplyIn(message, pin, id);
+		return this.#ask(source, {
+			payload: utf8(id),
+			id,
+			read
+		}, options);
+	}
+	stream(range) {
+		return this.#stream(range, "bytes", this.#chain());
+	}
+	headers(range) {
+		return this.#stream(range, "header", this.#headerChain());
+	}
+	async *#stream(range, content, check) {
+		const { from, to } = await this.#resolve(range);
+		const { channel, subjects, closed } = this.#options;
+		const { stallTimeoutMs } = range;
+		const subject = subjects.deliver(channel);
+		const { signal, release } = eitherSignal(closed, range.signal);
+		const options = {
+			subject,
+			content,
+			from,
+			to,
+			stallTimeoutMs,
+			signal
+		};
+		try {
+			yield* streamBlocks(this.#ports, options, check);
+		} finally {
+			release();
+		}
+	}
+	async #resolve({ from, to, signal }) {
+		if (typeof from === "number") checkBlockName(from);
+		if (typeof to === "number") checkBlockName(to);
+		const { height } = await this.info({ signal });
+		const names = {
+			oldest: 0,
+			newest: height - 1,
+			next: height
+		};
+		return {
+			from: typeof from === "number" ? from : names[from],
+			to: to === "newest" ? names.newest : to
+		};
+	}
+	#chain() {
+		let state = null;
+		return async (bytes, number) => {
+			const block = this.#verifier.read(bytes, number);
+			if (!this.#options.verify) return this.#prove(block);
+			state = state === null ? await this.#verifier.verify(block) : this.#verifier.advance(state, block);
+			return this.#present(block, state);
+		};
+	}
+	#headerChain() {
+		let newestHash = null;
+		return async (bytes, number) => {
+			const header = headerIn(bytes, this.#options.pin);
+			if (header === null || header.number !== number) return null;
+			if (newestHash !== null && header.previousHash !== newestHash) return null;
+			newestHash = header.hash;
+			return header;
+		};
+	}
+	async #prove(block) {
+		if (this.#options.verify) return this.#present(block, await this.#verifier.verify(block));
+		this.#verifier.checkRoot(block);
+		return this.#present(block, null);
+	}
+	#present(block, after) {
+		const { channel, pin } = this.#options;
+		return verifiedBlockOf(block, {
+			channel: parseChannelName(channel),
+			channelId: asHash(fromHex(pin.channelId)),
+			nameOf: (nodeId) => after === null ? null : nodeNameOf(after.config.config, nodeId)
+		});
+	}
+	#fetch(source, name, options, isKnown = false) {
+		const { waitMs = READ_WAIT_MS } = options;
+		const read = (message) => {
+			const block = this.#verifier.read(bytesIn(message), typeof name === "number" ? name : null);
+			if (name !== "config" || block.header.kind === "config") return block;
+			throw badReply("the newest config block is not one");
+		};
+		const headers = {
+			[headerNames.accept]: contentTypes.bytes,
+			[headerNames.waitMs]: String(waitMs)
+		};
+		const attemptTimeoutMs = 1e3 + waitMs;
+		const question = {
+			payload: utf8(String(name)),
+			headers,
+			attemptTimeoutMs,
+			read,
+			isKnown
+		};
+		return this.#ask(source, question, options);
+	}
+	async #ask(source, question, options) {
+		const { pin, closed } = this.#options;
+		const { timeoutMs } = options;
+		const { signal, release } = eitherSignal(closed, options.signal);
+		try {
+			return await ask(this.#ports, {
+				...source,
+				...question,
+				pin,
+				timeoutMs,
+				signal
+			});
+		} finally {
+			release();
+		}
+	}
+	#anyOrderer(verb) {
+		const { channel, subjects, pin } = this.#options;
+		return {
+			subject: subjects[verb](channel),
+			unserved: notServed(channel, pin)
+		};
+	}
+	#onlyFrom(verb, orderer) {
+		const { channel, subjects } = this.#options;
+		if (!isName(orderer)) throw cairnError("MALFORMED_REQUEST", {
+			channel,
+			message: `${JSON.stringify(orderer)} is not the name of an orderer.`
+		});
+		return {
+			subject: verb === "fetch" ? subjects.fetchFrom(channel, orderer) : subjects.infoFrom(channel, orderer),
+			unserved: refusal("NOT_FOUND", {
+				channel,
+				message: `Orderer ${orderer} does not serve ${channel}, or is not running. See \`cairn status\`.`
+			}),
+			isNamed: true
+		};
+	}
+};
+function bytesIn(message) {
+	if (message.header(headerNames.contentType) === contentTypes.bytes) return message.payload;
+	throw badReply("the reply is not a block in binary form");
+}
+const blockNames = [
+	"newest",
+	"oldest",
+	"config"
+];
+function checkBlockName(name) {
+	if (typeof name === "number" ? isCount(name) : blockNames.includes(name)) return;
+	throw cairnError("BAD_NUMBER", { message: `${typeof name === "object" || typeof name === "bigint" ? kindOf(name) : JSON.stringify(name)} is not a block number. Request newest, oldest, config or a whole number from 0.` });
+}
+// packages/client/dist/settings.js
+const ATTEMPT_TIMEOUT_MS = 5e3;
+function configurationIn({ configNumber, settledBy }, block) {
+	const { config } = orThrow(parseConfig(block.transactions[0].payload));
+	return {
+		block: configNumber,
+		settledBy,
+		config
+	};
+}
+async function configure({ asking, channel, subjects, pin, closed }, settings, options) {
+	const { approvals = [], settledBy, dryRun = false, force = false, timeoutMs } = options;
+	const request = {
+		config: settingsOf(settings),
+		approvals,
+		settledBy,
+		dryRun,
+		force
+	};
+	const { signal, release } = eitherSignal(closed, options.signal);
+	const message = `Channel ${channel} has no leader that takes changes; see \`cairn status\`.`;
+	try {
+		return await ask(asking, {
+			pin,
+			subject: subjects.configure(channel),
+			payload: utf8(JSON.stringify(request)),
+			unserved: refusal("NO_LEADER", {
+				channel,
+				leader: null,
+				message
+			}),
+			attemptTimeoutMs: ATTEMPT_TIMEOUT_MS,
+			read: (reply) => outcomeIn(reply, pin),
+			timeoutMs,
+			signal
+		});
+	} finally {
+		release();
+	}
+}
+function outcomeIn(message, pin) {
+	const fields = fieldsIn(message, pin);
+	if (fields.dryRun === true) return null;
+	if (isReceipt$1(fields)) return fields;
+	throw badReply("the reply is no receipt");
+}
+// packages/client/dist/submit-many.js
+const TAKEN_MAX = 4e3;
+function iteratorOf(submissions) {
+	if (typeof submissions === "object" && submissions !== null) {
+		if (Symbol.asyncIterator in submissions) return submissions[Symbol.asyncIterator]();
+		if (Symbol.iterator in submissions) return submissions[Symbol.iterator]();
+	}
+	throw cairnError("MALFORMED_REQUEST", { message: `submitMany takes an iterable of { payload, id? }, not ${kindOf(submissions)}.` });
+}
+var OrderedSubmissions = class {
+	#begin;
+	#openMax;
+	#input;
+	#settled = () => this.#serve();
+	#begun = [];
+	#head = 0;
+	#openBytes = 0;
+	#takers = [];
+	#reading = false;
+	#ended = false;
+	#failure = null;
+	constructor(submissions, begin, openMax) {
+		this.#begin = begin;
+		this.#openMax = openMax;
+		this.#input = iteratorOf(submissions);
+	}
+	[Symbol.asyncIterator]() {
+		return this;
+	}
+	next() {
+		const step = (this.#takers.length === 0 ? this.#step() : null) ?? this.#later();
+		this.#read();
+		return step;
+	}
+	async return(value) {
+		this.#stop();
+		return {
+			done: true,
+			value
+		};
+	}
+	async throw(error) {
+		this.#stop();
+		throw error;
+	}
+	#read() {
+		if (this.#reading) return;
+		this.#reading = true;
+		try {
+			while (this.#hasRoom()) {
+				const result = this.#input.next();
+				if ("then" in result) return void this.#readLater(result);
+				this.#accept(result);
+			}
+		} catch (error) {
+			this.#fail(error);
+		}
+		this.#reading = false;
+		this.#serve();
+	}
+	async #readLater(result) {
+		try {
+			this.#accept(await result);
+		} catch (error) {
+			this.#fail(error);
+		}
+		this.#reading = false;
+		this.#read();
+	}
+	#accept(result) {
+		if (this.#ended) return;
+		if (result.done === true) {
+			this.#ended = true;
+			return;
+		}
+		try {
+			const begun = this.#begin(result.value, this.#settled);
+			this.#begun.push(begun);
+			this.#openBytes += begun.bodyBytes;
+		} catch (error) {
+			this.#fail(error);
+			this.#closeInput();
+		}
+	}
+	#fail(error) {
+		if (this.#ended) return;
+		this.#ended = true;
+		this.#failure = { error };
+	}
+	#hasRoom() {
+		const open = this.#begun.length - this.#head;
+		return !this.#ended && open < this.#openMax() && this.#openBytes < 16777216;
+	}
+	#later() {
+		return new Promise((resolve) => this.#takers.push(resolve));
+	}
+	#serve() {
+		let served = false;
+		while (this.#takers.length > 0) {
+			const step = this.#step();
+			if (step === null) break;
+			this.#takers.shift()(step);
+			served = true;
+		}
+		if (served) queueMicrotask(() => this.#read());
+	}
+	#step() {
+		const head = this.#begun[this.#head];
+		if (head == null) return this.#ended ? this.#end() : null;
+		if (head.outcome === null) return null;
+		this.#forget(head);
+		return Promise.resolve({
+			done: false,
+			value: {
+				id: head.id,
+				outcome: head.outcome
+			}
+		});
+	}
+	#forget(head) {
+		this.#openBytes -= head.bodyBytes;
+		this.#begun[this.#head++] = null;
+		if (this.#head < TAKEN_MAX) return;
+		this.#begun = this.#begun.slice(this.#head);
+		this.#head = 0;
+	}
+	#end() {
+		const failure = this.#failure;
+		this.#failure = null;
+		if (failure !== null) return Promise.reject(failure.error);
+		return Promise.resolve({
+			done: true,
+			value: void 0
+		});
+	}
+	#stop() {
+		const inputIsOpen = !this.#ended;
+		this.#ended = true;
+		this.#failure = null;
+		this.#begun = [];
+		this.#head = 0;
+		this.#serve();
+		if (inputIsOpen) this.#closeInput();
+	}
+	#closeInput() {
+		const close = async () => this.#input.return?.();
+		close().catch(() => {});
+	}
+};
+// packages/client/dist/answers.js
+function answersIn(context, ids, message) {
+	const { channel, pin } = context;
+	const lines = linesOf(message.payload);
+	if (lines === null) return forAll(ids, nonsense(channel, "the reply is not UTF-8"));
+	const values = lines.map(parseJson);
+	if (message.header(headerNames.errorCode) !== void 0 && lines.length === 1) return forAll(ids, answerToAll(channel, pin, values[0]));
+	if (lines.length === 1 && isRanges(values[0])) return answersInRanges(context, ids, values[0]);
+	if (lines.length !== ids.length) return forAll(ids, nonsense(channel, `the reply has ${`${lines.length} lines for ${ids.length} transactions`}`));
+	return ids.map((id, index) => answerTo(channel, pin, id, values[index]));
+}
+function isRanges(value) {
+	return typeof value === "object" && value !== null && "ranges" in value;
+}
+function answersInRanges({ channel, pin }, ids, { channel: named, channelId, ranges }) {
+	const answers = [];
+	const counts = Array.isArray(ranges) ? ranges.map((range) => range?.count) : [];
+	if (!(counts.every(isCount) && sumOf(counts) === ids.length)) return forAll(ids, nonsense(channel, "its ranges are not those of the frame"));
+	for (const { count, ...first } of ranges) {
+		const value = {
+			status: 200,
+			channel: named,
+			channelId,
+			...first
+		};
+		const at = answers.length;
+		const answer = answerTo(channel, pin, ids[at] ?? "", value);
+		for (let offset = 0; offset < count; offset++) answers.push(following(answer, offset, ids[at + offset]));
+	}
+	return answers;
+}
+const sumOf = (counts) => counts.reduce((total, count) => total + count, 0);
+function following(first, offset, id) {
+	if (first.kind !== "receipt") return {
+		kind: first.kind,
+		refusal: {
+			...first.refusal,
+			id
+		}
+	};
+	const { status, channel, channelId, block, index, blockHash, duplicate } = first.receipt;
+	return {
+		kind: "receipt",
+		receipt: {
+			status,
+			channel,
+			channelId,
+			id,
+			block,
+			index: index + offset,
+			blockHash,
+			duplicate
+		}
+	};
+}
+function forAll(transactions, answer) {
+	return transactions.map(() => answer);
+}
+function answerTo(channel, pin, id, value) {
+	if (isReceipt$1(value)) {
+		if (!isAbout(value, {
+			channel,
+			channelId: null,
+			id
+		})) return nonsense(channel, `received a receipt for ${`${value.id} of ${value.channel}`} instead of ${id}`);
+		if (!pin.accepts(value.channelId)) return mismatch(pin, value.channelId);
+		return {
+			kind: "receipt",
+			receipt: value
+		};
+	}
+	if (!isRefusal(value)) return nonsense(channel, "a line is neither receipt nor refusal");
+	return isAbout(value, {
+		channel,
+		channelId: null,
+		id
+	}) ? believedRefusal(pin, value) : nonsense(channel, `received another refusal instead of one for ${id}`);
+}
+function answerToAll(channel, pin, value) {
+	if (!isRefusal(value)) return nonsense(channel, "a service error without a refusal");
+	if (!isAbout(value, {
+		channel,
+		channelId: null
+	})) return nonsense(channel, `a refusal for ${value.channel}`);
+	const answer = believedRefusal(pin, value);
+	return answer.kind === "refusal" && answer.refusal === value && mayBeOfAnother(value) ? {
+		kind: "silence",
+		refusal: value
+	} : answer;
+}
+function mayBeOfAnother({ id, error }) {
+	return id === void 0 && !error.retryable && error.code !== "NOT_ALLOWED";
+}
+function believedRefusal(pin, value) {
+	if (value.channelId !== void 0 && !pin.accepts(value.channelId)) return mismatch(pin, value.channelId);
+	return {
+		kind: "refusal",
+		refusal: value
+	};
+}
+function mismatch(pin, channelId) {
+	return {
+		kind: "refusal",
+		refusal: pin.mismatch(channelId).refusal
+	};
+}
+function nonsense(channel, why) {
+	return {
+		kind: "silence",
+		refusal: refusal("BAD_REPLY", {
+			channel,
+			message: `The reply for ${channel} is not from a Cairn orderer: ${why}.`
+		})
+	};
+}
+function linesOf(payload) {
+	const text = utf8Decode(payload);
+	if (text === null) return null;
+	const lines = text.split("\n");
+	if (lines.at(-1) === "") lines.pop();
+	return lines;
+}
+// packages/client/dist/deadlines.js
+var DeadlineWatch = class {
+	#clock;
+	#expired;
+	#open = new Set();
+	#timer = null;
+	#firesAtMs = Number.POSITIVE_INFINITY;
+	constructor(clock, expired) {
+		this.#clock = clock;
+		this.#expired = expired;
+	}
+	get open() {
+		return this.#open;
+	}
+	add(pending) {
+		this.#open.add(pending);
+		if (pending.deadlineMs < this.#firesAtMs) this.#arm(pending.deadlineMs);
+	}
+	remove(pending) {
+		if (this.#open.delete(pending) && this.#open.size === 0) this.#disarm();
+	}
+	#arm(deadlineMs) {
+		this.#timer?.cancel();
+		this.#firesAtMs = deadlineMs;
+		const delayMs = Math.max(0, deadlineMs - this.#clock.monotonicMs());
+		this.#timer = this.#clock.after(delayMs, () => this.#sweep());
+	}
+	#disarm() {
+		this.#timer?.cancel();
+		this.#timer = null;
+		this.#firesAtMs = Number.POSITIVE_INFINITY;
+	}
+	#sweep() {
+		this.#disarm();
+		const nowMs = this.#clock.monotonicMs();
+		for (const pending of [...this.#open]) if (pending.deadlineMs <= nowMs) this.#expired(pending);
+		let earliestMs = Number.POSITIVE_INFINITY;
+		for (const pending of this.#open) earliestMs = Math.min(earliestMs, pending.deadlineMs);
+		if (earliestMs < this.#firesAtMs) this.#arm(earliestMs);
+	}
+};
+// packages/client/dist/frame.js
+const FRAME_VERSION = 1;
+const FRAME_HEAD_BYTES = 5;
+function frameLimits(payloadBytesMax) {
+	return {
+		bodyBytesMax: Math.min(FRAME_BYTES_MAX, payloadBytesMax - ENVELOPE_BYTES) - FRAME_HEAD_BYTES,
+		transactionsMax: Math.min(FRAME_TRANSACTIONS_MAX, answersMax(payloadBytesMax, "range"))
+	};
+}
+function requestOf({ subjects, channel }, members, limits, orderer) {
+	const [first] = members;
+	const common = {
+		[headerNames.timeoutMs]: String(Math.min(TIMEOUT_MS_MAX, Math.max(1, Math.ceil(limits.timeoutMs)))),
+		...first?.headers
+	};
+	if (first !== void 0 && first.bodyBytes > limits.bodyBytesMax) return {
+		subject: orderer === null ? subjects.submit(channel) : subjects.submitTo(channel, orderer),
+		payload: first.transaction.payload,
+		headers: {
+			...common,
+			...headersOf(first.transaction)
+		}
+	};
+	const subject = orderer === null ? subjects.batch(channel) : subjects.batchTo(channel, orderer);
+	const headers = {
+		...common,
+		[headerNames.accept]: contentTypes.ranges
+	};
+	return {
+		subject,
+		payload: encodeFrame(members),
+		headers
+	};
+}
+function encodeFrame(members) {
+	let length = FRAME_HEAD_BYTES;
+	for (const pending of members) length += pending.bodyBytes;
+	const frame = new Uint8Array(length);
+	frame[0] = FRAME_VERSION;
+	writeU32(frame, 1, members.length);
+	let offset = FRAME_HEAD_BYTES;
+	for (const { transaction } of members) offset = writeBodyTransaction(transaction, frame, offset);
+	assert(offset === length, "a frame is filled by its transactions");
+	return frame;
+}
+function headersOf({ id, author, signature }) {
+	const headers = { [headerNames.transactionId]: id };
+	if (author === void 0 || signature === void 0) return headers;
+	return {
+		...headers,
+		[headerNames.author]: encodeKey(author),
+		[headerNames.signature]: toHex(signature)
+	};
+}
+// packages/client/dist/leader-finder.js
+const QUESTION_TIMEOUT_MS = 250;
+const QUESTIONS_MAX = 3;
+var LeaderFinder = class {
+	#bus;
+	#subject;
+	#pin;
+	#asking = [];
+	constructor(bus, subjects, channel, pin) {
+		this.#bus = bus;
+		this.#subject = subjects.info(channel);
+		this.#pin = pin;
+	}
+	ask(done) {
+		this.#asking.push(done);
+		if (this.#asking.length === 1) this.#question(1);
+	}
+	#question(attempt) {
+		const options = { timeoutMs: QUESTION_TIMEOUT_MS };
+		this.#bus.request(this.#subject, new Uint8Array(0), options, (outcome) => {
+			if (outcome.kind === "timeout" && attempt < QUESTIONS_MAX) this.#question(attempt + 1);
+			else this.#answer(this.#leaderIn(outcome));
+		});
+		this.#bus.flush();
+	}
+	#leaderIn(outcome) {
+		if (outcome.kind !== "reply") return null;
+		try {
+			return infoIn(outcome.message, this.#pin).leader;
+		} catch {
+			return null;
+		}
+	}
+	#answer(leader) {
+		const asking = this.#asking;
+		this.#asking = [];
+		for (const done of asking) done(leader);
+	}
+};
+// packages/client/dist/verdict.js
+function verdictOf(answer, inDoubt) {
+	switch (answer.kind) {
+		case "receipt": return {
+			kind: "settled",
+			outcome: answer.receipt
+		};
+		case "silence": return {
+			kind: "again",
+			refusal: answer.refusal,
+			inDoubt: true
+		};
+		case "refusal": return verdictOfRefusal(answer.refusal, inDoubt);
+	}
+}
+function verdictOfRefusal(refusal, inDoubt) {
+	const { retryable, proposed } = refusal.error;
+	if (retryable) {
+		const leavesDoubt = refusal.status === 504 && proposed !== false;
+		return {
+			kind: "again",
+			refusal,
+			inDoubt: inDoubt || leavesDoubt
+		};
+	}
+	return inDoubt && !holdsForEarlierAttempts(refusal) ? {
+		kind: "unknown",
+		refusal
+	} : {
+		kind: "settled",
+		outcome: refusal
+	};
+}
+function holdsForEarlierAttempts({ error: { code } }) {
+	return code === "ID_CONFLICT" || code === "CHANNEL_MISMATCH" || code === "CHANNEL_REMOVED";
+}
+// packages/client/dist/waiting-queue.js
+var WaitingQueue = class {
+	#items = [];
+	#head = 0;
+	#bytes = 0;
+	get bytes() {
+		return this.#bytes;
+	}
+	get isEmpty() {
+		return this.#head === this.#items.length;
+	}
+	push(pending) {
+		this.#items.push(pending);
+		this.#bytes += pending.bodyBytes;
+	}
+	takeFrame({ bodyBytesMax, transactionsMax }) {
+		const taken = [];
+		let takenBytes = 0;
+		for (;;) {
+			const next = this.#items[this.#head];
+			if (next === void 0 || taken.length === transactionsMax) break;
+			if (!next.settled && taken.length > 0) {
+				if (next.headers !== null || taken[0].headers !== null || takenBytes + next.bodyBytes > bodyBytesMax) break;
+			}
+			this.#head++;
+			this.#bytes -= next.bodyBytes;
+			if (next.settled) continue;
+			taken.push(next);
+			takenBytes += next.bodyBytes;
+		}
+		this.#forgetTaken();
+		return taken;
+	}
+	#forgetTaken() {
+		if (this.#head * 2 < this.#items.length) return;
+		this.#items = this.#items.slice(this.#head);
+		this.#head = 0;
+	}
+};
+// packages/client/dist/window.js
+var Window = class {
+	#frames = 0;
+	#bytes = 0;
+	#framesMax = 32;
+	#shrunk = 0;
+	get isOpen() {
+		return this.#frames < Math.floor(this.#framesMax) && this.#bytes < 16777216;
+	}
+	get shrunk() {
+		return this.#shrunk;
+	}
+	enter(bytes) {
+		this.#frames++;
+		this.#bytes += bytes;
+	}
+	leave(bytes) {
+		this.#frames--;
+		this.#bytes -= bytes;
+	}
+	answered() {
+		this.#framesMax = Math.min(32, this.#framesMax + 1 / this.#framesMax);
+	}
+	timedOut(shrunkAtBeginning) {
+		if (shrunkAtBeginning !== this.#shrunk) return;
+		this.#framesMax = Math.max(1, this.#framesMax / 2);
+		this.#shrunk++;
+	}
+};
+// packages/client/dist/submitter.js
+var Submitter = class {
+	#options;
+	#ports;
+	#requests;
+	#presence;
+	#deadlines;
+	#waiting = new WaitingQueue();
+	#pauses = new Set();
+	#window = new Window();
+	#leaderFinder;
+	#namedLeader = null;
+	#slowestMs = 0;
+	#transactionsMax = Number.POSITIVE_INFINITY;
+	#flushIsDue = false;
+	#closed = false;
+	constructor(options, ports) {
+		this.#options = options;
+		this.#ports = ports;
+		const { channel, subjects, pin } = options;
+		this.#requests = {
+			subjects,
+			channel
+		};
+		this.#presence = new Presence(ports.bus, subjects, channel, pin);
+		this.#leaderFinder = new LeaderFinder(ports.bus, subjects, channel, pin);
+		this.#deadlines = new DeadlineWatch(ports.clock, (pending) => this.#expire(pending));
+	}
+	add(pending) {
+		const obstacle = this.#obstacleTo(pending);
+		if (obstacle !== null) {
+			this.#settle(pending, this.#refusal(obstacle, pending));
+			return;
+		}
+		this.#deadlines.add(pending);
+		this.#waiting.push(pending);
+		this.#flushSoon();
+	}
+	#obstacleTo({ bodyBytes }) {
+		if (this.#closed) return "CLIENT_CLOSED";
+		if (bodyBytes > this.#ports.bus.payloadBytesMax - 4096) return "TRANSACTION_TOO_LARGE";
+		return this.#waiting.bytes + bodyBytes > 67108864 ? "OVERLOADED" : null;
+	}
+	abandon(pending) {
+		pending.settled = true;
+		this.#deadlines.remove(pending);
+	}
+	close() {
+		this.#closed = true;
+		for (const pending of [...this.#deadlines.open]) {
+			const closed = this.#refusal("CLIENT_CLOSED", pending);
+			this.#settle(pending, lastKnownTruth(this.#options.channel, pending, closed));
+		}
+		for (const pause of this.#pauses) pause.cancel();
+	}
+	#flushSoon() {
+		if (this.#flushIsDue) return;
+		this.#flushIsDue = true;
+		this.#ports.clock.soon(() => this.#flush());
+	}
+	#flush() {
+		this.#flushIsDue = false;
+		while (!this.#waiting.isEmpty && this.#window.isOpen) {
+			const members = this.#waiting.takeFrame(this.#limits);
+			if (members.length > 0) this.#launch(members);
+		}
+		this.#ports.bus.flush();
+	}
+	get #limits() {
+		const { bodyBytesMax, transactionsMax } = frameLimits(this.#ports.bus.payloadBytesMax);
+		return {
+			bodyBytesMax,
+			transactionsMax: Math.min(transactionsMax, this.#transactionsMax)
+		};
+	}
+	#launch(members, attempts = 0) {
+		const bytes = bytesOf(members);
+		this.#window.enter(bytes);
+		this.#attempt({
+			members,
+			bytes,
+			attempts,
+			timeouts: 0
+		});
+	}
+	#release(frame) {
+		this.#window.leave(frame.bytes);
+		if (!this.#waiting.isEmpty) this.#flushSoon();
+	}
+	#attempt(frame) {
+		const open = frame.members.filter((pending) => !pending.settled);
+		if (open.length === 0) this.#release(frame);
+		else if (!this.#ports.connection.connected) this.#parkUntilConnected(frame, open);
+		else if (this.#fits(open)) this.#send(frame, open);
+		else if (open.length > 1) this.#split(frame, open);
+		else this.#conclude(frame, open, [this.#tooLarge(open[0])], "jitter");
+	}
+	#fits(open) {
+		const { payloadBytesMax } = this.#ports.bus;
+		if (open.length === 1) return open[0].bodyBytes <= payloadBytesMax - ENVELOPE_BYTES;
+		const { bodyBytesMax, transactionsMax } = this.#limits;
+		return open.length <= transactionsMax && bytesOf(open) <= bodyBytesMax;
+	}
+	#split(frame, open) {
+		this.#window.leave(frame.bytes);
+		const rest = new WaitingQueue();
+		for (const pending of open) rest.push(pending);
+		while (!rest.isEmpty) this.#launch(rest.takeFrame(this.#limits), frame.attempts);
+	}
+	#tooLarge(pending) {
+		return {
+			kind: "refusal",
+			refusal: this.#refusal("TRANSACTION_TOO_LARGE", pending)
+		};
+	}
+	#send(frame, open) {
+		const { bus, clock } = this.#ports;
+		const orderer = this.#namedLeader;
+		const { bodyBytesMax } = frameLimits(bus.payloadBytesMax);
+		const { earliestMs, latestMs } = deadlinesOf(open);
+		const nowMs = clock.monotonicMs();
+		const limits = {
+			bodyBytesMax,
+			timeoutMs: earliestMs - nowMs
+		};
+		const { subject, payload, headers } = requestOf(this.#requests, open, limits, orderer);
+		frame.attempts++;
+		for (const pending of open) pending.inFlight = true;
+		const timeoutMs = attemptTimeoutMs(frame.timeouts, latestMs - nowMs, this.#slowestMs);
+		const { shrunk } = this.#window;
+		const attempt = {
+			frame,
+			open,
+			startMs: nowMs,
+			timeoutMs,
+			orderer,
+			shrunk
+		};
+		bus.request(subject, payload, {
+			timeoutMs,
+			headers
+		}, (outcome) => this.#received(attempt, outcome));
+	}
+	#received(attempt, outcome) {
+		try {
+			this.#heard(attempt, outcome);
+		} catch (error) {
+			for (const pending of attempt.open) pending.mayBeOrdered = true;
+			this.#attemptLater(attempt.frame, "jitter", null);
+			throw error;
+		}
+	}
+	#parkUntilConnected(frame, open) {
+		for (const pending of open) pending.lastRefusal = this.#refusal("DISCONNECTED", pending);
+		this.#ports.connection.whenConnected(() => this.#attemptAgain(frame));
+	}
+	#heard(attempt, outcome) {
+		const { frame, open, shrunk } = attempt;
+		for (const pending of open) pending.inFlight = false;
+		switch (outcome.kind) {
+			case "reply":
+				this.#replied(attempt, outcome.message);
+				break;
+			case "timeout":
+				for (const pending of open) pending.mayBeOrdered = true;
+				this.#window.timedOut(shrunk);
+				this.#leaderFinder.ask((leader) => this.#turnTo(leader, attempt));
+				break;
+			case "disconnected":
+				this.#transactionsMax = Number.POSITIVE_INFINITY;
+				this.#conclude(frame, open, forAll(open, this.#cutOff()), "jitter");
+				break;
+			case "noResponders":
+				this.#transactionsMax = Number.POSITIVE_INFINITY;
+				this.#namedLeader = null;
+				this.#presence.ask((answer) => {
+					const refused = {
+						kind: "refusal",
+						refusal: answer
+					};
+					this.#conclude(frame, open, forAll(open, refused), "jitter");
+				});
+		}
+	}
+	#replied({ frame, open, startMs }, message) {
+		frame.timeouts = 0;
+		const tookMs = this.#ports.clock.monotonicMs() - startMs;
+		this.#slowestMs = Math.max(tookMs, this.#slowestMs * FORGOTTEN_PER_REPLY);
+		this.#window.answered();
+		if (message.header(headerNames.errorCode) !== void 0) this.#namedLeader = null;
+		const ids = open.map(({ id }) => id);
+		const answers = answersIn(this.#options, ids, message);
+		if (open.length > 1 && answers.every(isTooLarge)) return this.#sendSmaller(frame, open);
+		this.#conclude(frame, open, answers, "asked");
+	}
+	#sendSmaller(frame, open) {
+		for (const pending of open) pending.mayBeOrdered = true;
+		const half = Math.max(1, Math.floor(open.length / 2));
+		this.#transactionsMax = Math.min(half, this.#transactionsMax);
+		this.#split(frame, open);
+		this.#ports.bus.flush();
+	}
+	#turnTo(leader, { frame, open, timeoutMs, orderer }) {
+		frame.timeouts = leader === orderer ? frame.timeouts + 1 : 0;
+		this.#namedLeader = leader;
+		this.#conclude(frame, open, forAll(open, this.#noAnswer(timeoutMs)), "none");
+	}
+	#noAnswer(timeoutMs) {
+		return {
+			kind: "silence",
+			refusal: refusal("OUTCOME_UNKNOWN", { message: `No reply arrived within ${timeoutMs} ms.` })
+		};
+	}
+	#cutOff() {
+		return {
+			kind: "silence",
+			refusal: refusal("DISCONNECTED", { message: "The connection to NATS was lost before a reply arrived." })
+		};
+	}
+	#conclude(frame, open, answers, patience) {
+		let retryAfterMs = null;
+		for (let index = 0; index < open.length; index++) {
+			const pending = open[index];
+			if (pending.settled) continue;
+			const verdict = verdictOf(answers[index], pending.mayBeOrdered);
+			this.#apply(pending, verdict);
+			if (verdict.kind !== "again") continue;
+			retryAfterMs = longest(retryAfterMs, verdict.refusal.error.retryAfterMs);
+		}
+		if (frame.members.every((pending) => pending.settled)) this.#release(frame);
+		else this.#attemptLater(frame, patience, retryAfterMs);
+	}
+	#apply(pending, verdict) {
+		switch (verdict.kind) {
+			case "settled":
+				this.#settle(pending, verdict.outcome);
+				break;
+			case "unknown":
+				pending.lastRefusal = verdict.refusal;
+				this.#settle(pending, outcomeUnknown(this.#options.channel, pending));
+				break;
+			case "again":
+				pending.lastRefusal = verdict.refusal;
+				pending.mayBeOrdered = verdict.inDoubt;
+		}
+	}
+	#attemptLater(frame, patience, retryAfterMs) {
+		const { clock, random } = this.#ports;
+		const asked = patience === "asked" ? retryAfterMs : null;
+		const delayMs = patience === "none" ? 0 : backoffMs(random, frame.attempts, asked);
+		const pause = clock.after(delayMs, () => {
+			this.#pauses.delete(pause);
+			this.#attemptAgain(frame);
+		});
+		this.#pauses.add(pause);
+	}
+	#attemptAgain(frame) {
+		this.#attempt(frame);
+		this.#ports.bus.flush();
+	}
+	#expire(pending) {
+		const late = this.#refusal("DEADLINE_PASSED", pending);
+		this.#settle(pending, lastKnownTruth(this.#options.channel, pending, late));
+	}
+	#settle(pending, outcome) {
+		pending.settled = true;
+		this.#deadlines.remove(pending);
+		pending.outcome = isReceipt(outcome) ? outcome : {
+			...outcome,
+			id: pending.id
+		};
+		pending.done(pending.outcome);
+	}
+	#refusal(code, of) {
+		const { channel } = this.#options;
+		return refusal(code, {
+			channel,
+			id: of.id,
+			message: sentences[code]
+		});
+	}
+};
+const FORGOTTEN_PER_REPLY = .95;
+const sentences = {
+	CLIENT_CLOSED: "The client was closed before the transaction was sent. Submit it with a new client.",
+	OVERLOADED: "Too many transactions are waiting in this client. Wait for receipts before submitting more, or use submitMany.",
+	DISCONNECTED: "There is no connection to NATS. Check the server; the client reconnects by itself.",
+	TRANSACTION_TOO_LARGE: "The transaction exceeds the max_payload of this NATS server. Submit its hash instead.",
+	DEADLINE_PASSED: "The timeout expired before the transaction was sent: it will never be in a block. Submit it again."
+};
+function bytesOf(members) {
+	return members.reduce((total, { bodyBytes }) => total + bodyBytes, 0);
+}
+function deadlinesOf(open) {
+	let earliestMs = Number.POSITIVE_INFINITY;
+	let latestMs = 0;
+	for (const { deadlineMs } of open) {
+		earliestMs = Math.min(earliestMs, deadlineMs);
+		latestMs = Math.max(latestMs, deadlineMs);
+	}
+	return {
+		earliestMs,
+		latestMs
+	};
+}
+function attemptTimeoutMs(timeouts, longestRemainingMs, slowestMs) {
+	const firstMs = Math.max(ATTEMPT_TIMEOUT_MS$1, 3 * slowestMs);
+	const patienceMs = Math.min(firstMs * 2 ** timeouts, ATTEMPT_TIMEOUT_MS_MAX);
+	return Math.max(ATTEMPT_TIMEOUT_MS$1, Math.min(patienceMs, longestRemainingMs));
+}
+const isTooLarge = (answer) => answer.kind !== "receipt" && answer.refusal.error.code === "BATCH_TOO_LARGE";
+function longest(soFar, next) {
+	if (next === void 0) return soFar;
+	return Math.max(soFar ?? 0, next);
+}
+// packages/client/dist/transactions.js
+function transactionOf(channel, submission, freshId) {
+	checkTypes(submission);
+	const { id, payload } = submission;
+	const checkedId = id === void 0 ? freshId() : checkClientTxId(id);
+	if (checkedId instanceof LedgerError) return refuse(checkedId.code === "RESERVED_ID" ? "RESERVED_ID" : "BAD_ID", channel, id, `The id ${JSON.stringify(id)} cannot be used: ${checkedId.message}.`);
+	const transaction = {
+		id: checkedId,
+		payload: typeof payload === "string" ? utf8(payload) : payload
+	};
+	if (transaction.payload.length === 0) return refuse("EMPTY_TRANSACTION", channel, checkedId, "A payload needs at least one byte.");
+	const bytes = encodedTransactionBytes(transaction);
+	if (bytes <= 655149) return transaction;
+	return refuse("TRANSACTION_TOO_LARGE", channel, checkedId, `${`The transaction has ${bytes} bytes; no channel takes more than ${TRANSACTION_BYTES_MAX}.`} Submit its hash instead.`);
+}
+function checkTypes(submission) {
+	if (typeof submission !== "object" || submission === null) throw cairnError("MALFORMED_REQUEST", { message: `A submission is an object { payload, id? }, not ${kindOf(submission)}.` });
+	const { id, payload } = submission;
+	if (id !== void 0 && typeof id !== "string") throw cairnError("BAD_ID", { message: `An id is text, not ${kindOf(id)}.` });
+	if (typeof payload === "string" && /\p{Surrogate}/u.test(payload)) throw cairnError("MALFORMED_REQUEST", { message: "The payload has half a character (a lone surrogate), which UTF-8 cannot hold." });
+	if (typeof payload === "string" || payload instanceof Uint8Array) return;
+	throw cairnError("MALFORMED_REQUEST", { message: `A payload is text or bytes (a Uint8Array), not ${kindOf(payload)}. JSON.stringify makes text of an object.` });
+}
+function isTransaction(value) {
+	return "payload" in value;
+}
+function refuse(code, channel, id, message) {
+	return refusal(code, {
+		channel,
+		id,
+		message
+	});
+}
+// packages/client/dist/channel.js
+var ChannelClient = class {
+	name;
+	#options;
+	#ports;
+	#submitter;
+	#reader;
+	#authors;
+	constructor(options, ports) {
+		this.name = options.channel;
+		this.#options = options;
+		this.#ports = ports;
+		this.#submitter = new Submitter(options, ports);
+		this.#reader = new ChannelReader(options, ports);
+		this.#authors = new AuthorVerifier(options.crypto);
+		options.closed.addEventListener("abort", () => this.#submitter.close(), { once: true });
+	}
+	get channelId() {
+		return this.#options.pin.channelId;
+	}
+	async submit(payload, options = {}) {
+		const { ids } = this.#options;
+		checkOptions("submit", options, submitChecks);
+		options.signal?.throwIfAborted();
+		const plain = transactionOf(this.name, {
+			id: options.id,
+			payload
+		}, () => ids.next());
+		if (!isTransaction(plain)) throw new CairnError(plain);
+		const deadlineMs = this.#ports.clock.monotonicMs() + (options.timeoutMs ?? 1e4);
+		const transaction = options.author === void 0 ? {
+			...plain,
+			...options.authorship
+		} : await this.#sign(plain, options.author, options);
+		const outcome = await this.#outcomeOf(transaction, deadlineMs, options);
+		if (isReceipt(outcome)) return outcome;
+		throw new CairnError(outcome);
+	}
+	submitMany(submissions, options = {}) {
+		checkOptions("submitMany", options, submitManyChecks);
+		keepFreedMemory();
+		const { ids } = this.#options;
+		const { clock } = this.#ports;
+		const { timeoutMs = TIMEOUT_MS_DEFAULT, concurrency } = options;
+		const limit = new OpenLimit(clock);
+		const freshId = () => ids.next();
+		const begin = (submission, settled) => {
+			const transaction = transactionOf(this.name, submission, freshId);
+			if (!isTransaction(transaction)) return {
+				id: transaction.id ?? "",
+				bodyBytes: 0,
+				outcome: transaction
+			};
+			const pending = pendingOf(transaction, clock.monotonicMs() + timeoutMs, limit.measuring(settled));
+			this.#submitter.add(pending);
+			return pending;
+		};
+		return new OrderedSubmissions(submissions, begin, concurrency === void 0 ? () => limit.max : () => Math.max(1, concurrency));
+	}
+	block(name, options = {}) {
+		return this.#reader.block(name, options);
+	}
+	blockOf(orderer, name, options = {}) {
+		return this.#reader.block(name, options, orderer);
+	}
+	blocks(options = {}) {
+		checkOptions("blocks", options, blocksChecks);
+		return this.#reader.stream({
+			from: options.from ?? "oldest",
+			to: options.to ?? "newest",
+			stallTimeoutMs: options.stallTimeoutMs ?? 3e4,
+			signal: options.signal
+		});
+	}
+	follow(options = {}) {
+		checkOptions("follow", options, followChecks);
+		return this.#reader.stream({
+			from: options.from ?? "next",
+			to: null,
+			stallTimeoutMs: null,
+			signal: options.signal
+		});
+	}
+	followHeaders(options = {}) {
+		checkOptions("followHeaders", options, followChecks);
+		return this.#reader.headers({
+			from: options.from ?? "next",
+			to: null,
+			stallTimeoutMs: null,
+			signal: options.signal
+		});
+	}
+	info(options = {}) {
+		return this.#reader.info(options);
+	}
+	infoOf(orderer, options = {}) {
+		return this.#reader.info(options, orderer);
+	}
+	async configuration(options = {}) {
+		const info = await this.info(options);
+		return configurationIn(info, await this.#reader.knownBlock(info.configNumber, options));
+	}
+	configure(settings, options) {
+		checkOptions("configure", options, configureChecks);
+		const { subjects, pin, closed } = this.#options;
+		return configure({
+			asking: this.#ports,
+			channel: this.name,
+			subjects,
+			pin,
+			closed
+		}, settings, options);
+	}
+	transaction(id, options = {}) {
+		return this.#reader.transaction(id, options);
+	}
+	isSignedByAuthor(transaction) {
+		const { channelId } = this;
+		return channelId !== null && this.#authors.isSigned(transaction, asHash(fromHex(channelId)));
+	}
+	async #sign({ id, payload }, author, options) {
+		const { timeoutMs, signal } = options;
+		const channelId = this.channelId ?? (await this.info({
+			timeoutMs,
+			signal
+		})).channelId;
+		return signTransaction(this.#options.crypto, author, asHash(fromHex(channelId)), {
+			id,
+			payload
+		});
+	}
+	#outcomeOf(transaction, deadlineMs, { signal, trace }) {
+		return new Promise((resolve, reject) => {
+			const done = (outcome) => {
+				signal?.removeEventListener("abort", giveUp);
+				resolve(outcome);
+			};
+			const pending = pendingOf(transaction, deadlineMs, done, traceHeaders(trace));
+			const giveUp = () => {
+				this.#submitter.abandon(pending);
+				reject(signal?.reason);
+			};
+			if (signal !== void 0) withManyListeners(signal).addEventListener("abort", giveUp);
+			this.#submitter.add(pending);
+		});
+	}
+};
+function traceHeaders(trace) {
+	if (trace === void 0) return null;
+	const { traceparent, tracestate } = trace;
+	return {
+		[headerNames.traceparent]: traceparent,
+		...tracestate !== void 0 && { [headerNames.tracestate]: tracestate }
+	};
+}
+// packages/client/dist/connect-target.js
+async function connectTarget(target, options) {
+	const { servers, credentials, inboxPrefix, tls } = target;
+	const { name, signal, connectTimeoutMs = 0 } = options;
+	try {
+		return await connectNatsBus({
+			servers,
+			credentials,
+			name,
+			connectTimeoutMs,
+			requiresInbox: true,
+			...signal !== void 0 && { signal },
+			...inboxPrefix !== void 0 && { inboxPrefix },
+			...tls !== void 0 && { tls }
+		});
+	} catch (error) {
+		throw error instanceof CairnError ? explained(error, target, options.optionNames) : error;
+	}
+}
+function explained(error, target, names) {
+	const { credentials, tls, addressFrom, loginFrom } = target;
+	const sentences = [error.message];
+	const hasLogin = credentials.kind !== "none" || tls !== void 0;
+	if (error.code === "NOT_AUTHENTICATED" && !hasLogin) sentences.push(`Give one with ${names.credentials}.`);
+	if (error.code === "NOT_ALLOWED") sentences.push(`Name its NATS user with ${names.user}.`);
+	if (loginFrom !== null && error.status < 500) sentences.push(`The login is from ${loginFrom}.`);
+	sentences.push(addressFrom === null ? "The address is the default, because no local cluster was found here." : `The address is from ${addressFrom}.`);
+	return cairnError(error.code, { message: sentences.join(" ") }, error);
+}
+// packages/client/dist/connection.js
+var Connection = class {
+	#bus;
+	#waiting = new Set();
+	#watching = new Set();
+	constructor(bus) {
+		this.#bus = bus;
+		bus.onConnectionChange((connected) => this.#changed(connected));
+	}
+	get connected() {
+		return this.#bus.connected;
+	}
+	whenConnected(callback) {
+		if (this.#bus.connected) callback();
+		else this.#waiting.add(callback);
+		return { cancel: () => this.#waiting.delete(callback) };
+	}
+	onChange(callback) {
+		this.#watching.add(callback);
+		return { cancel: () => this.#watching.delete(callback) };
+	}
+	#changed(connected) {
+		for (const callback of [...this.#watching]) callback(connected);
+		if (!connected) return;
+		const waiting = [...this.#waiting];
+		this.#waiting.clear();
+		for (const callback of waiting) callback();
+	}
+};
+// packages/client/dist/pin.js
+const CHANNEL_ID = /^[0-9a-f]{64}$/;
+var ChannelPin = class {
+	channel;
+	#channelId;
+	#served = false;
+	constructor(channel, channelId) {
+		if (channelId !== null && !CHANNEL_ID.test(channelId)) throw cairnError("MALFORMED_REQUEST", {
+			channel,
+			message: "A channel id is 64 lower-case hexadecimal characters: the hash of block 0."
+		});
+		this.channel = channel;
+		this.#channelId = channelId;
+	}
+	get channelId() {
+		return this.#channelId;
+	}
+	get served() {
+		return this.#served;
+	}
+	accepts(channelId) {
+		const accepted = this.#channelId === null ? this.#pin(channelId) : channelId === this.#channelId;
+		if (accepted) this.#served = true;
+		return accepted;
+	}
+	#pin(channelId) {
+		if (typeof channelId !== "string" || !CHANNEL_ID.test(channelId)) return false;
+		this.#channelId = channelId;
+		return true;
+	}
+	mismatch(channelId) {
+		return cairnError("CHANNEL_MISMATCH", {
+			channel: this.channel,
+			message: `The answer is from a channel with id ${String(channelId)}, but ${this.channel} is pinned to ${this.#channelId}. Check the server and the channel id or genesis block you gave.`
+		});
+	}
+};
+// packages/client/dist/local-cluster.js
+const DIRECTORY = ".cairn";
+const NEAR = `./${DIRECTORY}`;
+const CLUSTER_FILE = "cluster.json";
+function foreignOwnerOf(directory) {
+	const owner = statSync(directory, { throwIfNoEntry: false })?.uid;
+	const user = process.getuid?.();
+	if (owner === void 0 || user === void 0 || owner === user || owner === 0) return null;
+	return `${directory} belongs to another user (${owner}); choose a directory of your own`;
+}
+function localClusterDirectory(environment, workingDirectory = process.cwd()) {
+	const { CAIRN_DIR: given } = environment;
+	if (given !== void 0 && given !== "") return given;
+	for (let folder = workingDirectory;; folder = dirname(folder)) {
+		const directory = join(folder, DIRECTORY);
+		const isHere = folder === workingDirectory;
+		if (existsSync(join(directory, CLUSTER_FILE)) && (isHere || foreignOwnerOf(directory) === null)) return isHere ? NEAR : relative(workingDirectory, directory);
+		if (folder === dirname(folder)) return NEAR;
+	}
+}
+function readLocalCluster(path) {
+	const directory = resolve(path);
+	const file = join(directory, CLUSTER_FILE);
+	if (!existsSync(file)) return null;
+	const foreign = foreignOwnerOf(directory);
+	if (foreign !== null) throw cairnError("CREDENTIALS_INVALID", { message: `${foreign} with CAIRN_DIR.` });
+	try {
+		const { nats, creds } = JSON.parse(readFileSync(file, "utf8"));
+		if (typeof nats === "string" && typeof creds === "string") return {
+			directory,
+			nats,
+			seedFile: creds
+		};
+	} catch {}
+	throw cairnError("CREDENTIALS_INVALID", { message: `${file} is not a cluster file; remove it and run "cairn init" to create it again.` });
+}
+// packages/client/dist/nats-context.js
+const texts = [
+	"url",
+	"token",
+	"user",
+	"password",
+	"inbox_prefix"
+];
+const paths = [
+	"creds",
+	"nkey",
+	"cert",
+	"key",
+	"ca"
+];
+function contextPath(name, environment) {
+	const { HOME = homedir(), XDG_CONFIG_HOME = join(HOME, ".config") } = environment;
+	return join(XDG_CONFIG_HOME, "nats", "context", `${name}.json`);
+}
+function readNatsContext(name, environment) {
+	const path = contextPath(name, environment);
+	const text = readTextFile(path);
+	const { HOME = homedir() } = environment;
+	try {
+		const content = Object(JSON.parse(text));
+		const given = [...texts, ...paths].flatMap((field) => {
+			const value = content[field];
+			if (value === void 0 || value === null || value === "") return [];
+			if (typeof value !== "string") throw new TypeError(field);
+			return [[field, paths.includes(field) ? value.replace(/^~(?=\/)/, HOME) : value]];
+		});
+		return Object.fromEntries(given);
+	} catch {
+		throw cairnError("CREDENTIALS_INVALID", { message: `${path} is not a context of the nats tool.` });
+	}
+}
+function tlsOfContext({ ca, cert, key }) {
+	if (ca === void 0 && cert === void 0) return void 0;
+	return {
+		...ca !== void 0 && { caFile: ca },
+		...cert !== void 0 && { certFile: cert },
+		...key !== void 0 && { keyFile: key }
+	};
+}
+// packages/client/dist/server-address.js
+const DEFAULT_PORT = "4222";
+const LOOPBACK = /^(localhost|127\.0\.0\.1|0\.0\.0\.0)$/;
+function placeOf(address) {
+	const bare = withoutSecrets(address.trim()).replace(/^(nats|tls):\/\//i, "");
+	if (/[\s/](?!$)/.test(bare)) return null;
+	try {
+		const { hostname } = new URL(`http://${bare}`);
+		const port = /:(\d+)\/?$/.exec(bare)?.[1] ?? DEFAULT_PORT;
+		return {
+			host: LOOPBACK.test(hostname) ? "localhost" : hostname,
+			port: String(Number(port))
+		};
+	} catch {
+		return null;
+	}
+}
+const isServerAddress = (text) => placeOf(text) !== null;
+function isSameServer(left, right) {
+	const [a, b] = [placeOf(left), placeOf(right)];
+	return a !== null && b !== null && a.host === b.host && a.port === b.port;
+}
+const hasLogin = (address) => address.includes("@");
+// packages/client/dist/target.js
+const SERVER_DEFAULT = "nats://127.0.0.1:4222";
+const targetVariables = {
+	servers: ["CAIRN_NATS_URL", "NATS_URL"],
+	creds: ["CAIRN_CREDS", "NATS_CREDS"],
+	nkey: ["CAIRN_NKEY", "NATS_NKEY"],
+	context: ["CAIRN_CONTEXT", "NATS_CONTEXT"],
+	user: ["CAIRN_USER"],
+	caFile: ["CAIRN_NATS_TLS_CA_FILE", "NATS_CA"],
+	certFile: ["CAIRN_NATS_TLS_CERT_FILE", "NATS_CERT"],
+	keyFile: ["CAIRN_NATS_TLS_KEY_FILE", "NATS_KEY"]
+};
+function findTarget(options, environment, optionNames) {
+	const find = (option, given) => findText(given, targetVariables[option], environment);
+	const contextName = find("context", options.context);
+	const context = contextName === null ? {} : readNatsContext(contextName.text, environment);
+	const contextFrom = `the context ${contextName?.text}`;
+	const directory = options.directory ?? localClusterDirectory(environment);
+	const local = readLocalCluster(directory);
+	const address = find("servers", options.servers?.toString()) ?? (context.url === void 0 ? null : {
+		text: context.url,
+		from: contextFrom
+	}) ?? (local === null ? null : {
+		text: local.nats,
+		from: `the local cluster in ${directory}`
+	});
+	const servers = (address?.text ?? "nats://127.0.0.1:4222").split(",").map((server) => server.trim());
+	const wrong = servers.find((server) => !isServerAddress(server));
+	if (wrong !== void 0) throw cairnError("MALFORMED_REQUEST", { message: `${JSON.stringify(withoutSecrets(wrong))} is not the address of a NATS server, such as ${SERVER_DEFAULT}.` });
+	const isLocal = local !== null && servers.every((server) => isSameServer(server, local.nats));
+	const user = find("user", options.user)?.text ?? null;
+	const login = loginIn(options.credentials, find) ?? loginOfContext(context, contextFrom) ?? (local === null || servers.some(hasLogin) ? null : loginInHome(local, user, isLocal));
+	const name = user ?? login?.user ?? null;
+	return {
+		servers,
+		credentials: login?.credentials ?? { kind: "none" },
+		user: name !== null && isName(name) ? name : null,
+		inboxPrefix: options.inboxPrefix ?? context.inbox_prefix ?? (name === null ? void 0 : inboxPrefixOf(name)),
+		tls: options.tls ?? tlsIn(find) ?? tlsOfContext(context),
+		cluster: isLocal ? local : null,
+		addressFrom: address === null ? null : address.from ?? optionNames.servers,
+		loginFrom: login?.from ?? null
+	};
+}
+function findText(given, variables, environment) {
+	const name = variables.find((each) => environment[each]);
+	const value = name === void 0 ? void 0 : environment[name];
+	const text = given ?? value;
+	if (text === void 0) return null;
+	return {
+		text,
+		from: text === value && name !== void 0 ? name : null
+	};
+}
+function loginIn(given, find) {
+	if (typeof given === "object") return {
+		credentials: "nkeySeed" in given ? {
+			kind: "nkeySeed",
+			nkeySeed: given.nkeySeed
+		} : {
+			kind: "credsFile",
+			credsFile: given.credsFile
+		},
+		user: null,
+		from: null
+	};
+	const path = given ?? find("creds")?.text ?? find("nkey")?.text;
+	return path === void 0 ? null : loginInFile(path);
+}
+const loginInFile = (path) => ({
+	credentials: readLogin(path),
+	user: userOfSeedFile(path),
+	from: path
+});
+function loginOfContext(context, from) {
+	const { creds, nkey, token, user, password = "" } = context;
+	const path = creds ?? nkey;
+	if (path !== void 0) return {
+		...loginInFile(path),
+		from
+	};
+	if (token !== void 0) return {
+		credentials: {
+			kind: "token",
+			token
+		},
+		user: null,
+		from
+	};
+	if (user === void 0) return null;
+	return {
+		credentials: {
+			kind: "password",
+			user,
+			password
+		},
+		user: null,
+		from
+	};
+}
+function loginInHome({ directory, seedFile }, user, isLocal) {
+	if (user === null) return isLocal ? loginInFile(seedFile) : null;
+	const path = join(dirname(seedFile), `${user}.nk`);
+	if (existsSync(path)) return loginInFile(path);
+	if (!isLocal) return null;
+	throw cairnError("CREDENTIALS_INVALID", { message: `There is no user "${user}" in ${directory}; "cairn user add ${user}" adds it.` });
+}
+function tlsIn(find) {
+	const [caFile, certFile, keyFile] = [
+		find("caFile"),
+		find("certFile"),
+		find("keyFile")
+	];
+	if (caFile === null && certFile === null) return void 0;
+	return {
+		...caFile !== null && { caFile: caFile.text },
+		...certFile !== null && { certFile: certFile.text },
+		...keyFile !== null && { keyFile: keyFile.text }
+	};
+}
+// packages/client/dist/transaction-ids.js
+const RANDOM_BYTES = 10;
+const DRAWN_AT_ONCE = 800;
+const COUNTER_MAX = 4095;
+var TransactionIds = class {
+	#clock;
+	#random;
+	#drawn = new Uint8Array(0);
+	#offset = 0;
+	#timeMs = 0;
+	#counter = 0;
+	constructor(clock, random) {
+		this.#clock = clock;
+		this.#random = random;
+	}
+	next() {
+		if (this.#offset === this.#drawn.length) {
+			this.#drawn = this.#random.bytes(RANDOM_BYTES * DRAWN_AT_ONCE);
+			this.#offset = 0;
+		}
+		const start = this.#offset;
+		this.#offset += RANDOM_BYTES;
+		this.#count(Math.floor(this.#clock.wallMs()), start);
+		return txIdUuidV7(this.#timeMs, this.#drawn, start);
+	}
+	#count(nowMs, start) {
+		const drawn = this.#drawn;
+		if (nowMs > this.#timeMs) {
+			this.#timeMs = nowMs;
+			this.#counter = (drawn[start] & 7) << 8 | drawn[start + 1];
+		} else if (this.#counter < COUNTER_MAX) this.#counter += 1;
+		else {
+			this.#timeMs += 1;
+			this.#counter = 0;
+		}
+		drawn[start] = this.#counter >>> 8;
+		drawn[start + 1] = this.#counter & 255;
+	}
+};
+// packages/client/dist/client.js
+const optionNames = {
+	servers: "`servers`",
+	credentials: "`credentials`",
+	user: "`user`"
+};
+async function connect(options = {}) {
+	checkOptions("connect", options, connectChecks);
+	const { crypto = nodeCrypto, prefix, name = "cairn-client", connectTimeoutMs } = options;
+	checkPrefix(prefix);
+	checkUser(options.user);
+	const target = findTarget(options, process.env, optionNames);
+	const bus = await connectTarget(target, {
+		name,
+		optionNames,
+		connectTimeoutMs
+	});
+	const user = target.user ?? void 0;
+	return createClient(bus, {
+		clock: realClock,
+		random: realRandom,
+		crypto,
+		prefix,
+		user
+	});
+}
+function createClient(bus, ports) {
+	checkPrefix(ports.prefix);
+	checkUser(ports.user);
+	return new Client(bus, ports);
+}
+var Client = class {
+	#bus;
+	#ports;
+	#connection;
+	#ids;
+	#closed = new AbortController();
+	#channels = new Map();
+	constructor(bus, ports) {
+		this.#bus = bus;
+		this.#ports = ports;
+		this.#connection = new Connection(bus);
+		this.#ids = new TransactionIds(ports.clock, ports.random);
+		withManyListeners(this.#closed.signal);
+	}
+	get connected() {
+		return this.#bus.connected;
+	}
+	channel(name, choice = {}) {
+		checkChannelName(name);
+		checkOptions("channel", choice, channelChecks);
+		const channelId = this.#channelIdOf(name, choice);
+		const key = [
+			name,
+			channelId ?? "",
+			choice.verify !== false
+		].join(" ");
+		const known = this.#channels.get(key);
+		if (known !== void 0) return known;
+		const channel = this.#openChannel(name, channelId, choice);
+		this.#channels.set(key, channel);
+		return channel;
+	}
+	info(name, options = {}) {
+		checkChannelName(name);
+		return new ChannelReader(this.#channelOptions(name, null, {}), this.#channelPorts()).info(options);
+	}
+	async close() {
+		if (this.#closed.signal.aborted) return;
+		this.#closed.abort(cairnError("CLIENT_CLOSED", { message: "The client was closed. Connect again to continue." }));
+		await this.#bus.close();
+	}
+	#openChannel(name, channelId, choice) {
+		return new ChannelClient(this.#channelOptions(name, channelId, choice), this.#channelPorts());
+	}
+	#channelOptions(name, channelId, choice) {
+		const { crypto, prefix, user } = this.#ports;
+		return {
+			channel: name,
+			subjects: subjectsOf(prefix ?? "cairn", user),
+			pin: new ChannelPin(name, channelId),
+			crypto,
+			genesis: choice.genesis ?? null,
+			verify: choice.verify !== false,
+			ids: this.#ids,
+			closed: this.#closed.signal
+		};
+	}
+	#channelPorts() {
+		const { clock, random } = this.#ports;
+		return {
+			bus: this.#bus,
+			connection: this.#connection,
+			clock,
+			random
+		};
+	}
+	#channelIdOf(channel, { channelId, genesis }) {
+		if (genesis === void 0) return channelId ?? null;
+		const decoded = decodeGenesis(this.#ports.crypto, genesis);
+		if (decoded instanceof LedgerError) throw cairnError("VERIFICATION_FAILED", {
+			channel,
+			message: `The genesis block given for ${channel} is not one: ${decoded.message}.`
+		});
+		const found = toHex(decoded.block.hash);
+		if (channelId === void 0 || channelId === found) return found;
+		throw cairnError("CHANNEL_MISMATCH", {
+			channel,
+			message: `The genesis block given for ${channel} has the hash ${found}, not the channel id given.`
+		});
+	}
+};
+function checkPrefix(prefix) {
+	if (prefix === void 0 || isSubjectPrefix(prefix)) return;
+	throw cairnError("MALFORMED_REQUEST", { message: `${JSON.stringify(prefix)} cannot be the first token of subjects: use letters, digits, - and _.` });
+}
+function checkUser(user) {
+	if (user === void 0 || isName(user)) return;
+	throw cairnError("MALFORMED_REQUEST", { message: `${JSON.stringify(user)} is not the name of a user: use a-z, 0-9 and -, a letter first.` });
+}
+function checkChannelName(name) {
+	if (typeof name === "string" && isName(name)) return;
+	throw cairnError("MALFORMED_REQUEST", { message: `${JSON.stringify(name)} is not the name of a channel: use a-z, 0-9 and -, a letter first.` });
+}
+// packages/client/dist/cluster-status.js
+function channelAnswers(channel, asked) {
+	return {
+		channel,
+		without: asked.filter(({ told }) => told === "NOT_FOUNDED").map(({ orderer }) => orderer),
+		answers: asked.flatMap(({ orderer, told }) => told === null || told === "NOT_FOUNDED" ? [] : [{
+			orderer,
+			...told
+		}])
+	};
+}
+function channelStatus(asked) {
+	const { channel, answers, without = [] } = asked;
+	const newest = newestAnswer(answers);
+	const height = Math.max(0, ...answers.map(({ info }) => info.height));
+	const leader = leaderAmong(answers);
+	const members = membersOf(answers, newest, height).map((member) => without.includes(member.name) ? {
+		...member,
+		state: "lost"
+	} : member);
+	const voters = (newest?.info.voters ?? []).map((voter) => ({
+		...voter,
+		state: voterState(voter, asked)
+	}));
+	const summary = {
+		channel,
+		channelId: newest?.info.channelId ?? null,
+		leader: leader?.orderer ?? null,
+		term: Math.max(0, ...answers.map(({ info }) => info.term)),
+		height,
+		voters: voters.length,
+		up: voters.filter(({ state }) => state === "up").length,
+		quorum: Math.floor(voters.length / 2) + 1,
+		members
+	};
+	const problems = answers.length === 0 ? unanswered$1(channel, without) : problemsOf(summary, voters, answers);
+	return {
+		...summary,
+		problems: [...problems, ...timeProblems(asked)]
+	};
+}
+function hasVote(asked, orderer) {
+	return (newestAnswer(asked.answers)?.info.voters ?? []).some((voter) => voter.name === orderer && voterState(voter, asked) === "up");
+}
+function isNeeded(asked, orderer) {
+	const { up, quorum } = channelStatus(asked);
+	return up === quorum && hasVote(asked, orderer);
+}
+function voterState({ id, name }, { answers, without }) {
+	const own = answers.find(({ orderer }) => orderer === name);
+	if (own === void 0) return without?.includes(name) ? "lost" : "down";
+	if (own.info.state === "stopped") return "stopped";
+	return own.info.node === id ? "up" : "lost";
+}
+function clusterStatus(servers, orderers, channels) {
+	const statuses = channels.map(channelStatus);
+	const members = statuses.flatMap((status) => status.members);
+	const names = new Set([...orderers, ...members.map(({ name }) => name)]);
+	const isUp = (name) => channels.some(({ answers, without }) => without?.includes(name) || answers.some(({ orderer }) => orderer === name));
+	const isDrained = (name) => channels.some(({ answers }) => answers.some((answer) => answer.orderer === name && answer.isDrained === true));
+	return {
+		nats: servers.map(withoutSecrets).join(","),
+		orderers: [...names].sort(byNumber).map((name) => ({
+			name,
+			up: isUp(name),
+			...isDrained(name) && { drained: true },
+			disk: diskOf(name, channels)
+		})),
+		channels: statuses
+	};
+}
+function diskOf(name, channels) {
+	const disk = channels.flatMap((channel) => channel.answers).find((answer) => answer.orderer === name && answer.disk != null)?.disk;
+	if (disk == null) return null;
+	const daysLeft = diskDaysLeft(disk);
+	return {
+		...disk,
+		daysLeft: daysLeft === Number.POSITIVE_INFINITY ? null : daysLeft
+	};
+}
+function byNumber(left, right) {
+	return left.localeCompare(right, "en", { numeric: true });
+}
+function newestAnswer(answers) {
+	const order = (left, right) => right.info.configNumber - left.info.configNumber || right.info.height - left.info.height;
+	return answers.toSorted(order)[0] ?? null;
+}
+function leaderAmong(answers) {
+	return answers.filter(({ orderer, info }) => info.leader === orderer).toSorted((left, right) => right.info.term - left.info.term)[0] ?? null;
+}
+function membersOf(answers, newest, height) {
+	const leader = leaderAmong(answers);
+	return (newest?.info.members ?? []).map(({ id, name, role }) => {
+		const own = answers.find(({ orderer }) => orderer === name);
+		if (own !== void 0) {
+			const state = own === leader ? "leader" : followerState(own);
+			const { term } = own.info;
+			return {
+				name,
+				id,
+				role,
+				state,
+				term,
+				height: own.info.height,
+				lag: height - own.info.height
+			};
+		}
+		const known = leader?.info.members.find((member) => member.id === id)?.height ?? 0;
+		return {
+			name,
+			id,
+			role,
+			state: "down",
+			term: null,
+			...known > 0 ? {
+				height: known,
+				lag: height - known
+			} : {
+				height: null,
+				lag: null
+			}
+		};
+	});
+}
+function followerState({ info }) {
+	return info.state === "leader" ? "follower" : info.state;
+}
+function unanswered$1(channel, without) {
+	if (without.length > 0) return [{
+		code: "NOT_FOUNDED",
+		message: `${channel} does not exist yet: ${without.join(", ")} hold no data of it. Create it with "cairn channel create"; if it existed before, mount or restore the data directories.`
+	}];
+	return [{
+		code: "NO_ANSWER",
+		message: `No orderer answers for ${channel}: all are down, or it does not exist.`
+	}];
+}
+function problemsOf(summary, voters, answers) {
+	const { channel } = summary;
+	const lost = majorityProblems(summary, voters);
+	return [
+		...ownProblems(answers),
+		...lost.length > 0 ? lost : [...leaderProblems(summary), ...quorumProblems(summary)],
+		...memberProblems(summary, voters),
+		...identityProblems(channel, answers),
+		...removalProblems(channel, answers)
+	];
+}
+function ownProblems(answers) {
+	const problems = answers.flatMap(problemsOfOne);
+	return [...problems.filter(isFork), ...problems.filter((problem) => !isFork(problem))];
+}
+const isFork = ({ code }) => code === "CHANNEL_FORKED";
+function problemsOfOne({ orderer, info }) {
+	if (info.problem === null) return [];
+	const { code, message } = info.problem;
+	if (code === "CHANNEL_FORKED") return [{
+		code,
+		message: `${info.channel} has forked on ${orderer}: ${message}`
+	}];
+	if (code === "DISK_FULL") return [{
+		code,
+		message: `The disk of ${orderer} is full: free some space or enlarge it.`
+	}];
+	if (info.state !== "stopped") return [{
+		code: "DATA_DAMAGED",
+		message: `${orderer} has damaged data. ${message}`
+	}];
+	const said = `${orderer} has stopped ${info.channel} (${code}): ${message}`;
+	return [{
+		code: code === "DATA_DAMAGED" ? code : "CHANNEL_STOPPED",
+		message: said
+	}];
+}
+function leaderProblems({ channel, leader }) {
+	if (leader !== null) return [];
+	return [{
+		code: "NO_LEADER",
+		message: `${channel} has no leader now: nothing is ordered until one is elected. Acknowledged transactions are safe.`
+	}];
+}
+function majorityProblems({ channel, leader, quorum }, voters) {
+	const lost = voters.filter(({ state }) => state === "lost").map(({ name }) => name);
+	if (leader !== null || voters.length - lost.length >= quorum) return [];
+	return [{
+		code: "MAJORITY_LOST",
+		message: `${`A majority of the voters of ${channel} has lost its data (${lost.join(", ")}): it can no longer elect a leader, and nothing is ordered.`} ${`If their directories were only not mounted, mount them and restart these orderers. Otherwise "cairn recover -c ${channel}" lets the channel go on with what the others have.`}`
+	}];
+}
+function quorumProblems({ voters, up, quorum }) {
+	if (up < quorum) return [{
+		code: "NO_QUORUM",
+		message: `${up} of ${voters} voters are up and ${quorum} are needed: nothing is ordered until another starts; blocks can be read.`
+	}];
+	if (up < voters && up === quorum) return [{
+		code: "NO_SPARE",
+		message: `${up} of ${voters} voters are up: one more failure stops ordering.`
+	}];
+	return [];
+}
+function memberProblems({ members, leader }, voters) {
+	const remedy = leader === null ? "mount or restore its data directory. A channel with a leader would send it the blocks." : "it receives them from the other members.";
+	return members.flatMap(({ id, name, role, state, lag }) => {
+		if (state === "down") return [{
+			code: "MEMBER_DOWN",
+			message: `${name} does not answer: it is down, or disconnected from NATS.`
+		}];
+		if (state === "lost") return [{
+			code: "DATA_LOST",
+			message: `${name} does not have the blocks of this channel: ${remedy}`
+		}];
+		if (role === "voter" && !voters.some((voter) => voter.id === id)) return [{
+			code: "NO_VOTE",
+			message: `${name} has no vote yet: it gets one when it has received all blocks. Do not stop another orderer until then.`
+		}];
+		if (lag === null || lag <= 64) return [];
+		return [{
+			code: "MEMBER_LAGS",
+			message: `${name} is ${lag} blocks behind: it cannot replace a failed member until it has caught up.`
+		}];
+	});
+}
+function identityProblems(channel, answers) {
+	if (new Set(answers.map(({ info }) => info.channelId)).size <= 1) return [];
+	return [{
+		code: "CHANNEL_ID_DIFFERS",
+		message: `Orderers serve different channels under the name ${channel}: their block 0 differs.`
+	}];
+}
+function removalProblems(channel, answers) {
+	if (!answers.some(({ info }) => info.removed)) return [];
+	return [{
+		code: "CHANNEL_REMOVED",
+		message: `${channel} was removed and takes no transactions: repeat "cairn channel remove -c ${channel}" to delete its blocks.`
+	}];
+}
+function rightTimeOf({ answers, ownClockMs }) {
+	return medianClock([ownClockMs, ...answers.map(({ clockMs }) => clockMs)].filter((clockMs) => clockMs != null));
+}
+function timeProblems(asked) {
+	const rightMs = rightTimeOf(asked);
+	if (rightMs === null) return [];
+	const clocks = asked.answers.flatMap(({ orderer, clockMs }) => {
+		const offMs = (clockMs ?? rightMs) - rightMs;
+		if (Math.abs(offMs) <= 1e4) return [];
+		return [{
+			code: "CLOCK_OFF",
+			message: `The clock of ${orderer} is ${spanText(offMs)} ${offMs > 0 ? "ahead" : "behind"}.`
+		}];
+	});
+	const aheadMs = Math.max(0, ...asked.answers.map(({ info }) => info.newestTimestampMs)) - rightMs;
+	if (aheadMs <= 1e4) return clocks;
+	return [{
+		code: "TIME_AHEAD",
+		message: `${`The timestamps of ${asked.channel} are ${spanText(aheadMs)} ahead`}: its blocks repeat the newest timestamp until the real time has passed it. Ordering continues.`
+	}, ...clocks];
+}
+// packages/client/dist/founding-plan.js
+function planFounding(facts) {
+	refuseRemoved(facts);
+	const existing = existingGenesis(facts);
+	if (existing !== null) return finishing(existing, facts.answers);
+	const silent = facts.wish.members.filter(({ name }) => answerOf(facts.answers, name) === null);
+	if (silent.length > 0) throw unanswered(facts.wish.channel, namesOf(silent));
+	return {
+		kind: "found",
+		genesis: preparedGenesis(facts) ?? newGenesis(facts)
+	};
+}
+function refuseRemoved({ wish: { channel }, kept, answers }) {
+	const known = [...answers.values()].filter((answer) => answer !== null);
+	const hasAll = known.length === answers.size;
+	const still = known.filter(({ removed }) => removed).map(({ orderer }) => orderer);
+	if (still.length > 0) throw cairnError("CHANNEL_REMOVED", {
+		channel,
+		message: `The removal of ${channel} is not finished: ${listed(still)} still has its blocks. Repeat "cairn channel remove -c ${channel}".`
+	});
+	const keptId = kept === null ? "" : toHex(kept.block.hash);
+	const isAnywhere = known.some(({ state }) => state === "active");
+	if (!hasAll || isAnywhere || !known.some(({ left }) => left.includes(keptId))) return;
+	throw cairnError("CHANNEL_REMOVED", {
+		channel,
+		message: `Channel ${channel} was removed. Delete its kept block 0 (${channel}.genesis) to create a new channel of this name.`
+	});
+}
+function genesisIn({ genesis, channelId, orderer }, crypto) {
+	if (genesis === null) return null;
+	const decoded = decodeGenesis(crypto, fromBase64(genesis));
+	if (!(decoded instanceof LedgerError) && toHex(decoded.block.hash) === channelId) return decoded;
+	throw cairnError("BAD_REPLY", { message: `${orderer} answers with a block 0 that does not have the id it names.` });
+}
+function answerOf(answers, name) {
+	return answers.get(name) ?? null;
+}
+const namesOf = (members) => members.map(({ name }) => name);
+const listed = (names) => names.join(", ");
+function existingGenesis({ wish, kept, answers, crypto }) {
+	const found = [...answers.values()].filter((answer) => answer?.state === "active").flatMap((answer) => genesisIn(answer, crypto) ?? []);
+	const [first] = found;
+	const other = [...found, ...kept === null ? [] : [kept]].find(({ block }) => first !== void 0 && !equalBytes(block.hash, first.block.hash));
+	if (first === void 0) return kept;
+	if (other === void 0) return first;
+	const [one, two] = [first, other].map(({ block }) => toHex(block.hash));
+	throw cairnError("CHANNEL_EXISTS", { message: `There are two channels named ${wish.channel}, with block 0 ${one} and ${two}.` });
+}
+function finishing(genesis, answers) {
+	const channelId = toHex(genesis.block.hash);
+	const members = namesOf(genesis.config.members);
+	const silent = members.filter((name) => answerOf(answers, name) === null);
+	const holding = (state) => members.filter((name) => {
+		const answer = answerOf(answers, name);
+		return answer?.state === state && answer.channelId === channelId;
+	});
+	const [active, prepared] = [holding("active"), holding("prepared")];
+	const lost = members.filter((name) => ![
+		...active,
+		...prepared,
+		...silent
+	].includes(name));
+	if ([...answers.values()].some((answer) => answer?.state === "active" && answer.channelId === channelId) || prepared.length > 0) return {
+		kind: "finish",
+		genesis,
+		prepared,
+		lost,
+		silent
+	};
+	throw lost.length > 0 ? dataLost(genesis.config.channel, lost) : unanswered(genesis.config.channel, silent);
+}
+function preparedGenesis(facts) {
+	return [...facts.answers.values()].flatMap((answer) => answer === null ? [] : genesisIn(answer, facts.crypto) ?? []).filter(({ config }) => fits(facts, config)).toSorted((one, other) => toHex(one.block.hash) < toHex(other.block.hash) ? -1 : 1)[0] ?? null;
+}
+function fits(facts, config) {
+	return equalBytes(encodeConfig(configOf(facts, config.createdMs)), encodeConfig(config));
+}
+function newGenesis(facts) {
+	const config = configOf(facts, facts.nowMs);
+	return {
+		block: genesisBlock(config, facts.crypto),
+		config
+	};
+}
+function configOf({ wish, answers }, createdMs) {
+	const { channel, members, batch, raft } = wish;
+	return initialConfig({
+		channel: parseChannelName(channel),
+		createdMs,
+		members: members.map(({ name, role, key }) => ({
+			name: parseOrdererName(name),
+			role,
+			key: key ?? answerOf(answers, name).key
+		})),
+		...batch !== void 0 && { batch },
+		...raft !== void 0 && { raft }
+	}, (name) => answerOf(answers, name).directory);
+}
+function dataLost(channel, names) {
+	const has = names.length === 1 ? "has lost its" : "have lost their";
+	return cairnError("DATA_LOST", {
+		channel,
+		message: `Channel ${channel} already exists, and ${listed(names)} ${has} data: mount or restore the data directory. A channel is never created twice.`
+	});
+}
+function unanswered(channel, names) {
+	const does = names.length === 1 ? "does" : "do";
+	return cairnError("NO_ANSWER", {
+		channel,
+		message: `${listed(names)} ${does} not answer: all members of ${channel} must be running when the channel is created.`
+	});
+}
+// packages/client/dist/founding.js
+const askOrderer = (orderer, channel, ports) => join$1(orderer, {
+	step: "ask",
+	channel
+}, ports);
+const announceChannel = (orderer, { channel, channelId }, ports) => join$1(orderer, {
+	step: "expect",
+	channel,
+	channelId
+}, ports);
+async function foundChannel(wish, ports) {
+	const { crypto, clock, kept, keep } = ports;
+	const answers = await askAll(wish, ports);
+	const plan = planFounding({
+		wish,
+		answers,
+		crypto,
+		nowMs: clock.wallMs(),
+		kept: kept === null ? null : orThrow(decodeGenesis(crypto, kept))
+	});
+	const { genesis } = plan;
+	if (plan.kind === "found") {
+		await prepareAll(genesis, answers, ports);
+		keep(genesis.block.bytes);
+		return {
+			genesis,
+			outcome: "founded",
+			lost: [],
+			silent: await beginAll(genesis, genesis.config.members.map(({ name }) => name), ports)
+		};
+	}
+	if (kept === null) keep(genesis.block.bytes);
+	const { prepared, lost } = plan;
+	const silent = [...plan.silent, ...await beginAll(genesis, prepared, ports)];
+	return {
+		genesis,
+		outcome: prepared.length > 0 ? "finished" : "existed",
+		lost,
+		silent
+	};
+}
+async function askAll({ channel, members }, ports) {
+	const answers = new Map();
+	const step = {
+		step: "ask",
+		channel
+	};
+	const inKept = ports.kept === null ? [] : orThrow(decodeGenesis(ports.crypto, ports.kept)).config.members;
+	let next = new Set([...members, ...inKept].map(({ name }) => `${name}`));
+	while (next.size > 0) {
+		const asked = await Promise.all([...next].map(async (name) => [name, await join$1(name, step, ports)]));
+		for (const [name, answer] of asked) answers.set(name, answer);
+		const known = asked.flatMap(([, answer]) => answer === null ? [] : genesisIn(answer, ports.crypto)?.config.members ?? []);
+		next = new Set(known.map(({ name }) => `${name}`).filter((name) => !answers.has(name)));
+	}
+	return answers;
+}
+async function prepareAll({ block, config }, answers, ports) {
+	const genesis = toBase64(block.bytes);
+	const channelId = toHex(block.hash);
+	const steps = config.members.map(async ({ name }) => {
+		const before = answers.get(name)?.channelId ?? null;
+		if ((await join$1(name, {
+			step: "prepare",
+			genesis,
+			instead: before
+		}, ports))?.channelId === channelId) return;
+		throw cairnError("NO_ANSWER", { message: `${name} did not answer, so channel ${config.channel} has not started on any member: run the command again.` });
+	});
+	await Promise.all(steps);
+}
+async function beginAll({ block, config }, names, ports) {
+	const step = {
+		step: "begin",
+		channel: config.channel,
+		channelId: toHex(block.hash)
+	};
+	return (await Promise.all(names.map(async (name) => ({
+		name,
+		answer: await join$1(name, step, ports)
+	})))).filter(({ answer }) => answer?.state !== "active").map(({ name }) => name);
+}
+async function join$1(orderer, step, ports) {
+	const message = await administer(orderer, "join", step, ports);
+	return message && replyIn(orderer, message);
+}
+async function leaveChannel(orderer, channel, ports) {
+	const message = await administer(orderer, "leave", { channel }, ports);
+	return message && replyIn(orderer, message);
+}
+function replyIn(orderer, message) {
+	const value = jsonIn(message);
+	if (isJoinReply(value) && value.orderer === orderer) return value;
+	throw cairnError("BAD_REPLY", { message: `The reply for ${orderer} is not from a Cairn orderer.` });
+}
+function isJoinReply(value) {
+	if (typeof value !== "object" || value === null) return false;
+	const { orderer, key, directory, channel, channels, removed, left, ...standing } = value;
+	const { state, channelId, genesis } = standing;
+	return typeof orderer === "string" && typeof key === "string" && typeof directory === "number" && typeof channel === "string" && typeof channels === "number" && typeof removed === "boolean" && Array.isArray(left) && joinStates.some((known) => known === state) && [channelId, genesis].every((text) => text === null || typeof text === "string");
+}
+// packages/client/dist/placement.js
+function placeChannel(held, replicas) {
+	const chosen = [...held].sort(([name, count], [otherName, otherCount]) => count - otherCount || name.localeCompare(otherName, "en", { numeric: true })).slice(0, replicas).map(([name]) => name);
+	for (const name of chosen) held.set(name, held.get(name) + 1);
+	return chosen.sort();
+}
+// packages/client/dist/survey.js
+const QUIET_MS = 100;
+const DISCOVERY_MS_MAX = 500;
+const NOTHING = new Uint8Array(0);
+async function surveyCluster(ports, servers, known) {
+	const places = (await discover(ports)).filter(isOfChannel);
+	const answers = channelsOf(places, known.channels).map((channel) => {
+		const serving = places.filter((place) => place.channel === channel);
+		return surveyChannel(ports, channel, [...known.orderers, ...serving.map(({ orderer }) => orderer)]);
+	});
+	return clusterStatus(servers, [...new Set([...known.orderers, ...places.map(({ orderer }) => orderer)])], await Promise.all(answers));
+}
+async function surveyChannel(ports, channel, orderers) {
+	const { clock, subjects, isOrderer = false } = ports;
+	const first = await askAnyOrderer(ports, channel);
+	const asked = [...new Set([...(first?.members ?? []).map(({ name }) => name), ...orderers])].map(async (orderer) => ({
+		orderer,
+		told: await askInfo(ports, channel, subjects.infoFrom(channel, orderer))
+	}));
+	const answers = channelAnswers(channel, await Promise.all(asked));
+	return isOrderer ? answers : {
+		...answers,
+		ownClockMs: clock.wallMs()
+	};
+}
+async function listChannels(ports, known) {
+	const channels = channelsOf((await discover(ports)).filter(isOfChannel), known);
+	return (await Promise.all(channels.map((channel) => askAnyOrderer(ports, channel)))).filter((info) => info !== null);
+}
+async function discoverChannels(ports) {
+	return channelsOf((await discover(ports)).filter(isOfChannel), []);
+}
+async function discoverOrderers(ports) {
+	return [...new Set((await discover(ports)).map(({ orderer }) => orderer))].sort();
+}
+function channelsOf(places, known) {
+	return [...new Set([...known, ...places.map(({ channel }) => channel)])].sort();
+}
+function discover({ bus, clock }) {
+	return new Promise((resolve) => {
+		const places = [];
+		const inbox = bus.createInbox();
+		let quiet = clock.after(DISCOVERY_MS_MAX, finish);
+		const longest = clock.after(DISCOVERY_MS_MAX, finish);
+		const subscription = bus.subscribe(inbox, (message) => {
+			const place = placeIn(jsonIn(message));
+			if (place !== null) places.push(place);
+			quiet.cancel();
+			quiet = clock.after(QUIET_MS, finish);
+		});
+		bus.publish("$SRV.PING.cairn", NOTHING, { reply: inbox });
+		bus.flush();
+		function finish() {
+			quiet.cancel();
+			longest.cancel();
+			subscription.close();
+			resolve(places);
+		}
+	});
+}
+const isOfChannel = (found) => found.channel !== void 0;
+function placeIn(value) {
+	const { channel, orderer } = value?.metadata ?? {};
+	if (![channel ?? orderer, orderer].every((name) => typeof name === "string" && isName(name))) return null;
+	return channel === void 0 ? { orderer } : {
+		channel,
+		orderer
+	};
+}
+async function askAnyOrderer(ports, channel) {
+	const told = await askInfo(ports, channel, ports.subjects.info(channel));
+	return told === null || told === "NOT_FOUNDED" ? null : told.info;
+}
+async function askInfo(ports, channel, subject) {
+	const outcome = await requestOnce(ports, subject);
+	if (outcome.kind !== "reply") return null;
+	const { message } = outcome;
+	const refusal = refusalIn(message);
+	if (refusal !== null) return refusal.error.code === "NOT_FOUNDED" ? "NOT_FOUNDED" : null;
+	try {
+		return {
+			info: infoIn(message, new ChannelPin(channel, null)),
+			clockMs: clockIn(message),
+			isDrained: isDrainedIn(message),
+			disk: diskIn(message)
+		};
+	} catch {
+		return null;
+	}
+}
+function requestOnce({ bus, timeoutMs }, subject) {
+	return new Promise((resolve) => {
+		bus.request(subject, NOTHING, { timeoutMs }, resolve);
+		bus.flush();
+	});
+}
+export { CairnError, ChannelClient, Client, administer, announceChannel, askOrderer, channelStatus, clusterStatus, connect, connectTarget, createClient, discoverChannels, discoverOrderers, findTarget, foreignOwnerOf, foundChannel, hasLogin, hasVote, isFork, isNeeded, isReceipt, leaveChannel, listChannels, localClusterDirectory, nearestOf, placeChannel, realClock, realRandom, surveyChannel, surveyCluster, targetVariables };

@@ -1,11 +1,1297 @@
-var e=class extends Error{name=`LedgerError`;code;constructor(e,t){super(t),this.code=e}};function t(t){if(t instanceof e)throw new e(t.code,t.message);return t}function n(t,n){if(!t)throw new e(`ASSERTION`,n)}const r=new TextEncoder,i=new TextDecoder(`utf-8`,{fatal:!0,ignoreBOM:!0});function a(e){return r.encode(e)}function o(e){try{return i.decode(e)}catch{return null}}function s(e,t,n){return i.decode(e.subarray(t,t+n))}function c(e,t){return(e[t]<<24|e[t+1]<<16|e[t+2]<<8|e[t+3])>>>0}function l(e,t,r){n(Number.isInteger(r)&&r>=0&&r<=4294967295,`a u32 must fit 32 bits`),e[t]=r>>>24,e[t+1]=r>>>16,e[t+2]=r>>>8,e[t+3]=r}const u=4294967296;function d(e,t,r){return n(t>=0&&t<=r&&r<=e.length,`a view lies within its bytes`),new Uint8Array(e.buffer,e.byteOffset+t,r-t)}function f(e,t){let n=c(e,t)*u+c(e,t+4);return Number.isSafeInteger(n)?n:NaN}function p(e,t,r){n(Number.isSafeInteger(r)&&r>=0,`a u64 must be a safe, non-negative integer`),l(e,t,Math.floor(r/u)),l(e,t+4,r%u)}function m(e,t){if(e.length!==t.length)return!1;for(let n=0;n<e.length;n++)if(e[n]!==t[n])return!1;return!0}function h(e,t,n,r,i,a){let o=Math.min(n,a);for(let n=0;n<o;n++){let a=e[t+n]-r[i+n];if(a!==0)return a}return n-a}function g(e){return e.every(e=>e===0)}function _(...e){let t=new Uint8Array(e.reduce((e,t)=>e+t.length,0)),n=0;for(let r of e)t.set(r,n),n+=r.length;return t}const v=Array.from({length:256},(e,t)=>t.toString(16).padStart(2,`0`));function y(e){let t=``;for(let n of e)t+=v[n];return t}function b(t){if(t.length%2!=0||!/^[0-9a-f]*$/.test(t))throw new e(`BAD_HEX`,`hex must be an even number of the characters 0-9a-f`);let n=new Uint8Array(t.length/2);for(let e=0;e<n.length;e++)n[e]=Number.parseInt(t.slice(2*e,2*e+2),16);return n}const x=`ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/`;r.encode(x),new Map([...x].map((e,t)=>[e,t]));function S(e){let t=Uint32Array.from({length:e.count},(e,t)=>t),n=ee(e),r=!0;return n||t.sort((t,n)=>{let i=C(e,t,n);return i===0&&(r=!1),i}),{positions:t,isAscending:n,isDistinct:r}}function ee(e){for(let t=1;t<e.count;t++)if(C(e,t-1,t)>=0)return!1;return!0}function C({bytes:e,idStarts:t,idLengths:n},r,i){return h(e,t[r],n[r],e,t[i],n[i])}const w=655360,T=5e3,te=4294967295;n(!0,`a block must fit one NATS message`),n(!0,`a config document must fit one block`);const ne=[`submit`,`batch`,`fetch`,`deliver`,`transaction`,`info`,`events`,`state`,`watch`,`configure`,`raft`,`heartbeat`,`admin`,`members`,`any`],re=/^[a-z][a-z0-9-]{0,62}$/,ie=`config-`;function ae(e){return re.test(e)&&!ne.includes(e)}function oe(e){return`${ie}${e}`}function se(t){if(Number.isSafeInteger(t)&&t>=0)return t;throw new e(`BAD_BLOCK_NUMBER`,`a block number is a non-negative safe integer`)}function E(t){if(t.length===32)return t;throw new e(`BAD_HASH`,`a hash is 32 bytes, not ${t.length}`)}E(/* @__PURE__ */ new Uint8Array(32)),a(`cairn-transaction-v1\0`);const D={truncated:new e(`TX_TRUNCATED`,`the bytes end inside a transaction`),version:new e(`TX_VERSION`,`a transaction begins with version 0x01`),flags:new e(`TX_FLAGS`,`only bit 0 of a transaction's flags may be set`),badId:ue(),emptyPayload:de()};function ce(e,t,n,r){if(n-t>r)return fe(r);if(n-t<3)return D.truncated;if(e[t]!==1)return D.version;let i=e[t+1];if(i&-2)return D.flags;let a=t+3,o=a+e[t+2];if(o>n)return D.truncated;if(o===a||o-a>64)return D.badId;for(let t=a;t<o;t++)if(e[t]<33||e[t]>126)return D.badId;let s=o+i*96;return s>n?D.truncated:s===n?D.emptyPayload:null}function le(e,t,n){let r=t+3,i=r+e[t+2],a=s(e,r,i-r);if(e[t+1]!==1)return{id:a,payload:e.subarray(i,n)};let o=i+32,c=o+64;return{id:a,author:e.subarray(i,o),signature:e.subarray(o,c),payload:e.subarray(c,n)}}function ue(){return new e(`TX_ID`,`a transaction id is 1 to 64 bytes of 0x21 to 0x7E`)}function de(){return new e(`TX_PAYLOAD_EMPTY`,`a payload has at least one byte`)}function fe(t){return new e(`TX_TOO_LARGE`,`an encoded transaction has at most ${t} bytes`)}const pe=a(ie),me={maxTransactions:T,maxTransactionBytes:655149};function he(t,r,i,a,o=me){n(r>=0&&r<=i&&i<=t.length,`a body lies within its buffer`);let s=_e(a,i-r,o);if(s!==null)return s;let l=ve(t,a),u=r;for(let e=0;e<a;e++){let n=u+5;if(n>i)return Ee();let r=n+c(t,u),a=ge(t,n,r,i,o);if(a!==null)return a;l.starts[e]=n,l.ends[e]=r,l.idStarts[e]=n+3,l.idLengths[e]=t[n+2],u=r}return u===i?l:new e(`BODY_TRAILING_BYTES`,`bytes follow the last transaction`)}function ge(t,n,r,i,a){return r>i?Ee():t[n-1]===0?ce(t,n,r,a.maxTransactionBytes):new e(`TX_PREFIX`,`a transaction in a body is preceded by 0x00`)}function _e(t,n,r){return!Number.isInteger(t)||t<1||t>r.maxTransactions?new e(`BODY_COUNT`,`a body has ${`1 to ${r.maxTransactions}`} transactions, not ${t}`):n<t*10?Ee():null}function ve(e,t){return{bytes:e,count:t,starts:new Uint32Array(t),ends:new Uint32Array(t),idStarts:new Uint32Array(t),idLengths:new Uint8Array(t),ids:void 0,idOrder:void 0}}function ye(e,t){return n(t>=0&&t<e.count,`a transaction index lies within its body`),s(e.bytes,e.idStarts[t],e.idLengths[t])}function be(e){return e.ids??=Array.from({length:e.count},(t,n)=>ye(e,n)),e.ids}function xe(e){return e.idOrder??=S(e),e.idOrder}function Se(e,t){return n(t>=0&&t<e.count,`a transaction index lies within its body`),le(e.bytes,e.starts[t],e.ends[t])}function Ce(e){for(let t=0;t<e.count;t++)if(we(e,t))return!0;return!1}function we({bytes:e,idStarts:t,idLengths:n},r){let{length:i}=pe;return n[r]<i?!1:h(e,t[r],i,pe,0,i)===0}function Te(e){if(xe(e).isDistinct)return null;let t=/* @__PURE__ */ new Set;for(let n of be(e)){if(t.has(n))return n;t.add(n)}return null}function Ee(){return new e(`TX_TRUNCATED`,`the bytes end inside a transaction`)}const De=Uint8Array.of(2),Oe=a(`cairn-block-v1\0`),O={version:0,kind:1,channelId:2,number:34,previousHash:42,transactionsRoot:74,transactionCount:106,bodyBytes:110,timestampMs:114,term:122,proposer:130,configNumber:134};n(O.configNumber+8===142,`the header layout fills the header`);function ke(t){if(t.length!==142)return new e(`HEADER_LENGTH`,`a header has 142 bytes`);if(t[O.version]!==1)return new e(`HEADER_VERSION`,`a header begins with version 0x01`);if(t[O.kind]>1)return new e(`HEADER_KIND`,`the kind of a block is 0 (data) or 1 (config)`);let n=Ae(t);return je(n)??Me(n)??n}function Ae(e){return{kind:e[O.kind]===1?`config`:`data`,channelId:Ne(e,O.channelId),number:f(e,O.number),previousHash:Ne(e,O.previousHash),transactionsRoot:Ne(e,O.transactionsRoot),transactionCount:c(e,O.transactionCount),bodyBytes:c(e,O.bodyBytes),timestampMs:f(e,O.timestampMs),term:f(e,O.term),proposer:c(e,O.proposer),configNumber:f(e,O.configNumber)}}function je(t){let{number:n,term:r,configNumber:i,timestampMs:a}=t;return Number.isSafeInteger(n)&&Number.isSafeInteger(r)&&Number.isSafeInteger(i)&&a<=0xe677d21fdbff?null:new e(`HEADER_NUMBER_RANGE`,`number, term and configNumber lie below 2^53 and timestampMs before the year 10000`)}function Me({kind:t,transactionCount:n}){return n<1?new e(`HEADER_COUNT`,`there are no empty blocks`):t===`data`||n===1?null:new e(`HEADER_CONFIG_COUNT`,`a config block holds exactly one transaction`)}function Ne(e,t){return E(d(e,t,t+32))}function Pe(e,t){return n(t.length===142,`a block hash is taken of exactly one header`),E(e.sha256(_(De,t)))}function Fe(e){let t=new Uint8Array(Oe.length+32);return t.set(Oe),t.set(e,Oe.length),t}function Ie(e,t,n){let r=new Uint8Array(n.count*32);for(let i=0;i<n.count;i++){let a=t.subarray(n.starts[i]-1,n.ends[i]);e.sha256Into(a,r,i*32)}return r}function Le(e,t,r){if(n(t.length===r*32,`leaves are 32 bytes each`),r===0)return E(e.sha256(t));if(r===1)return E(t.slice());let i=new Uint8Array(65+t.length);i[0]=1,i.set(t,65);let a=i.subarray(0,65);for(let t=r;t>1;t=t+1>>>1)Re(e,i,a,t);return E(i.slice(65,97))}function Re(e,t,n,r){let i=r>>>1;for(let r=0;r<i;r++){let i=65+r*64;t.copyWithin(1,i,i+64),e.sha256Into(n,t,65+r*32)}if(r%2==0)return;let a=65+(r-1)*32;t.copyWithin(65+i*32,a,a+32)}function ze(t,n){if(n.length>655360)return Ke(n.length);if(n.length<206)return new e(`HEADER_LENGTH`,`a block has at least 206 bytes`);let r=d(n,0,142),i=ke(r);return i instanceof e?i:{header:i,hash:Pe(t,r),signature:Ge(n)}}function Be(t,n,r=me){let{bodyBytes:i,transactionCount:a}=t.header;if(i!==n.length-206)return new e(`BLOCK_BODY_BYTES`,`the header says ${i} bytes of body, there are ${n.length-206}`);let o=he(n,206,n.length,a,r);if(o instanceof e)return o;let{header:s,hash:c,signature:l}=t;return{header:s,hash:c,signature:l,bytes:n,body:o,leaves:void 0}}function Ve(t,n,r=me){let i=ze(t,n);return i instanceof e?i:Be(i,n,r)}function He(e,t){return t.leaves??=Ie(e,t.bytes,t.body),t.leaves}function Ue(e,t){return Le(e,He(e,t),t.body.count)}function We(e,t){return t.verify(Fe(e.hash),e.signature)}function Ge(e){return d(e,142,206)}function Ke(t){return new e(`BLOCK_TOO_LARGE`,`a block has at most ${w} bytes, not ${t}`)}function k(e){return e===null||typeof e==`boolean`?String(e):typeof e==`number`?qe(e):typeof e==`string`?Je(e):Ye(e)?`[${e.map(k).join(`,`)}]`:`{${Object.keys(e).sort().map(t=>`${Je(t)}:${k(e[t])}`).join(`,`)}}`}function qe(t){if(Number.isSafeInteger(t))return String(t===0?0:t);throw new e(`CONFIG_FIELD`,`numbers are safe integers`)}function Je(t){if(!/\p{Surrogate}/u.test(t))return JSON.stringify(t);throw new e(`CONFIG_FIELD`,`strings are well-formed Unicode`)}function Ye(e){return Array.isArray(e)}const Xe=/* @__PURE__ */ BigInt(2**32-1),Ze=/* @__PURE__ */ BigInt(32);function Qe(e,t=!1){return t?{h:Number(e&Xe),l:Number(e>>Ze&Xe)}:{h:Number(e>>Ze&Xe)|0,l:Number(e&Xe)|0}}function $e(e,t=!1){let n=e.length,r=new Uint32Array(n),i=new Uint32Array(n);for(let a=0;a<n;a++){let{h:n,l:o}=Qe(e[a],t);[r[a],i[a]]=[n,o]}return[r,i]}const et=e=>e/2**32|0,tt=e=>e>>>0;function nt(e,t,n,r){let i=et(n),a=tt(n);e.setUint32(t,r?a:i,r),e.setUint32(t+4,r?i:a,r)}const rt=(e,t,n)=>e>>>n,it=(e,t,n)=>e<<32-n|t>>>n,A=(e,t,n)=>e>>>n|t<<32-n,j=(e,t,n)=>e<<32-n|t>>>n,at=(e,t,n)=>e<<64-n|t>>>n-32,ot=(e,t,n)=>e>>>n-32|t<<64-n;function M(e,t,n,r){let i=(t>>>0)+(r>>>0);return{h:e+n+(i/2**32|0)|0,l:i|0}}const st=(e,t,n)=>(e>>>0)+(t>>>0)+(n>>>0),ct=(e,t,n,r)=>t+n+r+(e/2**32|0)|0,lt=(e,t,n,r)=>(e>>>0)+(t>>>0)+(n>>>0)+(r>>>0),ut=(e,t,n,r,i)=>t+n+r+i+(e/2**32|0)|0,dt=(e,t,n,r,i)=>(e>>>0)+(t>>>0)+(n>>>0)+(r>>>0)+(i>>>0),ft=(e,t,n,r,i,a)=>t+n+r+i+a+(e/2**32|0)|0;function pt(e){return e instanceof Uint8Array||ArrayBuffer.isView(e)&&e.constructor.name===`Uint8Array`&&`BYTES_PER_ELEMENT`in e&&e.BYTES_PER_ELEMENT===1}const mt=e=>e?`"${e}" `:``;function ht(e,t=``){if(typeof e!=`number`)throw TypeError(mt(t)+`expected number, got `+typeof e);if(!Number.isSafeInteger(e)||e<0)throw RangeError(mt(t)+`expected integer >= 0, got `+e);return e}function N(e,t,n=``){if(pt(e)&&(t===void 0||e.length===t))return e;t!==void 0&&ht(t,`length`);let r=pt(e),i=t===void 0?``:` of length ${t}`,a=r?`length=${e.length}`:`type=${typeof e}`,o=mt(n)+`expected Uint8Array`+i+`, got `+a;throw r?RangeError(o):TypeError(o)}const gt=(e,t)=>{if(typeof e!=`object`||!e||Array.isArray(e))throw TypeError((t===`object`?``:`"${t}" `)+`expected object, got type=`+typeof e)},_t=(e,t)=>{gt(e,t);let n=Object.getPrototypeOf(e);if(n!==Object.prototype&&n!==null)throw TypeError(`"${t}" expected plain object`);if(Object.hasOwn(e,`__proto__`))throw TypeError(`"${t}.__proto__" is not allowed`)};function vt(e,t=!0){if(e.destroyed)throw Error(`hash was destroyed`);if(t&&e.finished)throw Error(`digest() was already called`)}function yt(e,t){N(e,void 0,`output`);let n=t.outputLen;if(!(e.length>=n))throw RangeError(`"output" expected length >= `+n)}function bt(...e){for(let t=0;t<e.length;t++)e[t].fill(0)}function xt(e){return new DataView(e.buffer,e.byteOffset,e.byteLength)}const St=typeof Uint8Array.from([]).toHex==`function`&&typeof Uint8Array.fromHex==`function`,Ct=/* @__PURE__ */ Array.from({length:256},(e,t)=>t.toString(16).padStart(2,`0`));function wt(e){if(N(e),St)return e.toHex();let t=``;for(let n=0;n<e.length;n++)t+=Ct[e[n]];return t}function Tt(e){return e>=48&&e<=57?e-48:e>=65&&e<=70?e-55:e>=97&&e<=102?e-87:void 0}function Et(e){if(typeof e!=`string`)throw TypeError(`hex string expected, got `+typeof e);if(St)try{return Uint8Array.fromHex(e)}catch(e){throw e instanceof SyntaxError?RangeError(e.message):e}let t=e.length,n=t/2;if(t%2)throw RangeError(`hex string expected, got unpadded hex of length `+t);let r=new Uint8Array(n);for(let t=0,i=0;t<n;t++,i+=2){let n=Tt(e.charCodeAt(i)),a=Tt(e.charCodeAt(i+1));if(n===void 0||a===void 0){let t=e[i]+e[i+1];throw RangeError(`hex string expected, got non-hex character "`+t+`" at index `+i)}r[t]=n*16+a}return r}function Dt(...e){let t=0;for(let n=0;n<e.length;n++){let r=e[n];N(r),t+=r.length}let n=new Uint8Array(t);for(let t=0,r=0;t<e.length;t++){let i=e[t];n.set(i,r),r+=i.length}return n}function Ot(e,t,n=`opts`){return _t(e,`defaults`),t!==void 0&&_t(t,n),Object.assign(Object.create(null),e,t)}function kt(e,t={}){if(typeof e!=`function`)throw TypeError(`"hashCons" expected function, got type=`+typeof e);t=Ot({},t,`info`);let n=(t,n)=>e(n).update(t).digest(),r=e(void 0);return n.outputLen=r.outputLen,n.blockLen=r.blockLen,n.canXOF=r.canXOF,n.create=t=>e(t),Object.assign(n,t),Object.freeze(n)}function At(e=32){ht(e,`bytesLength`);let t=typeof globalThis==`object`?globalThis.crypto:null;if(typeof t?.getRandomValues!=`function`)throw Error(`crypto.getRandomValues must be defined`);if(e>65536)throw RangeError(`"bytesLength" expected <= 65536, got ${e}`);return t.getRandomValues(new Uint8Array(e))}const jt=e=>({oid:Uint8Array.from([6,9,96,134,72,1,101,3,4,2,e])});var Mt=class{blockLen;outputLen;canXOF=!1;padOffset;isLE;buffer;view;finished=!1;length=0;pos=0;destroyed=!1;constructor(e,t,n,r){this.blockLen=e,this.outputLen=t,this.padOffset=n,this.isLE=r,this.buffer=new Uint8Array(e),this.view=xt(this.buffer)}update(e){vt(this),N(e);let{view:t,buffer:n,blockLen:r}=this,i=e.length,a=!1;for(let o=0;o<i;){let s=Math.min(r-this.pos,i-o);if(s===r){let t=xt(e);for(;r<=i-o;o+=r)this.process(t,o);a=!0}else n.set(o===0&&s===i?e:e.subarray(o,o+s),this.pos),this.pos+=s,o+=s,this.pos===r&&(this.process(t,0),this.pos=0,a=!0)}return this.length+=e.length,a&&this.roundClean(),this}digestInto(e){vt(this),yt(e,this),this.finished=!0;let{buffer:t,view:n,blockLen:r,isLE:i}=this,{pos:a}=this;t[a++]=128,t.fill(0,a),this.padOffset>r-a&&(this.process(n,0),t.fill(0)),nt(n,r-8,this.length*8,i),this.process(n,0),this.roundClean();let o=e===t?n:xt(e),s=this.outputLen,c=s/4,l=this.get();if(s%4||c>l.length)throw Error(`invalid outputLen`);for(let e=0;e<c;e++)o.setUint32(4*e,l[e],i)}digest(){let{buffer:e,outputLen:t}=this;this.digestInto(e);let n=e.slice(0,t);return this.destroy(),n}_cloneIntoMeta(e){let{buffer:t,length:n,finished:r,destroyed:i,pos:a}=this;return e.destroyed=i,e.finished=r,e.length=n,e.pos=a,a&&e.buffer.set(t),e}clone(){return this._cloneInto()}};const Nt=/* @__PURE__ */ Uint32Array.from([1779033703,4089235720,3144134277,2227873595,1013904242,4271175723,2773480762,1595750129,1359893119,2917565137,2600822924,725511199,528734635,4215389547,1541459225,327033209]),Pt=/* @__PURE__ */ $e((/* @__PURE__ */ `0x428a2f98d728ae22.0x7137449123ef65cd.0xb5c0fbcfec4d3b2f.0xe9b5dba58189dbbc.0x3956c25bf348b538.0x59f111f1b605d019.0x923f82a4af194f9b.0xab1c5ed5da6d8118.0xd807aa98a3030242.0x12835b0145706fbe.0x243185be4ee4b28c.0x550c7dc3d5ffb4e2.0x72be5d74f27b896f.0x80deb1fe3b1696b1.0x9bdc06a725c71235.0xc19bf174cf692694.0xe49b69c19ef14ad2.0xefbe4786384f25e3.0x0fc19dc68b8cd5b5.0x240ca1cc77ac9c65.0x2de92c6f592b0275.0x4a7484aa6ea6e483.0x5cb0a9dcbd41fbd4.0x76f988da831153b5.0x983e5152ee66dfab.0xa831c66d2db43210.0xb00327c898fb213f.0xbf597fc7beef0ee4.0xc6e00bf33da88fc2.0xd5a79147930aa725.0x06ca6351e003826f.0x142929670a0e6e70.0x27b70a8546d22ffc.0x2e1b21385c26c926.0x4d2c6dfc5ac42aed.0x53380d139d95b3df.0x650a73548baf63de.0x766a0abb3c77b2a8.0x81c2c92e47edaee6.0x92722c851482353b.0xa2bfe8a14cf10364.0xa81a664bbc423001.0xc24b8b70d0f89791.0xc76c51a30654be30.0xd192e819d6ef5218.0xd69906245565a910.0xf40e35855771202a.0x106aa07032bbd1b8.0x19a4c116b8d2d0c8.0x1e376c085141ab53.0x2748774cdf8eeb99.0x34b0bcb5e19b48a8.0x391c0cb3c5c95a63.0x4ed8aa4ae3418acb.0x5b9cca4f7763e373.0x682e6ff3d6b2b8a3.0x748f82ee5defb2fc.0x78a5636f43172f60.0x84c87814a1f0ab72.0x8cc702081a6439ec.0x90befffa23631e28.0xa4506cebde82bde9.0xbef9a3f7b2c67915.0xc67178f2e372532b.0xca273eceea26619c.0xd186b8c721c0c207.0xeada7dd6cde0eb1e.0xf57d4f7fee6ed178.0x06f067aa72176fba.0x0a637dc5a2c898a6.0x113f9804bef90dae.0x1b710b35131c471b.0x28db77f523047d84.0x32caab7b40c72493.0x3c9ebe0a15c9bebc.0x431d67c49c100d4c.0x4cc5d4becb3e42b6.0x597f299cfc657e2a.0x5fcb6fab3ad6faec.0x6c44198c4a475817`.split(`.`)).map(e=>BigInt(e))),Ft=Pt[0],It=Pt[1],P=/* @__PURE__ */ new Uint32Array(80),F=/* @__PURE__ */ new Uint32Array(80);var Lt=class extends Mt{Ah=0;Al=0;Bh=0;Bl=0;Ch=0;Cl=0;Dh=0;Dl=0;Eh=0;El=0;Fh=0;Fl=0;Gh=0;Gl=0;Hh=0;Hl=0;constructor(e,t){super(128,e,16,!1),this.Ah=t[0]|0,this.Al=t[1]|0,this.Bh=t[2]|0,this.Bl=t[3]|0,this.Ch=t[4]|0,this.Cl=t[5]|0,this.Dh=t[6]|0,this.Dl=t[7]|0,this.Eh=t[8]|0,this.El=t[9]|0,this.Fh=t[10]|0,this.Fl=t[11]|0,this.Gh=t[12]|0,this.Gl=t[13]|0,this.Hh=t[14]|0,this.Hl=t[15]|0}get(){let{Ah:e,Al:t,Bh:n,Bl:r,Ch:i,Cl:a,Dh:o,Dl:s,Eh:c,El:l,Fh:u,Fl:d,Gh:f,Gl:p,Hh:m,Hl:h}=this;return[e,t,n,r,i,a,o,s,c,l,u,d,f,p,m,h]}set(e,t,n,r,i,a,o,s,c,l,u,d,f,p,m,h){this.Ah=e|0,this.Al=t|0,this.Bh=n|0,this.Bl=r|0,this.Ch=i|0,this.Cl=a|0,this.Dh=o|0,this.Dl=s|0,this.Eh=c|0,this.El=l|0,this.Fh=u|0,this.Fl=d|0,this.Gh=f|0,this.Gl=p|0,this.Hh=m|0,this.Hl=h|0}_cloneInto(e){return(e||=new this.constructor).set(...this.get()),this._cloneIntoMeta(e)}process(e,t){for(let n=0;n<16;n++,t+=4)P[n]=e.getUint32(t),F[n]=e.getUint32(t+=4);for(let e=16;e<80;e++){let t=P[e-15]|0,n=F[e-15]|0,r=A(t,n,1)^A(t,n,8)^rt(t,n,7),i=j(t,n,1)^j(t,n,8)^it(t,n,7),a=P[e-2]|0,o=F[e-2]|0,s=A(a,o,19)^at(a,o,61)^rt(a,o,6),c=j(a,o,19)^ot(a,o,61)^it(a,o,6),l=lt(i,c,F[e-7],F[e-16]),u=ut(l,r,s,P[e-7],P[e-16]);P[e]=u|0,F[e]=l|0}let{Ah:n,Al:r,Bh:i,Bl:a,Ch:o,Cl:s,Dh:c,Dl:l,Eh:u,El:d,Fh:f,Fl:p,Gh:m,Gl:h,Hh:g,Hl:_}=this;for(let e=0;e<80;e++){let t=A(u,d,14)^A(u,d,18)^at(u,d,41),v=j(u,d,14)^j(u,d,18)^ot(u,d,41),y=u&f^~u&m,b=d&p^~d&h,x=dt(_,v,b,It[e],F[e]),S=ft(x,g,t,y,Ft[e],P[e]),ee=x|0,C=A(n,r,28)^at(n,r,34)^at(n,r,39),w=j(n,r,28)^ot(n,r,34)^ot(n,r,39),T=n&i^n&o^i&o,te=r&a^r&s^a&s;g=m|0,_=h|0,m=f|0,h=p|0,f=u|0,p=d|0,{h:u,l:d}=M(c|0,l|0,S|0,ee|0),c=o|0,l=s|0,o=i|0,s=a|0,i=n|0,a=r|0;let ne=st(ee,w,te);n=ct(ne,S,C,T),r=ne|0}({h:n,l:r}=M(this.Ah|0,this.Al|0,n|0,r|0)),{h:i,l:a}=M(this.Bh|0,this.Bl|0,i|0,a|0),{h:o,l:s}=M(this.Ch|0,this.Cl|0,o|0,s|0),{h:c,l}=M(this.Dh|0,this.Dl|0,c|0,l|0),{h:u,l:d}=M(this.Eh|0,this.El|0,u|0,d|0),{h:f,l:p}=M(this.Fh|0,this.Fl|0,f|0,p|0),{h:m,l:h}=M(this.Gh|0,this.Gl|0,m|0,h|0),{h:g,l:_}=M(this.Hh|0,this.Hl|0,g|0,_|0),this.set(n,r,i,a,o,s,c,l,u,d,f,p,m,h,g,_)}roundClean(){bt(P,F)}destroy(){this.destroyed=!0,bt(this.buffer),this.set(0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0)}},Rt=class extends Lt{constructor(){super(64,Nt)}};const zt=/* @__PURE__ */ kt(()=>new Rt,/* @__PURE__ */ jt(3));
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-function Bt(e,t,n=()=>{}){if(!Array.isArray(e))throw TypeError(`"${t}" expected array, got type=${typeof e}`);for(let r=0;r<e.length;r++)n(e[r],`${t}[${r}]`);return e}const I=(e,t,n)=>N(e,t,n),Vt=ht;function L(e,t=`object`){if(typeof e!=`object`||!e||Array.isArray(e))throw TypeError(t===`object`?`expected valid options object`:`"${t}" expected object, got type=${typeof e}`);return e}function R(e,t){if(typeof e!=`function`)throw TypeError(`"${t}" is invalid: expected function, got ${typeof e}`);return e}const Ht=wt,Ut=(...e)=>Dt(...e),Wt=e=>Et(e),Gt=pt,Kt=e=>At(e),qt=/* @__PURE__ */ BigInt(0),Jt=/* @__PURE__ */ BigInt(1),Yt=e=>e?`"${e}" `:``;function z(e,t=``){if(typeof e!=`boolean`)throw TypeError(Yt(t)+`expected boolean, got type=`+typeof e);return e}function Xt(e){if(typeof e==`bigint`){if(!B(e))throw RangeError(`positive bigint expected, got `+e)}else Vt(e);return e}function Zt(e,t=``){if(typeof e!=`number`){let n=t&&`"${t}" `;throw TypeError(n+`expected number, got type=`+typeof e)}if(!Number.isSafeInteger(e)){let n=t&&`"${t}" `;throw RangeError(n+`expected safe integer, got `+e)}}function Qt(e){if(typeof e!=`string`)throw TypeError(`hex string expected, got `+typeof e);return e===``?qt:BigInt(`0x`+e)}function $t(e){return Qt(wt(e))}function en(e){return Qt(wt(rn(N(e)).reverse()))}function tn(e,t){if(ht(t),t===0)throw Error(`zero output length is invalid`);e=Xt(e);let n=t*2,r=e.toString(16);if(r.length>n)throw RangeError(`number is too large`);return Et(r.padStart(n,`0`))}function nn(e,t){return tn(e,t).reverse()}function rn(e){return Uint8Array.from(I(e))}function B(e){return typeof e==`bigint`&&qt<=e}function an(e,t,n){return B(e)&&B(t)&&B(n)&&t<=e&&e<n}function on(e,t,n,r){if(!an(t,n,r))throw RangeError(`expected valid `+e+`: `+n+` <= n < `+r+`, got `+t)}function sn(e){if(e<qt)throw Error(`expected non-negative bigint, got `+e);return e===qt?0:e.toString(2).length}const cn=e=>(Zt(e,`n`),(Jt<<BigInt(e))-Jt);function V(e,t={},n={},r=`object`){L(e,r),L(t,`fields`),L(n,`optFields`);function i(t,n,i){let a=r===`object`?`param "${String(t)}"`:`"${r}.${String(t)}"`,o=e[t];if(!Object.hasOwn(e,t)&&(i?o!==void 0:n!==`function`))throw TypeError(`${a} is invalid: expected own property`);if(i&&o===void 0)return;let s=typeof o;if(s!==n||o===null)throw TypeError(`${a} is invalid: expected ${n}, got ${s}`)}let a=(e,t)=>Object.entries(e).forEach(([e,n])=>i(e,n,t));a(t,!1),a(n,!0)}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const H=/* @__PURE__ */ BigInt(0),U=/* @__PURE__ */ BigInt(1),W=/* @__PURE__ */ BigInt(2),ln=/* @__PURE__ */ BigInt(3),un=/* @__PURE__ */ BigInt(4),dn=/* @__PURE__ */ BigInt(5),fn=/* @__PURE__ */ BigInt(7),pn=/* @__PURE__ */ BigInt(8),mn=/* @__PURE__ */ BigInt(9),hn=/* @__PURE__ */ BigInt(15),gn=/* @__PURE__ */ BigInt(16),_n=/* @__PURE__ */ BigInt(`0x10000000000000000`);function G(e,t){if(t<=H)throw Error(`mod: expected positive modulus, got `+t);let n=e%t;return n>=H?n:t+n}function vn(e,t,n){if(n<=U)throw Error(`pow: expected modulus > 1, got `+n);if(typeof t!=`bigint`)throw TypeError(`invalid exponent: expected bigint, got `+typeof t);if(t<H)throw Error(`invalid exponent, negatives unsupported`);if(t===H)return U;if(t===U)return e;let r=e%n;if(r<H&&(r+=n),t<_n){let e=U;for(;t>H;)t&U&&(e=e*r%n),r=r*r%n,t>>=U;return e}let i=[];for(;t>H;)i.push(Number(t&hn)),t>>=un;let a=Array(16);a[0]=U,a[1]=r;for(let e=2;e<16;e++)a[e]=a[e-1]*r%n;let o=a[i[i.length-1]];for(let e=i.length-2;e>=0;e--){o=o*o%n,o=o*o%n,o=o*o%n,o=o*o%n;let t=i[e];t!==0&&(o=o*a[t]%n)}return o}function K(e,t,n){if(n<=U)throw Error(`pow2: expected modulus > 1, got `+n);if(t<H)throw Error(`pow2: expected non-negative exponent, got `+t);let r=e;for(;t-->H;)r*=r,r%=n;return r}function yn(e,t){if(e===H)throw Error(`invert: expected non-zero number`);if(t<=U)throw Error(`invert: expected modulus > 1, got `+t);let n=G(e,t),r=t,i=H,a=U;for(;n!==H;){let e=r/n,t=r-n*e,o=i-a*e;r=n,n=t,i=a,a=o}if(r!==U)throw Error(`invert: does not exist`);return G(i,t)}function bn(e,t,n){let r=e;if(!r.eql(r.sqr(t),n))throw Error(`Cannot find square root`)}function xn(e,t){if((e&U)===H)throw Error(t+`: expected odd modulus, got `+e)}function Sn(e,t){let n=e,r=(n.ORDER+U)/un,i=n.pow(t,r);return bn(n,i,t),i}function Cn(e,t){let n=e,r=(n.ORDER-dn)/pn,i=n.mul(t,W),a=n.pow(i,r),o=n.mul(t,a),s=n.mul(n.mul(o,W),a),c=n.mul(o,n.sub(s,n.ONE));return bn(n,c,t),c}function wn(e){let t=Fn(e),n=Tn(e),r=n(t,t.neg(t.ONE)),i=n(t,r),a=n(t,t.neg(r)),o=(e+fn)/gn;return((e,t)=>{let n=e,s=n.pow(t,o),c=n.mul(s,r),l=n.mul(s,i),u=n.mul(s,a),d=n.eql(n.sqr(c),t),f=n.eql(n.sqr(l),t);s=n.cmov(s,c,d),c=n.cmov(u,l,f);let p=n.eql(n.sqr(c),t),m=n.cmov(s,c,p);return bn(n,m,t),m})}function Tn(e){if(e<ln)throw Error(`sqrt is not defined for small field`);xn(e,`tonelliShanks`);let t=e-U,n=0;for(;t%W===H;)t/=W,n++;let r=W,i=Fn(e);for(;jn(i,r)===1;)if(r++>1e3)throw Error(`Cannot find square root: probably non-prime P`);if(n===1)return Sn;let a=i.pow(r,t),o=(t+U)/W;return function(e,r){let i=e;if(i.is0(r))return r;if(jn(i,r)!==1)throw Error(`Cannot find square root`);let s=n,c=i.mul(i.ONE,a),l=i.pow(r,t),u=i.pow(r,o);for(;!i.eql(l,i.ONE);){if(i.is0(l))throw Error(`Cannot find square root: probably non-prime P`);let e=1,t=i.sqr(l);for(;!i.eql(t,i.ONE);)if(e++,t=i.sqr(t),e===s)throw Error(`Cannot find square root`);let n=U<<BigInt(s-e-1),r=i.pow(c,n);s=e,c=i.sqr(r),l=i.mul(l,c),u=i.mul(u,r)}return u}}function En(e){return xn(e,`Fp.sqrt`),e%un===ln?Sn:e%pn===dn?Cn:e%gn===mn?wn(e):Tn(e)}const Dn=(e,t)=>(G(e,t)&U)===U,On=[`create`,`isValid`,`is0`,`neg`,`inv`,`sqrt`,`sqr`,`eql`,`add`,`sub`,`mul`,`pow`,`div`,`addN`,`subN`,`mulN`,`sqrN`];function kn(e){if(L(e,`field`),typeof e.ORDER!=`bigint`)throw TypeError(`param "ORDER" is invalid: expected bigint, got `+typeof e.ORDER);Zt(e.BYTES,`BYTES`),Zt(e.BITS,`BITS`);for(let t of On)R(e[t],`field.`+t);if(e.BYTES<1||e.BITS<1)throw Error(`invalid field: expected BYTES/BITS > 0`);if(e.ORDER<=U)throw Error(`invalid field: expected ORDER > 1, got `+e.ORDER);return e}function An(e,t,n=!1){kn(e),Bt(t,`nums`),z(n,`passZero`);let r=e,i=Array(t.length).fill(n?r.ZERO:void 0),a=t.reduce((e,t,n)=>r.is0(t)?e:(i[n]=e,r.mul(e,t)),r.ONE),o=r.inv(a);return t.reduceRight((e,t,n)=>r.is0(t)?e:(i[n]=r.mul(e,i[n]),r.mul(e,t)),o),i}function jn(e,t){kn(e);let n=e;xn(n.ORDER,`FpLegendre`);let r=(n.ORDER-U)/W,i=n.pow(t,r),a=n.eql(i,n.ONE),o=n.eql(i,n.ZERO),s=n.eql(i,n.neg(n.ONE));if(!a&&!o&&!s)throw Error(`invalid Legendre symbol result`);return a?1:o?0:-1}function Mn(e,t){if(t!==void 0&&Vt(t),e<=H)throw Error(`invalid n length: expected positive n, got `+e);if(t!==void 0&&t<1)throw Error(`invalid n length: expected positive bit length, got `+t);let n=sn(e);if(t!==void 0&&t<n)throw Error(`invalid n length: expected nBitLength (${t}) >= bitLen(n) (${n})`);let r=t===void 0?n:t;return{nBitLength:r,nByteLength:Math.ceil(r/8)}}const Nn=/* @__PURE__ */ new WeakMap;var Pn=class{ORDER;BITS;BYTES;isLE;ZERO=H;ONE=U;_lengths;_mod;constructor(e,t={}){if(e<=U)throw Error(`invalid field: expected ORDER > 1, got `+e);let n;this.isLE=!1,typeof t==`object`&&t&&(typeof t.BITS==`number`&&(n=t.BITS),typeof t.sqrt==`function`&&Object.defineProperty(this,"sqrt",{value:t.sqrt,enumerable:!0}),typeof t.isLE==`boolean`&&(this.isLE=t.isLE),t.allowedLengths&&(this._lengths=Object.freeze(t.allowedLengths.slice())),typeof t.modFromBytes==`boolean`&&(this._mod=t.modFromBytes));let{nBitLength:r,nByteLength:i}=Mn(e,n);if(i>2048)throw Error(`invalid field: expected ORDER of <= 2048 bytes`);this.ORDER=e,this.BITS=r,this.BYTES=i,Object.freeze(this)}create(e){return G(e,this.ORDER)}isValid(e){if(typeof e!=`bigint`)throw TypeError(`invalid field element: expected bigint, got `+typeof e);return H<=e&&e<this.ORDER}is0(e){return e===H}isValidNot0(e){return!this.is0(e)&&this.isValid(e)}isOdd(e){return(e&U)===U}neg(e){return G(-e,this.ORDER)}eql(e,t){return e===t}sqr(e){return G(e*e,this.ORDER)}add(e,t){return G(e+t,this.ORDER)}sub(e,t){return G(e-t,this.ORDER)}mul(e,t){return G(e*t,this.ORDER)}pow(e,t){return vn(e,t,this.ORDER)}div(e,t){return G(e*yn(t,this.ORDER),this.ORDER)}sqrN(e){return e*e}addN(e,t){return e+t}subN(e,t){return e-t}mulN(e,t){return e*t}inv(e){return yn(e,this.ORDER)}sqrt(e){let t=Nn.get(this);return t||Nn.set(this,t=En(this.ORDER)),t(this,e)}toBytes(e){return this.isLE?nn(e,this.BYTES):tn(e,this.BYTES)}fromBytes(e,t=!1){I(e);let{_lengths:n,BYTES:r,isLE:i,ORDER:a,_mod:o}=this;if(n){if(e.length<1||!n.includes(e.length)||e.length>r)throw Error(`Field.fromBytes: expected `+n+` bytes, got `+e.length);let t=new Uint8Array(r);t.set(e,i?0:t.length-e.length),e=t}if(e.length!==r)throw Error(`Field.fromBytes: expected `+r+` bytes, got `+e.length);let s=i?en(e):$t(e);if(o&&(s=G(s,a)),!t&&!this.isValid(s))throw Error(`invalid field element: outside of range 0..ORDER`);return s}invertBatch(e){return An(this,e,!0)}cmov(e,t,n){return z(n,`condition`),n?t:e}};function Fn(e,t={}){return Object.freeze(Pn.prototype),new Pn(e,t)}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const In=/* @__PURE__ */ BigInt(0),Ln=/* @__PURE__ */ BigInt(1),Rn=/* @__PURE__ */ BigInt(4),zn=2**31;function Bn(e){let t=e;if(typeof t!=`function`)throw TypeError(`"Point" expected constructor, got type=`+typeof e);R(t.fromAffine,`Point.fromAffine`),R(t.fromBytes,`Point.fromBytes`),R(t.fromHex,`Point.fromHex`),L(t.BASE,`Point.BASE`),L(t.ZERO,`Point.ZERO`),kn(t.Fp),kn(t.Fn)}function Vn(e,t){Bn(e),Gn(t,e);let n=An(e.Fp,t.map(e=>e.Z));return t.map((t,r)=>e.fromAffine(t.toAffine(n[r])))}function Hn(e,t,n=1){if(!Number.isSafeInteger(e)||e<n||e>t)throw Error(`invalid window size, expected [`+n+`..`+t+`], got W=`+e)}function Un(e,t){let n=e*(4*t+128);if(n>zn)throw Error(`invalid window size: table would need ~`+Math.ceil(n/2**20)+` MiB, max `+zn/2**20+` MiB`)}function Wn(e,t){if(e!==void 0){R(e,`randomBytes`);try{let n=e(t);if(!Gt(n)||n.length!==t)return}catch{return}return e}}function Gn(e,t){Bt(e,`points`),e.forEach((e,n)=>{if(!(e instanceof t))throw Error(`invalid point at index `+n)})}function Kn(e,t,n){if(!Array.isArray(e))throw Error(`array of scalars expected`);e.forEach((e,r)=>{if(!(n===void 0?t.isValid(e):B(e)&&e<n))throw Error(`invalid scalar at index `+r)})}const qn=/* @__PURE__ */ new WeakMap;function Jn(e){return qn.get(e)||1}function Yn(e,t){let n=e.double(),r=[e];for(let e=1;e<t;e++)r.push(r[e-1].add(n));return r}function Xn(e,t){let n=2**t,r=n/2,i=BigInt(n-1),a=[];for(;e>In;){let t=0;e&Ln&&(t=Number(e&i),t>=r&&(t-=n),e-=BigInt(t)),a.push(t),e>>=Ln}return a}function Zn(e,t,n){let r=2**t,i=r/2,a=BigInt(r-1),o=BigInt(t),s=[];for(let t=0;t<n;t++){let t=Number(e&a);e>>=o,t>i&&(t-=r,e+=Ln),s.push(t)}if(e!==In)throw Error(`invalid wnaf`);return s}function Qn(e,t,n){let r=0;for(let e of n)r=Math.max(r,e.length);let i=e;for(let e=r-1;e>=0;e--){e!==r-1&&(i=i.double());for(let r=0;r<n.length;r++){let a=n[r][e];if(a){let e=t[r][Math.abs(a)-1>>1];i=i.add(a<0?e.negate():e)}}}return i}var $n=class{Point;BASE;ZERO;randomBytes;wnafPrecomputes=/* @__PURE__ */ new WeakMap;baseCanBeBlinded;bits;constructor(e,t){Bn(e),this.randomBytes=Wn(t,16),this.Point=e,this.BASE=e.BASE,this.ZERO=e.ZERO,this.bits=e.Fn.BITS}buildWnafTable(e,t,n){let r=Math.ceil(n/t)+1,i=2**(t-1),a=[],o=e;for(let e=0;e<r;e++){let e=o;for(let t=0;t<i;t++)a.push(e),e=e.add(o);o=a[a.length-1].double()}return{W:t,bits:n,windows:r,comp:a}}wnafCachedCT(e,t){let{W:n,windows:r,comp:i}=e,a=2**(n-1),o=Zn(t,n,r),s=this.ZERO,c=this.BASE;for(let e=0;e<r;e++){let t=o[e],n=e*a,r=Math.abs(t)-1,l=i[n];for(let e=1;e<a;e++)l=e===r?i[n+e]:l;let u=l.negate();t===0?c=c.add(i[n]):s=s.add(t<0?u:l)}return{p:s,f:c}}getWnafPrecomputes(e,t,n,r){let i=this.wnafPrecomputes.get(t),a=i?.find(t=>t.W===e&&t.bits===n);return a||(a=this.buildWnafTable(t,e,n),typeof r==`function`&&(a={...a,comp:r(a.comp)}),i||(i=[],this.wnafPrecomputes.set(t,i)),i.push(a)),a}assertPoint(e){if(!(e instanceof this.Point))throw TypeError(`"point" expected Point instance, got type=`+typeof e)}validateMulInput(e,t){if(this.assertPoint(e),!an(t,Ln,this.Point.Fn.ORDER))throw Error(`invalid scalar`)}runCT(e,t,n,r){let i=Jn(e);return i===1?this.fixedWindowCT(e,t,n):this.wnafCachedCT(this.getWnafPrecomputes(i,e,n,r),t)}mulCT(e,t,n){return this.validateMulInput(e,t),this.runCT(e,t,this.bits,n)}mulCTBlinded(e,t,n){if(this.validateMulInput(e,t),this.randomBytes===void 0)throw Error(`randomBytes is required for scalar blinding`);let r=this.Point.Fn.BITS+128,i=this.randomBytes(16);if(!Gt(i)||i.length!==16)throw Error(`randomBytes returned invalid byte array`);i[0]=i[0]&63|128;let a=t+$t(i)*this.Point.Fn.ORDER;return this.runCT(e,a,r,n)}fixedWindowCT(e,t,n){let r=cn(5),i=Array(32);i[0]=this.ZERO;for(let t=1;t<32;t++)i[t]=i[t-1].add(e);let a=Math.ceil(n/5),o=this.ZERO;for(let e=a-1;e>=0;e--){if(e!==a-1)for(let e=0;e<5;e++)o=o.double();let n=Number(t>>BigInt(e*5)&r),s=i[0];for(let e=1;e<32;e++)s=e===n?i[e]:s;o=o.add(s)}return{p:o,f:o}}shouldBlind(e,t){return this.randomBytes===void 0?!1:t===Ln||e===this.BASE&&(this.baseCanBeBlinded===void 0&&(this.baseCanBeBlinded=this.mulUnsafe(this.BASE,this.Point.Fn.ORDER).is0()),this.baseCanBeBlinded)}mulSecret(e,t,n,r){return this.shouldBlind(e,n)?this.mulCTBlinded(e,t,r):this.mulCT(e,t,r)}mulUnsafe(e,t,n){if(this.assertPoint(e),!B(t))throw Error(`invalid scalar`);let r=Jn(e);if(r===1||t>=this.Point.Fn.ORDER)return er(this.Point,[e],[t],!0);let i=this.getWnafPrecomputes(r,e,this.bits,n);return this.wnafCachedCT(i,t).p}setWindowSize(e,t){this.assertPoint(e),Hn(t,this.bits),Un((Math.ceil((this.bits+128)/t)+1)*2**(t-1),this.Point.Fp.BYTES),qn.set(e,t),this.wnafPrecomputes.delete(e)}hasWindowSize(e){return Jn(e)!==1}};function er(e,t,n,r=!1){if(Bn(e),Gn(t,e),z(r,`allowOversized`),Kn(n,e.Fn,r?e.Fn.ORDER**Rn:void 0),t.length!==n.length)throw Error(`arrays of points and scalars must have equal length`);let i=t.map(e=>Yn(e,4)),a=n.map(e=>Xn(e,4));return Qn(e.ZERO,i,a)}function tr(e,t,n){if(t){if(t.ORDER!==e)throw Error(`Field.ORDER must match order: Fp == p, Fn == n`);return kn(t),t}return Fn(e,{isLE:n})}function nr(e,t,n={},r){if(e!==`weierstrass`&&e!==`edwards`)throw Error(`expected curve type "weierstrass" or "edwards"`);if(r===void 0&&(r=e===`edwards`),!t||typeof t!=`object`)throw Error(`expected valid ${e} CURVE object`);V(n);for(let e of[`p`,`n`,`h`]){let n=t[e];if(!(B(n)&&n!==In))throw Error(`CURVE.${e} must be positive bigint`)}let i=tr(t.p,n.Fp,r),a=tr(t.n,n.Fn,r),o=[`Gx`,`Gy`,`a`,e===`weierstrass`?`b`:`d`];for(let e of o)if(!i.isValid(t[e]))throw Error(`CURVE.${e} must be valid field element of CURVE.Fp`);return t=Object.freeze(Object.assign({},t)),{CURVE:t,Fp:i,Fn:a}}function rr(e,t){return function(n){let r=e(n);return{secretKey:r,publicKey:t(r)}}}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const ir=/* @__PURE__ */ BigInt(0),ar=/* @__PURE__ */ BigInt(1),or=/* @__PURE__ */ BigInt(2),sr=/* @__PURE__ */ BigInt(4),cr=/* @__PURE__ */ BigInt(8);function lr(e,t,n,r){let i=e.sqr(n),a=e.sqr(r),o=e.add(e.mul(t.a,i),a),s=e.add(e.ONE,e.mul(t.d,e.mul(i,a)));return e.eql(o,s)}function ur(e,t={}){V(t,{},{},`extraOpts`);let n=t,r=nr(`edwards`,e,n,n.FpFnLE),{Fp:i,Fn:a}=r,o=r.CURVE,{h:s}=o;if(jn(i,o.a)!==1)throw Error(`edwards: CURVE.a must be a square in Fp for complete addition formulas`);if(jn(i,o.d)!==-1)throw Error(`edwards: CURVE.d must be a non-square in Fp for complete addition formulas`);V(n,{},{uvRatio:`function`,randomBytes:`function`});let c=n.randomBytes===void 0?Kt:n.randomBytes,l=or<<BigInt(i.BYTES*8)-ar;function u(e){if(!i.isOdd)throw Error(`Field does not have .isOdd()`);return i.isOdd(e)}let d=n.uvRatio===void 0?(e,t)=>{try{return{isValid:!0,value:i.sqrt(i.div(e,t))}}catch{return{isValid:!1,value:ir}}}:n.uvRatio;if(!lr(i,o,o.Gx,o.Gy))throw Error(`bad curve params: generator point`);let f=i.eql(o.a,i.neg(i.ONE))?e=>i.neg(e):i.eql(o.a,i.ONE)?e=>e:e=>i.mul(o.a,e);function p(e,t,n=!1){let r=n?ar:ir;return on(`coordinate `+e,t,r,l),t}function m(e){if(!(e instanceof h))throw Error(`EdwardsPoint expected`)}class h{static BASE=new h(o.Gx,o.Gy,i.ONE,i.mul(o.Gx,o.Gy));static ZERO=new h(i.ZERO,i.ONE,i.ONE,i.ZERO);static Fp=i;static Fn=a;X;Y;Z;T;constructor(e,t,n,r){this.X=p(`x`,e),this.Y=p(`y`,t),this.Z=p(`z`,n,!0),this.T=p(`t`,r),Object.freeze(this)}static CURVE(){return o}static fromAffine(e){if(e instanceof h)throw Error(`extended point not allowed`);let{x:t,y:n}=e||{};return p(`x`,t),p(`y`,n),new h(t,n,i.ONE,i.mul(t,n))}static fromBytes(e,t=!1){let n=i.BYTES,{a:r,d:a}=o;e=rn(I(e,n,`point`)),z(t,`zip215`);let s=rn(e),c=e[n-1];s[n-1]=c&-129;let f=en(s),p=t?l:i.ORDER;on(`point.y`,f,ir,p);let m=i.sqr(f),g=i.sub(m,i.ONE),_=i.sub(i.mulN(a,m),r),{isValid:v,value:y}=d(g,_);if(!v)throw Error(`bad point: invalid y coordinate`);let b=u(y),x=!!(c&128);if(!t&&i.is0(y)&&x)throw Error(`bad point: x=0 and x_0=1`);return x!==b&&(y=i.neg(y)),h.fromAffine({x:y,y:f})}static fromHex(e,t=!1){return h.fromBytes(Wt(e),t)}get x(){return this.toAffine().x}get y(){return this.toAffine().y}precompute(e=6,t=!0){return _.setWindowSize(this,e),t||this.multiply(or),this}assertValidity(){let e=this,{a:t,d:n}=o;if(e.is0())throw Error(`bad point: ZERO`);let{X:r,Y:a,Z:s,T:c}=e,l=i.sqr(r),u=i.sqr(a),d=i.sqr(s),f=i.sqr(d),p=i.mul(l,t),m=i.mul(i.add(p,u),d),h=i.add(f,i.mul(n,i.mul(l,u)));if(!i.eql(m,h))throw Error(`bad point: equation left != right (1)`);let g=i.mul(r,a),_=i.mul(s,c);if(!i.eql(g,_))throw Error(`bad point: equation left != right (2)`)}equals(e){m(e);let{X:t,Y:n,Z:r}=this,{X:a,Y:o,Z:s}=e,c=i.mul(t,s),l=i.mul(a,r),u=i.mul(n,s),d=i.mul(o,r);return i.eql(c,l)&&i.eql(u,d)}is0(){return this.equals(h.ZERO)}negate(){return new h(i.neg(this.X),this.Y,this.Z,i.neg(this.T))}double(){let{X:e,Y:t,Z:n}=this,r=i.sqr(e),a=i.sqr(t),o=i.mul(i.sqr(n),or),s=f(r),c=i.addN(e,t),l=i.sub(i.subN(i.sqr(c),r),a),u=i.addN(s,a),d=i.subN(u,o),p=i.subN(s,a),m=i.mul(l,d),g=i.mul(u,p),_=i.mul(l,p),v=i.mul(d,u);return new h(m,g,v,_)}add(e){m(e);let{d:t}=o,{X:n,Y:r,Z:a,T:s}=this,{X:c,Y:l,Z:u,T:d}=e,p=i.mul(n,c),g=i.mul(r,l),_=i.mul(i.mulN(s,t),d),v=i.mul(a,u),y=i.sub(i.subN(i.mulN(i.addN(n,r),i.addN(c,l)),p),g),b=i.subN(v,_),x=i.addN(v,_),S=i.sub(g,f(p)),ee=i.mul(y,b),C=i.mul(x,S),w=i.mul(y,S),T=i.mul(b,x);return new h(ee,C,T,w)}subtract(e){return m(e),this.add(e.negate())}multiply(e){if(!a.isValidNot0(e))throw RangeError(`invalid scalar: expected 1 <= sc < curve.n`);let{p:t,f:n}=_.mulSecret(this,e,s,g);return g([t,n])[0]}multiplyUnsafe(e){if(!a.isValid(e))throw RangeError(`invalid scalar: expected 0 <= sc < curve.n`);return e===ir?h.ZERO:this.is0()||e===ar?this:_.mulUnsafe(this,e,g)}isSmallOrder(){return this.clearCofactor().is0()}isTorsionFree(){return _.mulUnsafe(this,o.n).is0()}toAffine(e){let t=this,n=e;if(n!=null&&typeof n!=`bigint`)throw TypeError(`"invertedZ" expected bigint, got type=`+typeof n);let{X:r,Y:a,Z:o}=t,s=t.is0();n??=s?i.create(cr):i.inv(o);let c=i.mul(r,n),l=i.mul(a,n),u=i.mul(o,n);if(s)return{x:i.ZERO,y:i.ONE};if(!i.eql(u,i.ONE))throw Error(`invZ was invalid`);return{x:c,y:l}}clearCofactor(){return s===ar?this:s===or?this.double():s===sr?this.double().double():s===cr?this.double().double().double():this.multiplyUnsafe(s)}toBytes(){let{x:e,y:t}=this.toAffine(),n=i.toBytes(t);return n[n.length-1]|=u(e)?128:0,n}toHex(){return Ht(this.toBytes())}toString(){return`<Point ${this.is0()?`ZERO`:this.toHex()}>`}}let g=e=>Vn(h,e),_=new $n(h,c);return _.bits>=6&&h.BASE.precompute(6),Object.freeze(h.prototype),Object.freeze(h),h}function dr(e,t,n={}){if(Bn(e),typeof t!=`function`)throw Error(`"hash" function param is required`);let r=t,i=n;V(i,{},{adjustScalarBytes:`function`,randomBytes:`function`,domain:`function`,prehash:`function`,zip215:`boolean`,mapToCurve:`function`,toMontgomery:`function`,toMontgomerySecret:`function`});let{prehash:a}=i,{BASE:o,Fp:s,Fn:c}=e,l=r.outputLen,u=2*s.BYTES;if(l!==void 0&&(Zt(l,`hash.outputLen`),l!==u))throw Error(`hash.outputLen must be ${u}, got ${l}`);let d=i.randomBytes===void 0?Kt:i.randomBytes,f=i.toMontgomery,p=i.toMontgomerySecret,m=i.adjustScalarBytes===void 0?e=>e:i.adjustScalarBytes,h=i.domain===void 0?(e,t,n)=>{if(z(n,`phflag`),t.length||n)throw Error(`Contexts/pre-hash are not supported`);return e}:i.domain;function g(e){return c.create(en(e))}function _(e){let t=w.secretKey;I(e,w.secretKey,`secretKey`);let n=I(r(e),2*t,`hashedSecretKey`),i=m(n.slice(0,t));return{head:i,prefix:n.slice(t,2*t),scalar:g(i)}}function v(e){let{head:t,prefix:n,scalar:r}=_(e),i=o.multiply(r);return{head:t,prefix:n,scalar:r,point:i,pointBytes:i.toBytes()}}function y(e){return v(e).pointBytes}function b(e=Uint8Array.of(),...t){let n=Ut(...t);return g(r(h(n,I(e,void 0,`context`),!!a)))}function x(e,t,n={}){V(n,{},{},`options`),e=rn(I(e,void 0,`message`)),a&&(e=a(e));let{prefix:r,scalar:i,pointBytes:s}=v(t),l=b(n.context,r,e),u=o.multiply(l).toBytes(),d=b(n.context,u,s,e),f=c.create(l+d*i);if(!c.isValid(f))throw Error(`sign failed: invalid s`);let p=Ut(u,c.toBytes(f));return I(p,w.signature,`result`)}let S={zip215:i.zip215};function ee(t,n,r,i=S){V(i);let{context:s}=i,c=i.zip215===void 0?!!S.zip215:i.zip215,l=w.signature;t=I(t,l,`signature`),n=I(n,void 0,`message`),r=I(r,w.publicKey,`publicKey`),c!==void 0&&z(c,`zip215`),a&&(n=a(n));let u=l/2,d=t.subarray(0,u),f=en(t.subarray(u,l)),p,m,h;try{p=e.fromBytes(r,c),m=e.fromBytes(d,c),h=o.multiplyUnsafe(f)}catch{return!1}if(!c&&p.isSmallOrder())return!1;let g=b(s,d,r,n);return m.add(p.multiplyUnsafe(g)).subtract(h).clearCofactor().is0()}let C=s.BYTES,w={secretKey:C,publicKey:C,signature:2*C,seed:C};function T(e){return e=e===void 0?d(w.seed):e,I(e,w.seed,`seed`)}function te(e){return Gt(e)&&e.length===w.secretKey}function ne(t,n){try{return!!e.fromBytes(t,n===void 0?S.zip215:n)}catch{return!1}}let re={getExtendedPublicKey:v,randomSecretKey:T,isValidSecretKey:te,isValidPublicKey:ne,toMontgomery(t){if(f===void 0)throw Error(`Montgomery conversion is not supported for this curve`);return f(e.fromBytes(t))},toMontgomerySecret(e){if(p===void 0)throw Error(`Montgomery conversion is not supported for this curve`);return p(e)}};return Object.freeze(w),Object.freeze(re),Object.freeze({keygen:rr(T,y),getPublicKey:y,sign:x,verify:ee,utils:re,Point:e,lengths:w})}
-/*! noble-curves - MIT License (c) 2022 Paul Miller (paulmillr.com) */
-const fr=/* @__PURE__ */ BigInt(1),pr=/* @__PURE__ */ BigInt(2),mr=/* @__PURE__ */ BigInt(5),hr=/* @__PURE__ */ BigInt(8),gr=/* @__PURE__ */ BigInt(`0x7fffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffed`),_r={p:gr,n:BigInt(`0x1000000000000000000000000000000014def9dea2f79cd65812631a5cf5d3ed`),h:hr,a:BigInt(`0x7fffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffec`),d:BigInt(`0x52036cee2b6ffe738cc740797779e89800700a4d4141d8ab75eb4dca135978a3`),Gx:BigInt(`0x216936d3cd6e53fec0a4e231fdd6dc5c692cc7609525a7b2c9562d608f25d51a`),Gy:BigInt(`0x6666666666666666666666666666666666666666666666666666666666666658`)};function vr(e){let t=BigInt(10),n=BigInt(20),r=BigInt(40),i=BigInt(80),a=gr,o=e*e%a*e%a,s=K(K(o,pr,a)*o%a,fr,a)*e%a,c=K(s,mr,a)*s%a,l=K(c,t,a)*c%a,u=K(l,n,a)*l%a,d=K(u,r,a)*u%a;return{pow_p_5_8:K(K(K(K(d,i,a)*d%a,i,a)*d%a,t,a)*c%a,pr,a)*e%a,b2:o}}function yr(e){return e[0]&=248,e[31]&=127,e[31]|=64,e}const br=/* @__PURE__ */ BigInt(`19681161376707505956807079304988542015446066515923890162744021073123829784752`);function xr(e,t){let n=gr,r=G(t*t*t,n),i=vr(e*G(r*r*t,n)).pow_p_5_8,a=G(e*r*i,n),o=G(t*a*a,n),s=a,c=G(a*br,n),l=o===e,u=o===G(-e,n),d=o===G(-e*br,n);return l&&(a=s),(u||d)&&(a=c),Dn(a,n)&&(a=G(-a,n)),{isValid:l||u,value:a}}const Sr=/* @__PURE__ */ ur(_r,{uvRatio:xr}),Cr=Sr.Fp;function wr(e){let{y:t}=e;return Cr.toBytes(Cr.div(fr+t,fr-t))}function Tr(e){let t=Sr.Fp.BYTES;return N(e,t),yr(zt(e.subarray(0,t))).subarray(0,t)}function Er(e){return dr(Sr,zt,Object.assign({adjustScalarBytes:yr,toMontgomery:wr,toMontgomerySecret:Tr,zip215:!0},e))}const Dr=/* @__PURE__ */ Er({}),Or=/* @__PURE__ */ new Set;function kr(e){if(e.length!==32)return Mr(`has ${e.length} bytes, not 32`);let t=y(e);if(Or.has(t))return null;let n=Ar(e);return n===null?(Or.size>=1e4&&Or.clear(),Or.add(t),null):n}function Ar(e){let t=jr(e);return t===null?Mr(`is not the canonical encoding of a point`):t.isSmallOrder()?Mr(`is of small order`):t.isTorsionFree()?null:Mr(`has a torsion component`)}Uint8Array.from([237,211,245,92,26,99,18,88,214,156,247,162,222,249,222,20,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,16]),Uint8Array.from([237,...Array(30).fill(255),127]);function jr(e){try{return Dr.Point.fromBytes(e,!1)}catch{return null}}function Mr(t){return new e(`BAD_KEY`,`this Ed25519 public key ${t}`)}function Nr(t){let n=Pr(t,33);return n!==null&&n[0]===160?n.subarray(1):new e(`BAD_KEY`,`not a user nkey: expected U and 55 base32 characters`)}function Pr(e,t){let n=Fr(e,t+2);if(n===null)return null;let r=n.subarray(0,t);return Ir(r)===(n[t]|n[t+1]<<8)?r:null}function Fr(e,t){if(e.length!==Math.ceil(t*8/5))return null;let n=new Uint8Array(t),r=0,i=0,a=0;for(let t of e){let e=`ABCDEFGHIJKLMNOPQRSTUVWXYZ234567`.indexOf(t);if(e<0)return null;r=(r<<5|e)&65535,i+=5,i<8||(i-=8,n[a++]=r>>>i)}return r&(1<<i)-1?null:n}function Ir(e){let t=0;for(let n of e){t^=n<<8;for(let e=0;e<8;e++)t=t&32768?(t<<1^4129)&65535:t<<1}return t}const Lr=2**31-1,Rr=6e4;function zr(e){return Math.max(e.preferredBytes,e.maxTransactionBytes+5)}function Br(e){let{version:t,channel:n,createdMs:r,frozen:i,removed:a,members:o,batch:s,raft:c,policies:l}=e,u={version:t,channel:n,createdMs:r,frozen:i,members:o,batch:s,raft:c,policies:l};return a===void 0?u:{...u,removed:a}}function Vr(e){return k(Br(e))}const Hr=(e,t)=>Vr(e)===Vr(t),Ur=(e,t)=>k(e)===k(t);function Wr(t){if(t.length>65536)return new e(`CONFIG_NOT_JSON`,`a configuration has at most 65536 bytes`);let n=o(t),r=n===null?void 0:Kr(n);if(n===null||r===void 0)return new e(`CONFIG_NOT_JSON`,`a configuration is one JSON document in UTF-8`);let i=Gr(()=>Yr(r));return i instanceof e||m(a(k(i)),t)?i:new e(`CONFIG_NOT_CANONICAL`,`a configuration is canonical JSON (RFC 8785)`)}function Gr(t){try{return t()}catch(t){if(t instanceof e)return t;throw t}}function Kr(e){try{return JSON.parse(e)}catch{return}}const qr=[`version`,`channel`,`createdMs`,`frozen`,`members`,`batch`,`raft`,`policies`],Jr=[`removed`];function Yr(e){let t=J(e,`document`,[`approvals`,`config`],[`recovered`]);return{approvals:Xr(t.approvals),config:$r(t.config),...t.recovered!==void 0&&{recovered:pi(t.recovered,`recovered`)}}}function Xr(t){let n=Y(t,`approvals`).map(Zr),r=n.map(({key:e})=>e),i=ui(r);if(i!==void 0)throw new e(`CONFIG_FIELD`,`${i} has approved the change twice`);if(li(r))return n;throw new e(`CONFIG_FIELD`,`approvals are sorted by key, each key once`)}function Zr(t){let{key:n,signature:r}=J(t,`approval`,[`key`,`signature`]);if(typeof r==`string`&&(/* @__PURE__ */ RegExp(`^[0-9a-f]{128}$`)).test(r))return{key:hi(n),signature:r};throw new e(`CONFIG_FIELD`,`a signature is 64 bytes in hex`)}const Qr=({signature:e})=>b(e);function $r(e){let t=J(e,`configuration`,[...qr,`nodes`,`nextNodeId`,`outgoing`],Jr),n={...ei(t),nodes:Y(t.nodes,`nodes`).map(ni),nextNodeId:X(t.nextNodeId,`nextNodeId`,2,te),outgoing:Y(t.outgoing,`outgoing`).map(e=>X(e,`outgoing id`,1,te))};return ci(n),n}function ei(e){let t={version:X(e.version,`version`,2,2),channel:mi(e.channel,`channel`),createdMs:X(e.createdMs,`createdMs`,0,0xe677d21fdbff),frozen:fi(e.frozen,`frozen`),...e.removed!==void 0&&{removed:pi(e.removed,`removed`)},members:Y(e.members,`members`).map(ti),batch:ri(e.batch),raft:ii(e.raft),policies:ai(e.policies)};return si(t.members),oi(t.batch),t}function ti(t){let n=J(t,`member`,[`name`,`key`,`role`]),{role:r}=n;if(r!==`voter`&&r!==`learner`)throw new e(`CONFIG_FIELD`,`the role of a member is "voter" or "learner"`);return{name:mi(n.name,`member name`),key:hi(n.key),role:r}}function ni(e){let t=J(e,`node`,[`id`,`name`,`key`,`directory`,`votes`]);return{id:X(t.id,`node id`,1,te),name:mi(t.name,`node name`),key:hi(t.key),directory:X(t.directory,`directory`,1,2**53-1),votes:fi(t.votes,`votes`)}}function ri(e){let t=J(e,`batch`,[`maxTransactions`,`preferredBytes`,`maxTransactionBytes`,`timeoutMs`]);return{maxTransactions:X(t.maxTransactions,`maxTransactions`,1,T),preferredBytes:X(t.preferredBytes,`preferredBytes`,1,w),maxTransactionBytes:X(t.maxTransactionBytes,`maxTransactionBytes`,5,w),timeoutMs:X(t.timeoutMs,`timeoutMs`,1,Lr)}}function ii(t){let n=J(t,`raft`,[`tickMs`,`electionTicks`,`heartbeatTicks`]),r=X(n.heartbeatTicks,`heartbeatTicks`,1,5999),i=X(n.tickMs,`tickMs`,10,5e3),a=X(n.electionTicks,`electionTicks`,r+1,6e3),o=i*a;if(o>=100&&o<=Rr)return{tickMs:i,electionTicks:a,heartbeatTicks:r};throw new e(`CONFIG_FIELD`,`the election timeout, tickMs times electionTicks, is ${`from 100 to ${Rr} ms`}, not ${o} ms`)}function ai(e){if(typeof e==`object`&&e&&!(`admins`in e))return J(e,`policies`,[]);let{admins:t}=J(e,`policies`,[`admins`]),n=J(t,`policy "admins"`,[`keys`,`required`]),r=Y(n.keys,`keys of administrators`).map(hi),i=ui(r);q(i===void 0,`the administrator's key ${i} is there twice`),q(li(r),`keys of administrators are sorted`);let a=X(n.required,`required`,1,Math.max(1,r.length));return q(a<=r.length,`at least one administrator has a key`),{admins:{keys:r,required:a}}}function oi(t){let n=206+zr(t);if(!(n<=655360))throw new e(`CONFIG_LIMITS`,`the largest block could have ${n} bytes; at most ${w} are allowed`)}function si(e){let t=e.map(e=>e.name),n=ui(t);q(n===void 0,`the member ${n} is there twice`),q(li(t),`members are sorted by name`);let r=ui(e.map(e=>e.key)),i=e.filter(e=>e.key===r).map(({name:e})=>e);q(r===void 0,`${i.join(` and `)} have the same key`),q(e.some(e=>e.role===`voter`),`at least one member is a voter`)}function ci({members:e,nodes:t,outgoing:n,nextNodeId:r}){let i=t.map(e=>e.id);q(li(i),`nodes are sorted by id, each id once`),q(li(n),`outgoing is sorted, each id once`),q(i.every(e=>e<r),`ids lie below nextNodeId`),q(n.every(e=>i.includes(e)),`outgoing voters are nodes`),q(t.some(e=>e.votes),`at least one node votes`),q(di(t.map(e=>e.directory)),`each node has a directory of its own`);let a=new Map(e.map(e=>[e.name,e.key]));for(let e of t){let t=a.get(e.name)??e.key;q(t===e.key,`the key of ${e.name} cannot be changed: remove this member first, and add it again with its new key and an empty data directory`),a.set(e.name,t)}q(di([...a.values()]),`no two orderers have the same key`)}function q(t,n){if(!t)throw new e(`CONFIG_MEMBERS`,n)}function li(e){return e.every((t,n)=>n===0||e[n-1]<t)}function ui(e){let t=/* @__PURE__ */ new Set;return e.find(e=>t.size===t.add(e).size)}function di(e){return new Set(e).size===e.length}function J(t,n,r,i=[]){if(typeof t!=`object`||!t||Array.isArray(t))throw new e(`CONFIG_FIELD`,`${n} is an object`);let a=Object.keys(t),o=a.find(e=>!r.includes(e)&&!i.includes(e));if(o!==void 0)throw new e(`CONFIG_FIELD`,`${n} has an unknown field ${JSON.stringify(o.slice(0,64))}`);let s=r.find(e=>!a.includes(e));if(s===void 0)return t;throw new e(`CONFIG_FIELD`,`${n} lacks the field ${s}`)}function Y(t,n){if(Array.isArray(t))return t;throw new e(`CONFIG_FIELD`,`${n} is a list`)}function X(t,n,r,i){if(typeof t==`number`&&Number.isInteger(t)&&t>=r&&t<=i)return t;throw new e(`CONFIG_FIELD`,`${n} is ${r===i?`${r}`:`an integer from ${r} to ${i}`}`)}function fi(t,n){if(typeof t==`boolean`)return t;throw new e(`CONFIG_FIELD`,`${n} is true or false`)}function pi(t,n){if(t===!0)return t;throw new e(`CONFIG_FIELD`,`${n} is true, or left out`)}function mi(t,n){if(typeof t==`string`&&ae(t))return t;throw new e(`CONFIG_FIELD`,`${n} is not a valid name`)}function hi(n){if(typeof n!=`string`)throw new e(`BAD_KEY`,`a key is a text`);let r=kr(t(Nr(n)));if(r!==null)throw r;return n}const gi=se(0);function _i(t){let n=vi(t);return n instanceof e?n:n.config}function vi(t){if(t.header.kind!==`config`)return new e(`CONFIG_FIELD`,`a data block holds no configuration`);let{id:n,author:r,payload:i}=Se(t.body,0),a=oe(t.header.number);return n!==a||r!==void 0?new e(`CONFIG_FIELD`,`its transaction has id ${a} and no author`):Wr(i)}function yi(t,n){let r=vi(n);if(r instanceof e)return r;let{config:i}=r,a=bi(t,n,r);return a===null?i:new e(`BAD_GENESIS`,`block 0 ${a}`)}function bi(e,t,{config:n,approvals:r,recovered:i}){let{header:a,signature:o}=t;return a.number===gi?a.configNumber===gi?a.term===1?a.proposer===0?g(a.channelId)?g(a.previousHash)?g(o)?a.timestampMs===n.createdMs?r.length>0?`has no approvals`:i?`recovers nothing`:n.outgoing.length>0?`has no outgoing voters`:n.removed?`does not remove its channel`:xi(n)?m(a.transactionsRoot,Ue(e,t))?null:`has a false root`:`has one node for each member, numbered 1 to n`:`has createdMs as its time`:`has a signature of zeros`:`has a previous hash of zeros`:`has a channel id of zeros`:`has proposer 0`:`has term 1`:`has configNumber 0`:`has number 0`}function xi({members:e,nodes:t,nextNodeId:n}){return t.every(({id:e},t)=>e===t+1)&&n===t.length+1&&t.length===e.length&&e.every(({name:e,role:n})=>t.find(t=>t.name===e)?.votes===(n===`voter`))}const Si=({nodes:e})=>e.filter(e=>e.votes);function Ci({nodes:e,outgoing:t}){return e.filter(e=>e.votes||t.includes(e.id))}function wi({nodes:e},t){return e.findLast(e=>e.name===t)}function Ti(e,t){return wi(e,t.name)===t&&e.members.some(({name:e})=>e===t.name)}const Ei=e=>e.map(e=>e.id);function Di(e,{name:t,directory:n}){let r=Ci(e).find(e=>e.name===t);if(r===void 0)throw Z(`${t} had no vote`);if(e.outgoing.length>0)throw Z(`an exchange of voters was under way`);let i={id:e.nextNodeId,name:r.name,key:r.key,directory:n,votes:!0};return{...e,nodes:[...e.nodes.map(e=>({...e,votes:!1})),i],nextNodeId:i.id+1,outgoing:Ei(Si(e))}}function Oi(t,n){let[r]=Si(n);if(r===void 0)return Z(`one node votes after a recovery`);try{if(Ur(Di(t,r),n))return null}catch(t){if(t instanceof e)return t;throw t}return Z(`a recovery changes nothing but the voters`)}function ki(e){let t=e.nodes.filter(t=>t.votes||Ti(e,t));return{...e,nodes:t,outgoing:[]}}const Ai=({members:e})=>e.filter(({role:e})=>e===`voter`).map(({name:e})=>e);function ji(e,t){if(t.channel!==e.channel||t.createdMs!==e.createdMs)return Z(`channel and createdMs never change`);if(Ur(t,e))return Z(`the configuration is the one already in force`);if(e.outgoing.length>0)return Ur(t,ki(e))?null:Z(`while voters are exchanged, the exchange is finished first`);if(!Hr(e,t)){if(e.removed===!0&&!Mi(e,t))return Z(`a channel that was removed stays removed: its members can only leave it`);let{nodes:n,nextNodeId:r,outgoing:i}=e;return Ur({...t,nodes:n,nextNodeId:r,outgoing:i},t)?null:Z(`a change of settings leaves the nodes as they are`)}return Ni(e,t)??Pi(e,t)}function Mi(e,t){let n=e.members.filter(({name:e})=>t.members.some(t=>t.name===e));return Hr({...e,members:n},t)}function Ni(e,t){let n=t.nodes.filter(({id:t})=>t>=e.nextNodeId);if(t.nextNodeId!==e.nextNodeId+n.length)return Z(`ids are given one after the other`);for(let r of t.nodes){let i=e.nodes.find(({id:e})=>e===r.id);if(i===void 0&&!n.includes(r))return Z(`node id ${r.id} was used before; ids are never reused`);if(!(i===void 0||i.name===r.name&&i.directory===r.directory))return Z(`node ${r.id} is that of ${i.name} and its data directory`);if(i===void 0&&(r.votes||!Ti(t,r)))return Z(`node ${r.id} is new: it fills a member and has no vote yet`)}return e.nodes.filter(({id:e})=>!t.nodes.some(t=>t.id===e)).every(e=>!e.votes&&!Ti(t,e))?null:Z(`a node is dropped only without a vote and without a member`)}function Pi(e,t){let[n,r]=[Ei(Si(e)),Ei(Si(t))];if(t.outgoing.length===0)return Fi(n,r)?null:Z("a change of voters names the previous ones in `outgoing`");if(!Fi(n,t.outgoing))return Z("`outgoing` names exactly the previous voters");if(!Fi(Ei(e.nodes),Ei(t.nodes)))return Z(`no node comes or goes while voters change`);let i=Math.min(n.length,Ai(t).length);return r.length>=i?null:Z(`at least ${i} nodes vote`)}const Fi=(e,t)=>e.length===t.length&&e.every((e,n)=>e===t[n]);function Z(t){return new e(`CONFIG_CHANGE`,t)}const Ii=a(`cairn-config-v1\0`),Li=a(`cairn-lost-v1\0`),Ri=a(`cairn-recover-v1\0`);function zi(e,{channelId:t,settledBy:n},r){let i=e.sha256(a(Vr(r)));return _(Ii,t,n,i)}function Bi(e,{replaced:t,directory:n}){let r=/* @__PURE__ */ new Uint8Array(12);return l(r,0,t),p(r,4,n),_(Li,e,r)}function Vi(e){let{channelId:t,previousHash:n,orderer:r}=e;return _(Ri,t,n,a(r))}function Hi(e,{policies:t},n,r){let{admins:i}=t,a=r.find(({key:e})=>i?.keys.includes(e)!==!0);if(a!==void 0)return Q(`${a.key} signed the recovery and is not an administrator's key`);let o=i===void 0?null:Gi({...i,isNew:!1},r);return o===null?qi(e,r,()=>Vi(n)):Q(o)}function Ui(e,t,n,{config:r,approvals:i}){if(!Hr(n.config,r)){let a=Wi(n.config,r),o=zi(e,{channelId:t,settledBy:n.settledBy},r),s=i.find(({key:e})=>!a.some(({keys:t})=>t.includes(e)));if(s!==void 0)return Q(`${s.key} signed the change and is not an administrator's key`);let c=a.map(e=>Gi(e,i)).find(e=>e!==null);return c===void 0?qi(e,i,()=>o):Q(c)}let a=r.nodes.filter(({id:e})=>e>=n.config.nextNodeId);return i.length===a.length&&a.every(e=>i.some(({key:t})=>t===e.key))?qi(e,i,({key:e})=>{let r=a.find(t=>t.key===e);return Bi(t,{replaced:Ki(n,r),directory:r.directory})}):Q(`each new node is approved by its own orderer, and nothing else`)}function Wi({policies:{admins:e}},{policies:{admins:t}}){let n=e?.required===t?.required&&e?.keys.join()===t?.keys.join();return[...e===void 0?[]:[{...e,isNew:!1}],...t===void 0||n?[]:[{...t,isNew:!0}]]}function Gi({keys:e,required:t,isNew:n},r){let i=e.filter(e=>!r.some(t=>t.key===e)),a=e.length-i.length;if(a>=t)return null;let o=i.length-5,s=i.slice(0,5).join(`, `),c=o>0?`${s} and ${o} others`:s;return`${n?`the new policy takes effect only if its own administrators sign the change`:`administrators have to sign the change`}: ${a} of ${t} signatures are there, missing are those of ${c}`}const Ki=({config:e},{name:t})=>wi(e,t)?.id??0;function qi(e,n,r){for(let i of n)if(!e.createVerifier(t(Nr(i.key))).verify(r(i),Qr(i)))return Q(`the signature of ${i.key} is not one of this change`);return null}function Q(t){return new e(`CONFIG_APPROVAL`,t)}const Ji={ok:!0};function Yi(e,t){let n=Xi(e,t.verifierOf);return n.ok?Zi(e,t):n}function Xi(e,t){let{proposer:n}=e.header,r=t(n);return r===void 0?$(`PROPOSER`,`node ${n} may not propose here`):We(e,r)?Ji:$(`SIGNATURE`,`the signature is not that of node ${n}`)}function Zi(e,t){return Qi(e,t)??$i(e,t)??ea(e,t.config.config)??na(e,t)??Ji}function Qi({header:e},t){if(e.number!==t.number)return $(`NUMBER`,`number ${e.number} instead of ${t.number}`);if(!m(e.channelId,t.channelId))return $(`CHANNEL_ID`,`the block belongs to another channel`);if(!m(e.previousHash,t.previousHash))return $(`PREVIOUS_HASH`,`the block does not contain the hash of the previous block`);let n=e.kind===`config`?e.number:t.config.number;return e.configNumber===n?null:$(`CONFIG_NUMBER`,`configNumber ${e.configNumber}, not ${n}`)}function $i({header:e},t){let{entryTerm:n,previousTerm:r,previousTimestampMs:i}=t;return n!==void 0&&e.term!==n?$(`TERM`,`term ${e.term} in an entry of term ${n}`):e.term<r?$(`TERM`,`term ${e.term} after term ${r}`):e.timestampMs>=i?null:$(`TIME`,`time ${e.timestampMs} after ${i}`)}function ea(e,{batch:t,frozen:n,removed:r}){let{kind:i,bodyBytes:a}=e.header;return a===e.bytes.length-206?i===`config`?null:r?$(`REMOVED`,`a channel that was removed takes no transactions`):n?$(`FROZEN`,`a frozen channel takes no transactions`):e.body.count>t.maxTransactions||e.body.count>5e3?$(`LIMITS`,`${e.body.count} transactions, at most ${t.maxTransactions}`):a>zr(t)?$(`LIMITS`,`${a} bytes of body, at most ${zr(t)}`):ta(e)<=t.maxTransactionBytes?null:$(`LIMITS`,`a transaction has over ${t.maxTransactionBytes} bytes`):$(`BODY_BYTES`,`bodyBytes ${a} is not the size of the body`)}function ta({body:e}){let t=0;for(let n=0;n<e.count;n++)t=Math.max(t,e.ends[n]-e.starts[n]);return t}function na(e,t){return m(e.header.transactionsRoot,Ue(t.crypto,e))?e.header.kind===`config`?ia(e,t):ra(e):$(`ROOT`,`the transactions do not hash to transactionsRoot`)}function ra({body:e}){let t=Te(e);return t===null?Ce(e)?$(`RESERVED_ID`,`a config- id in a data block`):null:$(`DUPLICATE_ID`,`id ${t} occurs in the block twice`)}function ia(t,n){let{crypto:r,channelId:i,config:a}=n,o=vi(t);if(o instanceof e)return $(`CONFIG_SHAPE`,o.message);if(o.recovered)return aa(o,n);let s=ji(a.config,o.config);if(s!==null)return $(`CONFIG_CHANGE`,s.message);let c=Ui(r,i,a,o);return c===null?null:$(`CONFIG_APPROVAL`,c.message)}function aa({config:e,approvals:t},{crypto:n,channelId:r,previousHash:i,config:a}){let o=Oi(a.config,e);if(o!==null)return $(`CONFIG_CHANGE`,o.message);let s={channelId:r,previousHash:i,orderer:Si(e)[0].name},c=Hi(n,a.config,s,t);return c===null?null:$(`CONFIG_APPROVAL`,c.message)}function $(e,t){return{ok:!1,reason:e,message:t}}function oa(t,n){let r=yi(t,n);return r instanceof e?r:ca(t,n,{channelId:n.hash,config:{number:gi,config:r,settledBy:n.hash},verifiers:/* @__PURE__ */ new Map})}function sa(e,t,n,r){return ca(e,n,{channelId:t,config:r,verifiers:/* @__PURE__ */ new Map})}function ca(e,{header:t,hash:n},r){return{channelId:r.channelId,number:t.number,hash:n,timestampMs:t.timestampMs,term:t.term,config:r.config,verifiers:la(e,r.config,r.verifiers)}}function la(e,n,r=/* @__PURE__ */ new Map){let i=Ci(n.config).map(({id:n,key:i})=>{let a=t(Nr(i)),o=r.get(n);return[n,(o?.publicKey.every((e,t)=>e===a[t])??!1)&&o?o:e.createVerifier(a)]});return new Map(i)}function ua(e,t,n){return{crypto:e,channelId:t.channelId,number:se(t.number+1),previousHash:t.hash,previousTimestampMs:t.timestampMs,previousTerm:t.term,config:t.config,verifierOf:e=>t.verifiers.get(e),entryTerm:n}}function da(e,t,n){let r=Yi(n,ua(e,t));return r.ok?{ok:!0,state:fa(e,t,n)}:{ok:!1,number:se(t.number+1),reason:r.reason,message:r.message}}function fa(e,n,r){if(r.header.kind===`data`){let{channelId:e,config:t,verifiers:i}=n,{number:a,timestampMs:o,term:s}=r.header;return{channelId:e,number:a,hash:r.hash,timestampMs:o,term:s,config:t,verifiers:i}}return ca(e,r,{channelId:n.channelId,config:pa(n.config,r,t(_i(r))),verifiers:n.verifiers})}function pa(e,{header:{number:t},hash:n},r){return{number:t,config:r,settledBy:e!==null&&Hr(e.config,r)?e.settledBy:n}}function ma(e,t,n=null){let r=n;for(let n of t){let t=ha(e,r,n);if(!t.ok)return t;r=t.state}return r===null?{ok:!1,number:gi,reason:`GENESIS`,message:`there is no block 0`}:{ok:!0,state:r}}function ha(t,n,r){let i=n===null?gi:se(n.number+1),a=Ve(t,r);if(a instanceof e)return{ok:!1,number:i,reason:`MALFORMED`,message:a.message};if(n!==null)return da(t,n,a);let o=oa(t,a);return o instanceof e?{ok:!1,number:i,reason:`GENESIS`,message:o.message}:{ok:!0,state:o}}export{da as advanceChain,pa as configAfter,ua as expectationsOf,la as proposerVerifiers,sa as resumeChain,oa as startChain,fa as stepOver,ma as verifyChain,ha as verifyNext};
+// Cairn, Apache-2.0. Generated by deploy/release/keep-library.js. Do not edit.
+// Requires @noble/curves 2.4.0
+// Requires @noble/hashes 2.4.0
+import { ed25519 } from "@noble/curves/ed25519.js";
+import "@noble/hashes/sha2.js";
+// packages/ledger/src/errors.ts
+var LedgerError = class extends Error {
+	name = "LedgerError";
+	code;
+	constructor(code, message) {
+		super(message);
+		this.code = code;
+	}
+};
+function orThrow(result) {
+	if (result instanceof LedgerError) throw new LedgerError(result.code, result.message);
+	return result;
+}
+function assert(condition, sentence) {
+	if (!condition) throw new LedgerError("ASSERTION", sentence);
+}
+// packages/ledger/src/bytes.ts
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", {
+	fatal: true,
+	ignoreBOM: true
+});
+function utf8(text) {
+	return encoder.encode(text);
+}
+function utf8Decode(bytes) {
+	try {
+		return decoder.decode(bytes);
+	} catch {
+		return null;
+	}
+}
+function readAscii(bytes, start, length) {
+	return decoder.decode(bytes.subarray(start, start + length));
+}
+function readU32(bytes, offset) {
+	return (bytes[offset] << 24 | bytes[offset + 1] << 16 | bytes[offset + 2] << 8 | bytes[offset + 3]) >>> 0;
+}
+function writeU32(target, offset, value) {
+	assert(Number.isInteger(value) && value >= 0 && value <= 4294967295, "a u32 must fit 32 bits");
+	target[offset] = value >>> 24;
+	target[offset + 1] = value >>> 16;
+	target[offset + 2] = value >>> 8;
+	target[offset + 3] = value;
+}
+const TWO_POW_32 = 4294967296;
+function viewOf(bytes, start, end) {
+	assert(start >= 0 && start <= end && end <= bytes.length, "a view lies within its bytes");
+	return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
+}
+function readU64(bytes, offset) {
+	const value = readU32(bytes, offset) * TWO_POW_32 + readU32(bytes, offset + 4);
+	return Number.isSafeInteger(value) ? value : NaN;
+}
+function writeU64(target, offset, value) {
+	assert(Number.isSafeInteger(value) && value >= 0, "a u64 must be a safe, non-negative integer");
+	writeU32(target, offset, Math.floor(value / TWO_POW_32));
+	writeU32(target, offset + 4, value % TWO_POW_32);
+}
+function equalBytes(left, right) {
+	if (left.length !== right.length) return false;
+	for (let i = 0; i < left.length; i++) if (left[i] !== right[i]) return false;
+	return true;
+}
+function compareSlices(left, leftStart, leftLength, right, rightStart, rightLength) {
+	const length = Math.min(leftLength, rightLength);
+	for (let i = 0; i < length; i++) {
+		const difference = left[leftStart + i] - right[rightStart + i];
+		if (difference !== 0) return difference;
+	}
+	return leftLength - rightLength;
+}
+function isZero(bytes) {
+	return bytes.every((byte) => byte === 0);
+}
+function concatBytes(...parts) {
+	const joined = new Uint8Array(parts.reduce((total, part) => total + part.length, 0));
+	let offset = 0;
+	for (const part of parts) {
+		joined.set(part, offset);
+		offset += part.length;
+	}
+	return joined;
+}
+const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
+function toHex(bytes) {
+	let text = "";
+	for (const byte of bytes) text += HEX[byte];
+	return text;
+}
+function fromHex(text) {
+	if (text.length % 2 !== 0 || !/^[0-9a-f]*$/.test(text)) throw new LedgerError("BAD_HEX", "hex must be an even number of the characters 0-9a-f");
+	const bytes = new Uint8Array(text.length / 2);
+	for (let i = 0; i < bytes.length; i++) bytes[i] = Number.parseInt(text.slice(2 * i, 2 * i + 2), 16);
+	return bytes;
+}
+const BASE64 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+encoder.encode(BASE64);
+new Map([...BASE64].map((character, value) => [character, value]));
+// packages/ledger/src/id-order.ts
+function orderIds(ids) {
+	const positions = Uint32Array.from({ length: ids.count }, (_, position) => position);
+	const isAscending = ascends(ids);
+	let isDistinct = true;
+	if (!isAscending) positions.sort((one, other) => {
+		const order = compareAt(ids, one, other);
+		if (order === 0) isDistinct = false;
+		return order;
+	});
+	return {
+		positions,
+		isAscending,
+		isDistinct
+	};
+}
+function ascends(ids) {
+	for (let i = 1; i < ids.count; i++) if (compareAt(ids, i - 1, i) >= 0) return false;
+	return true;
+}
+function compareAt({ bytes, idStarts, idLengths }, one, other) {
+	return compareSlices(bytes, idStarts[one], idLengths[one], bytes, idStarts[other], idLengths[other]);
+}
+// packages/ledger/src/limits.ts
+const BLOCK_BYTES_MAX = 655360;
+const TRANSACTIONS_MAX = 5e3;
+const TRANSACTION_BYTES_MAX = 655149;
+const CONFIG_BYTES_MAX = 65536;
+const TIMESTAMP_MS_MAX = 0xe677d21fdbff;
+const U32_MAX = 4294967295;
+assert(true, "a block must fit one NATS message");
+assert(true, "a config document must fit one block");
+// packages/ledger/src/names.ts
+const RESERVED_NAMES = [
+	"submit",
+	"batch",
+	"fetch",
+	"deliver",
+	"transaction",
+	"info",
+	"events",
+	"state",
+	"watch",
+	"configure",
+	"raft",
+	"heartbeat",
+	"admin",
+	"members",
+	"any"
+];
+const NAME_PATTERN = /^[a-z][a-z0-9-]{0,62}$/;
+const CONFIG_ID_PREFIX = "config-";
+function isName(text) {
+	return NAME_PATTERN.test(text) && !RESERVED_NAMES.includes(text);
+}
+function configTxId(number) {
+	return `${CONFIG_ID_PREFIX}${number}`;
+}
+function parseBlockNumber(value) {
+	if (Number.isSafeInteger(value) && value >= 0) return value;
+	throw new LedgerError("BAD_BLOCK_NUMBER", "a block number is a non-negative safe integer");
+}
+function asHash(bytes) {
+	if (bytes.length === 32) return bytes;
+	throw new LedgerError("BAD_HASH", `a hash is 32 bytes, not ${bytes.length}`);
+}
+asHash(new Uint8Array(32));
+const AUTHORSHIP_BYTES = 96;
+utf8("cairn-transaction-v1\0");
+const faults = {
+	truncated: new LedgerError("TX_TRUNCATED", "the bytes end inside a transaction"),
+	version: new LedgerError("TX_VERSION", "a transaction begins with version 0x01"),
+	flags: new LedgerError("TX_FLAGS", "only bit 0 of a transaction's flags may be set"),
+	badId: badId(),
+	emptyPayload: emptyPayload()
+};
+function checkTransaction(bytes, start, end, bytesMax) {
+	if (end - start > bytesMax) return tooLarge$1(bytesMax);
+	if (end - start < 3) return faults.truncated;
+	if (bytes[start] !== 1) return faults.version;
+	const flags = bytes[start + 1];
+	if ((flags & -2) !== 0) return faults.flags;
+	const idStart = start + 3;
+	const idEnd = idStart + bytes[start + 2];
+	if (idEnd > end) return faults.truncated;
+	if (idEnd === idStart || idEnd - idStart > 64) return faults.badId;
+	for (let i = idStart; i < idEnd; i++) if (bytes[i] < 33 || bytes[i] > 126) return faults.badId;
+	const payloadStart = idEnd + flags * AUTHORSHIP_BYTES;
+	if (payloadStart > end) return faults.truncated;
+	return payloadStart === end ? faults.emptyPayload : null;
+}
+function readTransaction(bytes, start, end) {
+	const idStart = start + 3;
+	const idEnd = idStart + bytes[start + 2];
+	const id = readAscii(bytes, idStart, idEnd - idStart);
+	if (bytes[start + 1] !== 1) return {
+		id,
+		payload: bytes.subarray(idEnd, end)
+	};
+	const authorEnd = idEnd + 32;
+	const signatureEnd = authorEnd + 64;
+	return {
+		id,
+		author: bytes.subarray(idEnd, authorEnd),
+		signature: bytes.subarray(authorEnd, signatureEnd),
+		payload: bytes.subarray(signatureEnd, end)
+	};
+}
+function badId() {
+	return new LedgerError("TX_ID", "a transaction id is 1 to 64 bytes of 0x21 to 0x7E");
+}
+function emptyPayload() {
+	return new LedgerError("TX_PAYLOAD_EMPTY", "a payload has at least one byte");
+}
+function tooLarge$1(bytesMax) {
+	return new LedgerError("TX_TOO_LARGE", `an encoded transaction has at most ${bytesMax} bytes`);
+}
+// packages/ledger/src/body.ts
+const RESERVED_START = utf8(CONFIG_ID_PREFIX);
+const formatLimits = {
+	maxTransactions: TRANSACTIONS_MAX,
+	maxTransactionBytes: TRANSACTION_BYTES_MAX
+};
+function scanBody(bytes, offset, end, count, limits = formatLimits) {
+	assert(offset >= 0 && offset <= end && end <= bytes.length, "a body lies within its buffer");
+	const refusal = checkCount$1(count, end - offset, limits);
+	if (refusal !== null) return refusal;
+	const body = emptyIndex(bytes, count);
+	let position = offset;
+	for (let i = 0; i < count; i++) {
+		const start = position + 5;
+		if (start > end) return truncated();
+		const transactionEnd = start + readU32(bytes, position);
+		const problem = checkAt(bytes, start, transactionEnd, end, limits);
+		if (problem !== null) return problem;
+		body.starts[i] = start;
+		body.ends[i] = transactionEnd;
+		body.idStarts[i] = start + 3;
+		body.idLengths[i] = bytes[start + 2];
+		position = transactionEnd;
+	}
+	if (position === end) return body;
+	return new LedgerError("BODY_TRAILING_BYTES", "bytes follow the last transaction");
+}
+function checkAt(bytes, start, transactionEnd, end, limits) {
+	if (transactionEnd > end) return truncated();
+	if (bytes[start - 1] !== 0) return new LedgerError("TX_PREFIX", "a transaction in a body is preceded by 0x00");
+	return checkTransaction(bytes, start, transactionEnd, limits.maxTransactionBytes);
+}
+function checkCount$1(count, bodyBytes, limits) {
+	if (!Number.isInteger(count) || count < 1 || count > limits.maxTransactions) return new LedgerError("BODY_COUNT", `a body has ${`1 to ${limits.maxTransactions}`} transactions, not ${count}`);
+	return bodyBytes < count * 10 ? truncated() : null;
+}
+function emptyIndex(bytes, count) {
+	return {
+		bytes,
+		count,
+		starts: new Uint32Array(count),
+		ends: new Uint32Array(count),
+		idStarts: new Uint32Array(count),
+		idLengths: new Uint8Array(count),
+		ids: void 0,
+		idOrder: void 0
+	};
+}
+function idAt(body, index) {
+	assert(index >= 0 && index < body.count, "a transaction index lies within its body");
+	return readAscii(body.bytes, body.idStarts[index], body.idLengths[index]);
+}
+function idsOf$1(body) {
+	body.ids ??= Array.from({ length: body.count }, (_, index) => idAt(body, index));
+	return body.ids;
+}
+function idOrderOf(body) {
+	body.idOrder ??= orderIds(body);
+	return body.idOrder;
+}
+function transactionAt(body, index) {
+	assert(index >= 0 && index < body.count, "a transaction index lies within its body");
+	return readTransaction(body.bytes, body.starts[index], body.ends[index]);
+}
+function hasReservedId(body) {
+	for (let i = 0; i < body.count; i++) if (isReservedAt(body, i)) return true;
+	return false;
+}
+function isReservedAt({ bytes, idStarts, idLengths }, index) {
+	const { length } = RESERVED_START;
+	if (idLengths[index] < length) return false;
+	return compareSlices(bytes, idStarts[index], length, RESERVED_START, 0, length) === 0;
+}
+function duplicateId(body) {
+	if (idOrderOf(body).isDistinct) return null;
+	const seen = new Set();
+	for (const id of idsOf$1(body)) {
+		if (seen.has(id)) return id;
+		seen.add(id);
+	}
+	return null;
+}
+function truncated() {
+	return new LedgerError("TX_TRUNCATED", "the bytes end inside a transaction");
+}
+const BLOCK_HASH_PREFIX = Uint8Array.of(2);
+const SIGNING_DOMAIN = utf8("cairn-block-v1\0");
+const OFFSET = {
+	version: 0,
+	kind: 1,
+	channelId: 2,
+	number: 34,
+	previousHash: 42,
+	transactionsRoot: 74,
+	transactionCount: 106,
+	bodyBytes: 110,
+	timestampMs: 114,
+	term: 122,
+	proposer: 130,
+	configNumber: 134
+};
+assert(OFFSET.configNumber + 8 === 142, "the header layout fills the header");
+function decodeHeader(bytes) {
+	if (bytes.length !== 142) return new LedgerError("HEADER_LENGTH", `a header has 142 bytes`);
+	if (bytes[OFFSET.version] !== 1) return new LedgerError("HEADER_VERSION", "a header begins with version 0x01");
+	if (bytes[OFFSET.kind] > 1) return new LedgerError("HEADER_KIND", "the kind of a block is 0 (data) or 1 (config)");
+	const header = readFields(bytes);
+	return checkNumbers(header) ?? checkCount(header) ?? header;
+}
+function readFields(bytes) {
+	return {
+		kind: bytes[OFFSET.kind] === 1 ? "config" : "data",
+		channelId: readHash(bytes, OFFSET.channelId),
+		number: readU64(bytes, OFFSET.number),
+		previousHash: readHash(bytes, OFFSET.previousHash),
+		transactionsRoot: readHash(bytes, OFFSET.transactionsRoot),
+		transactionCount: readU32(bytes, OFFSET.transactionCount),
+		bodyBytes: readU32(bytes, OFFSET.bodyBytes),
+		timestampMs: readU64(bytes, OFFSET.timestampMs),
+		term: readU64(bytes, OFFSET.term),
+		proposer: readU32(bytes, OFFSET.proposer),
+		configNumber: readU64(bytes, OFFSET.configNumber)
+	};
+}
+function checkNumbers(header) {
+	const { number, term, configNumber, timestampMs } = header;
+	if (Number.isSafeInteger(number) && Number.isSafeInteger(term) && Number.isSafeInteger(configNumber) && timestampMs <= 0xe677d21fdbff) return null;
+	return new LedgerError("HEADER_NUMBER_RANGE", "number, term and configNumber lie below 2^53 and timestampMs before the year 10000");
+}
+function checkCount({ kind, transactionCount }) {
+	if (transactionCount < 1) return new LedgerError("HEADER_COUNT", "there are no empty blocks");
+	if (kind === "data" || transactionCount === 1) return null;
+	return new LedgerError("HEADER_CONFIG_COUNT", "a config block holds exactly one transaction");
+}
+function readHash(bytes, offset) {
+	return asHash(viewOf(bytes, offset, offset + 32));
+}
+function blockHash(crypto, headerBytes) {
+	assert(headerBytes.length === 142, "a block hash is taken of exactly one header");
+	return asHash(crypto.sha256(concatBytes(BLOCK_HASH_PREFIX, headerBytes)));
+}
+function signingBytes(hash) {
+	const bytes = new Uint8Array(SIGNING_DOMAIN.length + 32);
+	bytes.set(SIGNING_DOMAIN);
+	bytes.set(hash, SIGNING_DOMAIN.length);
+	return bytes;
+}
+// packages/ledger/src/merkle.ts
+const NODE_PREFIX = 1;
+const PAIR_BYTES = 64;
+const NODE_INPUT_BYTES = 65;
+function merkleLeaves(crypto, bytes, body) {
+	const leaves = new Uint8Array(body.count * 32);
+	for (let i = 0; i < body.count; i++) {
+		const slice = bytes.subarray(body.starts[i] - 1, body.ends[i]);
+		crypto.sha256Into(slice, leaves, i * 32);
+	}
+	return leaves;
+}
+function merkleRoot(crypto, leaves, count) {
+	assert(leaves.length === count * 32, "leaves are 32 bytes each");
+	if (count === 0) return asHash(crypto.sha256(leaves));
+	if (count === 1) return asHash(leaves.slice());
+	const buffer = new Uint8Array(NODE_INPUT_BYTES + leaves.length);
+	buffer[0] = NODE_PREFIX;
+	buffer.set(leaves, NODE_INPUT_BYTES);
+	const input = buffer.subarray(0, NODE_INPUT_BYTES);
+	for (let width = count; width > 1; width = width + 1 >>> 1) halve(crypto, buffer, input, width);
+	return asHash(buffer.slice(NODE_INPUT_BYTES, 97));
+}
+function halve(crypto, buffer, input, width) {
+	const pairs = width >>> 1;
+	for (let i = 0; i < pairs; i++) {
+		const left = NODE_INPUT_BYTES + i * PAIR_BYTES;
+		buffer.copyWithin(1, left, left + PAIR_BYTES);
+		crypto.sha256Into(input, buffer, NODE_INPUT_BYTES + i * 32);
+	}
+	if (width % 2 === 0) return;
+	const last = NODE_INPUT_BYTES + (width - 1) * 32;
+	buffer.copyWithin(NODE_INPUT_BYTES + pairs * 32, last, last + 32);
+}
+// packages/ledger/src/block.ts
+function decodeBlockHead(crypto, bytes) {
+	if (bytes.length > 655360) return tooLarge(bytes.length);
+	if (bytes.length < 206) return new LedgerError("HEADER_LENGTH", `a block has at least 206 bytes`);
+	const headerBytes = viewOf(bytes, 0, 142);
+	const header = decodeHeader(headerBytes);
+	if (header instanceof LedgerError) return header;
+	return {
+		header,
+		hash: blockHash(crypto, headerBytes),
+		signature: signatureOf$1(bytes)
+	};
+}
+function decodeBlockBody(head, bytes, limits = formatLimits) {
+	const { bodyBytes, transactionCount } = head.header;
+	if (bodyBytes !== bytes.length - 206) return new LedgerError("BLOCK_BODY_BYTES", `the header says ${bodyBytes} bytes of body, there are ${bytes.length - 206}`);
+	const body = scanBody(bytes, 206, bytes.length, transactionCount, limits);
+	if (body instanceof LedgerError) return body;
+	const { header, hash, signature } = head;
+	return {
+		header,
+		hash,
+		signature,
+		bytes,
+		body,
+		leaves: void 0
+	};
+}
+function decodeBlock(crypto, bytes, limits = formatLimits) {
+	const head = decodeBlockHead(crypto, bytes);
+	return head instanceof LedgerError ? head : decodeBlockBody(head, bytes, limits);
+}
+function leavesOf(crypto, block) {
+	block.leaves ??= merkleLeaves(crypto, block.bytes, block.body);
+	return block.leaves;
+}
+function rootOf(crypto, block) {
+	return merkleRoot(crypto, leavesOf(crypto, block), block.body.count);
+}
+function verifySignature(head, verifier) {
+	return verifier.verify(signingBytes(head.hash), head.signature);
+}
+function signatureOf$1(bytes) {
+	return viewOf(bytes, 142, 206);
+}
+function tooLarge(length) {
+	return new LedgerError("BLOCK_TOO_LARGE", `a block has at most ${BLOCK_BYTES_MAX} bytes, not ${length}`);
+}
+// packages/ledger/src/canonical-json.ts
+function canonicalJson(value) {
+	if (value === null || typeof value === "boolean") return String(value);
+	if (typeof value === "number") return canonicalInteger(value);
+	if (typeof value === "string") return canonicalString(value);
+	if (isArray(value)) return `[${value.map(canonicalJson).join(",")}]`;
+	return `{${Object.keys(value).sort().map((key) => `${canonicalString(key)}:${canonicalJson(value[key])}`).join(",")}}`;
+}
+function canonicalInteger(value) {
+	if (Number.isSafeInteger(value)) return String(value === 0 ? 0 : value);
+	throw new LedgerError("CONFIG_FIELD", "numbers are safe integers");
+}
+function canonicalString(value) {
+	if (!/\p{Surrogate}/u.test(value)) return JSON.stringify(value);
+	throw new LedgerError("CONFIG_FIELD", "strings are well-formed Unicode");
+}
+function isArray(value) {
+	return Array.isArray(value);
+}
+// packages/ledger/src/crypto.ts
+const soundKeys = new Set();
+const SOUND_KEYS_MAX = 1e4;
+function checkPublicKey(publicKey) {
+	if (publicKey.length !== 32) return badKey(`has ${publicKey.length} bytes, not 32`);
+	const text = toHex(publicKey);
+	if (soundKeys.has(text)) return null;
+	const problem = problemOfPoint(publicKey);
+	if (problem !== null) return problem;
+	if (soundKeys.size >= SOUND_KEYS_MAX) soundKeys.clear();
+	soundKeys.add(text);
+	return null;
+}
+function problemOfPoint(publicKey) {
+	const point = decodePoint(publicKey);
+	if (point === null) return badKey("is not the canonical encoding of a point");
+	if (point.isSmallOrder()) return badKey("is of small order");
+	if (!point.isTorsionFree()) return badKey("has a torsion component");
+	return null;
+}
+Uint8Array.from([
+	237,
+	211,
+	245,
+	92,
+	26,
+	99,
+	18,
+	88,
+	214,
+	156,
+	247,
+	162,
+	222,
+	249,
+	222,
+	20,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	0,
+	16
+]);
+Uint8Array.from([
+	237,
+	...new Array(30).fill(255),
+	127
+]);
+function decodePoint(bytes) {
+	try {
+		return ed25519.Point.fromBytes(bytes, false);
+	} catch {
+		return null;
+	}
+}
+function badKey(why) {
+	return new LedgerError("BAD_KEY", `this Ed25519 public key ${why}`);
+}
+// packages/ledger/src/nkey.ts
+const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
+const PREFIX_USER = 160;
+function decodeKey(text) {
+	const body = decodeChecked(text, 33);
+	if (body !== null && body[0] === PREFIX_USER) return body.subarray(1);
+	return new LedgerError("BAD_KEY", "not a user nkey: expected U and 55 base32 characters");
+}
+function decodeChecked(text, bodyLength) {
+	const bytes = decodeBase32(text, bodyLength + 2);
+	if (bytes === null) return null;
+	const body = bytes.subarray(0, bodyLength);
+	return crc16(body) === (bytes[bodyLength] | bytes[bodyLength + 1] << 8) ? body : null;
+}
+function decodeBase32(text, length) {
+	if (text.length !== Math.ceil(length * 8 / 5)) return null;
+	const bytes = new Uint8Array(length);
+	let buffered = 0;
+	let bits = 0;
+	let offset = 0;
+	for (const character of text) {
+		const value = ALPHABET.indexOf(character);
+		if (value < 0) return null;
+		buffered = (buffered << 5 | value) & 65535;
+		bits += 5;
+		if (bits < 8) continue;
+		bits -= 8;
+		bytes[offset++] = buffered >>> bits;
+	}
+	return (buffered & (1 << bits) - 1) === 0 ? bytes : null;
+}
+function crc16(bytes) {
+	let checksum = 0;
+	for (const byte of bytes) {
+		checksum ^= byte << 8;
+		for (let bit = 0; bit < 8; bit++) checksum = checksum & 32768 ? (checksum << 1 ^ 4129) & 65535 : checksum << 1;
+	}
+	return checksum;
+}
+// packages/ledger/src/config.ts
+const TIMER_MS_MAX = 2 ** 31 - 1;
+const TICK_MS_MIN = 10;
+const TICK_MS_MAX = 5e3;
+const ELECTION_MS_MIN = 100;
+const ELECTION_MS_MAX = 6e4;
+function bodyBytesMax(batch) {
+	return Math.max(batch.preferredBytes, batch.maxTransactionBytes + 5);
+}
+function settingsOf(config) {
+	const { version, channel, createdMs, frozen, removed, members, batch, raft, policies } = config;
+	const settings = {
+		version,
+		channel,
+		createdMs,
+		frozen,
+		members,
+		batch,
+		raft,
+		policies
+	};
+	return removed === void 0 ? settings : {
+		...settings,
+		removed
+	};
+}
+function settingsText(config) {
+	return canonicalJson(settingsOf(config));
+}
+const sameSettings = (left, right) => settingsText(left) === settingsText(right);
+const sameConfig = (left, right) => canonicalJson(left) === canonicalJson(right);
+function parseConfig(bytes) {
+	if (bytes.length > 65536) return new LedgerError("CONFIG_NOT_JSON", `a configuration has at most ${CONFIG_BYTES_MAX} bytes`);
+	const text = utf8Decode(bytes);
+	const value = text === null ? void 0 : parseJson(text);
+	if (text === null || value === void 0) return new LedgerError("CONFIG_NOT_JSON", "a configuration is one JSON document in UTF-8");
+	const document = checked(() => readDocument(value));
+	if (document instanceof LedgerError) return document;
+	if (equalBytes(utf8(canonicalJson(document)), bytes)) return document;
+	return new LedgerError("CONFIG_NOT_CANONICAL", "a configuration is canonical JSON (RFC 8785)");
+}
+function checked(read) {
+	try {
+		return read();
+	} catch (error) {
+		if (error instanceof LedgerError) return error;
+		throw error;
+	}
+}
+function parseJson(text) {
+	try {
+		return JSON.parse(text);
+	} catch {
+		return;
+	}
+}
+const SETTINGS = [
+	"version",
+	"channel",
+	"createdMs",
+	"frozen",
+	"members",
+	"batch",
+	"raft",
+	"policies"
+];
+const OPTIONAL = ["removed"];
+function readDocument(value) {
+	const fields = object(value, "document", ["approvals", "config"], ["recovered"]);
+	return {
+		approvals: approvalsIn(fields.approvals),
+		config: readConfig(fields.config),
+		...fields.recovered !== void 0 && { recovered: onlyTrue(fields.recovered, "recovered") }
+	};
+}
+function approvalsIn(value) {
+	const approvals = list(value, "approvals").map(readApproval);
+	const keys = approvals.map(({ key }) => key);
+	const twice = repeatedIn(keys);
+	if (twice !== void 0) throw new LedgerError("CONFIG_FIELD", `${twice} has approved the change twice`);
+	if (isAscending(keys)) return approvals;
+	throw new LedgerError("CONFIG_FIELD", "approvals are sorted by key, each key once");
+}
+function readApproval(value) {
+	const { key, signature } = object(value, "approval", ["key", "signature"]);
+	if (typeof signature === "string" && new RegExp(`^[0-9a-f]{128}$`).test(signature)) return {
+		key: publicKey(key),
+		signature
+	};
+	throw new LedgerError("CONFIG_FIELD", `a signature is 64 bytes in hex`);
+}
+const signatureOf = ({ signature }) => fromHex(signature);
+function readConfig(value) {
+	const fields = object(value, "configuration", [
+		...SETTINGS,
+		"nodes",
+		"nextNodeId",
+		"outgoing"
+	], OPTIONAL);
+	const config = {
+		...settingsIn(fields),
+		nodes: list(fields.nodes, "nodes").map(readNode),
+		nextNodeId: integer(fields.nextNodeId, "nextNodeId", 2, U32_MAX),
+		outgoing: list(fields.outgoing, "outgoing").map((id) => integer(id, "outgoing id", 1, U32_MAX))
+	};
+	checkNodes(config);
+	return config;
+}
+function settingsIn(fields) {
+	const settings = {
+		version: integer(fields.version, "version", 2, 2),
+		channel: name(fields.channel, "channel"),
+		createdMs: integer(fields.createdMs, "createdMs", 0, TIMESTAMP_MS_MAX),
+		frozen: truth(fields.frozen, "frozen"),
+		...fields.removed !== void 0 && { removed: onlyTrue(fields.removed, "removed") },
+		members: list(fields.members, "members").map(readMember),
+		batch: readBatch(fields.batch),
+		raft: readRaft(fields.raft),
+		policies: readPolicies(fields.policies)
+	};
+	checkMembers(settings.members);
+	checkBatch(settings.batch);
+	return settings;
+}
+function readMember(value) {
+	const fields = object(value, "member", [
+		"name",
+		"key",
+		"role"
+	]);
+	const { role } = fields;
+	if (role !== "voter" && role !== "learner") throw new LedgerError("CONFIG_FIELD", "the role of a member is \"voter\" or \"learner\"");
+	return {
+		name: name(fields.name, "member name"),
+		key: publicKey(fields.key),
+		role
+	};
+}
+function readNode(value) {
+	const fields = object(value, "node", [
+		"id",
+		"name",
+		"key",
+		"directory",
+		"votes"
+	]);
+	return {
+		id: integer(fields.id, "node id", 1, U32_MAX),
+		name: name(fields.name, "node name"),
+		key: publicKey(fields.key),
+		directory: integer(fields.directory, "directory", 1, Number.MAX_SAFE_INTEGER),
+		votes: truth(fields.votes, "votes")
+	};
+}
+function readBatch(value) {
+	const fields = object(value, "batch", [
+		"maxTransactions",
+		"preferredBytes",
+		"maxTransactionBytes",
+		"timeoutMs"
+	]);
+	return {
+		maxTransactions: integer(fields.maxTransactions, "maxTransactions", 1, TRANSACTIONS_MAX),
+		preferredBytes: integer(fields.preferredBytes, "preferredBytes", 1, BLOCK_BYTES_MAX),
+		maxTransactionBytes: integer(fields.maxTransactionBytes, "maxTransactionBytes", 5, BLOCK_BYTES_MAX),
+		timeoutMs: integer(fields.timeoutMs, "timeoutMs", 1, TIMER_MS_MAX)
+	};
+}
+function readRaft(value) {
+	const fields = object(value, "raft", [
+		"tickMs",
+		"electionTicks",
+		"heartbeatTicks"
+	]);
+	const ticksMax = ELECTION_MS_MAX / TICK_MS_MIN;
+	const heartbeatTicks = integer(fields.heartbeatTicks, "heartbeatTicks", 1, 5999);
+	const tickMs = integer(fields.tickMs, "tickMs", TICK_MS_MIN, TICK_MS_MAX);
+	const electionTicks = integer(fields.electionTicks, "electionTicks", heartbeatTicks + 1, ticksMax);
+	const electionMs = tickMs * electionTicks;
+	if (electionMs >= ELECTION_MS_MIN && electionMs <= ELECTION_MS_MAX) return {
+		tickMs,
+		electionTicks,
+		heartbeatTicks
+	};
+	throw new LedgerError("CONFIG_FIELD", `the election timeout, tickMs times electionTicks, is ${`from ${ELECTION_MS_MIN} to ${ELECTION_MS_MAX} ms`}, not ${electionMs} ms`);
+}
+function readPolicies(value) {
+	if (typeof value === "object" && value !== null && !("admins" in value)) return object(value, "policies", []);
+	const { admins } = object(value, "policies", ["admins"]);
+	const fields = object(admins, "policy \"admins\"", ["keys", "required"]);
+	const keys = list(fields.keys, "keys of administrators").map(publicKey);
+	const twice = repeatedIn(keys);
+	mustHold(twice === void 0, `the administrator's key ${twice} is there twice`);
+	mustHold(isAscending(keys), "keys of administrators are sorted");
+	const required = integer(fields.required, "required", 1, Math.max(1, keys.length));
+	mustHold(required <= keys.length, "at least one administrator has a key");
+	return { admins: {
+		keys,
+		required
+	} };
+}
+function checkBatch(batch) {
+	const largest = 206 + bodyBytesMax(batch);
+	if (largest <= 655360) return;
+	throw new LedgerError("CONFIG_LIMITS", `the largest block could have ${largest} bytes; at most ${BLOCK_BYTES_MAX} are allowed`);
+}
+function checkMembers(members) {
+	const names = members.map((member) => member.name);
+	const twice = repeatedIn(names);
+	mustHold(twice === void 0, `the member ${twice} is there twice`);
+	mustHold(isAscending(names), "members are sorted by name");
+	const key = repeatedIn(members.map((member) => member.key));
+	const sharing = members.filter((member) => member.key === key).map(({ name }) => name);
+	mustHold(key === void 0, `${sharing.join(" and ")} have the same key`);
+	mustHold(members.some((member) => member.role === "voter"), "at least one member is a voter");
+}
+function checkNodes({ members, nodes, outgoing, nextNodeId }) {
+	const ids = nodes.map((node) => node.id);
+	mustHold(isAscending(ids), "nodes are sorted by id, each id once");
+	mustHold(isAscending(outgoing), "outgoing is sorted, each id once");
+	mustHold(ids.every((id) => id < nextNodeId), "ids lie below nextNodeId");
+	mustHold(outgoing.every((id) => ids.includes(id)), "outgoing voters are nodes");
+	mustHold(nodes.some((node) => node.votes), "at least one node votes");
+	mustHold(isUnique(nodes.map((node) => node.directory)), "each node has a directory of its own");
+	const keys = new Map(members.map((member) => [member.name, member.key]));
+	for (const node of nodes) {
+		const key = keys.get(node.name) ?? node.key;
+		mustHold(key === node.key, `the key of ${node.name} cannot be changed: remove this member first, and add it again with its new key and an empty data directory`);
+		keys.set(node.name, key);
+	}
+	mustHold(isUnique([...keys.values()]), "no two orderers have the same key");
+}
+function mustHold(condition, rule) {
+	if (!condition) throw new LedgerError("CONFIG_MEMBERS", rule);
+}
+function isAscending(values) {
+	return values.every((value, i) => i === 0 || values[i - 1] < value);
+}
+function repeatedIn(values) {
+	const seen = new Set();
+	return values.find((value) => seen.size === seen.add(value).size);
+}
+function isUnique(values) {
+	return new Set(values).size === values.length;
+}
+function object(value, what, keys, optional = []) {
+	if (typeof value !== "object" || value === null || Array.isArray(value)) throw new LedgerError("CONFIG_FIELD", `${what} is an object`);
+	const found = Object.keys(value);
+	const unknownKey = found.find((key) => !keys.includes(key) && !optional.includes(key));
+	if (unknownKey !== void 0) throw new LedgerError("CONFIG_FIELD", `${what} has an unknown field ${JSON.stringify(unknownKey.slice(0, 64))}`);
+	const missing = keys.find((key) => !found.includes(key));
+	if (missing === void 0) return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} lacks the field ${missing}`);
+}
+function list(value, what) {
+	if (Array.isArray(value)) return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} is a list`);
+}
+function integer(value, what, min, max) {
+	if (typeof value === "number" && Number.isInteger(value) && value >= min && value <= max) return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} is ${min === max ? `${min}` : `an integer from ${min} to ${max}`}`);
+}
+function truth(value, what) {
+	if (typeof value === "boolean") return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} is true or false`);
+}
+function onlyTrue(value, what) {
+	if (value === true) return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} is true, or left out`);
+}
+function name(value, what) {
+	if (typeof value === "string" && isName(value)) return value;
+	throw new LedgerError("CONFIG_FIELD", `${what} is not a valid name`);
+}
+function publicKey(value) {
+	if (typeof value !== "string") throw new LedgerError("BAD_KEY", "a key is a text");
+	const refusal = checkPublicKey(orThrow(decodeKey(value)));
+	if (refusal !== null) throw refusal;
+	return value;
+}
+// packages/ledger/src/genesis.ts
+const GENESIS_NUMBER = parseBlockNumber(0);
+function configOf(block) {
+	const document = documentOf(block);
+	return document instanceof LedgerError ? document : document.config;
+}
+function documentOf(block) {
+	if (block.header.kind !== "config") return new LedgerError("CONFIG_FIELD", "a data block holds no configuration");
+	const { id, author, payload } = transactionAt(block.body, 0);
+	const expected = configTxId(block.header.number);
+	if (id !== expected || author !== void 0) return new LedgerError("CONFIG_FIELD", `its transaction has id ${expected} and no author`);
+	return parseConfig(payload);
+}
+function checkGenesis(crypto, block) {
+	const document = documentOf(block);
+	if (document instanceof LedgerError) return document;
+	const { config } = document;
+	const broken = brokenGenesisRule(crypto, block, document);
+	return broken === null ? config : new LedgerError("BAD_GENESIS", `block 0 ${broken}`);
+}
+function brokenGenesisRule(crypto, block, { config, approvals, recovered }) {
+	const { header, signature } = block;
+	if (header.number !== GENESIS_NUMBER) return "has number 0";
+	if (header.configNumber !== GENESIS_NUMBER) return "has configNumber 0";
+	if (header.term !== 1) return "has term 1";
+	if (header.proposer !== 0) return "has proposer 0";
+	if (!isZero(header.channelId)) return "has a channel id of zeros";
+	if (!isZero(header.previousHash)) return "has a previous hash of zeros";
+	if (!isZero(signature)) return "has a signature of zeros";
+	if (header.timestampMs !== config.createdMs) return "has createdMs as its time";
+	if (approvals.length > 0) return "has no approvals";
+	if (recovered) return "recovers nothing";
+	if (config.outgoing.length > 0) return "has no outgoing voters";
+	if (config.removed) return "does not remove its channel";
+	if (!hasFirstNodes(config)) return "has one node for each member, numbered 1 to n";
+	return equalBytes(header.transactionsRoot, rootOf(crypto, block)) ? null : "has a false root";
+}
+function hasFirstNodes({ members, nodes, nextNodeId }) {
+	return nodes.every(({ id }, at) => id === at + 1) && nextNodeId === nodes.length + 1 && nodes.length === members.length && members.every(({ name, role }) => {
+		return nodes.find((each) => each.name === name)?.votes === (role === "voter");
+	});
+}
+// packages/ledger/src/membership.ts
+const votersOf = ({ nodes }) => nodes.filter((node) => node.votes);
+function proposersOf({ nodes, outgoing }) {
+	return nodes.filter((node) => node.votes || outgoing.includes(node.id));
+}
+function nodeOf({ nodes }, name) {
+	return nodes.findLast((node) => node.name === name);
+}
+function isWanted(config, node) {
+	return nodeOf(config, node.name) === node && config.members.some(({ name }) => name === node.name);
+}
+const idsOf = (nodes) => nodes.map((node) => node.id);
+function recoveredConfig(config, { name, directory }) {
+	const before = proposersOf(config).find((node) => node.name === name);
+	if (before === void 0) throw refuse$1(`${name} had no vote`);
+	if (config.outgoing.length > 0) throw refuse$1("an exchange of voters was under way");
+	const node = {
+		id: config.nextNodeId,
+		name: before.name,
+		key: before.key,
+		directory,
+		votes: true
+	};
+	return {
+		...config,
+		nodes: [...config.nodes.map((each) => ({
+			...each,
+			votes: false
+		})), node],
+		nextNodeId: node.id + 1,
+		outgoing: idsOf(votersOf(config))
+	};
+}
+function checkRecovery(previous, next) {
+	const [voter] = votersOf(next);
+	if (voter === void 0) return refuse$1("one node votes after a recovery");
+	try {
+		if (sameConfig(recoveredConfig(previous, voter), next)) return null;
+	} catch (error) {
+		if (error instanceof LedgerError) return error;
+		throw error;
+	}
+	return refuse$1("a recovery changes nothing but the voters");
+}
+function finishExchange(config) {
+	const nodes = config.nodes.filter((node) => node.votes || isWanted(config, node));
+	return {
+		...config,
+		nodes,
+		outgoing: []
+	};
+}
+const voterNamesOf = ({ members }) => members.filter(({ role }) => role === "voter").map(({ name }) => name);
+function checkSuccession(previous, next) {
+	if (next.channel !== previous.channel || next.createdMs !== previous.createdMs) return refuse$1("channel and createdMs never change");
+	if (sameConfig(next, previous)) return refuse$1("the configuration is the one already in force");
+	if (previous.outgoing.length > 0) return sameConfig(next, finishExchange(previous)) ? null : refuse$1("while voters are exchanged, the exchange is finished first");
+	if (!sameSettings(previous, next)) {
+		if (previous.removed === true && !hasFewerMembers(previous, next)) return refuse$1("a channel that was removed stays removed: its members can only leave it");
+		const { nodes, nextNodeId, outgoing } = previous;
+		return sameConfig({
+			...next,
+			nodes,
+			nextNodeId,
+			outgoing
+		}, next) ? null : refuse$1("a change of settings leaves the nodes as they are");
+	}
+	return checkIds(previous, next) ?? checkVotes(previous, next);
+}
+function hasFewerMembers(previous, next) {
+	const kept = previous.members.filter(({ name }) => next.members.some((member) => member.name === name));
+	return sameSettings({
+		...previous,
+		members: kept
+	}, next);
+}
+function checkIds(previous, next) {
+	const added = next.nodes.filter(({ id }) => id >= previous.nextNodeId);
+	if (next.nextNodeId !== previous.nextNodeId + added.length) return refuse$1("ids are given one after the other");
+	for (const node of next.nodes) {
+		const known = previous.nodes.find(({ id }) => id === node.id);
+		if (known === void 0 && !added.includes(node)) return refuse$1(`node id ${node.id} was used before; ids are never reused`);
+		if (!(known === void 0 || known.name === node.name && known.directory === node.directory)) return refuse$1(`node ${node.id} is that of ${known.name} and its data directory`);
+		if (known === void 0 && (node.votes || !isWanted(next, node))) return refuse$1(`node ${node.id} is new: it fills a member and has no vote yet`);
+	}
+	return previous.nodes.filter(({ id }) => !next.nodes.some((node) => node.id === id)).every((node) => !node.votes && !isWanted(next, node)) ? null : refuse$1("a node is dropped only without a vote and without a member");
+}
+function checkVotes(previous, next) {
+	const [before, after] = [idsOf(votersOf(previous)), idsOf(votersOf(next))];
+	if (next.outgoing.length === 0) return sameIds(before, after) ? null : refuse$1("a change of voters names the previous ones in `outgoing`");
+	if (!sameIds(before, next.outgoing)) return refuse$1("`outgoing` names exactly the previous voters");
+	if (!sameIds(idsOf(previous.nodes), idsOf(next.nodes))) return refuse$1("no node comes or goes while voters change");
+	const fewest = Math.min(before.length, voterNamesOf(next).length);
+	return after.length >= fewest ? null : refuse$1(`at least ${fewest} nodes vote`);
+}
+const sameIds = (left, right) => left.length === right.length && left.every((id, at) => id === right[at]);
+function refuse$1(rule) {
+	return new LedgerError("CONFIG_CHANGE", rule);
+}
+// packages/ledger/src/approvals.ts
+const SETTINGS_DOMAIN = utf8("cairn-config-v1\0");
+const NODE_DOMAIN = utf8("cairn-lost-v1\0");
+const RECOVERY_DOMAIN = utf8("cairn-recover-v1\0");
+function settingsSigningBytes(crypto, { channelId, settledBy }, settings) {
+	const hash = crypto.sha256(utf8(settingsText(settings)));
+	return concatBytes(SETTINGS_DOMAIN, channelId, settledBy, hash);
+}
+function nodeSigningBytes(channelId, { replaced, directory }) {
+	const numbers = new Uint8Array(12);
+	writeU32(numbers, 0, replaced);
+	writeU64(numbers, 4, directory);
+	return concatBytes(NODE_DOMAIN, channelId, numbers);
+}
+function recoverySigningBytes(place) {
+	const { channelId, previousHash, orderer } = place;
+	return concatBytes(RECOVERY_DOMAIN, channelId, previousHash, utf8(orderer));
+}
+function checkRecoveryApprovals(crypto, { policies }, place, approvals) {
+	const { admins } = policies;
+	const stranger = approvals.find(({ key }) => admins?.keys.includes(key) !== true);
+	if (stranger !== void 0) return refuse(`${stranger.key} signed the recovery and is not an administrator's key`);
+	const lacking = admins === void 0 ? null : lackingIn({
+		...admins,
+		isNew: false
+	}, approvals);
+	if (lacking !== null) return refuse(lacking);
+	return firstFalse(crypto, approvals, () => recoverySigningBytes(place));
+}
+function checkApprovals(crypto, channelId, before, { config, approvals }) {
+	if (!sameSettings(before.config, config)) {
+		const policies = policiesFor(before.config, config);
+		const message = settingsSigningBytes(crypto, {
+			channelId,
+			settledBy: before.settledBy
+		}, config);
+		const stranger = approvals.find(({ key }) => !policies.some(({ keys }) => keys.includes(key)));
+		if (stranger !== void 0) return refuse(`${stranger.key} signed the change and is not an administrator's key`);
+		const refusal = policies.map((policy) => lackingIn(policy, approvals)).find((sentence) => sentence !== null);
+		return refusal === void 0 ? firstFalse(crypto, approvals, () => message) : refuse(refusal);
+	}
+	const added = config.nodes.filter(({ id }) => id >= before.config.nextNodeId);
+	if (!(approvals.length === added.length && added.every((node) => approvals.some(({ key }) => key === node.key)))) return refuse("each new node is approved by its own orderer, and nothing else");
+	return firstFalse(crypto, approvals, ({ key }) => {
+		const node = added.find((each) => each.key === key);
+		return nodeSigningBytes(channelId, {
+			replaced: replacedBy(before, node),
+			directory: node.directory
+		});
+	});
+}
+function policiesFor({ policies: { admins: before } }, { policies: { admins: after } }) {
+	const isSame = before?.required === after?.required && before?.keys.join() === after?.keys.join();
+	return [...before === void 0 ? [] : [{
+		...before,
+		isNew: false
+	}], ...after === void 0 || isSame ? [] : [{
+		...after,
+		isNew: true
+	}]];
+}
+const KEYS_NAMED_MAX = 5;
+function lackingIn({ keys, required, isNew }, approvals) {
+	const unsigned = keys.filter((key) => !approvals.some((approval) => approval.key === key));
+	const signed = keys.length - unsigned.length;
+	if (signed >= required) return null;
+	const others = unsigned.length - KEYS_NAMED_MAX;
+	const named = unsigned.slice(0, KEYS_NAMED_MAX).join(", ");
+	const missing = others > 0 ? `${named} and ${others} others` : named;
+	return `${isNew ? "the new policy takes effect only if its own administrators sign the change" : "administrators have to sign the change"}: ${signed} of ${required} signatures are there, missing are those of ${missing}`;
+}
+const replacedBy = ({ config }, { name }) => nodeOf(config, name)?.id ?? 0;
+function firstFalse(crypto, approvals, messageFor) {
+	for (const approval of approvals) {
+		if (crypto.createVerifier(orThrow(decodeKey(approval.key))).verify(messageFor(approval), signatureOf(approval))) continue;
+		return refuse(`the signature of ${approval.key} is not one of this change`);
+	}
+	return null;
+}
+function refuse(rule) {
+	return new LedgerError("CONFIG_APPROVAL", rule);
+}
+// packages/ledger/src/verify.ts
+const OK = { ok: true };
+function verifyBlock(block, expectations) {
+	const signed = verifyProposer(block, expectations.verifierOf);
+	return signed.ok ? verifyBlockRules(block, expectations) : signed;
+}
+function verifyProposer(head, verifierOf) {
+	const { proposer } = head.header;
+	const verifier = verifierOf(proposer);
+	if (verifier === void 0) return fault("PROPOSER", `node ${proposer} may not propose here`);
+	if (verifySignature(head, verifier)) return OK;
+	return fault("SIGNATURE", `the signature is not that of node ${proposer}`);
+}
+function verifyBlockRules(block, expectations) {
+	return brokenLink(block, expectations) ?? brokenOrder(block, expectations) ?? brokenLimit(block, expectations.config.config) ?? brokenContent(block, expectations) ?? OK;
+}
+function brokenLink({ header }, expected) {
+	if (header.number !== expected.number) return fault("NUMBER", `number ${header.number} instead of ${expected.number}`);
+	if (!equalBytes(header.channelId, expected.channelId)) return fault("CHANNEL_ID", "the block belongs to another channel");
+	if (!equalBytes(header.previousHash, expected.previousHash)) return fault("PREVIOUS_HASH", "the block does not contain the hash of the previous block");
+	const configNumber = header.kind === "config" ? header.number : expected.config.number;
+	if (header.configNumber === configNumber) return null;
+	return fault("CONFIG_NUMBER", `configNumber ${header.configNumber}, not ${configNumber}`);
+}
+function brokenOrder({ header }, expected) {
+	const { entryTerm, previousTerm, previousTimestampMs } = expected;
+	if (entryTerm !== void 0 && header.term !== entryTerm) return fault("TERM", `term ${header.term} in an entry of term ${entryTerm}`);
+	if (header.term < previousTerm) return fault("TERM", `term ${header.term} after term ${previousTerm}`);
+	if (header.timestampMs >= previousTimestampMs) return null;
+	return fault("TIME", `time ${header.timestampMs} after ${previousTimestampMs}`);
+}
+function brokenLimit(block, { batch, frozen, removed }) {
+	const { kind, bodyBytes } = block.header;
+	if (bodyBytes !== block.bytes.length - 206) return fault("BODY_BYTES", `bodyBytes ${bodyBytes} is not the size of the body`);
+	if (kind === "config") return null;
+	if (removed) return fault("REMOVED", "a channel that was removed takes no transactions");
+	if (frozen) return fault("FROZEN", "a frozen channel takes no transactions");
+	if (block.body.count > batch.maxTransactions || block.body.count > 5e3) return fault("LIMITS", `${block.body.count} transactions, at most ${batch.maxTransactions}`);
+	if (bodyBytes > bodyBytesMax(batch)) return fault("LIMITS", `${bodyBytes} bytes of body, at most ${bodyBytesMax(batch)}`);
+	return longestTransaction(block) <= batch.maxTransactionBytes ? null : fault("LIMITS", `a transaction has over ${batch.maxTransactionBytes} bytes`);
+}
+function longestTransaction({ body }) {
+	let longest = 0;
+	for (let i = 0; i < body.count; i++) longest = Math.max(longest, body.ends[i] - body.starts[i]);
+	return longest;
+}
+function brokenContent(block, expected) {
+	if (!equalBytes(block.header.transactionsRoot, rootOf(expected.crypto, block))) return fault("ROOT", "the transactions do not hash to transactionsRoot");
+	return block.header.kind === "config" ? brokenConfig(block, expected) : brokenIds(block);
+}
+function brokenIds({ body }) {
+	const twice = duplicateId(body);
+	if (twice !== null) return fault("DUPLICATE_ID", `id ${twice} occurs in the block twice`);
+	return hasReservedId(body) ? fault("RESERVED_ID", "a config- id in a data block") : null;
+}
+function brokenConfig(block, expected) {
+	const { crypto, channelId, config: inForce } = expected;
+	const next = documentOf(block);
+	if (next instanceof LedgerError) return fault("CONFIG_SHAPE", next.message);
+	if (next.recovered) return brokenRecovery(next, expected);
+	const refusal = checkSuccession(inForce.config, next.config);
+	if (refusal !== null) return fault("CONFIG_CHANGE", refusal.message);
+	const unapproved = checkApprovals(crypto, channelId, inForce, next);
+	return unapproved === null ? null : fault("CONFIG_APPROVAL", unapproved.message);
+}
+function brokenRecovery({ config, approvals }, { crypto, channelId, previousHash, config: inForce }) {
+	const refusal = checkRecovery(inForce.config, config);
+	if (refusal !== null) return fault("CONFIG_CHANGE", refusal.message);
+	const place = {
+		channelId,
+		previousHash,
+		orderer: votersOf(config)[0].name
+	};
+	const unapproved = checkRecoveryApprovals(crypto, inForce.config, place, approvals);
+	return unapproved === null ? null : fault("CONFIG_APPROVAL", unapproved.message);
+}
+function fault(reason, message) {
+	return {
+		ok: false,
+		reason,
+		message
+	};
+}
+// packages/ledger/src/chain.ts
+function startChain(crypto, genesis) {
+	const config = checkGenesis(crypto, genesis);
+	if (config instanceof LedgerError) return config;
+	return stateAfter(crypto, genesis, {
+		channelId: genesis.hash,
+		config: {
+			number: GENESIS_NUMBER,
+			config,
+			settledBy: genesis.hash
+		},
+		verifiers: new Map()
+	});
+}
+function resumeChain(crypto, channelId, trusted, config) {
+	return stateAfter(crypto, trusted, {
+		channelId,
+		config,
+		verifiers: new Map()
+	});
+}
+function stateAfter(crypto, { header, hash }, known) {
+	return {
+		channelId: known.channelId,
+		number: header.number,
+		hash,
+		timestampMs: header.timestampMs,
+		term: header.term,
+		config: known.config,
+		verifiers: proposerVerifiers(crypto, known.config, known.verifiers)
+	};
+}
+function proposerVerifiers(crypto, config, known = new Map()) {
+	const entries = proposersOf(config.config).map(({ id, key }) => {
+		const publicKey = orThrow(decodeKey(key));
+		const before = known.get(id);
+		return [id, (before?.publicKey.every((byte, i) => byte === publicKey[i]) ?? false) && before ? before : crypto.createVerifier(publicKey)];
+	});
+	return new Map(entries);
+}
+function expectationsOf(crypto, state, entryTerm) {
+	return {
+		crypto,
+		channelId: state.channelId,
+		number: parseBlockNumber(state.number + 1),
+		previousHash: state.hash,
+		previousTimestampMs: state.timestampMs,
+		previousTerm: state.term,
+		config: state.config,
+		verifierOf: (proposer) => state.verifiers.get(proposer),
+		entryTerm
+	};
+}
+function advanceChain(crypto, state, block) {
+	const verdict = verifyBlock(block, expectationsOf(crypto, state));
+	if (!verdict.ok) return {
+		ok: false,
+		number: parseBlockNumber(state.number + 1),
+		reason: verdict.reason,
+		message: verdict.message
+	};
+	return {
+		ok: true,
+		state: stepOver(crypto, state, block)
+	};
+}
+function stepOver(crypto, state, block) {
+	if (block.header.kind === "data") {
+		const { channelId, config, verifiers } = state;
+		const { number, timestampMs, term } = block.header;
+		return {
+			channelId,
+			number,
+			hash: block.hash,
+			timestampMs,
+			term,
+			config,
+			verifiers
+		};
+	}
+	return stateAfter(crypto, block, {
+		channelId: state.channelId,
+		config: configAfter(state.config, block, orThrow(configOf(block))),
+		verifiers: state.verifiers
+	});
+}
+function configAfter(before, { header: { number }, hash }, config) {
+	return {
+		number,
+		config,
+		settledBy: before !== null && sameSettings(before.config, config) ? before.settledBy : hash
+	};
+}
+function verifyChain(crypto, blocks, start = null) {
+	let state = start;
+	for (const bytes of blocks) {
+		const step = verifyNext(crypto, state, bytes);
+		if (!step.ok) return step;
+		state = step.state;
+	}
+	if (state !== null) return {
+		ok: true,
+		state
+	};
+	return {
+		ok: false,
+		number: GENESIS_NUMBER,
+		reason: "GENESIS",
+		message: "there is no block 0"
+	};
+}
+function verifyNext(crypto, state, bytes) {
+	const number = state === null ? GENESIS_NUMBER : parseBlockNumber(state.number + 1);
+	const block = decodeBlock(crypto, bytes);
+	if (block instanceof LedgerError) return {
+		ok: false,
+		number,
+		reason: "MALFORMED",
+		message: block.message
+	};
+	if (state !== null) return advanceChain(crypto, state, block);
+	const first = startChain(crypto, block);
+	if (!(first instanceof LedgerError)) return {
+		ok: true,
+		state: first
+	};
+	return {
+		ok: false,
+		number,
+		reason: "GENESIS",
+		message: first.message
+	};
+}
+export { advanceChain, configAfter, expectationsOf, proposerVerifiers, resumeChain, startChain, stepOver, verifyChain, verifyNext };
