@@ -21,6 +21,12 @@ COPY packages/console/package.json packages/console/
 COPY packages/gateway/package.json packages/gateway/
 COPY packages/fabric/package.json packages/fabric/
 COPY packages/postgres/package.json packages/postgres/
+COPY packages/platform/package.json packages/platform/
+COPY packages/toolkit/package.json packages/toolkit/
+COPY packages/archiver/package.json packages/archiver/
+COPY packages/witness/package.json packages/witness/
+COPY packages/importer/package.json packages/importer/
+COPY packages/cluster/package.json packages/cluster/
 COPY packages/cli/package.json packages/cli/
 COPY grafana/package.json grafana/
 COPY test/package.json test/

@@ -5,8 +5,9 @@
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import * as frames from '@cairn/orderer/frames';
+import { nodeCrypto } from '@cairn/platform';
 import type { Entry, Index, MemberId, Term } from '@cairn/raft';
-import { nodeCrypto, type Pieces, whole } from '@cairn/transport';
+import { type Pieces, whole } from '@cairn/transport';
 import { type Bench, say } from './bench.ts';
 import { readFlags, type Values } from './options.ts';
 import { formatSpread, spreadOf } from './support/statistics.ts';

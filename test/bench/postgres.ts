@@ -7,8 +7,8 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { nodeCrypto } from '@cairn/platform';
 import { Database, tablesStatus, verifyTables } from '@cairn/postgres';
-import { nodeCrypto } from '@cairn/transport';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { cairnProgram, environmentWithoutSettings } from '../support/command.ts';
 import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts';

@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { decodeSeed, encodeKey, encodeSeed, orThrow, type SignedMessage } from '@cairn/ledger';
 import { SignatureThreads } from '@cairn/orderer';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { type Bench, say } from './bench.ts';
 import { dataFolder, readFlags, type Values } from './options.ts';
 import { planOf, runRound } from './peers/round.ts';

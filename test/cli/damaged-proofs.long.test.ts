@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { verifyProof } from '@cairn/client/verification';
 import { proveTransaction, utf8 } from '@cairn/ledger';
-import { nodeCrypto as crypto, decodeText } from '@cairn/transport';
+import { nodeCrypto as crypto, decodeText } from '@cairn/platform';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { cairnHere } from '../support/command.ts';

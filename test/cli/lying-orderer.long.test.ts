@@ -8,7 +8,8 @@ import { type ChannelClient, createClient, realClock, realRandom } from '@cairn/
 import { type ForkError, verifyProof } from '@cairn/client/verification';
 import { AllowedHosts, Gateway, type RunningServer, startServer } from '@cairn/gateway';
 import { toHex, utf8, utf8Decode } from '@cairn/ledger';
-import { type Bus, connectNatsBus, nodeCrypto, subjectsOf } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
+import { type Bus, connectNatsBus, subjectsOf } from '@cairn/transport';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { cairnHere } from '../support/command.ts';

@@ -17,7 +17,7 @@ import {
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { decodeSeed, encodeKey, encodeSeed, orThrow } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { afterEach, expect, test } from 'vitest';
 import { cairn, cairnProgram } from '../support/command.ts';
 import { copyData } from '../support/copy-data.ts';

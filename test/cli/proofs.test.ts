@@ -16,7 +16,7 @@ import {
   signatureTypes,
   votersOf,
 } from '@cairn/ledger';
-import { nodeCrypto as crypto } from '@cairn/transport';
+import { nodeCrypto as crypto } from '@cairn/platform';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { ModelChannel, signerOfNode } from '../support/model-channel.ts';

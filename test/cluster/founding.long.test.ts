@@ -7,7 +7,8 @@
 import { renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ChannelClient, foundChannel, realClock } from '@cairn/client';
-import { type Bus, connectNatsBus, nodeCrypto, subjectsOf } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
+import { type Bus, connectNatsBus, subjectsOf } from '@cairn/transport';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ask } from '../support/bare.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';

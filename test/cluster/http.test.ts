@@ -2,7 +2,8 @@
  * The REST APIs as `curl` sees them: every route, at the leader's and at a follower's, for a channel and against bad input.
  */
 import { checkProof, orThrow } from '@cairn/ledger';
-import { type InfoReply, nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
+import type { InfoReply } from '@cairn/transport';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { IndependentVerifier } from '../support/independent-verifier.ts';

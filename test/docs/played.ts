@@ -145,7 +145,7 @@ export const elsewhere: readonly Elsewhere[] = [
   { where: 'test/cli/proofs.test.ts', commands: [/languages\/proof|--policy/] },
   { where: 'test/cli/languages.test.ts', commands: [/languages\/cairn/] },
   {
-    where: 'packages/cli/test/witness/witness.test.ts',
+    where: 'packages/witness/test/witness.test.ts',
     commands: [/^cairn witness |--witness/],
   },
   { where: 'test/cluster/gateway.test.ts', commands: [/\bcairn gateway/] },

@@ -10,7 +10,7 @@ import {
   TILE_WIDTH,
 } from '@cairn/ledger';
 import type { Archive, ArchiveAnswer, ArchiveRead } from '@cairn/orderer';
-import { type Trouble, trouble } from '@cairn/transport';
+import { type Trouble, trouble } from '@cairn/platform';
 
 export interface MemoryArchiveOptions {
   /** Has to call `action` later; `isSilent`: at the time limit of a request. */

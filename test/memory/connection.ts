@@ -4,28 +4,26 @@
  * It keeps its permissions, and its subscriptions across reconnects.
  */
 
-import type {
-  Bus,
-  BusMessage,
-  Cancellable,
-  DropReason,
-  PublishOptions,
-  RequestOptions,
-  RequestOutcome,
-  ServiceDefinition,
-  SubjectPermissions,
-  Subscription,
-} from '@cairn/transport';
+import type { Cancellable } from '@cairn/platform';
 import {
   ArrivalGate,
   assertSubject,
+  type Bus,
   type BusCore,
+  type BusMessage,
   bytesIn,
   type CoreSubscription,
+  type DropReason,
   type HeaderRecord,
   headerBytesOf,
   type Payload,
+  type PublishOptions,
   RequestMux,
+  type RequestOptions,
+  type RequestOutcome,
+  type ServiceDefinition,
+  type SubjectPermissions,
+  type Subscription,
   startService,
   whole,
 } from '@cairn/transport';

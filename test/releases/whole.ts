@@ -1,8 +1,8 @@
 /** Everything that a release has noted about its data, compared with a data directory. */
 import { createHash } from 'node:crypto';
 import { decodeBlock, orThrow, toHex, transactionAt } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import { openLmdbDisk, Store } from '@cairn/store';
-import { nodeCrypto } from '@cairn/transport';
 import type { ReleaseData } from './support.ts';
 
 export type Noted = Pick<ReleaseData, 'channels' | 'blocks' | 'receipts'>;

@@ -106,8 +106,10 @@ const textOf = (name, length) =>
 
 /** Submits with the library of the release and notes each receipt. */
 async function submitAll(client, receipts) {
+  // Up to 0.5, nodeCrypto is in the transport package.
+  const owner = existsSync(join(checkout, 'packages/platform')) ? 'platform' : 'transport';
   const { nodeCrypto } = await import(
-    pathToFileURL(join(checkout, 'packages/transport/dist/index.js'))
+    pathToFileURL(join(checkout, `packages/${owner}/dist/index.js`))
   );
   const author = nodeCrypto.createSigner(createHash('sha256').update('an author').digest());
   const note = (channel, id, payload, receipt) => {

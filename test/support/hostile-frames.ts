@@ -11,7 +11,8 @@ import {
   type FrameNumbers,
   openFrame,
 } from '@cairn/orderer/frames';
-import { nodeCrypto, type Subjects, whole } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
+import { type Subjects, whole } from '@cairn/transport';
 import { frameOfEachKind } from './frame-samples.ts';
 
 interface Attack {

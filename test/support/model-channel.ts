@@ -60,7 +60,7 @@ import {
   utf8,
   votersOf,
 } from '@cairn/ledger';
-import { nodeCrypto as crypto } from '@cairn/transport';
+import { nodeCrypto as crypto } from '@cairn/platform';
 
 /** An orderer and how often its key was replaced. */
 export type Voter = readonly [id: number, generation: number];

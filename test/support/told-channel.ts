@@ -3,14 +3,13 @@
  * and the tree of another, for example. It orders nothing.
  */
 import { toHex, utf8, utf8Decode } from '@cairn/ledger';
+import { type Cancellable, realClock } from '@cairn/platform';
 import {
   type Bus,
   type BusMessage,
-  type Cancellable,
   contentTypes,
   type ErrorCode,
   headerNames,
-  realClock,
   refusal,
   subjectsOf,
 } from '@cairn/transport';

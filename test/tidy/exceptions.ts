@@ -7,7 +7,7 @@ export type Exceptions = Readonly<Record<string, string>>;
 
 /** `as unknown as` in sources of packages. */
 export const doubleCasts: Exceptions = {
-  'packages/cli/src/home/orderer-file.ts':
+  'packages/cluster/src/directory/orderer-file.ts':
     "yaml's parsed document is a document; its types say so differently",
   'packages/client/src/read/replies.ts': 'every field was checked in the lines above',
   'packages/ledger/src/config.ts':
@@ -19,16 +19,16 @@ export const doubleCasts: Exceptions = {
 
 /** Sources that read files or standard input themselves, and what they read. */
 export const otherReaders: Exceptions = {
-  'packages/cli/src/archive/place.ts': 'a name that Cairn wrote',
+  'packages/archiver/src/place.ts': 'a name that Cairn wrote',
   'packages/cli/src/commands/guard.ts': 'a pipe from the command that started it',
   'packages/cli/src/commands/logs.ts': 'a log, which may be cut off anywhere',
   'packages/cli/src/commands/submit.ts': 'a payload: its bytes are data',
   'packages/cli/src/confirm.ts': 'an answer that is typed at a terminal',
-  'packages/cli/src/local/old-keys.ts': 'seeds that Cairn wrote',
-  'packages/cli/src/home/files.ts': 'bytes for others, and files that Cairn writes',
-  'packages/cli/src/home/processes.ts': 'what the kernel says of processes',
-  'packages/cli/src/local/start.ts': 'the log of a process',
-  'packages/cli/src/submit/line-input.ts': 'bytes that `textParts` decodes',
+  'packages/cluster/src/lifecycle/old-keys.ts': 'seeds that Cairn wrote',
+  'packages/toolkit/src/files.ts': 'bytes for others, and files that Cairn writes',
+  'packages/cluster/src/directory/processes.ts': 'what the kernel says of processes',
+  'packages/cluster/src/lifecycle/start.ts': 'the log of a process',
+  'packages/importer/src/line-input.ts': 'bytes that `textParts` decodes',
   'packages/cli/src/verify/given-file.ts': 'bytes that `decodeText` decodes',
   'packages/fabric/src/front/front.ts': 'the id of a channel that it wrote',
   'packages/orderer/src/process/run-orderer.ts': 'block 0, which is binary',
@@ -37,7 +37,7 @@ export const otherReaders: Exceptions = {
   'packages/store/src/first-release/lock.ts': 'the process id that the first release wrote',
   'packages/transport/src/nats/expiry.ts': 'PEM files, as the NATS library reads them',
   'packages/transport/src/nats/tls.ts': 'PEM files, which the NATS library reads itself',
-  'packages/transport/src/files/text.ts': 'the one way to read text',
+  'packages/platform/src/text.ts': 'the one way to read text',
 };
 
 /** Files that people, npm or a test start by a name put together at run time. */

@@ -1,6 +1,6 @@
 /**
  * Where sources of packages read files and standard input. Text that people give is read by
- * `packages/transport/src/files/text.ts`, which knows how Windows, spreadsheets and editors save it.
+ * `packages/platform/src/text.ts`, which knows how Windows, spreadsheets and editors save it.
  */
 import { type SourceFile, type SyntaxNode, textAt } from './sources.ts';
 

@@ -8,7 +8,7 @@ import {
   nobleCrypto,
   toHex,
 } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
 
 interface Ed25519Vectors {

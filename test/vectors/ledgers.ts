@@ -27,7 +27,7 @@ import {
   treeRoot,
   utf8,
 } from '@cairn/ledger';
-import { nodeCrypto as crypto } from '@cairn/transport';
+import { nodeCrypto as crypto } from '@cairn/platform';
 import { type ModelChannel, signerOf, type Voter } from '../support/model-channel.ts';
 
 type TransactionContent = Extract<ProofFile['content'], { kind: 'transaction' }>;

@@ -8,7 +8,7 @@ import {
   toHex,
   treeRoot,
 } from '@cairn/ledger';
-import { nodeCrypto as crypto } from '@cairn/transport';
+import { nodeCrypto as crypto } from '@cairn/platform';
 import { firstVoters, ModelChannel, signerOf } from '../support/model-channel.ts';
 import { certify, damaged, type Ledger, ledgerOf, sourceOf, withSigned } from './ledgers.ts';
 

@@ -24,7 +24,7 @@ import {
   toHex,
   utf8,
 } from '@cairn/ledger';
-import { nodeCrypto as crypto } from '@cairn/transport';
+import { nodeCrypto as crypto } from '@cairn/platform';
 import { firstVoters, ModelChannel, signerOf, type Voter } from '../support/model-channel.ts';
 import {
   certify,

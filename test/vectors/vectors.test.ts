@@ -30,7 +30,7 @@ import {
   toHex,
   utf8,
 } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
 import { verifyChain } from '../support/verify-chain.ts';
 import { blockVectors, chainVectors, configVectors, transactionVectors } from './make-vectors.ts';

@@ -1,7 +1,8 @@
 /** How fast members catch up, from the statuses of the last seconds. Pure. */
 import type { ChannelStatus, ClusterStatus, MemberStatus } from '@cairn/client';
+import { grouped } from '@cairn/toolkit';
 import { BEHIND_MAX, spanText } from '@cairn/transport';
-import { columns, grouped } from './present.ts';
+import { columns } from './present.ts';
 import { paint } from './terminal.ts';
 
 const timeLeft = (ms: number): string =>

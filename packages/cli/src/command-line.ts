@@ -4,8 +4,8 @@
  */
 import { parseArgs } from 'node:util';
 import { nearestOf } from '@cairn/client';
+import { usageError } from '@cairn/toolkit';
 import { type Command, type Named, type Option, type RawValues, valuesOf } from './command.ts';
-import { usageError } from './errors.ts';
 import { columns } from './present.ts';
 import type { Terminal } from './terminal.ts';
 import { asTyped } from './typed-commands.ts';

@@ -2,13 +2,13 @@
  * What a command is: a zod schema of its options, from which its flags, its `CAIRN_*` variables, its help and its checks are
  * made, and a function that does the work and returns what it found.
  */
+import { type Home, homeAt, type Observer } from '@cairn/cluster';
 import { unwrapSchema, variableName } from '@cairn/orderer/settings';
-import { exitCodes, variableIn } from '@cairn/transport';
-import type { z } from 'zod';
-import { ZodBoolean, ZodEnum, ZodNumber } from 'zod';
-import { usageError } from './errors.ts';
-import { type Home, homeAt } from './home/home.ts';
-import type { Terminal } from './terminal.ts';
+import { variableIn } from '@cairn/platform';
+import { usageError } from '@cairn/toolkit';
+import { exitCodes } from '@cairn/transport';
+import { ZodBoolean, ZodEnum, ZodNumber, type z } from 'zod';
+import { paint, type Terminal } from './terminal.ts';
 
 export interface Session {
   readonly terminal: Terminal;
@@ -17,6 +17,13 @@ export interface Session {
   /** The command may run until it is stopped, as a service does. */
   readonly mayLast?: boolean | undefined;
 }
+
+/** Prints the progress of a cluster operation on standard error. */
+export const observerOf = ({ terminal, signal }: Session): Observer => ({
+  signal,
+  onProgress: (message) => terminal.note(`  ${message}`),
+  onWarning: (message) => terminal.note(paint('yellow', `! ${message}`)),
+});
 
 export interface CommandSession extends Session {
   /** The local cluster in --dir, if there is one. */

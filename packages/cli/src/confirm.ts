@@ -3,9 +3,9 @@
  * terminal; a script has to pass --yes.
  */
 import { createInterface } from 'node:readline/promises';
-import { trimmed } from '@cairn/transport';
+import { trimmed } from '@cairn/platform';
+import { refused, usageError } from '@cairn/toolkit';
 import type { Session } from './command.ts';
-import { refused, usageError } from './errors.ts';
 import { paint } from './terminal.ts';
 
 /** Whether somebody sits there who can answer. */

@@ -1,49 +1,42 @@
 /**
  * The connection of a command to NATS, from its options. `findTarget` decides which option wins.
  */
+
 import {
-  type AdministrationPorts,
-  type Client,
   connectTarget,
-  createClient,
   findTarget,
   localClusterDirectory,
   permittedUser,
-  realClock,
-  realRandom,
   type Target as ServerTarget,
-  type SurveyPorts,
 } from '@cairn/client';
-import { readSeedFile } from '@cairn/orderer/settings';
 import {
-  type Bus,
+  administratorName,
+  type Connection,
+  closing,
+  connectionOver,
+  homeAt,
+  initialisedSeed,
+  type Reached,
+  readClusterFile,
+  requireClusterFile,
+  type Work,
+} from '@cairn/cluster';
+import {
   certificateFileExpiresMs,
-  connectNatsBus,
   credentialsExpireMs,
-  defaultSubjectPrefix,
   type Ending,
-  inboxPrefixOf,
-  nodeCrypto,
-  type Subjects,
   subjectsOf,
   warnOfEndings,
 } from '@cairn/transport';
 import type { z } from 'zod';
 import type { Session } from './command.ts';
-import { type ClusterFile, readClusterFile, requireClusterFile } from './home/cluster-file.ts';
-import { type administratorName, clientName, type Home, homeAt } from './home/home.ts';
 import type { connectionOptions } from './options.ts';
 
 export type ConnectionInput = Readonly<
   Omit<z.output<z.ZodObject<typeof connectionOptions>>, 'json'>
 >;
 
-export interface Target extends Omit<ServerTarget, 'cluster'> {
-  /** Subjects that include the name of the user, if it is known. */
-  readonly subjects: Subjects;
-  /** The local cluster if the command connects to it, otherwise null. */
-  readonly cluster: ClusterFile | null;
-}
+export interface Target extends Omit<ServerTarget, 'cluster' | 'servers'>, Reached {}
 
 const optionNames = { servers: '--server', credentials: '--creds or --nkey', user: '--user' };
 
@@ -64,36 +57,6 @@ export function targetOf(input: ConnectionInput, { terminal }: Session): Target 
     ...target,
     subjects: subjectsOf(prefix, target.user),
     cluster: target.cluster === null ? null : readClusterFile(homeAt(dir)),
-  };
-}
-
-type Reached = Pick<Target, 'servers' | 'subjects' | 'cluster'>;
-
-/** An open connection, and what requests need. `timeoutMs` is for a question to all orderers, of which some may be down. */
-export interface Connection extends Reached, AdministrationPorts, SurveyPorts {
-  readonly bus: Bus;
-  readonly client: Client;
-  readonly home: Home;
-  /** For a request to one orderer that has to answer: `timeoutMs` is what the user allows. */
-  readonly patient: AdministrationPorts;
-}
-
-const ASK_TIMEOUT_MS = 2_000;
-const ANSWER_TIMEOUT_MS = 10_000;
-
-function connectionOver(
-  bus: Bus,
-  home: Home,
-  { servers, subjects, cluster }: Reached,
-  timeoutMs = ANSWER_TIMEOUT_MS,
-): Connection {
-  const { prefix, user } = subjects;
-  const ports = { clock: realClock, random: realRandom, crypto: nodeCrypto, timeoutMs };
-  return {
-    ...{ bus, home, servers, subjects, cluster, clock: realClock },
-    client: createClient(bus, { ...ports, prefix, user: user ?? undefined }),
-    timeoutMs: Math.min(timeoutMs, ASK_TIMEOUT_MS),
-    patient: { bus, subjects, clock: realClock, timeoutMs },
   };
 }
 
@@ -125,8 +88,6 @@ export async function connect(input: ConnectionInput, session: Session): Promise
   return connectionOver(bus, homeAt(input.dir), { ...target, subjects }, input.timeoutMs);
 }
 
-type Work<T> = (connection: Connection) => Promise<T>;
-
 /** Runs `work` with a connection that is closed afterwards, also after an error. */
 export const withConnection = async <T>(
   input: ConnectionInput,
@@ -134,28 +95,17 @@ export const withConnection = async <T>(
   work: Work<T>,
 ): Promise<T> => closing(await connect(input, session), work);
 
-async function closing<T>(connection: Connection, work: Work<T>): Promise<T> {
-  try {
-    return await work(connection);
-  } finally {
-    await connection.client.close();
-  }
+function asAdministrator<Input extends ConnectionInput>(input: Input): Input {
+  const isGiven = [input.creds, input.nkey, input.context].some((each) => each !== undefined);
+  const nkey = initialisedSeed(homeAt(input.dir), administratorName);
+  if (isGiven || nkey === null) return input;
+  // Replaces the user from CAIRN_USER, which is meant for other commands.
+  return { ...input, nkey, user: administratorName };
 }
 
-/** The same as a user that every local cluster has, whatever options and variables say. */
-export async function asUser<T>(
-  home: Home,
-  user: typeof clientName | typeof administratorName,
-  work: Work<T>,
-): Promise<T> {
-  const cluster = requireClusterFile(home);
-  const isClient = user === clientName;
-  const nkeySeed = readSeedFile(isClient ? cluster.creds : home.loginSeed(user));
-  const servers = [cluster.nats];
-  const bus = await connectNatsBus({
-    ...{ servers, name: 'cairn', inboxPrefix: inboxPrefixOf(user) },
-    credentials: { kind: 'nkeySeed', nkeySeed },
-  });
-  const subjects = subjectsOf(defaultSubjectPrefix, isClient ? user : undefined);
-  return await closing(connectionOver(bus, home, { servers, subjects, cluster }), work);
-}
+/** Connects as the cluster's administrator, unless other credentials are given. */
+export const withAdministration = <T>(
+  input: ConnectionInput,
+  session: Session,
+  work: (connection: Connection) => Promise<T>,
+): Promise<T> => withConnection(asAdministrator(input), session, work);

@@ -3,17 +3,15 @@
  */
 import { localClusterDirectory } from '@cairn/client';
 import { ForkError } from '@cairn/client/verification';
-import { CairnError, exitCodes, variableIn } from '@cairn/transport';
+import { homeAt, readClusterFile } from '@cairn/cluster';
+import { variableIn } from '@cairn/platform';
+import { describeFailure, keepTyped, unlessInterrupted } from '@cairn/toolkit';
+import { CairnError, exitCodes } from '@cairn/transport';
 import { type Named, type Session, show } from './command.ts';
 import { parseCommandLine } from './command-line.ts';
 import { cheatText } from './commands/cheat.ts';
 import { commands, topics } from './commands/index.ts';
 import { cairnVersion } from './commands/version.ts';
-import { describeFailure } from './errors.ts';
-import { readClusterFile } from './home/cluster-file.ts';
-import { keepTyped } from './home/files.ts';
-import { homeAt } from './home/home.ts';
-import { unlessInterrupted } from './interrupt.ts';
 import { leaveOutThisMachine } from './proxy-variables.ts';
 import { processTerminal, type Terminal, withoutColour } from './terminal.ts';
 import { asTyped } from './typed-commands.ts';

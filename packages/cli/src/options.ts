@@ -2,11 +2,10 @@
  * The options that several commands share, each defined once.
  */
 import { localClusterDirectory, targetVariables } from '@cairn/client';
+import { administratorName, defaultPortBases } from '@cairn/cluster';
 import { nameSchema } from '@cairn/orderer/settings';
 import { z } from 'zod';
 import type { OptionMeta } from './command.ts';
-import { administratorName } from './home/home.ts';
-import { defaultPortBases } from './home/ports.ts';
 
 /** An option that is typed: what the command line shows of the value. */
 export const option = <Schema extends z.ZodType>(

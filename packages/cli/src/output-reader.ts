@@ -8,8 +8,8 @@
  */
 import { spawn } from 'node:child_process';
 import { fstatSync, writeSync } from 'node:fs';
+import { systemReason } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
-import { systemReason } from './errors.ts';
 
 const STANDARD_OUTPUT = 1;
 const LOOK_EVERY_MS = 250;

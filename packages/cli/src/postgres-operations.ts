@@ -6,7 +6,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from '@cairn/client';
 import type { Database, TablesStatus } from '@cairn/postgres';
-import { describeFailure } from './errors.ts';
+import { describeFailure } from '@cairn/toolkit';
 import { blocksBehind } from './postgres.ts';
 
 export interface OperationsOptions {

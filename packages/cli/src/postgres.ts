@@ -1,13 +1,13 @@
 /** What the commands that read a channel in PostgreSQL share. */
 import { userInfo } from 'node:os';
 import type { Client } from '@cairn/client';
+import { nodeCrypto } from '@cairn/platform';
 import type { Database, TablesFault, TablesStatus } from '@cairn/postgres';
-import { nodeCrypto } from '@cairn/transport';
+import { counted, usageError, verificationFailed } from '@cairn/toolkit';
 import { z } from 'zod';
 import type { Result, Session } from './command.ts';
-import { usageError, verificationFailed } from './errors.ts';
 import { option } from './options.ts';
-import { counted, firstOf, tick } from './present.ts';
+import { firstOf, tick } from './present.ts';
 import { withProgress } from './progress.ts';
 import { paint } from './terminal.ts';
 import { namingState, readGenesis, stateIn } from './verify/given-file.ts';

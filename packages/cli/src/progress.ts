@@ -1,8 +1,9 @@
 /**
  * Progress on standard error: a bar on a terminal, an occasional line in a log.
  */
+
+import { grouped } from '@cairn/toolkit';
 import { Presets, SingleBar } from 'cli-progress';
-import { grouped } from './present.ts';
 import type { Terminal } from './terminal.ts';
 
 export interface ProgressBar {

@@ -5,8 +5,8 @@
  */
 import { existsSync, realpathSync } from 'node:fs';
 import { delimiter, dirname, join, relative, sep } from 'node:path';
+import { cairnProgram } from '@cairn/cluster';
 import { shellWord } from './command.ts';
-import { cairnProgram } from './home/program.ts';
 import type { Terminal } from './terminal.ts';
 
 const PACKAGE = join('node_modules', '@cairn', 'cli');

@@ -4,7 +4,7 @@
  * A test compares the committed file with the zod schema.
  */
 import { writeFileSync } from 'node:fs';
-import { channelJsonSchema } from './home/channel-file.ts';
+import { channelJsonSchema } from '@cairn/cluster';
 
 const path = new URL('../../../channels/channel.schema.json', import.meta.url);
 writeFileSync(path, `${JSON.stringify(channelJsonSchema(), null, 2)}\n`);

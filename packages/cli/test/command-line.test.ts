@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { temporaryFolder } from '../../../test/support/folder.ts';
+import { cairn, recordingTerminal } from '../../../test/support/session.ts';
 import { parseCommandLine } from '../src/command-line.ts';
 import { cheatSheet } from '../src/commands/cheat.ts';
 import { commands, topics } from '../src/commands/index.ts';
 import { run } from '../src/index.ts';
-import { temporaryFolder } from './support/folder.ts';
-import { cairn, recordingTerminal } from './support/session.ts';
 
 describe('the command line', () => {
   test('lists its commands on one screen, and each of them is somewhere in its help', async () => {

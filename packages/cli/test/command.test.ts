@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { z } from 'zod';
+import { recordingTerminal } from '../../../test/support/session.ts';
 import { defineCommand, readOptionText, valuesOf } from '../src/command.ts';
 import { option, setting, text, wholeNumber } from '../src/options.ts';
-import { recordingTerminal } from './support/session.ts';
 
 const command = defineCommand({
   name: 'sample',

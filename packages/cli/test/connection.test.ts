@@ -2,10 +2,10 @@ import { chmodSync, chownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeSeed } from '@cairn/ledger';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { temporaryFolder } from '../../../test/support/folder.ts';
 import { startNatsServer } from '../../../test/support/nats-server.ts';
+import { cairn, recordingTerminal } from '../../../test/support/session.ts';
 import { type ConnectionInput, targetOf } from '../src/connection.ts';
-import { temporaryFolder } from './support/folder.ts';
-import { cairn, recordingTerminal } from './support/session.ts';
 
 const SEED = encodeSeed(new Uint8Array(32).fill(3));
 const CREDS = `-----BEGIN NATS USER JWT-----\nabc\n-----END-----\n${SEED}\n`;

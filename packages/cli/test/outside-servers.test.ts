@@ -6,17 +6,16 @@ import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { httpSource, readSmall } from '@cairn/archiver';
 import { fetchFromLog, LightClient } from '@cairn/client/verification';
 import { proveTransaction } from '@cairn/ledger';
-import { nodeCrypto as crypto } from '@cairn/transport';
+import { nodeCrypto as crypto } from '@cairn/platform';
+import { describeFailure } from '@cairn/toolkit';
+import { boundedGet, proveWithWitness } from '@cairn/witness';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { temporaryFolder } from '../../../test/support/folder.ts';
 import { ModelChannel } from '../../../test/support/model-channel.ts';
-import { httpSource, readSmall } from '../src/archive/source.ts';
-import { describeFailure } from '../src/errors.ts';
-import { boundedGet } from '../src/witness/http-log.ts';
-import { proveWithWitness } from '../src/witness/witnessed-proof.ts';
-import { temporaryFolder } from './support/folder.ts';
-import { cairn } from './support/session.ts';
+import { cairn } from '../../../test/support/session.ts';
 
 const PAGE = '\n<!DOCTYPE html>\n<title>Sign in</title>\n';
 

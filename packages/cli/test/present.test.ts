@@ -1,5 +1,6 @@
+import { counted, grouped } from '@cairn/toolkit';
 import { describe, expect, test } from 'vitest';
-import { clip, columns, counted, grouped, payloadPreview } from '../src/present.ts';
+import { clip, columns, payloadPreview } from '../src/present.ts';
 
 describe('a payload', () => {
   test('that is text is shown as text on one line', () => {

@@ -5,26 +5,30 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import {
+  changeText,
+  dataDirectoryOf,
+  homeAt,
+  parseChannelFile,
+  publicKeyOf,
+  readChangeFile,
+  readClusterFile,
+  readHttpUsers,
+  readUsers,
+} from '@cairn/cluster';
+import { openLines } from '@cairn/importer';
 import { encodeSeed, formatNote, proveTransaction, settingsOf } from '@cairn/ledger';
 import { loadOrdererConfig } from '@cairn/orderer/settings';
-import { nodeCrypto as crypto } from '@cairn/transport';
+import { nodeCrypto as crypto } from '@cairn/platform';
+import { readTextOrFail } from '@cairn/toolkit';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { temporaryFolder } from '../../../test/support/folder.ts';
 import { ModelChannel, stateOf } from '../../../test/support/model-channel.ts';
+import { cairn } from '../../../test/support/session.ts';
 import { readLocalCluster } from '../../client/src/connect/local-cluster.ts';
 import { readNatsContext } from '../../client/src/connect/nats-context.ts';
-import { changeText, readChangeFile } from '../src/channel-changes/change-file.ts';
-import { parseChannelFile } from '../src/home/channel-file.ts';
-import { readClusterFile } from '../src/home/cluster-file.ts';
-import { readTextOrFail } from '../src/home/files.ts';
-import { homeAt } from '../src/home/home.ts';
-import { publicKeyOf } from '../src/home/keys.ts';
-import { dataDirectoryOf } from '../src/home/orderer-file.ts';
-import { readHttpUsers, readUsers } from '../src/home/user-lists.ts';
-import { openLines } from '../src/submit/line-input.ts';
 import { readReceipt } from '../src/verify/given-file.ts';
-import { temporaryFolder } from './support/folder.ts';
 import { savedAgain } from './support/saved-again.ts';
-import { cairn } from './support/session.ts';
 
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 

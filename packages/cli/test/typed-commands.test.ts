@@ -1,9 +1,9 @@
 import { mkdirSync, realpathSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { cairnProgram } from '@cairn/cluster';
 import { expect, test } from 'vitest';
-import { cairnProgram } from '../src/home/program.ts';
+import { temporaryFolder } from '../../../test/support/folder.ts';
 import { asTyped, startOf } from '../src/typed-commands.ts';
-import { temporaryFolder } from './support/folder.ts';
 
 function folderWith(link: string, target: string): string {
   const folder = realpathSync(temporaryFolder());

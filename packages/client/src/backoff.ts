@@ -5,7 +5,7 @@
  * `retryAfterMs` is extended by up to a quarter, never shortened.
  */
 
-import type { Random } from '@cairn/transport';
+import type { Random } from '@cairn/platform';
 
 const BACKOFF_MS_MIN = 50;
 const BACKOFF_MS_MAX = 500;

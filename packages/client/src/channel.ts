@@ -18,12 +18,12 @@ import {
   type Signer,
   type Transaction,
 } from '@cairn/ledger';
+import { keepFreedMemory } from '@cairn/platform';
 import {
   CairnError,
   type HeaderRecord,
   headerNames,
   type InfoReply,
-  keepFreedMemory,
   type Receipt,
   TIMEOUT_MS_MAX,
   type TransactionReply,

@@ -5,16 +5,13 @@
  * processes that have a bus already.
  */
 import { type Crypto, decodeGenesis, isName, LedgerError, toHex } from '@cairn/ledger';
-import type { Clock, Random } from '@cairn/transport';
+import { type Clock, nodeCrypto, type Random, realClock, realRandom } from '@cairn/platform';
 import {
   type Bus,
   cairnError,
   defaultSubjectPrefix,
   type InfoReply,
   isSubjectPrefix,
-  nodeCrypto,
-  realClock,
-  realRandom,
   subjectsOf,
 } from '@cairn/transport';
 import { ChannelClient, type ChannelOptions } from './channel.ts';

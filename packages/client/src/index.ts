@@ -3,15 +3,13 @@
 import './node-version.ts';
 
 export type { Signer, Transaction } from '@cairn/ledger';
-export type { Clock, Random } from '@cairn/transport';
+export { type Clock, type Random, realClock, realRandom } from '@cairn/platform';
 export {
   CairnError,
   type ErrorCode,
   type InfoReply,
   type Receipt,
   type Refusal,
-  realClock,
-  realRandom,
   type TransactionReply,
 } from '@cairn/transport';
 export type { Configuration } from './administer/settings.ts';

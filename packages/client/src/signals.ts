@@ -1,6 +1,6 @@
 /** Waiting that ends when the application aborts its signal or closes the client. */
 import { setMaxListeners } from 'node:events';
-import type { Cancellable } from '@cairn/transport';
+import type { Cancellable } from '@cairn/platform';
 
 /** Also one of another realm or library, such as jsdom, for which `instanceof` is false. */
 export function isSignal(value: unknown): value is AbortSignal {

@@ -1,5 +1,6 @@
 import { utf8 } from '@cairn/ledger';
-import { CairnError, nodeCrypto, type Refusal, subjectsOf } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
+import { CairnError, type Refusal, subjectsOf } from '@cairn/transport';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { connect, createClient, realClock, realRandom } from '../src/index.ts';
 import { CHANNEL, sampleChannel } from './support/sample-channel.ts';

@@ -4,7 +4,8 @@
  */
 import { runInNewContext } from 'node:vm';
 import { asBytes, concatBytes, decodeGenesis, nobleCrypto, toHex } from '@cairn/ledger';
-import { bytesIn, nodeCrypto, whole } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
+import { bytesIn, whole } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { verifyProof } from '../src/verification.ts';
 import { CHANNEL, sampleChannel, signerOf } from './support/sample-channel.ts';

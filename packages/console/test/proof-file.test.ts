@@ -1,7 +1,6 @@
 /** Proof files as people save them, and files that are something else. */
 import { LightClient } from '@cairn/client/verification';
-import { proveHeader, proveTransaction } from '@cairn/ledger';
-import { nodeCrypto as crypto } from '@cairn/transport';
+import { nobleCrypto as crypto, proveHeader, proveTransaction } from '@cairn/ledger';
 import { expect, test } from 'vitest';
 import { answersOf, firstVoters, ModelChannel } from '../../../test/support/model-channel.ts';
 import { judgeProof, textIn } from '../src/proof-file.ts';

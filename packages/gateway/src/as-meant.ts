@@ -3,7 +3,7 @@
  * stop, quotes around a number or wide letters where none are meant. Where a schema takes only the plain spelling, that
  * is what the author means; whatever the schema takes as it stands is never changed.
  */
-import { trimmed } from '@cairn/transport';
+import { trimmed } from '@cairn/platform';
 import type { z } from 'zod';
 
 type Path = readonly PropertyKey[];

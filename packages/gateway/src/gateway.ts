@@ -5,14 +5,12 @@
  * except bytes, event streams and the page at `/`. A page of another origin may read nothing and write nothing here.
  */
 import { createClient, discoverOrderers, listChannels, surveyCluster } from '@cairn/client';
+import { nodeCrypto, realClock, realRandom } from '@cairn/platform';
 import {
   type Bus,
   CairnError,
   cairnError,
-  nodeCrypto,
   type Refusal,
-  realClock,
-  realRandom,
   refusal,
   Shares,
   type Subjects,

@@ -7,7 +7,8 @@
 import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { parseEditedJson } from '@cairn/ledger';
-import { fullAccess, type Refusal, readTextFile, refusal, type UserAccess } from '@cairn/transport';
+import { readTextFile } from '@cairn/platform';
+import { fullAccess, type Refusal, refusal, type UserAccess } from '@cairn/transport';
 import { describeIssues, httpUsersSchema, parseAsMeant } from './settings.ts';
 
 /** A longer header contains no token of ours, and is not hashed. */

@@ -1,9 +1,9 @@
 /** Elections and the filling of blocks, which orderers send while a channel has viewers. */
+
+import type { Cancellable, Clock } from '@cairn/platform';
 import {
   type Bus,
   type BusMessage,
-  type Cancellable,
-  type Clock,
   jsonIn,
   raftStates,
   type Subjects,

@@ -1,6 +1,7 @@
 /** A channel as a transparency log (C2SP `tlog-tiles`). Readers verify what the gateway sends. */
 import { toHex } from '@cairn/ledger';
-import { cairnError, contentTypes, nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
+import { cairnError, contentTypes } from '@cairn/transport';
 import { z } from 'zod';
 import { isPersonal, keptWithTag, unchanged } from './caching.ts';
 import {

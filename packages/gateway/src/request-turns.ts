@@ -6,7 +6,8 @@
  * The orderer's `RequestSlices` measures the time of each user. That needs requests that end when
  * their function returns; most of an HTTP route runs later, in promise callbacks.
  */
-import { type Clock, Lanes } from '@cairn/transport';
+import type { Clock } from '@cairn/platform';
+import { Lanes } from '@cairn/transport';
 
 export const HTTP_SLICE_MS = 10;
 

@@ -12,7 +12,8 @@ import {
   type ServerResponse,
 } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { contentTypes, exitCodes, type Refusal, realClock } from '@cairn/transport';
+import { realClock } from '@cairn/platform';
+import { contentTypes, exitCodes, type Refusal } from '@cairn/transport';
 import { getRequestListener } from '@hono/node-server';
 import type { Hono } from 'hono';
 import { type Caller, type CallerLimits, limitsDefault } from './callers.ts';

@@ -1,5 +1,6 @@
 import { utf8 } from '@cairn/ledger';
-import { type Bus, type BusMessage, realClock } from '@cairn/transport';
+import { realClock } from '@cairn/platform';
+import type { Bus, BusMessage } from '@cairn/transport';
 import { afterEach, describe, expect, test } from 'vitest';
 import { eventText } from '../src/event-stream.ts';
 import { LiveStates } from '../src/live-states.ts';

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import type { Clock } from '@cairn/transport';
+import type { Clock } from '@cairn/platform';
 import { Hono } from 'hono';
 import { describe, expect, test } from 'vitest';
 import { AllowedHosts } from '../src/hosts.ts';

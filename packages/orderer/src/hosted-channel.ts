@@ -5,9 +5,9 @@
  * The channel is made with its host. Until it is open it uses only clocks, randomness and log of the host.
  */
 import type { Crypto, Signer } from '@cairn/ledger';
+import type { Cancellable } from '@cairn/platform';
 import type { Index, MemberId, Message, RaftEvent } from '@cairn/raft';
 import type { ChannelStore, ChannelWrite } from '@cairn/store';
-import type { Cancellable } from '@cairn/transport';
 import type { Archives } from './archive/reading/archives.ts';
 import type { Room } from './archive/reading/room.ts';
 import type { Channel } from './channel/channel.ts';

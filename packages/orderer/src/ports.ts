@@ -7,8 +7,9 @@
  * random numbers or does I/O except through them.
  */
 import type { SignedMessage } from '@cairn/ledger';
+import type { Clock, Random, Trouble } from '@cairn/platform';
 import type { Disk } from '@cairn/store';
-import type { Bus, Clock, Random, Trouble } from '@cairn/transport';
+import type { Bus } from '@cairn/transport';
 
 export type { Clock, Random };
 

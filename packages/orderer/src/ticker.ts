@@ -12,7 +12,7 @@
  * them when it wakes. Until then the time of its channels stands still, which only delays them. Phases
  * that need a tick soon after have it in the same wake, up to a tick early.
  */
-import type { Cancellable } from '@cairn/transport';
+import type { Cancellable } from '@cairn/platform';
 import type { Channel } from './channel/channel.ts';
 import type { Clock } from './ports.ts';
 import { TickCount } from './record/quiescence.ts';

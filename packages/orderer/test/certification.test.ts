@@ -17,7 +17,7 @@ import {
   utf8Decode,
   verifyConsistency,
 } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 

@@ -21,8 +21,8 @@ import {
   startChain,
   ZERO_HASH,
 } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import type { Entry, EntryKind, Index, MemberId, Term } from '@cairn/raft';
-import { nodeCrypto } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { type AppendMessage, ChainLog } from '../src/blocks/chain-log.ts';
 import { encoded } from './support/desk.ts';

@@ -11,9 +11,9 @@ import {
   merkleRoot,
   verifyInclusion,
 } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import type { Index, MemberId, Term } from '@cairn/raft';
 import { type ChannelStore, Store } from '@cairn/store';
-import { nodeCrypto } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { MemoryDisk } from '../../../test/memory/disk.ts';
 import { ChannelTree } from '../src/certify/channel-tree.ts';

@@ -10,8 +10,8 @@ import {
   orThrow,
   transactionAt,
 } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import type { Entry } from '@cairn/raft';
-import { nodeCrypto } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 

@@ -1,6 +1,6 @@
 /** Which blocks leave the disk, and when none does: rules of age, and of what the archives show and give back. */
 import { blockFilePath, TILE_WIDTH, toHex, utf8, utf8Decode } from '@cairn/ledger';
-import { trouble } from '@cairn/transport';
+import { trouble } from '@cairn/platform';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 

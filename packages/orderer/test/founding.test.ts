@@ -1,5 +1,5 @@
 import { encodeKey, toBase64, toHex } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
 import { Founding } from '../src/channel/founding.ts';
 import { INVITED_MAX } from '../src/channel/invited-channels.ts';

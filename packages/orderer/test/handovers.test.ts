@@ -10,7 +10,7 @@ import {
   utf8Decode,
   votersOf,
 } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 import { changeMembers } from './support/removal.ts';

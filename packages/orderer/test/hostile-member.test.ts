@@ -3,9 +3,9 @@
  */
 
 import type { Hash } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import type { Index, MemberId, Term } from '@cairn/raft';
 import { Store } from '@cairn/store';
-import { nodeCrypto } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { MemoryDisk } from '../../../test/memory/disk.ts';
 import {

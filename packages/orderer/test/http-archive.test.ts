@@ -5,7 +5,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import type { Cause } from '@cairn/transport';
+import type { Cause } from '@cairn/platform';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { makeAuthority } from '../../../test/support/authority.ts';
 import { startDistance } from '../../../test/support/distance.ts';

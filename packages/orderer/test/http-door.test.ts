@@ -3,7 +3,7 @@ import { request as httpRequest } from 'node:http';
 import { connect } from 'node:net';
 import { schemas } from '@cairn/gateway';
 import { decodeBlock, orThrow, toHex } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { answerOf, type Json } from './support/json-answer.ts';
 import { RunningCluster, until } from './support/running-cluster.ts';

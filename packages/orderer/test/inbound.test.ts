@@ -2,8 +2,9 @@
  * Frames on the members' subjects that must change nothing: strangers, other channels, other directories, noise.
  */
 
+import { nodeCrypto } from '@cairn/platform';
 import type { Index, MemberId, Term } from '@cairn/raft';
-import { nodeCrypto, subjectsOf, whole } from '@cairn/transport';
+import { subjectsOf, whole } from '@cairn/transport';
 import { describe, expect, test, vi } from 'vitest';
 import { frameIn } from '../../../test/support/forged-frames.ts';
 import { encodeHeartbeatFrames } from '../../../test/support/heartbeat-frames.ts';

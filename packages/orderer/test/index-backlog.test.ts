@@ -1,6 +1,6 @@
 import { type Block, leavesOf } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import type { IndexBatch } from '@cairn/store';
-import { nodeCrypto } from '@cairn/transport';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { IndexBacklog } from '../src/blocks/index-backlog.ts';

@@ -8,7 +8,7 @@ import {
   parseChannelName,
   parseOrdererName,
 } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { expect, test } from 'vitest';
 import type { ChainLog } from '../src/blocks/chain-log.ts';
 import { JoiningNodes } from '../src/channel/joining.ts';

@@ -1,7 +1,7 @@
 /** Whose key counts: after keys were replaced, and where channels disagree about them. */
 import { encodeKey, type OrdererName } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import type { Index, MemberId, Term } from '@cairn/raft';
-import { nodeCrypto } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { addCodes, codeKeysOf, encodeRaftMessage } from '../src/frames/index.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';

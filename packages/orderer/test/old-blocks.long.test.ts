@@ -3,7 +3,8 @@
  * nothing else is affected.
  */
 import { TILE_WIDTH, toHex, utf8 } from '@cairn/ledger';
-import { type BusMessage, trouble } from '@cairn/transport';
+import { trouble } from '@cairn/platform';
+import type { BusMessage } from '@cairn/transport';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 

@@ -1,7 +1,8 @@
 /** Which appends share a frame, and which need none. */
+
+import { nodeCrypto } from '@cairn/platform';
 import type { Entry, Index, MemberId, Message, Term } from '@cairn/raft';
 import type { Store } from '@cairn/store';
-import { nodeCrypto } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { NO_START } from '../src/frames/index.ts';
 import type { OrdererRecord } from '../src/peers/orderer-record.ts';

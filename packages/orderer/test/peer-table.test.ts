@@ -1,6 +1,6 @@
 /** Which key of an orderer counts in a channel, after this one has learned of newer configurations. */
 import { type ConfigAt, encodeKey, type OrdererName } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { expect, test } from 'vitest';
 import { PeerTable } from '../src/peers/peer-table.ts';
 import type { Ports } from '../src/ports.ts';

@@ -1,5 +1,5 @@
 import { encodeKey } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
 import { checkPins } from '../src/channel/pins.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';

@@ -10,7 +10,7 @@ import {
   fromHex,
   settingsOf,
 } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
 import { verifyChain } from '../../../test/support/verify-chain.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';

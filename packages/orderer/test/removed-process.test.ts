@@ -16,9 +16,9 @@ import {
   orThrow,
   parseBlockNumber,
 } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import type { Index, MemberId, Term } from '@cairn/raft';
 import { openLmdbDisk, Store } from '@cairn/store';
-import { nodeCrypto } from '@cairn/transport';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { OrdererConfig } from '../src/process/config.ts';
 import { answerOf } from './support/json-answer.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createClient } from '@cairn/client';
 import { encodeKey, encodeSeed, settingsOf } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { expect, onTestFinished, test } from 'vitest';
 import { MemoryCluster } from './support/memory-cluster.ts';
 

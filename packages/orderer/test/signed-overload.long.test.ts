@@ -4,7 +4,7 @@
  */
 import { createClient } from '@cairn/client';
 import { encodeKey } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { expect, test } from 'vitest';
 import type { Signatures } from '../src/ports.ts';
 import { MemoryCluster } from './support/memory-cluster.ts';

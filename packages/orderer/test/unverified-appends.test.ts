@@ -7,8 +7,8 @@ import {
   utf8,
   ZERO_HASH,
 } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import type { Entry, Index, MemberId, Term } from '@cairn/raft';
-import { nodeCrypto } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { AuthorSignatures } from '../src/blocks/author-signatures.ts';
 import type { AppendMessage, ChainLog } from '../src/blocks/chain-log.ts';

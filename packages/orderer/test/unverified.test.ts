@@ -7,7 +7,7 @@ import {
   utf8,
   ZERO_HASH,
 } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { expect, test } from 'vitest';
 import { AuthorSignatures } from '../src/blocks/author-signatures.ts';
 import type { ChannelRecord } from '../src/record/record.ts';

@@ -2,7 +2,7 @@
  * A channel that names its writers: what the leader answers at admission and at the cut.
  */
 import { encodeKey, type KeyPair, parseTxId, signTransaction, toHex, utf8 } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
 import { thisRelease } from '../src/release.ts';
 import { type ClusterOptions, MemoryCluster, subjects } from './support/memory-cluster.ts';

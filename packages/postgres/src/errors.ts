@@ -1,5 +1,5 @@
 /** What ends the command, and what passes by itself. */
-import { type Trouble, trouble, troubleOf } from '@cairn/transport';
+import { type Trouble, trouble, troubleOf } from '@cairn/platform';
 
 /** For people: one sentence and what to do. The command line prints it and ends with the exit code. */
 export class PostgresError extends Error {

@@ -5,6 +5,7 @@
  * and simulation). Callbacks, not promises, so that a simulator decides every order. Delivery is at
  * most once; per publisher and subject order holds; nothing is buffered while disconnected.
  */
+import type { Cancellable } from '@cairn/platform';
 import type { Payload } from './pieces.ts';
 
 export type HeaderRecord = Readonly<Record<string, string>>;
@@ -39,10 +40,6 @@ export type RequestOutcome =
   | { readonly kind: 'timeout' }
   /** Not sent, or the connection was lost before a reply: it may have been received. */
   | { readonly kind: 'disconnected' };
-
-export interface Cancellable {
-  cancel(): void;
-}
 
 export interface SubscribeOptions {
   readonly queue?: string;

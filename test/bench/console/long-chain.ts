@@ -19,9 +19,9 @@ import {
   type Signer,
   utf8,
 } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import { toIndex } from '@cairn/raft';
 import { type ChannelStore, openLmdbDisk, Store } from '@cairn/store';
-import { nodeCrypto } from '@cairn/transport';
 import type { TestCluster } from '../../support/cluster.ts';
 
 const MAP_BYTES = 1024 ** 4;

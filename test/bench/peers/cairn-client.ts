@@ -3,7 +3,7 @@
  */
 import { connect, isReceipt, type Submission } from '@cairn/client';
 import { decodeSeed, orThrow } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { CHANNEL } from './cairn-cluster.ts';
 import { payloadOf } from './payload.ts';
 import { type LoadPlan, Meter, runAsClient } from './protocol.ts';

@@ -8,7 +8,7 @@ export const witnessMutants: readonly Mutant[] = [
     name: 'answers before its file is synced',
     bug: 'certificates',
     does: 'a witness serves a signature that a power cut makes it forget',
-    file: 'packages/cli/src/witness/witnessed-channel.ts',
+    file: 'packages/witness/src/witnessed-channel.ts',
     find: `writeDurably(this.#stateFile, text);
     this.#stateText = text;
     this.#signed = { checkpoint: orThrow(parseCheckpoint(note)), own };`,

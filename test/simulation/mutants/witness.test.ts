@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { LightClient } from '@cairn/client/verification';
 import { utf8 } from '@cairn/ledger';
-import { nodeCrypto as crypto } from '@cairn/transport';
+import { nodeCrypto as crypto } from '@cairn/platform';
 import { expect, onTestFinished, test } from 'vitest';
 import { checkout } from '../../docs/checkout.ts';
 import { makeGuardedDirectory } from '../../support/guarded-directory.ts';

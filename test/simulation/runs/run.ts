@@ -6,7 +6,7 @@
  * to one height. A run in which too little happened is a failure too: it would have proved nothing.
  */
 import { type Orderer, thisRelease } from '@cairn/orderer';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { nextRelease } from '../../support/next-release.ts';
 import { Askers } from '../clients/askers.ts';
 import { Clients } from '../clients/clients.ts';

@@ -17,7 +17,7 @@ import {
   utf8,
 } from '@cairn/ledger';
 import type { Archive, ArchiveAnswer, ArchiveRead } from '@cairn/orderer';
-import { trouble } from '@cairn/transport';
+import { trouble } from '@cairn/platform';
 import { fileOfBlocks, pathOfBlocks } from '../../memory/archive.ts';
 import type { NodeName } from '../oracle/observer.ts';
 import type { SimulatedNode } from './node.ts';

@@ -7,7 +7,7 @@
  * runs on real SHA-256 and Ed25519.
  */
 import type { Crypto, KeyPair } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 
 const HASH_BYTES = 32;
 const SIGNATURE_BYTES = 64;

@@ -6,11 +6,11 @@
  * those of an attacker without a signing key: changed, redirected and repeated ones, also of processes that have ended.
  */
 import type { Crypto } from '@cairn/ledger';
+import type { Cancellable } from '@cairn/platform';
 import type { MemberId, Message } from '@cairn/raft';
 import {
   type Bus,
   type BusMessage,
-  type Cancellable,
   type Payload,
   type RequestOptions,
   type RequestOutcome,

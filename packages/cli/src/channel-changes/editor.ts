@@ -2,10 +2,15 @@
 import { spawnSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
+import {
+  CommandError,
+  describeFailure,
+  keepTyped,
+  readTextOrFail,
+  usageError,
+} from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
 import type { Session } from '../command.ts';
-import { CommandError, describeFailure, usageError } from '../errors.ts';
-import { keepTyped, readTextOrFail } from '../home/files.ts';
 
 export interface EditedText {
   readonly name: string;

@@ -1,7 +1,7 @@
 /** What `cairn channel config set` changes: numbers of a channel by their paths, `batch.maxTransactions=500`. Pure. */
 import { nearestOf } from '@cairn/client';
 import { type ChannelSettings, LedgerError, readSettings } from '@cairn/ledger';
-import { usageError } from '../errors.ts';
+import { usageError } from '@cairn/toolkit';
 
 /** `text`: one or several, separated by commas. */
 export function withNumbers(settings: ChannelSettings, text: string): ChannelSettings {

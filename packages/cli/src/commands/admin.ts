@@ -1,17 +1,11 @@
 /** `cairn admin`: which administrators may change a channel, and how many have to sign. */
+
+import { type Home, keyOf, signersOf, signingKeysNamed } from '@cairn/cluster';
 import type { AdminPolicy, Policies } from '@cairn/ledger';
+import { notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
-import {
-  changeOptions,
-  keyOf,
-  outOption,
-  signersOf,
-  withPolicies,
-} from '../channel-changes/change.ts';
+import { changeOptions, outOption, withPolicies } from '../channel-changes/change-command.ts';
 import { defineCommand } from '../command.ts';
-import { notFound, usageError } from '../errors.ts';
-import type { Home } from '../home/home.ts';
-import { signingKeysNamed } from '../home/keys.ts';
 import { channelOption, connectionOptions, list, option, wholeNumber } from '../options.ts';
 
 const { signWith, dryRun } = changeOptions;

@@ -6,24 +6,24 @@
  */
 import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { Archiver, type Copied, holdPlace, serveArchive } from '@cairn/archiver';
 import type { ChannelClient } from '@cairn/client';
 import { hostNamesSchema } from '@cairn/gateway/settings';
-import { CairnError } from '@cairn/transport';
-import { z } from 'zod';
-import { Archiver, type Copied } from '../archive/archiver.ts';
-import { holdPlace } from '../archive/place.ts';
-import { serveArchive } from '../archive/serve.ts';
-import { defineCommand, type Result, type Session } from '../command.ts';
-import { withConnection } from '../connection.ts';
 import {
   CommandError,
+  counted,
   describeFailure,
   interrupted,
+  numbered,
   unavailable,
+  untilInterrupted,
   usageError,
   verificationFailed,
-} from '../errors.ts';
-import { untilInterrupted } from '../interrupt.ts';
+} from '@cairn/toolkit';
+import { CairnError } from '@cairn/transport';
+import { z } from 'zod';
+import { defineCommand, type Result, type Session } from '../command.ts';
+import { withConnection } from '../connection.ts';
 import {
   connectionOptions,
   list,
@@ -33,7 +33,7 @@ import {
   stateOption,
   toggle,
 } from '../options.ts';
-import { counted, numbered, tick } from '../present.ts';
+import { tick } from '../present.ts';
 import { withProgress } from '../progress.ts';
 import { namingState, stateIn } from '../verify/given-file.ts';
 

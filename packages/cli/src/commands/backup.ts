@@ -1,16 +1,20 @@
 /** `cairn orderer backup` and `cairn orderer restore`: a copy of an orderer's data, and the way back. */
 import { existsSync } from 'node:fs';
+import {
+  dataDirectoryOf,
+  type Home,
+  moveDirectory,
+  readClusterFile,
+  requestLong,
+  requireOrderer,
+} from '@cairn/cluster';
+import { realRandom } from '@cairn/platform';
 import { drawDirectory, restoreData, StoreError } from '@cairn/store';
-import { type BackupReply, realRandom } from '@cairn/transport';
+import { refused, usageError } from '@cairn/toolkit';
+import type { BackupReply } from '@cairn/transport';
 import { z } from 'zod';
-import { withAdministration } from '../channel-changes/administration.ts';
-import { requestLong } from '../channel-changes/long-request.ts';
 import { defineCommand, shellWord } from '../command.ts';
-import { refused, usageError } from '../errors.ts';
-import { readClusterFile, requireOrderer } from '../home/cluster-file.ts';
-import type { Home } from '../home/home.ts';
-import { moveDirectory } from '../home/move-directory.ts';
-import { dataDirectoryOf } from '../home/orderer-file.ts';
+import { withAdministration } from '../connection.ts';
 import {
   commonOptions,
   connectionOptions,

@@ -1,12 +1,13 @@
 /** `cairn bench`: load from several connections, and a report of rate and latency. */
 import type { ChannelClient, Client } from '@cairn/client';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
+import { counted, grouped, numbered } from '@cairn/toolkit';
 import { CairnError, errorRow, exitCodeOf, exitCodes, isErrorCode } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
 import { connect } from '../connection.ts';
 import { channelOption, connectionOptions, option, wholeNumber } from '../options.ts';
-import { columns, counted, grouped, numbered } from '../present.ts';
+import { columns } from '../present.ts';
 import { withProgress } from '../progress.ts';
 import { paint } from '../terminal.ts';
 

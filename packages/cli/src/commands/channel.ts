@@ -1,8 +1,9 @@
 /** `cairn channel`: makes channels, and changes their settings while they run. */
+
+import { usageError } from '@cairn/toolkit';
 import { z } from 'zod';
-import { changeOptions, outOption } from '../channel-changes/change.ts';
+import { changeOptions, outOption } from '../channel-changes/change-command.ts';
 import { type CommandSession, defineCommand, type Result } from '../command.ts';
-import { usageError } from '../errors.ts';
 import {
   connectionOptions,
   names,

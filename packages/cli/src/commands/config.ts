@@ -1,13 +1,12 @@
 /** `cairn config print`: settings, and where each value comes from. No secret is printed. */
 
 import { hasLogin, localClusterDirectory } from '@cairn/client';
+import { ordererVariables, requireOrderer } from '@cairn/cluster';
 import { settingsInUse } from '@cairn/orderer/settings';
 import { withoutSecrets } from '@cairn/transport';
 import { z } from 'zod';
 import { type Command, type CommandSession, defineCommand } from '../command.ts';
 import { targetOf } from '../connection.ts';
-import { requireOrderer } from '../home/cluster-file.ts';
-import { ordererVariables } from '../local/start.ts';
 import { connectionOptions, option, optionalText, setting } from '../options.ts';
 import { columns } from '../present.ts';
 import { paint } from '../terminal.ts';

@@ -1,11 +1,13 @@
 /** `cairn doctor`: checks everything that an installation needs, and changes nothing. */
+
+import { counted } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
 import { examine } from '../doctor/examine.ts';
 import { type Finding, type FoldedFinding, folded, isProblem } from '../doctor/finding.ts';
 import { connectionOptions, optionalText, setting } from '../options.ts';
-import { counted, tick } from '../present.ts';
+import { tick } from '../present.ts';
 import { paint } from '../terminal.ts';
 import { asTyped } from '../typed-commands.ts';
 

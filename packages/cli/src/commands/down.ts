@@ -1,7 +1,8 @@
 /** `cairn down`: stops the running processes of the local cluster. Its data stays. */
+
+import { stopCluster } from '@cairn/cluster';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
-import { stopCluster } from '../local/stop.ts';
 import { commonOptions } from '../options.ts';
 
 export const downCommand = defineCommand({

@@ -1,9 +1,10 @@
 /** `cairn orderer drain` and `undrain`: an orderer hands its leaderships over, and may lead again. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { requestFrom } from '@cairn/cluster';
 import { cairnError, type DrainReply, exitCodes } from '@cairn/transport';
 import { z } from 'zod';
-import { requestFrom, withAdministration } from '../channel-changes/administration.ts';
 import { defineCommand, type Session } from '../command.ts';
+import { withAdministration } from '../connection.ts';
 import { connectionOptions, ordererPositional } from '../options.ts';
 import { tick } from '../present.ts';
 

@@ -1,8 +1,9 @@
 /** `cairn explain`: the error table on the terminal. */
+
+import { notFound } from '@cairn/toolkit';
 import { errorCodes, errorRow, isErrorCode } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
-import { notFound } from '../errors.ts';
 import { jsonOption, option } from '../options.ts';
 import { paint } from '../terminal.ts';
 import { asTyped } from '../typed-commands.ts';

@@ -6,28 +6,23 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { authorFile, changeProcesses, homeAt, knownChannels } from '@cairn/cluster';
 import type { BlockSigner, Cairn } from '@cairn/fabric';
 import { logLevels, nameSchema } from '@cairn/orderer/settings';
+import { keepFreedMemory, troubleOf } from '@cairn/platform';
 import type { FolderLock } from '@cairn/store';
 import {
-  CairnError,
-  cairnError,
-  certificatesExpireMs,
-  keepFreedMemory,
-  troubleOf,
-  warnOfEndings,
-} from '@cairn/transport';
+  readFileOrFail,
+  unavailable,
+  untilInterrupted,
+  usageError,
+  writeFileAtomically,
+} from '@cairn/toolkit';
+import { CairnError, cairnError, certificatesExpireMs, warnOfEndings } from '@cairn/transport';
 import { stringify } from 'yaml';
 import { z } from 'zod';
 import { defineCommand, type Result, type Session } from '../command.ts';
 import { withConnection } from '../connection.ts';
-import { unavailable, usageError } from '../errors.ts';
-import { readFileOrFail, writeFileAtomically } from '../home/files.ts';
-import { knownChannels } from '../home/genesis.ts';
-import { homeAt } from '../home/home.ts';
-import { changeProcesses } from '../home/home-lock.ts';
-import { authorFile } from '../home/keys.ts';
-import { untilInterrupted } from '../interrupt.ts';
 import { connectionOptions, list, option, text, wholeNumber } from '../options.ts';
 import { tick } from '../present.ts';
 import { createChannels } from './channel/create.ts';

@@ -4,13 +4,12 @@
 import { CairnError, type ChannelClient, type VerifiedBlock } from '@cairn/client';
 import { jsonOfTransaction, type Transaction } from '@cairn/ledger';
 import { nameSchema } from '@cairn/orderer/settings';
+import { counted, notFound, usageError, verificationFailed, writeOutputFile } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, type Result } from '../command.ts';
 import { withConnection } from '../connection.ts';
-import { notFound, usageError, verificationFailed } from '../errors.ts';
-import { writeOutputFile } from '../home/files.ts';
 import { blockName, channelOption, connectionOptions, option, text } from '../options.ts';
-import { blockView, counted, transactionView } from '../present.ts';
+import { blockView, transactionView } from '../present.ts';
 import type { Terminal } from '../terminal.ts';
 
 const SHOWN_TRANSACTIONS_MAX = 20;

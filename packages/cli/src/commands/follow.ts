@@ -1,9 +1,11 @@
 /** `cairn follow`: the blocks of a channel as they are made, verified, each once and in order. */
-import { type Bus, type Cancellable, type Clock, exitCodes, realClock } from '@cairn/transport';
+
+import { type Cancellable, type Clock, realClock } from '@cairn/platform';
+import { usageError } from '@cairn/toolkit';
+import { type Bus, exitCodes } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
 import { withConnection } from '../connection.ts';
-import { usageError } from '../errors.ts';
 import { blockName, channelOption, connectionOptions, option, wholeNumber } from '../options.ts';
 import { blockLine } from '../present.ts';
 import { firstBlockSince, momentSchema } from '../since.ts';

@@ -4,15 +4,14 @@
  * It keeps nothing on disk, so any number of them can run side by side. SIGTERM and SIGINT end event streams and stop it.
  */
 import type { Client } from '@cairn/client';
+import type { Home } from '@cairn/cluster';
 import type { LocalControls } from '@cairn/gateway';
 import { hostNamesSchema } from '@cairn/gateway/settings';
 import { logLevels } from '@cairn/orderer/settings';
+import { untilInterrupted, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, type Result, type Session } from '../command.ts';
 import { withConnection } from '../connection.ts';
-import { usageError } from '../errors.ts';
-import type { Home } from '../home/home.ts';
-import { untilInterrupted } from '../interrupt.ts';
 import { connectionOptions, list, option, setting, text, toggle, wholeNumber } from '../options.ts';
 import { urlOf } from '../present.ts';
 import { cairnVersion } from './version.ts';
@@ -89,7 +88,7 @@ async function serve(input: Input, session: Session): Promise<Result> {
 }
 
 async function localControls(home: Home, client: Client): Promise<LocalControls> {
-  const { HomeControls } = await import('../local/controls.ts');
+  const { HomeControls } = await import('@cairn/cluster/controls');
   return new HomeControls(home, client);
 }
 

@@ -1,7 +1,8 @@
 /** `cairn guard` (hidden): stops a cluster in the foreground when the command that started it has ended. */
+
+import { keepGuard } from '@cairn/cluster';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
-import { keepGuard } from '../local/stop.ts';
 import { commonOptions } from '../options.ts';
 
 export const guardCommand = defineCommand({

@@ -1,11 +1,10 @@
 /** `cairn init`: creates the keys and configuration of a local cluster, and starts nothing. */
+
+import { prepare, runningNames } from '@cairn/cluster';
+import { counted, mismatch } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
-import { mismatch } from '../errors.ts';
-import { runningNames } from '../home/processes.ts';
-import { prepare } from '../local/init.ts';
 import { clusterOptions, dirDefault } from '../options.ts';
-import { counted } from '../present.ts';
 import { paint } from '../terminal.ts';
 
 /** A warning for each edited definition: it is no error, but the edit does not change the channel. */

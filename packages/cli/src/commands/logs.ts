@@ -1,12 +1,10 @@
 /** `cairn logs`: prints the logs of the local cluster, or formats a log from standard input. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { type Home, natsServerName, requireClusterFile, requireOrderer } from '@cairn/cluster';
+import { linesOf, usageError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
 import { type CommandSession, defineCommand } from '../command.ts';
-import { usageError } from '../errors.ts';
-import { requireClusterFile, requireOrderer } from '../home/cluster-file.ts';
-import { type Home, natsServerName } from '../home/home.ts';
-import { linesOf } from '../lines.ts';
 import { LogFile } from '../logs/log-file.ts';
 import { merged, prettyLine } from '../logs/log-line.ts';
 import { dirOption, option, toggle, wholeNumber } from '../options.ts';

@@ -1,41 +1,54 @@
 /** `cairn member`: changes the members of a channel. Ordering goes on meanwhile. */
+
 import { leaveChannel } from '@cairn/client';
+import {
+  type Connection,
+  changeProcesses,
+  copiesOf,
+  deleteCopy,
+  everyChannel,
+  followNodes,
+  inEach,
+  memberNamed,
+  otherKeys,
+  readClusterFile,
+  sendChange,
+  silent,
+  sortedMembers,
+  transferLeadership,
+  waitingIn,
+} from '@cairn/cluster';
 import { type ChannelSettings, type Member, sameSettings } from '@cairn/ledger';
+import {
+  CommandError,
+  notFound,
+  refused,
+  unavailable,
+  usageError,
+  whileRefused,
+} from '@cairn/toolkit';
 import { CairnError, cairnError, type InfoReply } from '@cairn/transport';
 import { z } from 'zod';
 import {
-  everyChannel,
-  inEach,
-  silent,
-  withAdministration,
-} from '../channel-changes/administration.ts';
-import {
   changeOptions,
-  followNodes,
   keptResult,
   outOption,
-  sendChange,
   toleranceOf,
-  waitingIn,
-} from '../channel-changes/change.ts';
+} from '../channel-changes/change-command.ts';
 import {
-  memberNamed,
-  otherKeys,
-  sortedMembers,
-  transferLeadership,
-} from '../channel-changes/members.ts';
-import { copiesOf, deleteCopy } from '../channel-changes/stale-copies.ts';
-import { type CommandSession, defineCommand, type Result, type Session, show } from '../command.ts';
-import type { Connection } from '../connection.ts';
-import { CommandError, notFound, refused, unavailable, usageError } from '../errors.ts';
-import { readClusterFile } from '../home/cluster-file.ts';
-import { changeProcesses } from '../home/home-lock.ts';
+  type CommandSession,
+  defineCommand,
+  observerOf,
+  type Result,
+  type Session,
+  show,
+} from '../command.ts';
+import { withAdministration } from '../connection.ts';
 import { connectionOptions, names, option, optionalChannelOption, toggle } from '../options.ts';
 import { tick } from '../present.ts';
 
 import { paint } from '../terminal.ts';
 import { asTyped } from '../typed-commands.ts';
-import { whileRefused } from '../until.ts';
 
 const ordererNames = { words: 'orderers', positional: true } as const;
 
@@ -151,7 +164,7 @@ async function change(
   if (sent.receipt !== null) {
     if (sameSettings(config, sent.settings)) terminal.note(paint('yellow', WITHOUT_HANDOVER));
     if (!input.detach) {
-      await followNodes(channel, session, sent.receipt.block, names);
+      await followNodes(channel, observerOf(session), sent.receipt.block, names);
     }
   } else if (sent.isUnchanged) {
     for (const lack of waitingIn(config, names)) terminal.note(`  ${lack}`);

@@ -1,15 +1,21 @@
 /** `cairn orderer start`, which waits for all blocks and votes, `stop`, `restart` and `kill`. */
+
+import {
+  changeProcesses,
+  type EndKind,
+  type Home,
+  natsRuns,
+  requireOrderer,
+  runningProcess,
+  startOrderer,
+  stopOrderer,
+  waitForArrival,
+  whyNeeded,
+} from '@cairn/cluster';
+import { unavailable } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import { type CommandSession, defineCommand, type Result } from '../command.ts';
-import { unavailable } from '../errors.ts';
-import { requireOrderer } from '../home/cluster-file.ts';
-import type { Home } from '../home/home.ts';
-import { changeProcesses } from '../home/home-lock.ts';
-import { type EndKind, runningProcess } from '../home/processes.ts';
-import { natsRuns, startOrderer, waitForArrival } from '../local/start.ts';
-import { stopOrderer } from '../local/stop.ts';
-import { whyNeeded } from '../local/survey.ts';
 import { commonOptions, ordererPositional, setting, toggle, wholeNumber } from '../options.ts';
 import { paint } from '../terminal.ts';
 

@@ -2,20 +2,30 @@
  * `cairn orderer`: runs one orderer in this process, as systemd, containers and `cairn up` do; or
  * adds one to a cluster, removes it, or replaces its key. SIGHUP opens the log file again.
  */
+
+import {
+  type Connection,
+  changeProcesses,
+  requireAccess,
+  requireClusterFile,
+  requireOrderer,
+  rotateAll,
+  unfinishedRotations,
+} from '@cairn/cluster';
 import { loadOrdererConfig } from '@cairn/orderer/settings';
+import { describeFailure, unlessInterrupted, untilInterrupted, usageError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
-import { withAdministration } from '../channel-changes/administration.ts';
-import { changeOptions } from '../channel-changes/change.ts';
-import { type CommandSession, defineCommand, type Result, type Session } from '../command.ts';
-import type { Connection } from '../connection.ts';
+import { changeOptions } from '../channel-changes/change-command.ts';
+import {
+  type CommandSession,
+  defineCommand,
+  observerOf,
+  type Result,
+  type Session,
+} from '../command.ts';
+import { withAdministration } from '../connection.ts';
 import { ordererEnvironment } from '../doctor/systemd-unit.ts';
-import { describeFailure, usageError } from '../errors.ts';
-import { requireAccess } from '../home/access.ts';
-import { requireClusterFile, requireOrderer } from '../home/cluster-file.ts';
-import { changeProcesses } from '../home/home-lock.ts';
-import { unlessInterrupted, untilInterrupted } from '../interrupt.ts';
-import { rotateAll, unfinishedRotations } from '../local/rotate-all.ts';
 import {
   commonOptions,
   connectionOptions,
@@ -70,7 +80,7 @@ function nameIn({ name }: Input): string {
 
 async function add(input: Input, { home, terminal }: CommandSession): Promise<Result> {
   const name = nameIn(input);
-  const { addOrderer } = await import('../local/orderers.ts');
+  const { addOrderer } = await import('@cairn/cluster/orderers');
   const added = await changeProcesses(home, () => addOrderer(home, { ...input, name }));
   const { configuration, usersFile, isRunning } = added;
   const start = `  "cairn up" starts it; NATS servers elsewhere have to be given ${usersFile}.`;
@@ -96,9 +106,9 @@ async function asOnlyChange<T>(
 
 async function remove(input: Input, session: CommandSession): Promise<Result> {
   const name = nameIn(input);
-  const { removeOrderer } = await import('../local/orderers.ts');
+  const { removeOrderer } = await import('@cairn/cluster/orderers');
   const removed = await asOnlyChange(input, session, (connection) =>
-    removeOrderer(name, connection, session),
+    removeOrderer(name, connection, observerOf(session)),
   );
   const text = [`${tick} ${name} is no longer in the cluster.`, `  data  ${removed.kept}`];
   return { json: removed, text };
@@ -111,16 +121,16 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
   const { name, json, config, all } = input;
   const { terminal } = session;
   if (name === undefined && config !== undefined) {
-    const { replaceKeyHere } = await import('../local/replace-key.ts');
+    const { replaceKeyHere } = await import('@cairn/cluster/rotation');
     // The unit of the orderer may name another data directory and other keys than its file.
     const environment = ordererEnvironment(config, terminal.environment);
     const key = await replaceKeyHere(loadOrdererConfig(config, environment));
     return { json: { key }, text: `The signing key is ${key}.` };
   }
   if (!all) nameIn(input);
-  const { requireSpared, rotateKey } = await import('../local/rotate-key.ts');
+  const { requireSpared, rotateKey } = await import('@cairn/cluster/rotation');
   return await asOnlyChange(input, session, async (connection) => {
-    const common = { connection, input, session };
+    const common = { connection, input, observer: observerOf(session) };
     const one = async (orderer: string): Promise<boolean> => {
       const rotated = await rotateKey({ ...common, name: orderer });
       const { key, channels } = rotated;

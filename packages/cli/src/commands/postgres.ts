@@ -3,12 +3,13 @@
  *
  * What passes by itself, such as a database that restarts, does not end it: it says so once, and goes on.
  */
+
+import { authorFile } from '@cairn/cluster';
 import type { Database, RunOptions } from '@cairn/postgres';
+import { counted, describeFailure, interrupted } from '@cairn/toolkit';
 import { z } from 'zod';
 import { type CommandSession, defineCommand, type Result, type Session } from '../command.ts';
 import { withConnection } from '../connection.ts';
-import { describeFailure, interrupted } from '../errors.ts';
-import { authorFile } from '../home/keys.ts';
 import {
   channelOption,
   connectionOptions,
@@ -19,7 +20,7 @@ import {
 } from '../options.ts';
 import { schemaOption, withDatabase } from '../postgres.ts';
 import { type OperationsOptions, startOperations } from '../postgres-operations.ts';
-import { counted, urlOf } from '../present.ts';
+import { urlOf } from '../present.ts';
 import { namingState, stateIn } from '../verify/given-file.ts';
 
 const schema = z.object({

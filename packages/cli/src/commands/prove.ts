@@ -3,11 +3,12 @@
  */
 import type { ChannelClient } from '@cairn/client';
 import { addHandovers } from '@cairn/client/verification';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
+import { writeOutputFile } from '@cairn/toolkit';
+import { proveWithWitness } from '@cairn/witness';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
 import { withConnection } from '../connection.ts';
-import { writeOutputFile } from '../home/files.ts';
 import {
   channelOption,
   connectionOptions,
@@ -18,7 +19,6 @@ import {
 } from '../options.ts';
 import type { Terminal } from '../terminal.ts';
 import { genesisSourceOf, namingState, stateIn } from '../verify/given-file.ts';
-import { proveWithWitness } from '../witness/witnessed-proof.ts';
 
 /** How often witnesses look at a channel, unless told otherwise. */
 const LOOK_MS = 10_000;

@@ -4,25 +4,33 @@
  */
 import { administer, channelStatus, discoverChannels, surveyChannel } from '@cairn/client';
 import {
+  byKey,
+  type Connection,
+  copiesOf,
+  howToSign,
+  keyOf,
+  ordererNames,
+  ownCopyOf,
+  readClusterFile,
+  signersOf,
+} from '@cairn/cluster';
+import {
   type Approval,
   approveRecovery,
   asHash,
   checkRecoveryApprovals,
   fromHex,
 } from '@cairn/ledger';
-import { CairnError, cairnError, jsonIn, nodeCrypto, type RecoverReply } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
+import { CommandError, notFound, refused, until, usageError, whileRefused } from '@cairn/toolkit';
+import { CairnError, cairnError, jsonIn, type RecoverReply } from '@cairn/transport';
 import { z } from 'zod';
-import { withAdministration } from '../channel-changes/administration.ts';
-import { byKey, changeOptions, howToSign, keyOf, signersOf } from '../channel-changes/change.ts';
-import { copiesOf, ordererNames, ownCopyOf } from '../channel-changes/stale-copies.ts';
+import { changeOptions } from '../channel-changes/change-command.ts';
 import { defineCommand, type Result, type Session } from '../command.ts';
 import { confirm } from '../confirm.ts';
-import type { Connection } from '../connection.ts';
-import { CommandError, notFound, refused, usageError } from '../errors.ts';
-import { readClusterFile } from '../home/cluster-file.ts';
+import { withAdministration } from '../connection.ts';
 import { connectionOptions, option, optionalChannelOption, toggle } from '../options.ts';
 import { columns, tick } from '../present.ts';
-import { until, whileRefused } from '../until.ts';
 
 const schema = z.object({
   orderer: option(z.string().optional(), 'The one to go on with; default: that with most blocks', {

@@ -7,22 +7,26 @@ import {
   type MemberStatus,
   surveyCluster,
 } from '@cairn/client';
+import {
+  type Connection,
+  problemIn,
+  readClusterFile,
+  readinessAt,
+  unfinishedRotations,
+} from '@cairn/cluster';
 import { nameSchema } from '@cairn/orderer/settings';
+import { counted, unlessInterrupted } from '@cairn/toolkit';
 import { cairnError, DISK_DAYS_WANTED, exitCodes } from '@cairn/transport';
 import { z } from 'zod';
 import { CatchingUp, isCatchingUp } from '../catching-up.ts';
 import { defineCommand, type Session } from '../command.ts';
-import { type Connection, withConnection } from '../connection.ts';
+import { withConnection } from '../connection.ts';
 import { unsaidOfArchives } from '../doctor/archives.ts';
 import { firstFullDisk } from '../doctor/cluster.ts';
 import { examineOrdererFiles } from '../doctor/orderer.ts';
-import { readClusterFile } from '../home/cluster-file.ts';
-import { unlessInterrupted } from '../interrupt.ts';
-import { problemIn, readinessAt } from '../local/readiness.ts';
-import { unfinishedRotations } from '../local/rotate-all.ts';
 import { connectionOptions, setting, text, toggle } from '../options.ts';
 import { schemaOption, tablesState, tablesView, withDatabase } from '../postgres.ts';
-import { columns, counted, noChannels } from '../present.ts';
+import { columns, noChannels } from '../present.ts';
 import { paint } from '../terminal.ts';
 import { asTyped } from '../typed-commands.ts';
 

@@ -4,13 +4,20 @@
 import { statSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import { type ChannelClient, isReceipt } from '@cairn/client';
+import { authorFile } from '@cairn/cluster';
+import {
+  type LineInput,
+  LineRun,
+  type NamedIds,
+  namedIdsFor,
+  openLines,
+  titleIn,
+} from '@cairn/importer';
+import { counted, grouped, keepTyped, numbered, unavailable, usageError } from '@cairn/toolkit';
 import { CairnError, exitCodes, withoutSecrets } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand, flagsFor, type Result, type Session, shellWord } from '../command.ts';
 import { withConnection } from '../connection.ts';
-import { unavailable, usageError } from '../errors.ts';
-import { keepTyped } from '../home/files.ts';
-import { authorFile } from '../home/keys.ts';
 import {
   channelOption,
   connectionOptions,
@@ -21,14 +28,10 @@ import {
   toggle,
   wholeNumber,
 } from '../options.ts';
-import { counted, grouped, numbered, tick } from '../present.ts';
+import { tick } from '../present.ts';
 import { progressBar } from '../progress.ts';
-import { titleIn } from '../submit/column-ids.ts';
-import { type LineInput, openLines } from '../submit/line-input.ts';
-import { LineRun } from '../submit/line-run.ts';
-import { type NamedIds, namedIdsFor } from '../submit/named-ids.ts';
-import { namingAuthor } from '../submit/unsigned.ts';
 import { paint } from '../terminal.ts';
+import { namingAuthor } from '../unsigned.ts';
 
 const idPrefixSchema = z
   .string()

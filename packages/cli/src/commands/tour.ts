@@ -1,10 +1,10 @@
 /** `cairn tour`, run by `npm start`: starts a cluster and shows what it does. */
+
+import { bringUp, runningCluster, stopCluster } from '@cairn/cluster';
+import { unlessInterrupted } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
-import { unlessInterrupted } from '../interrupt.ts';
-import { stopCluster } from '../local/stop.ts';
-import { bringUp, runningCluster } from '../local/up.ts';
 import { clusterOptions, natsDownloadOptions, toggle } from '../options.ts';
 import { paint } from '../terminal.ts';
 import { heading, walk } from '../tour/tour.ts';

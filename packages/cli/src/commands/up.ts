@@ -2,17 +2,20 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { localClusterDirectory } from '@cairn/client';
+import {
+  bringUp,
+  type ClusterFile,
+  consoleAddress,
+  type Home,
+  type RunningCluster,
+  runningCluster,
+  runningNames,
+  stopCluster,
+} from '@cairn/cluster';
+import { mismatch, untilInterrupted } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand, type Session } from '../command.ts';
-import { mismatch } from '../errors.ts';
-import type { ClusterFile } from '../home/cluster-file.ts';
-import type { Home } from '../home/home.ts';
-import { consoleAddress } from '../home/keys.ts';
-import { runningNames } from '../home/processes.ts';
-import { untilInterrupted } from '../interrupt.ts';
-import { stopCluster } from '../local/stop.ts';
-import { bringUp, type RunningCluster, runningCluster } from '../local/up.ts';
 import { clusterOptions, natsDownloadOptions, setting } from '../options.ts';
 import { paint } from '../terminal.ts';
 import { editNotes } from './init.ts';

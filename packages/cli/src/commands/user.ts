@@ -2,21 +2,26 @@
  * `cairn user`: one user for each application, with a key or token of its own. Without a cluster in
  * the directory, the entry for the NATS server's list of users is printed.
  */
-import { z } from 'zod';
-import { type CommandSession, defineCommand, type Result } from '../command.ts';
-import { canAsk, confirm } from '../confirm.ts';
-import { usageError } from '../errors.ts';
-import { type ClusterFile, readClusterFile } from '../home/cluster-file.ts';
-import type { Home } from '../home/home.ts';
-import { listUsers, natsUserOf, readHttpUsers, userBlock } from '../home/user-lists.ts';
+
 import {
   accessText,
   addHttpUser,
   addUser,
+  type ClusterFile,
+  type Home,
+  listUsers,
+  natsUserOf,
+  readClusterFile,
+  readHttpUsers,
   reloadUsers,
   removeUser,
   type UserWish,
-} from '../local/users.ts';
+  userBlock,
+} from '@cairn/cluster';
+import { usageError } from '@cairn/toolkit';
+import { z } from 'zod';
+import { type CommandSession, defineCommand, type Result } from '../command.ts';
+import { canAsk, confirm } from '../confirm.ts';
 import { commonOptions, connectionOptions, names, option, toggle } from '../options.ts';
 import { columns, tick } from '../present.ts';
 import { paint } from '../terminal.ts';

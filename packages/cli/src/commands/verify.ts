@@ -9,17 +9,18 @@ import {
   type VerifiedBlock,
 } from '@cairn/client';
 import type { LightClient } from '@cairn/client/verification';
+import type { Connection } from '@cairn/cluster';
 import { nameSchema } from '@cairn/orderer/settings';
+import { counted, unavailable, usageError, verificationFailed } from '@cairn/toolkit';
 import { CairnError, type Receipt } from '@cairn/transport';
 import { z } from 'zod';
-import { judgeArchive } from '../archive/verify.ts';
 import { defineCommand, type Result, type Session } from '../command.ts';
-import { type Connection, withConnection } from '../connection.ts';
-import { unavailable, usageError, verificationFailed } from '../errors.ts';
+import { withConnection } from '../connection.ts';
 import { connectionOptions, list, option, stateOption, text, wholeNumber } from '../options.ts';
 import { judgeTables, schemaOption } from '../postgres.ts';
-import { counted, firstOf, tick } from '../present.ts';
+import { firstOf, tick } from '../present.ts';
 import { withProgress } from '../progress.ts';
+import { judgeArchive } from '../verify/archive.ts';
 import { isOfState, namingState, readGenesis, readReceipt, stateIn } from '../verify/given-file.ts';
 import { blockOrNull, recoveryBelow } from '../verify/lost-block.ts';
 import {

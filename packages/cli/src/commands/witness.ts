@@ -9,28 +9,34 @@ import { existsSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import type { GivenGenesis } from '@cairn/archiver';
 import { fetchFromLog, LightClient } from '@cairn/client/verification';
 import { formatNote } from '@cairn/ledger';
-import { nodeCrypto, withoutSpaces } from '@cairn/transport';
+import { nodeCrypto, withoutSpaces } from '@cairn/platform';
+import {
+  counted,
+  describeFailure,
+  readTextOrFail,
+  untilInterrupted,
+  usageError,
+} from '@cairn/toolkit';
+import {
+  type Answer,
+  boundedGet,
+  checkpointPath,
+  fetchFromAny,
+  jsonAnswer,
+  openWitnessKey,
+  serveWitness,
+  textAnswer,
+  WitnessedChannel,
+} from '@cairn/witness';
 import { z } from 'zod';
 import { defineCommand, type Result, type Session } from '../command.ts';
 import { withConnection } from '../connection.ts';
-import { describeFailure, usageError } from '../errors.ts';
-import { readTextOrFail } from '../home/files.ts';
-import { untilInterrupted } from '../interrupt.ts';
 import { connectionOptions, httpAddress, list, option, text, wholeNumber } from '../options.ts';
-import { counted, urlOf } from '../present.ts';
-import { type GivenGenesis, readGenesis, stateIn } from '../verify/given-file.ts';
-import { boundedGet, fetchFromAny } from '../witness/http-log.ts';
-import {
-  type Answer,
-  checkpointPath,
-  jsonAnswer,
-  serveWitness,
-  textAnswer,
-} from '../witness/server.ts';
-import { openWitnessKey } from '../witness/witness-key.ts';
-import { WitnessedChannel } from '../witness/witnessed-channel.ts';
+import { urlOf } from '../present.ts';
+import { readGenesis, stateIn } from '../verify/given-file.ts';
 
 const variable = (name: string) => ({ variables: [`CAIRN_WITNESS_${name}`] });
 

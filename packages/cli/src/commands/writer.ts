@@ -1,13 +1,11 @@
 /** `cairn writer`: the authors whose transactions a channel takes. */
 import { existsSync } from 'node:fs';
+import { type Home, publicKeyOf, readUsers, signingKeysNamed } from '@cairn/cluster';
 import type { Policies, WriterPolicy } from '@cairn/ledger';
+import { notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
-import { changeOptions, outOption, withPolicies } from '../channel-changes/change.ts';
+import { changeOptions, outOption, withPolicies } from '../channel-changes/change-command.ts';
 import { defineCommand } from '../command.ts';
-import { notFound, usageError } from '../errors.ts';
-import type { Home } from '../home/home.ts';
-import { publicKeyOf, signingKeysNamed } from '../home/keys.ts';
-import { readUsers } from '../home/user-lists.ts';
 import { channelOption, connectionOptions, list, option } from '../options.ts';
 
 const { signWith, dryRun } = changeOptions;

@@ -1,7 +1,8 @@
 /** Archives of old blocks: whether they can be read, whether there are two, and who has the blocks on disk. */
 import type { ChannelStatus } from '@cairn/client';
 import { HttpArchive, type OrdererConfig } from '@cairn/orderer/settings';
-import { type Cause, certificateOfWebServer, type Trouble, trouble } from '@cairn/transport';
+import { type Cause, type Trouble, trouble } from '@cairn/platform';
+import { certificateOfWebServer } from '@cairn/transport';
 import { type Finding, finding } from './finding.ts';
 import { judgeExpiry } from './nats.ts';
 

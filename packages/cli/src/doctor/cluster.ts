@@ -7,6 +7,8 @@ import {
   remedies,
   surveyCluster,
 } from '@cairn/client';
+import type { Connection } from '@cairn/cluster';
+import { counted, inBinaryUnits } from '@cairn/toolkit';
 import {
   CLOCK_OFF_MS_MAX,
   clockIn,
@@ -15,8 +17,6 @@ import {
   medianClock,
   spanText,
 } from '@cairn/transport';
-import type { Connection } from '../connection.ts';
-import { counted, inBinaryUnits } from '../present.ts';
 import { judgeOldBlocks, type OrdererArchives } from './archives.ts';
 import { type Finding, finding, judge } from './finding.ts';
 

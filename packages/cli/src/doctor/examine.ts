@@ -4,15 +4,20 @@
  */
 import { existsSync } from 'node:fs';
 import { discoverChannels } from '@cairn/client';
+import {
+  type ClusterFile,
+  consoleName,
+  type Home,
+  homeAt,
+  knownChannels,
+  readClusterFile,
+  runningProcess,
+  unfinishedRotations,
+} from '@cairn/cluster';
 import type { OrdererConfig } from '@cairn/orderer/settings';
 import { CairnError } from '@cairn/transport';
 import type { Session } from '../command.ts';
 import { type ConnectionInput, withConnection } from '../connection.ts';
-import { type ClusterFile, readClusterFile } from '../home/cluster-file.ts';
-import { knownChannels } from '../home/genesis.ts';
-import { consoleName, type Home, homeAt } from '../home/home.ts';
-import { runningProcess } from '../home/processes.ts';
-import { unfinishedRotations } from '../local/rotate-all.ts';
 import { lookAtArchives } from './archives.ts';
 import { examineCluster } from './cluster.ts';
 import { type Finding, finding, isProblem } from './finding.ts';

@@ -6,6 +6,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
 import { natsLoginOf, type OrdererConfig } from '@cairn/orderer/settings';
+import { troubleOf } from '@cairn/platform';
+import { counted, inBinaryUnits } from '@cairn/toolkit';
 import {
   type Bus,
   CairnError,
@@ -19,11 +21,9 @@ import {
   type NatsTls,
   natsPlaceOf,
   subjectsOf,
-  troubleOf,
   withoutSecrets,
 } from '@cairn/transport';
 import { z } from 'zod';
-import { counted, inBinaryUnits } from '../present.ts';
 import { type Finding, finding, judge } from './finding.ts';
 import { isAtLeast } from './programs.ts';
 

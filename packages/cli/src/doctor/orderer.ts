@@ -5,21 +5,23 @@
 import { accessSync, constants, existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import {
+  publicKeyOf,
+  type Readiness,
+  readGenesisConfig,
+  readinessAt,
+  readStore,
+  tryBind,
+} from '@cairn/cluster';
+import {
   loadOrdererConfig,
   type OrdererConfig,
   type ReadinessCode,
   StartError,
 } from '@cairn/orderer/settings';
 import { freeBytesAt } from '@cairn/store/free-space';
+import { CommandError, describeFailure, inBinaryUnits, systemReason } from '@cairn/toolkit';
 import { defaultSubjectPrefix } from '@cairn/transport';
 import { z } from 'zod';
-import { CommandError, describeFailure, systemReason } from '../errors.ts';
-import { readGenesisConfig } from '../home/genesis.ts';
-import { publicKeyOf } from '../home/keys.ts';
-import { tryBind } from '../home/ports.ts';
-import { readStore } from '../home/stored-data.ts';
-import { type Readiness, readinessAt } from '../local/readiness.ts';
-import { inBinaryUnits } from '../present.ts';
 import { type Finding, finding, judge } from './finding.ts';
 
 /** Without a configuration the orderer cannot start. */

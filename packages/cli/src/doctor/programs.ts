@@ -1,7 +1,6 @@
 /** The program nats-server, which a local cluster needs. */
 import { spawnSync } from 'node:child_process';
-import type { Home } from '../home/home.ts';
-import { findNatsServer } from '../local/nats-server.ts';
+import { findNatsServer, type Home } from '@cairn/cluster';
 import { type Finding, finding, judge } from './finding.ts';
 
 export const isAtLeast = (version: string, wanted: string): boolean =>

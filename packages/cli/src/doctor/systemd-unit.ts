@@ -6,7 +6,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
-import { readTextFile } from '@cairn/transport';
+import { readTextFile } from '@cairn/platform';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

@@ -7,7 +7,7 @@
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
-import { readTextOrFail } from '../home/files.ts';
+import { readTextOrFail } from '@cairn/toolkit';
 
 export interface TourInput {
   /** For example `commits of this repository`. */

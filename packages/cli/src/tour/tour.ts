@@ -5,15 +5,21 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type BlockName, type ChannelClient, isReceipt } from '@cairn/client';
+import {
+  asUser,
+  type ClusterFile,
+  type Connection,
+  clientName,
+  type Home,
+  requireClusterFile,
+} from '@cairn/cluster';
+import { counted } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
 import type { Session } from '../command.ts';
 import { statusOf, statusView } from '../commands/status.ts';
 import { addressLines, fact } from '../commands/up.ts';
 import { verifyMembers } from '../commands/verify.ts';
-import { asUser, type Connection } from '../connection.ts';
-import { type ClusterFile, requireClusterFile } from '../home/cluster-file.ts';
-import { clientName, type Home } from '../home/home.ts';
-import { blockView, counted } from '../present.ts';
+import { blockView } from '../present.ts';
 import { progressBar } from '../progress.ts';
 import { paint } from '../terminal.ts';
 import { asTyped } from '../typed-commands.ts';

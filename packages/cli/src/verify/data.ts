@@ -5,6 +5,9 @@
  * The store checks the records; this module checks hashes, signatures, the chain and the tree. The audit continues after
  * damage, but verifies the chain of a channel only up to its first bad block.
  */
+
+import { handoverFault, handoverIn } from '@cairn/archiver';
+import { readDisk } from '@cairn/cluster';
 import {
   type ChainState,
   equalBytes,
@@ -16,10 +19,8 @@ import {
   toHex,
   verifyNext,
 } from '@cairn/ledger';
+import { nodeCrypto as crypto } from '@cairn/platform';
 import { type StoreFinding, verifyStore } from '@cairn/store';
-import { nodeCrypto as crypto } from '@cairn/transport';
-import { readDisk } from '../home/stored-data.ts';
-import { handoverFault, handoverIn } from './handover.ts';
 
 export interface ChannelAudit {
   readonly channel: string;

@@ -2,17 +2,24 @@
  * The files of `cairn verify` are easily mixed up. Their content tells which one was given, even where
  * it is damaged.
  */
+
 import { existsSync } from 'node:fs';
 import { relative, sep } from 'node:path';
 import { buffer } from 'node:stream/consumers';
+import type { GivenGenesis } from '@cairn/archiver';
+import { homeAt } from '@cairn/cluster';
 import { channelIdOf, decodeGenesis, LedgerError, toHex } from '@cairn/ledger';
 import { everyNameSchema } from '@cairn/orderer/settings';
-import { decodeText, genesisIn, nodeCrypto, type Receipt } from '@cairn/transport';
+import { decodeText, genesisIn, nodeCrypto } from '@cairn/platform';
+import {
+  jsonFileIn,
+  readFileOrFail,
+  readTextOrFail,
+  usageError,
+  verificationFailed,
+} from '@cairn/toolkit';
+import type { Receipt } from '@cairn/transport';
 import { z } from 'zod';
-import { usageError, verificationFailed } from '../errors.ts';
-import { readFileOrFail, readTextOrFail } from '../home/files.ts';
-import { homeAt } from '../home/home.ts';
-import { jsonFileIn } from '../home/json-file.ts';
 import { wholeNumber } from '../options.ts';
 
 const kinds = {
@@ -46,12 +53,6 @@ export function requireKind(path: string, wanted: FileKind): void {
   throw verificationFailed(
     `--${wanted} takes ${kinds[wanted]}, but ${path} is ${kinds[given]}: give it as --${given}.`,
   );
-}
-
-export interface GivenGenesis {
-  readonly bytes: Uint8Array;
-  readonly channel: string;
-  readonly channelId: string;
 }
 
 export function readGenesis(path: string): GivenGenesis {

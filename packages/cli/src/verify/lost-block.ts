@@ -1,7 +1,8 @@
 /** Blocks that `cairn recover` has lost: a receipt for one of them was true when it was given. */
 import type { ChannelClient } from '@cairn/client';
 import { decodeBlock, documentOf, LedgerError } from '@cairn/ledger';
-import { CairnError, nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
+import { CairnError } from '@cairn/transport';
 
 function isRecovery(bytes: Uint8Array): boolean {
   const block = decodeBlock(nodeCrypto, bytes);

@@ -8,7 +8,8 @@
  */
 import type { ChannelClient, InfoReply } from '@cairn/client';
 import { type ChainState, TILE_WIDTH, toHex, verifyNext } from '@cairn/ledger';
-import { CairnError, nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
+import { CairnError } from '@cairn/transport';
 
 export interface MemberHeight {
   readonly name: string;

@@ -3,11 +3,17 @@
  */
 import { type VerifiedProof, verifyEvidence, verifyProof } from '@cairn/client/verification';
 import { basisText, LedgerError } from '@cairn/ledger';
-import { nodeCrypto, type Receipt } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
+import {
+  type CommandError,
+  counted,
+  readTextOrFail,
+  usageError,
+  verificationFailed,
+} from '@cairn/toolkit';
+import type { Receipt } from '@cairn/transport';
 import { type Result, shellWord } from '../command.ts';
-import { type CommandError, usageError, verificationFailed } from '../errors.ts';
-import { readTextOrFail } from '../home/files.ts';
-import { clip, counted, readableText, tick } from '../present.ts';
+import { clip, readableText, tick } from '../present.ts';
 import { genesisSourceOf, namingState, readGenesis, requireKind, stateIn } from './given-file.ts';
 
 export interface ProofInput {

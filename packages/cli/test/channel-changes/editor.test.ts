@@ -1,10 +1,10 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { CommandError } from '@cairn/toolkit';
 import { afterEach, expect, test, vi } from 'vitest';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
+import { recordingTerminal } from '../../../../test/support/session.ts';
 import { editUntilAccepted } from '../../src/channel-changes/editor.ts';
-import { CommandError } from '../../src/errors.ts';
-import { temporaryFolder } from '../support/folder.ts';
-import { recordingTerminal } from '../support/session.ts';
 
 afterEach(() => vi.unstubAllEnvs());
 

@@ -1,9 +1,8 @@
+import { homeAt, makeKeys, publicKeyOf } from '@cairn/cluster';
 import { defaultBatch, defaultRaft, orThrow, readSettings } from '@cairn/ledger';
 import { expect, test } from 'vitest';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { withNumbers } from '../../src/channel-changes/set.ts';
-import { homeAt } from '../../src/home/home.ts';
-import { makeKeys, publicKeyOf } from '../../src/home/keys.ts';
-import { temporaryFolder } from '../support/folder.ts';
 
 function channelSettings() {
   const home = homeAt(temporaryFolder());

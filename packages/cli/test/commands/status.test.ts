@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startNatsServer, type TestNatsServer } from '../../../../test/support/nats-server.ts';
+import { recordingTerminal } from '../../../../test/support/session.ts';
 import { run } from '../../src/index.ts';
-import { recordingTerminal } from '../support/session.ts';
 
 let nats: TestNatsServer;
 beforeAll(async () => {

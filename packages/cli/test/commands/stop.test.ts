@@ -2,12 +2,10 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
+import { changeProcesses, type Home, homeAt, runningProcess } from '@cairn/cluster';
 import { expect, onTestFinished, test } from 'vitest';
-import { type Home, homeAt } from '../../src/home/home.ts';
-import { changeProcesses } from '../../src/home/home-lock.ts';
-import { runningProcess } from '../../src/home/processes.ts';
-import { temporaryFolder } from '../support/folder.ts';
-import { cairn } from '../support/session.ts';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
+import { cairn } from '../../../../test/support/session.ts';
 
 /** A home whose orderer1 is a process that only waits. */
 async function homeWithOrderer(): Promise<Home> {

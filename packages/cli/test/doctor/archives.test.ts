@@ -3,11 +3,11 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { clauseOf } from '@cairn/transport';
+import { clauseOf } from '@cairn/platform';
 import { expect, onTestFinished, test } from 'vitest';
 import { makeAuthority } from '../../../../test/support/authority.ts';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { lookAtArchives, unsaidOfArchives } from '../../src/doctor/archives.ts';
-import { temporaryFolder } from '../support/folder.ts';
 
 async function archiveThatAnswers(status: number): Promise<string> {
   const server = createServer((_, response) => void response.writeHead(status).end());

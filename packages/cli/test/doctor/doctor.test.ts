@@ -10,16 +10,15 @@ import {
 import { createServer as createHttpServer } from 'node:http';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
+import { type Home, homeAt, publicKeyOf } from '@cairn/cluster';
 import { genesisBlock, initialConfig, parseChannelName, parseOrdererName } from '@cairn/ledger';
 import { openLmdbDisk, Store } from '@cairn/store';
+import { writeFileAtomically } from '@cairn/toolkit';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { startNatsServer, type TestNatsServer } from '../../../../test/support/nats-server.ts';
+import { cairn } from '../../../../test/support/session.ts';
 import type { Finding } from '../../src/doctor/finding.ts';
-import { writeFileAtomically } from '../../src/home/files.ts';
-import { type Home, homeAt } from '../../src/home/home.ts';
-import { publicKeyOf } from '../../src/home/keys.ts';
-import { temporaryFolder } from '../support/folder.ts';
-import { cairn } from '../support/session.ts';
 
 let home: Home;
 let nats: TestNatsServer | null = null;

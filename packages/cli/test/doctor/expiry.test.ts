@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { makeAuthority } from '../../../../test/support/authority.ts';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { startNatsServer } from '../../../../test/support/nats-server.ts';
 import { examineNatsServer, judgeExpiry } from '../../src/doctor/nats.ts';
-import { temporaryFolder } from '../support/folder.ts';
 
 const DAY_MS = 86_400_000;
 

@@ -1,4 +1,6 @@
 import type { ChannelStatus } from '@cairn/client';
+import { homeAt } from '@cairn/cluster';
+import { inBinaryUnits } from '@cairn/toolkit';
 import { describe, expect, test } from 'vitest';
 import { judgeOldBlocks } from '../../src/doctor/archives.ts';
 import { judgeChannel, judgeClocks, judgeDisks } from '../../src/doctor/cluster.ts';
@@ -6,8 +8,6 @@ import { folded } from '../../src/doctor/finding.ts';
 import { judgeGreeting } from '../../src/doctor/nats.ts';
 import { judgeSpace } from '../../src/doctor/orderer.ts';
 import { examineNatsProgram, isAtLeast } from '../../src/doctor/programs.ts';
-import { homeAt } from '../../src/home/home.ts';
-import { inBinaryUnits } from '../../src/present.ts';
 
 describe('a version', () => {
   test('is compared by its numbers, part by part', () => {

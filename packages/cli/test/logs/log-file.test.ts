@@ -1,10 +1,10 @@
 import { appendFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { LogFile } from '../../src/logs/log-file.ts';
 import { merged, prettyLine } from '../../src/logs/log-line.ts';
 import { withoutColour } from '../../src/terminal.ts';
-import { temporaryFolder } from '../support/folder.ts';
 
 test('the last lines reach into the file before, and later ones follow across a new file', () => {
   const path = join(temporaryFolder(), 'orderer1.log');

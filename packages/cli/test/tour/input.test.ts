@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { gitHistory, sampleText, tourInput } from '../../src/tour/input.ts';
-import { temporaryFolder } from '../support/folder.ts';
 
 function repository(): string {
   const folder = temporaryFolder();

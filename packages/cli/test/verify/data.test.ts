@@ -1,11 +1,11 @@
 /** The tree in a data directory: hashes, roots and handovers that are whole and wrong. */
 import { type Block, Frontier, utf8 } from '@cairn/ledger';
+import { nodeCrypto as crypto } from '@cairn/platform';
 import { type ChannelStore, openLmdbDisk, Store } from '@cairn/store';
-import { nodeCrypto as crypto } from '@cairn/transport';
 import { beforeAll, expect, test } from 'vitest';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { ModelChannel } from '../../../../test/support/model-channel.ts';
 import { auditData } from '../../src/verify/data.ts';
-import { temporaryFolder } from '../support/folder.ts';
 
 const channel = new ModelChannel();
 let exchange = 0;

@@ -3,11 +3,12 @@ import { writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { formatNote, proveTransaction } from '@cairn/ledger';
-import { nodeCrypto as crypto, exitCodes } from '@cairn/transport';
+import { nodeCrypto as crypto } from '@cairn/platform';
+import { exitCodes } from '@cairn/transport';
 import { expect, onTestFinished, test } from 'vitest';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { ModelChannel, stateOf } from '../../../../test/support/model-channel.ts';
-import { temporaryFolder } from '../support/folder.ts';
-import { cairn } from '../support/session.ts';
+import { cairn } from '../../../../test/support/session.ts';
 
 test('a file that was given as another one is named, however it was saved', async () => {
   const channel = new ModelChannel();

@@ -13,7 +13,7 @@ import {
   parseTxId,
   utf8,
 } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
 import { verifyChain } from '../../../../test/support/verify-chain.ts';
 import { auditMembers, judgeRow, membersOfLedger } from '../../src/verify/members.ts';

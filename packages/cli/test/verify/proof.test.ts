@@ -9,13 +9,14 @@ import {
   toHex,
   utf8,
 } from '@cairn/ledger';
-import { nodeCrypto as crypto, exitCodes, type Receipt } from '@cairn/transport';
+import { nodeCrypto as crypto } from '@cairn/platform';
+import { exitCodes, type Receipt } from '@cairn/transport';
 import { expect, test } from 'vitest';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { ModelChannel, stateOf } from '../../../../test/support/model-channel.ts';
+import { channelWithoutHandover } from '../../../../test/support/recovered-channel.ts';
+import { cairn } from '../../../../test/support/session.ts';
 import { faultOfOwnProof } from '../../src/verify/proof.ts';
-import { temporaryFolder } from '../support/folder.ts';
-import { channelWithoutHandover } from '../support/recovered-channel.ts';
-import { cairn } from '../support/session.ts';
 
 const part = (id: string, payload: string): Uint8Array =>
   encodeBodyTransaction({ id: parseTxId(id), payload: utf8(payload) });

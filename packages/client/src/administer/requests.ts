@@ -1,10 +1,10 @@
 /** Requests of administrators to one orderer by its name: `cairn.admin.<orderer>.<verb>`. */
 import { utf8 } from '@cairn/ledger';
+import type { Clock } from '@cairn/platform';
 import {
   type Bus,
   type BusMessage,
   CairnError,
-  type Clock,
   cairnError,
   type RequestOutcome,
   refusalIn,

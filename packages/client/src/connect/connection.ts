@@ -2,7 +2,9 @@
  * Waits for the bus to be connected. Requests are not sent while it is disconnected, so they are
  * certainly not ordered.
  */
-import type { Bus, Cancellable } from '@cairn/transport';
+
+import type { Cancellable } from '@cairn/platform';
+import type { Bus } from '@cairn/transport';
 
 export class Connection {
   readonly #bus: Bus;

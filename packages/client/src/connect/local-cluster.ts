@@ -5,7 +5,8 @@
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { isName, parseEditedJson } from '@cairn/ledger';
-import { cairnError, readTextFile, variableIn } from '@cairn/transport';
+import { readTextFile, variableIn } from '@cairn/platform';
+import { cairnError } from '@cairn/transport';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

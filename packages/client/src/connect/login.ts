@@ -1,17 +1,12 @@
 /** Reads the login of a NATS user from files. */
 import { existsSync } from 'node:fs';
 import { decodeSeed, LedgerError } from '@cairn/ledger';
+import { credsIn, exposureOf, readTextFile, seedIn, shownPath, TextError } from '@cairn/platform';
 import {
   type CairnError,
   cairnError,
-  credsIn,
-  exposureOf,
   type NatsCredentials,
-  readTextFile,
-  seedIn,
-  shownPath,
   systemReasonOf,
-  TextError,
 } from '@cairn/transport';
 
 export const invalid = (message: string): CairnError =>

@@ -14,13 +14,12 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isName } from '@cairn/ledger';
+import { trimmed, variableIn } from '@cairn/platform';
 import {
   cairnError,
   inboxPrefixOf,
   type NatsCredentials,
   type NatsTls,
-  trimmed,
-  variableIn,
   withoutSecrets,
 } from '@cairn/transport';
 import type { ConnectOptions, Credentials } from '../options.ts';

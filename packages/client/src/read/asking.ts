@@ -5,7 +5,7 @@
  * still starting. After a reply that does not match the request, another orderer is asked at once; the
  * third such reply ends the request.
  */
-import type { Clock, Random } from '@cairn/transport';
+import type { Clock, Random } from '@cairn/platform';
 import {
   type Bus,
   type BusMessage,

@@ -19,7 +19,8 @@ import {
   toHex,
   utf8Decode,
 } from '@cairn/ledger';
-import { type CairnError, type Clock, cairnError } from '@cairn/transport';
+import type { Clock } from '@cairn/platform';
+import { type CairnError, cairnError } from '@cairn/transport';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { ProveOptions, ReadOptions } from '../options.ts';
 import type { Question } from './asking.ts';

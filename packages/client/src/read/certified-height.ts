@@ -13,7 +13,7 @@
  * After `PIN_NEEDED` it rests for 30 seconds, because the orderers have no checkpoint that this
  * reader can verify.
  */
-import type { Clock } from '@cairn/transport';
+import type { Clock } from '@cairn/platform';
 import { hasCode, isAlarm, isHarmless } from './fork-error.ts';
 
 const REST_MS = 1_000;

@@ -1,6 +1,7 @@
 /** Which orderers run, and which channels they serve: NATS service discovery (ADR-32). */
 import { isName } from '@cairn/ledger';
-import { type Bus, type Clock, jsonIn } from '@cairn/transport';
+import type { Clock } from '@cairn/platform';
+import { type Bus, jsonIn } from '@cairn/transport';
 
 export interface DiscoveryPorts {
   readonly bus: Bus;

@@ -1,12 +1,7 @@
 /** Answers for light clients over HTTP, from a gateway or from a cache in front of it. */
-import {
-  CairnError,
-  cairnError,
-  isRefusal,
-  troubleOf,
-  troubleOfBody,
-  troubleOfStatus,
-} from '@cairn/transport/errors';
+
+import { troubleOf, troubleOfBody, troubleOfStatus } from '@cairn/platform/network';
+import { CairnError, cairnError, isRefusal } from '@cairn/transport/errors';
 import type { LightFetch } from './tree-source.ts';
 
 // This file runs in browsers and in Node, which share these functions.

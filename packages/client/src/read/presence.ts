@@ -6,13 +6,8 @@
  * NATS server a client may reconnect before the orderers do. Nor is a channel missing while no orderer
  * of any channel is up: programs may start before the orderers.
  */
-import {
-  type Cancellable,
-  type Refusal,
-  refusal,
-  type Subjects,
-  serviceName,
-} from '@cairn/transport';
+import type { Cancellable } from '@cairn/platform';
+import { type Refusal, refusal, type Subjects, serviceName } from '@cairn/transport';
 import { ATTEMPT_TIMEOUT_MS } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import { type DiscoveryPorts, discover } from './discovery.ts';

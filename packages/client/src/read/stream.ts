@@ -5,10 +5,10 @@
  * number on any orderer. Invariant: yields from, from + 1, from + 2, ... without gaps or repeats.
  */
 import { isName, utf8 } from '@cairn/ledger';
+import type { Cancellable } from '@cairn/platform';
 import {
   type BusMessage,
   CairnError,
-  type Cancellable,
   errorRow,
   headerNames,
   inboxPrefixOf,

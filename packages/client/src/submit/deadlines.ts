@@ -4,7 +4,7 @@
  * Invariant: while any submission is open, a timer runs that fires no later than the earliest deadline. A timer for each
  * would cost more than the submission itself.
  */
-import type { Cancellable, Clock } from '@cairn/transport';
+import type { Cancellable, Clock } from '@cairn/platform';
 import type { Pending } from './pending.ts';
 
 export class DeadlineWatch {

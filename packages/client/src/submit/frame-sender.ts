@@ -28,9 +28,10 @@
  *   split      | its parts are frames of their own             | on the way  | launch
  *   settled    | it gives its place in the window back         |             | #release
  */
+
+import type { Cancellable } from '@cairn/platform';
 import {
   type BusMessage,
-  type Cancellable,
   headerNames,
   type Refusal,
   type RequestOutcome,

@@ -11,11 +11,11 @@
  * Invariant: no answer names a leader from before one that was named already. An orderer that was paused
  * knows of no change yet.
  */
+
+import type { Cancellable, Clock } from '@cairn/platform';
 import {
   type Bus,
   type BusMessage,
-  type Cancellable,
-  type Clock,
   headerNames,
   type RequestOutcome,
   type Subjects,

@@ -15,7 +15,7 @@
  * A leader is addressed by its name because the one before may only be paused, and still be in the
  * queue group.
  */
-import type { Random } from '@cairn/transport';
+import type { Random } from '@cairn/platform';
 import { backoffMs } from '../backoff.ts';
 import { ATTEMPT_TIMEOUT_MS } from '../limits.ts';
 

@@ -10,7 +10,7 @@
  * Bytes have a limit too, in the same proportion: large transactions fill as many frames sooner.
  */
 
-import type { Clock } from '@cairn/transport';
+import type { Clock } from '@cairn/platform';
 import { BATCH_BYTES_MAX, BATCH_TRANSACTIONS_MAX } from '@cairn/transport';
 import { isReceipt, type Outcome } from './pending.ts';
 

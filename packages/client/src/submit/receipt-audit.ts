@@ -7,7 +7,9 @@
  *
  * Invariant: no timer. Later submissions and reads start the next step, so an idle client stays idle.
  */
-import { CairnError, type Clock, cairnError, type Receipt } from '@cairn/transport';
+
+import type { Clock } from '@cairn/platform';
+import { CairnError, cairnError, type Receipt } from '@cairn/transport';
 import type { CertifiedBlocks } from '../read/certified-blocks.ts';
 import { isReceipt, type Outcome } from './pending.ts';
 

@@ -17,7 +17,8 @@ import {
   signTransaction,
   type Transaction,
 } from '@cairn/ledger';
-import { type CairnError, exposureOf, seedIn } from '@cairn/transport';
+import { exposureOf, seedIn } from '@cairn/platform';
+import type { CairnError } from '@cairn/transport';
 import { isBytes, kindOf, malformed } from '../checks.ts';
 import { authorFileOf } from '../connect/local-cluster.ts';
 import { invalid, loginInText, readLoginFile, signingSeedBeside } from '../connect/login.ts';

@@ -8,7 +8,7 @@
  * returned without a wait, and each transaction costs one promise, which `for await` requires, but
  * no timer and no copy.
  */
-import type { Clock, Random } from '@cairn/transport';
+import type { Clock, Random } from '@cairn/platform';
 import { backoffMs } from '../backoff.ts';
 import { kindOf, malformed } from '../checks.ts';
 import { isReceipt, type Outcome, type Pending } from './pending.ts';

@@ -16,7 +16,8 @@ import {
   txIdUuidV7,
   utf8,
 } from '@cairn/ledger';
-import { type Clock, cairnError, type Random, type Refusal, refusal } from '@cairn/transport';
+import type { Clock, Random } from '@cairn/platform';
+import { cairnError, type Refusal, refusal } from '@cairn/transport';
 import { kindOf, malformed, warnOnce } from '../checks.ts';
 import { slipOf } from '../slips.ts';
 

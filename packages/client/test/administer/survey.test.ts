@@ -1,5 +1,6 @@
 import { utf8 } from '@cairn/ledger';
-import { type InfoReply, realClock, subjectsOf } from '@cairn/transport';
+import { realClock } from '@cairn/platform';
+import { type InfoReply, subjectsOf } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { createMemoryBroker } from '../../../../test/memory/broker.ts';
 import { surveyCluster } from '../../src/administer/survey.ts';

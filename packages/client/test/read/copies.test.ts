@@ -1,7 +1,7 @@
 /** A copy of a channel beside the model of its cluster: certified as it grows, and judged from what it keeps. */
 
 import { encodeBodyTransaction, toHex, transactionAt, utf8 } from '@cairn/ledger';
-import { nodeCrypto as crypto } from '@cairn/transport';
+import { nodeCrypto as crypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
 import { answersOf, ModelChannel } from '../../../../test/support/model-channel.ts';
 import { CopyAudit, certifyCopy, type Handover } from '../../src/read/copies.ts';

@@ -9,7 +9,7 @@ import {
   utf8,
   votersOf,
 } from '@cairn/ledger';
-import { nodeCrypto as crypto } from '@cairn/transport';
+import { nodeCrypto as crypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
 import {
   answersOf,

@@ -15,7 +15,8 @@ import {
   utf8,
   votersOf,
 } from '@cairn/ledger';
-import { CairnError, nodeCrypto as crypto } from '@cairn/transport';
+import { nodeCrypto as crypto } from '@cairn/platform';
+import { CairnError } from '@cairn/transport';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import {
   answersOf as honest,

@@ -1,6 +1,7 @@
 /** A state file that was changed on its way is to blame itself, never the voters or the proof. */
 import { formatNote, orThrow, proveTransaction, trustAfter, trustGenesis } from '@cairn/ledger';
-import { CairnError, nodeCrypto as crypto } from '@cairn/transport';
+import { nodeCrypto as crypto } from '@cairn/platform';
+import { CairnError } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { ModelChannel, stateOf } from '../../../../test/support/model-channel.ts';
 import { formatState, verifyProof } from '../../src/read/verify-proof.ts';

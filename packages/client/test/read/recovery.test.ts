@@ -1,6 +1,7 @@
 /** A program that lives through `cairn recover`: what it has verified and remembered before must not contradict the chain. */
 import { transactionAt, utf8 } from '@cairn/ledger';
-import { type CairnError, nodeCrypto, subjectsOf } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
+import { type CairnError, subjectsOf } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { firstVoters, ModelChannel, signerOf } from '../../../../test/support/model-channel.ts';
 import type { VerifiedBlock } from '../../src/index.ts';

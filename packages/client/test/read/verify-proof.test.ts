@@ -12,7 +12,7 @@ import {
   trustGenesis,
   utf8,
 } from '@cairn/ledger';
-import { nodeCrypto as crypto } from '@cairn/transport';
+import { nodeCrypto as crypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
 import { firstVoters, ModelChannel, signerOf } from '../../../../test/support/model-channel.ts';
 import { LightClient } from '../../src/read/light-client.ts';

@@ -1,4 +1,5 @@
-import { type Bus, nodeCrypto, type Refusal } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
+import type { Bus, Refusal } from '@cairn/transport';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { createClient, type Submitted } from '../../src/index.ts';

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { encodeSeed } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { signerOf } from '../../src/submit/signing.ts';
 import { CHANNEL } from '../support/sample-channel.ts';

@@ -1,7 +1,7 @@
 /**
  * What bounds a frame from outside: the largest message of the server, and a bug of our own.
  */
-import { nodeCrypto, type Random } from '@cairn/transport';
+import { nodeCrypto, type Random } from '@cairn/platform';
 import { expect, test } from 'vitest';
 import { createClient } from '../../src/index.ts';
 import { receiptOf, refusalOf, serveBatch, stage } from '../support/scripted-orderer.ts';

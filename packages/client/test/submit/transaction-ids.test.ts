@@ -1,5 +1,5 @@
 import { checkClientTxId } from '@cairn/ledger';
-import type { Clock, Random } from '@cairn/transport';
+import type { Clock, Random } from '@cairn/platform';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { TransactionIds, transactionIdOf } from '../../src/submit/transactions.ts';

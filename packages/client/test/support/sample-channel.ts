@@ -17,7 +17,7 @@ import {
   toHex,
   utf8,
 } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 
 export const CHANNEL = 'demo';
 

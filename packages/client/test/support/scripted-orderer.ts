@@ -4,13 +4,13 @@
  */
 
 import { idAt, type LedgerError, readU32, scanBody, utf8, utf8Decode } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import {
   type Bus,
   type BusMessage,
   type ErrorCode,
   errorRow,
   headerNames,
-  nodeCrypto,
   type Receipt,
   type Refusal,
   refusal,

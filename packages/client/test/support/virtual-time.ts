@@ -3,7 +3,7 @@
  * promises that can settle do.
  */
 import { setImmediate as turn } from 'node:timers/promises';
-import type { Cancellable, Clock, Random } from '@cairn/transport';
+import type { Cancellable, Clock, Random } from '@cairn/platform';
 
 interface Timer {
   readonly atMs: number;

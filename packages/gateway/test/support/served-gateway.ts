@@ -3,13 +3,8 @@
  */
 
 import { utf8 } from '@cairn/ledger';
-import {
-  type BusMessage,
-  headerNames,
-  type Refusal,
-  realClock,
-  subjectsOf,
-} from '@cairn/transport';
+import { realClock } from '@cairn/platform';
+import { type BusMessage, headerNames, type Refusal, subjectsOf } from '@cairn/transport';
 import { MemoryBroker } from '../../../../test/memory/broker.ts';
 import type { MemoryBus } from '../../../../test/memory/connection.ts';
 import { Gateway, type GatewayOptions } from '../../src/gateway.ts';

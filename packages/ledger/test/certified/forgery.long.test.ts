@@ -47,7 +47,7 @@ import {
   type Verifier,
 } from '@cairn/ledger';
 // biome-ignore lint/correctness/noUndeclaredDependencies: hundreds of histories need the fast signatures of Node.js
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
 import { expect, test } from 'vitest';
 
 const HISTORIES = Number(process.env.HISTORIES ?? 60);

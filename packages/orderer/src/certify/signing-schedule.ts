@@ -11,7 +11,7 @@
  *     before the config block that names it. Both have to be applied, also while more arrives.
  */
 import { type Checkpoint, formatOrigin, type Hash } from '@cairn/ledger';
-import type { Cancellable } from '@cairn/transport';
+import type { Cancellable } from '@cairn/platform';
 import type { LogPoint } from '../blocks/chain-log.ts';
 import { type ChannelRecord, ownNodeIn } from '../record/record.ts';
 import type { ChannelTree } from './channel-tree.ts';

@@ -22,8 +22,8 @@ import {
   nextNodes,
   votersOf,
 } from '@cairn/ledger';
+import type { Cancellable } from '@cairn/platform';
 import type { ProposeResult } from '@cairn/raft';
-import type { Cancellable } from '@cairn/transport';
 import { nextBlock } from '../blocks/next-block.ts';
 import type { Certification } from '../certify/certification.ts';
 import { assert } from '../errors.ts';

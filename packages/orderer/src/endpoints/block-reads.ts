@@ -13,7 +13,8 @@
  * orderer, unless the block was just brought for another reader. Leaving the queue group would not help: with different
  * damage on each member, the group would be empty.
  */
-import { clauseOf, type ServiceRequest } from '@cairn/transport';
+import { clauseOf } from '@cairn/platform';
+import type { ServiceRequest } from '@cairn/transport';
 import type { NotBrought } from '../archive/reading/old-blocks.ts';
 import { damageIn } from '../blocks/damage.ts';
 import { elsewhereIn } from '../blocks/elsewhere.ts';

@@ -7,9 +7,9 @@
  * ends with an empty message that carries a status.
  */
 import { utf8, utf8Decode } from '@cairn/ledger';
+import type { Cancellable } from '@cairn/platform';
 import {
   type BusMessage,
-  type Cancellable,
   contentTypes,
   type ErrorCode,
   type HeaderRecord,

@@ -10,7 +10,7 @@
  *   - an orderer that has just connected sends no probes, because its NATS server may not know
  *     the subscriptions of the others yet.
  */
-import type { Cancellable } from '@cairn/transport';
+import type { Cancellable } from '@cairn/platform';
 import type { OrdererRecord } from './orderer-record.ts';
 
 /** Ticks after this orderer has connected in which it sends no probes. */

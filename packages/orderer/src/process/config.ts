@@ -10,15 +10,8 @@
 import { accessSync, constants, type Stats, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { describeIssues, type PlaceOf, parseAsMeant } from '@cairn/gateway/settings';
-import {
-  credsIn,
-  exposureOf,
-  type NatsCredentials,
-  readTextFile,
-  seedIn,
-  TextError,
-  variableIn,
-} from '@cairn/transport';
+import { credsIn, exposureOf, readTextFile, seedIn, TextError, variableIn } from '@cairn/platform';
+import type { NatsCredentials } from '@cairn/transport';
 import { StartError } from '../errors.ts';
 import {
   type OrdererFile,

@@ -13,7 +13,7 @@ import {
 } from 'node:http';
 import { type AgentOptions, Agent as HttpsAgent, request as requestHttps } from 'node:https';
 import type { Socket } from 'node:net';
-import { trouble, troubleOf, troubleOfBody, troubleOfStatus } from '@cairn/transport';
+import { trouble, troubleOf, troubleOfBody, troubleOfStatus } from '@cairn/platform';
 import { assert } from '../errors.ts';
 import {
   ARCHIVE_READ_BYTES_MAX,

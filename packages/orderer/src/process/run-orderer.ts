@@ -17,6 +17,7 @@ import {
   toHex,
   utf8,
 } from '@cairn/ledger';
+import { genesisIn, keepFreedMemory, nodeCrypto, realClock, realRandom } from '@cairn/platform';
 import {
   dataSetAsideMs,
   drawDirectory,
@@ -29,12 +30,7 @@ import {
   type Bus,
   CLOCK_OFF_MS_MAX,
   connectNatsBus,
-  genesisIn,
   inboxPrefixOf,
-  keepFreedMemory,
-  nodeCrypto,
-  realClock,
-  realRandom,
   warnOfEndings,
 } from '@cairn/transport';
 import { StartError } from '../errors.ts';

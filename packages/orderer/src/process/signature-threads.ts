@@ -17,7 +17,7 @@ import {
   type SignedMessage,
   toHex,
 } from '@cairn/ledger';
-import { keyObjectOf, nodeCrypto } from '@cairn/transport';
+import { keyObjectOf, nodeCrypto } from '@cairn/platform';
 import { getOrMake } from '../get-or-make.ts';
 import type { Signatures } from '../ports.ts';
 

@@ -3,9 +3,9 @@
  * members.
  */
 import type { Crypto, Signer } from '@cairn/ledger';
+import type { Cancellable } from '@cairn/platform';
 import type { Index, MemberId, Message, RaftEvent } from '@cairn/raft';
 import type { ChannelWrite } from '@cairn/store';
-import type { Cancellable } from '@cairn/transport';
 import type { OldBlocksNeeds } from '../archive/reading/old-blocks.ts';
 import type { DiskGrowth } from '../disk-growth.ts';
 import type { DiskReserve } from '../disk-reserve.ts';

@@ -2,8 +2,9 @@
 
 import { createHmac, hkdfSync } from 'node:crypto';
 import { BODY_OFFSET } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import type { Entry, Index, MemberId, Term } from '@cairn/raft';
-import { nodeCrypto, type Payload, whole } from '@cairn/transport';
+import { type Payload, whole } from '@cairn/transport';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { encodeHeartbeatFrames } from '../../../../test/support/heartbeat-frames.ts';

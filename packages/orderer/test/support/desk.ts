@@ -13,16 +13,15 @@ import {
   parseTxId,
   ZERO_HASH,
 } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import type { Index, Term } from '@cairn/raft';
-import { nodeCrypto } from '@cairn/transport';
 import { AuthorSignatures, signaturesHere } from '../../src/blocks/author-signatures.ts';
 import { type Found, placeIn } from '../../src/blocks/channel-blocks.ts';
 import { leafMarkIn } from '../../src/blocks/leaf-mark.ts';
 import { LeaderProof } from '../../src/record/leader-proof.ts';
 import type { QueueLimits } from '../../src/record/orderer-services.ts';
 import type { ChannelRecord } from '../../src/record/record.ts';
-import type { Run } from '../../src/submissions/queue.ts';
-import { bodyParts } from '../../src/submissions/queue.ts';
+import { bodyParts, type Run } from '../../src/submissions/queue.ts';
 import { linesOf, type Part } from '../../src/submissions/reply-writer.ts';
 import { SubmitRequest, type SubmittedFrame } from '../../src/submissions/request.ts';
 import { type SubmissionRefusal, Submissions } from '../../src/submissions/submissions.ts';

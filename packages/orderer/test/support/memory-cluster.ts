@@ -17,7 +17,8 @@ import {
   utf8,
   utf8Decode,
 } from '@cairn/ledger';
-import { type Bus, type BusMessage, nodeCrypto, type Payload, subjectsOf } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
+import { type Bus, type BusMessage, type Payload, subjectsOf } from '@cairn/transport';
 import { MemoryArchive } from '../../../../test/memory/archive.ts';
 import { MemoryBroker } from '../../../../test/memory/broker.ts';
 import type { MemoryBus } from '../../../../test/memory/connection.ts';

@@ -14,8 +14,8 @@ import {
   parseChannelName,
   parseOrdererName,
 } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import { openLmdbDisk, Store } from '@cairn/store';
-import { nodeCrypto } from '@cairn/transport';
 import { startNatsServer, type TestNatsServer } from '../../../../test/support/nats-server.ts';
 import { toCreate } from '../../src/channel/founding.ts';
 import type { OrdererConfig } from '../../src/process/config.ts';

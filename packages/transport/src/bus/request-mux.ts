@@ -7,10 +7,10 @@
  * send the answer to its own request there.
  */
 
+import type { Cancellable } from '@cairn/platform';
 import type {
   Bus,
   BusMessage,
-  Cancellable,
   RequestOptions,
   RequestOutcome,
   SubscribeOptions,

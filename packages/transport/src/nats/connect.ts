@@ -1,8 +1,8 @@
 /** The first connection to NATS: credentials, retries, and errors, without the library. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { CERTIFICATE_CODES, troubleOf } from '@cairn/platform';
 import { errorRow } from '../protocol/error-table.ts';
 import { type CairnError, cairnError } from '../protocol/refusals.ts';
-import { CERTIFICATE_CODES, troubleOf } from '../trouble.ts';
 import type { NatsCredentials } from './credentials.ts';
 import { whatHasExpired } from './expiry.ts';
 import type { NatsTls } from './tls.ts';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect, isIP, type Socket } from 'node:net';
 import { type DetailedPeerCertificate, connect as startTls, type TLSSocket } from 'node:tls';
-import { wasReplaced } from '../files/secret-file.ts';
+import { wasReplaced } from '@cairn/platform';
 import type { NatsCredentials } from './credentials.ts';
 import { hostOf, type NatsTls } from './tls.ts';
 

@@ -11,6 +11,7 @@ import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SecureContextOptions } from 'node:tls';
 import { asBytes, decodeSeed, encodeKey, orThrow, utf8 } from '@cairn/ledger';
+import { type Cancellable, nodeCrypto, realClock, seedIn } from '@cairn/platform';
 import {
   type Authenticator,
   type ConnectionOptions,
@@ -38,18 +39,14 @@ import { startService } from '../bus/services.ts';
 import type {
   Bus,
   BusMessage,
-  Cancellable,
   HeaderRecord,
   PublishOptions,
   ServiceDefinition,
   SubscribeOptions,
   Subscription,
 } from '../bus.ts';
-import { seedIn } from '../files/key-files.ts';
-import { nodeCrypto } from '../node/node-crypto.ts';
 import { bytesIn, isPieces, type Payload, whole } from '../pieces.ts';
 import { cairnError } from '../protocol/refusals.ts';
-import { realClock } from '../surroundings.ts';
 import {
   connectError,
   credentialsOf,

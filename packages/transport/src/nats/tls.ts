@@ -3,7 +3,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
-import { shownPath } from '../files/key-files.ts';
+import { shownPath } from '@cairn/platform';
 import { cairnError } from '../protocol/refusals.ts';
 
 /** Paths of PEM files. With any of them, only TLS connections are made. */

@@ -1,38 +1,35 @@
 /** `cairn channel config`, `freeze` and `unfreeze`: the settings of a channel that runs. */
+
 import type { ChannelClient, Configuration } from '@cairn/client';
-import { type Approval, approversOf, type ChannelSettings } from '@cairn/ledger';
-import { CairnError, cairnError } from '@cairn/transport';
-import { withAdministration } from '../../channel-changes/administration.ts';
 import {
   approvalsBy,
   approversIn,
   byKey,
+  type ChangeFile,
   type ChangeInput,
+  changeFileOf,
+  changeText,
   configureOrKeep,
   followNodes,
   howToSign,
-  keptResult,
   keyOf,
   outdatedIn,
+  parseChange,
+  readChangeFile,
   type SentChange,
   sendChange,
   signersOf,
-} from '../../channel-changes/change.ts';
-import {
-  type ChangeFile,
-  changeFileOf,
-  changeText,
-  parseChange,
-  readChangeFile,
-} from '../../channel-changes/change-file.ts';
+} from '@cairn/cluster';
+import { type Approval, approversOf, type ChannelSettings } from '@cairn/ledger';
+import { counted, refused, usageError, writeFileAtomically } from '@cairn/toolkit';
+import { CairnError, cairnError } from '@cairn/transport';
+import { keptResult } from '../../channel-changes/change-command.ts';
 import { differencesOf } from '../../channel-changes/differences.ts';
 import { editUntilAccepted } from '../../channel-changes/editor.ts';
 import { withNumbers } from '../../channel-changes/set.ts';
-import type { CommandSession, Result } from '../../command.ts';
-import type { ConnectionInput } from '../../connection.ts';
-import { refused, usageError } from '../../errors.ts';
-import { writeFileAtomically } from '../../home/files.ts';
-import { counted, tick } from '../../present.ts';
+import { type CommandSession, observerOf, type Result } from '../../command.ts';
+import { type ConnectionInput, withAdministration } from '../../connection.ts';
+import { tick } from '../../present.ts';
 
 export interface ChannelInput extends ConnectionInput, ChangeInput {
   readonly file?: string | undefined;
@@ -124,7 +121,7 @@ async function apply(
   const options = { settledBy, approvals, dryRun, force };
   const sent = await configureOrKeep(channel, settings, options);
   if (sent.receipt !== null && !input.detach) {
-    await followNodes(channel, session, sent.receipt.block);
+    await followNodes(channel, observerOf(session), sent.receipt.block);
   }
   return changeResult(input, before.config, settings, sent);
 }

@@ -10,6 +10,20 @@ import {
   surveyChannel,
 } from '@cairn/client';
 import {
+  type ChannelFile,
+  type Connection,
+  createChannel,
+  inEach,
+  listChannel,
+  outcomeText,
+  readChannelFile,
+  readChannelFiles,
+  readClusterFile,
+  readGenesisConfig,
+  standingOf,
+  wishOf,
+} from '@cairn/cluster';
+import {
   type ChannelConfig,
   decodeGenesis,
   defaultBatch,
@@ -19,16 +33,12 @@ import {
   orThrow,
   toHex,
 } from '@cairn/ledger';
-import { cairnError, type JoinReply, nodeCrypto } from '@cairn/transport';
-import { inEach, withAdministration } from '../../channel-changes/administration.ts';
+import { nodeCrypto } from '@cairn/platform';
+import { usageError } from '@cairn/toolkit';
+import { cairnError, type JoinReply } from '@cairn/transport';
 import { differencesOf } from '../../channel-changes/differences.ts';
 import { type Result, type Session, show } from '../../command.ts';
-import type { Connection, ConnectionInput } from '../../connection.ts';
-import { usageError } from '../../errors.ts';
-import { type ChannelFile, readChannelFile, readChannelFiles } from '../../home/channel-file.ts';
-import { listChannel, readClusterFile } from '../../home/cluster-file.ts';
-import { readGenesisConfig, wishOf } from '../../home/genesis.ts';
-import { createChannel, outcomeText, standingOf } from '../../local/create-channels.ts';
+import { type ConnectionInput, withAdministration } from '../../connection.ts';
 import { tick } from '../../present.ts';
 import { progressBar } from '../../progress.ts';
 

@@ -4,17 +4,23 @@
  * answers show what is left to do.
  */
 import { askOrderer, leaveChannel } from '@cairn/client';
+import {
+  type Connection,
+  copiesOf,
+  deleteCopy,
+  isRemovedHere,
+  listChannel,
+  removedId,
+  sendChange,
+  setAside,
+} from '@cairn/cluster';
+import { counted, until } from '@cairn/toolkit';
 import { CairnError, cairnError, type JoinReply } from '@cairn/transport';
-import { withAdministration } from '../../channel-changes/administration.ts';
-import { keptResult, sendChange } from '../../channel-changes/change.ts';
-import { copiesOf, deleteCopy } from '../../channel-changes/stale-copies.ts';
+import { keptResult } from '../../channel-changes/change-command.ts';
 import type { Result, Session } from '../../command.ts';
 import { confirm } from '../../confirm.ts';
-import type { Connection } from '../../connection.ts';
-import { listChannel } from '../../home/cluster-file.ts';
-import { isRemovedHere, removedId, setAside } from '../../home/genesis.ts';
-import { counted, tick } from '../../present.ts';
-import { until } from '../../until.ts';
+import { withAdministration } from '../../connection.ts';
+import { tick } from '../../present.ts';
 import { type ChannelInput, channelIn } from './config.ts';
 
 export interface RemoveInput extends ChannelInput {

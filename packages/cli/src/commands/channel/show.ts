@@ -1,10 +1,11 @@
 /** `cairn channel list` and `info`: all channels, and the settings and members of one. */
 import type { ChannelStatus } from '@cairn/client';
 import { type ChannelConfig, formatPolicy, type Node, nodeOf } from '@cairn/ledger';
-import { nodeCrypto } from '@cairn/transport';
+import { nodeCrypto } from '@cairn/platform';
+import { counted } from '@cairn/toolkit';
 import type { Result, Session } from '../../command.ts';
 import { withConnection } from '../../connection.ts';
-import { columns, counted, noChannels } from '../../present.ts';
+import { columns, noChannels } from '../../present.ts';
 import { paint } from '../../terminal.ts';
 import { asTyped } from '../../typed-commands.ts';
 import { statusOf } from '../status.ts';

@@ -4,14 +4,12 @@
  */
 import { existsSync } from 'node:fs';
 import type { FoundState } from '@cairn/client';
+import { type Home, publicKeyOf } from '@cairn/cluster';
 import { parseEditedJson } from '@cairn/ledger';
+import { numbered, readTextOrFail, verificationFailed, writeFileAtomically } from '@cairn/toolkit';
 import type { Result, Session } from '../../command.ts';
 import { withConnection } from '../../connection.ts';
-import { verificationFailed } from '../../errors.ts';
-import { readTextOrFail, writeFileAtomically } from '../../home/files.ts';
-import type { Home } from '../../home/home.ts';
-import { publicKeyOf } from '../../home/keys.ts';
-import { columns, numbered } from '../../present.ts';
+import { columns } from '../../present.ts';
 import { readGenesis } from '../../verify/given-file.ts';
 import { type ChannelInput, channelIn } from './config.ts';
 

@@ -1,5 +1,5 @@
 /** What one archive has of one channel, as this orderer has seen it since it started. */
-import type { Trouble } from '@cairn/transport';
+import type { Trouble } from '@cairn/platform';
 
 /** A block that the archive has not given back. Nothing is deleted until it does. */
 export interface Doubt {

@@ -19,8 +19,8 @@ import {
   TILE_WIDTH,
   utf8Decode,
 } from '@cairn/ledger';
+import { clauseOf, type Trouble, trouble } from '@cairn/platform';
 import { type ChannelStore, damagedRecord } from '@cairn/store';
-import { clauseOf, type Trouble, trouble } from '@cairn/transport';
 import type { Channel } from '../../channel/channel.ts';
 import type { ArchiveAnswer, ArchiveSettings, Random } from '../../ports.ts';
 import type { Logger } from '../../telemetry.ts';

@@ -3,8 +3,9 @@
  *
  * An archive that does not answer is left alone for a minute, by all channels.
  */
+
+import type { Trouble } from '@cairn/platform';
 import type { ChannelStore } from '@cairn/store';
-import type { Trouble } from '@cairn/transport';
 import type { Channel } from '../../channel/channel.ts';
 import type { Clock } from '../../ports.ts';
 import type { Logger } from '../../telemetry.ts';

@@ -12,7 +12,7 @@ import {
   LedgerError,
   TILE_WIDTH,
 } from '@cairn/ledger';
-import { type Trouble, trouble } from '@cairn/transport';
+import { type Trouble, trouble } from '@cairn/platform';
 import type { Archive, Clock } from '../../ports.ts';
 import { archivedFileOf, isOfFile } from '../reading/archives.ts';
 

@@ -15,7 +15,7 @@ import {
   TILE_WIDTH,
   toHex,
 } from '@cairn/ledger';
-import { type Random, type Trouble, trouble } from '@cairn/transport';
+import { type Random, type Trouble, trouble } from '@cairn/platform';
 import { getOrMake } from '../../get-or-make.ts';
 import {
   ARCHIVE_READ_BYTES_MAX,

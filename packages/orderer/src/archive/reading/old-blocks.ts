@@ -8,8 +8,9 @@
  * A reader of one block after the other gets more with each request, and the next ones are fetched meanwhile.
  */
 import { toHex } from '@cairn/ledger';
+import type { Cancellable, Trouble } from '@cairn/platform';
 import type { ChannelStore } from '@cairn/store';
-import { type Cancellable, type Trouble, UNNAMED_USER } from '@cairn/transport';
+import { UNNAMED_USER } from '@cairn/transport';
 import { refusedBecause } from '../../errors.ts';
 import { ARCHIVE_READ_BYTES_MAX, type Clock } from '../../ports.ts';
 import { Archives, isLack } from './archives.ts';

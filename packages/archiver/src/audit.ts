@@ -1,0 +1,251 @@
+/**
+ * `cairn verify --archive`: the whole chain from files alone. Only block 0 is believed, or a newer state.
+ *
+ * Each file of blocks is read once, and all tiles are made again from the hashes of the blocks. So what is missing or
+ * damaged has a name, also where several files are.
+ */
+import { parseState, TreeSource, trustIn } from '@cairn/client/verification';
+import {
+  type BlockFile,
+  blockFilePath,
+  type ChainState,
+  type Checkpoint,
+  equalBytes,
+  fromHex,
+  LedgerError,
+  leavingVoters,
+  type Node,
+  parseCheckpoint,
+  type Root,
+  type SignedCheckpoint,
+  TILE_WIDTH,
+  type TileFile,
+  TileWriter,
+  tilePath,
+  tileWidthAt,
+  utf8Decode,
+} from '@cairn/ledger';
+import { nodeCrypto as crypto } from '@cairn/platform';
+import { notFound, verificationFailed } from '@cairn/toolkit';
+import { cairnError } from '@cairn/transport';
+import { handoverFault, handoverIn } from './handover.ts';
+import { ChainJudge } from './judge.ts';
+import { type ArchiveSource, fetchFromArchive, MISSING, readSmall } from './source.ts';
+
+export interface GivenGenesis {
+  readonly bytes: Uint8Array;
+  readonly channel: string;
+  readonly channelId: string;
+}
+
+export interface ArchiveFault {
+  readonly file: string;
+  readonly message: string;
+}
+
+export interface ArchiveAudit {
+  readonly channel: string;
+  readonly channelId: string;
+  /** Blocks that the checkpoint covers. */
+  readonly certified: number;
+  /** Blocks that were read and are valid. */
+  readonly verified: number;
+  readonly faults: readonly ArchiveFault[];
+}
+
+export interface AuditOptions {
+  readonly source: ArchiveSource;
+  readonly genesis: GivenGenesis;
+  /** The text of `cairn channel info --state`. */
+  readonly state: string | undefined;
+  readonly signal: AbortSignal;
+  readonly progress: (done: number, total: number) => void;
+}
+
+export async function auditArchive(options: AuditOptions): Promise<ArchiveAudit> {
+  const { source, genesis, state, signal, progress } = options;
+  const tree = new TreeSource(crypto, fetchFromArchive(source));
+  const first = trustIn(crypto, genesis.bytes);
+  const root = state === undefined ? null : parseState(crypto, first, state);
+  const checkpoint = await certifiedCheckpoint(source, root ?? { trust: first, checkpoint: null });
+  const files = new FilesAudit(source, tree, checkpoint, fromHex(genesis.channelId));
+  while (files.size < checkpoint.size) {
+    signal.throwIfAborted();
+    await files.next(() => progress(files.verified, checkpoint.size));
+  }
+  await files.end();
+  const { channel, channelId } = genesis;
+  const { verified, faults } = files;
+  return { channel, channelId, certified: checkpoint.size, verified, faults };
+}
+
+/** The checkpoint of the archive, if voters signed it to whom the files lead. */
+async function certifiedCheckpoint(source: ArchiveSource, root: Root): Promise<SignedCheckpoint> {
+  const name = source.nameOf('checkpoint');
+  const note = await readSmall(source, 'checkpoint');
+  if (note === null) {
+    const { channel } = root.trust.config;
+    const why = source.whyMissing('checkpoint');
+    if (why !== MISSING) throw cairnError('BAD_REPLY', { message: `${name}: ${why}.` });
+    throw notFound(`${name} is missing: there is no archive of ${channel}, or not yet.`);
+  }
+  const checkpoint = parseCheckpoint(utf8Decode(note) ?? '');
+  if (checkpoint instanceof LedgerError) {
+    throw verificationFailed(`${name} is damaged: ${checkpoint.message}.`);
+  }
+  let asked = '';
+  const fetch = fetchFromArchive(source);
+  const tree = new TreeSource(crypto, (request) => {
+    asked = request;
+    return fetch(request);
+  });
+  const { found } = await tree.certify(root, checkpoint);
+  if (!(found instanceof LedgerError)) {
+    await requireContinued(tree, root.checkpoint, checkpoint, name);
+    return checkpoint;
+  }
+  const handover = asked === '' ? '' : ` ${source.nameOf(asked.replace(' ', '/'))} was read last.`;
+  const help =
+    found.code === 'OTHER_HISTORY' || found.code === 'TOO_FEW_SIGNATURES'
+      ? ` If "cairn recover" was used on the channel, give --state the file that "cairn channel info -c ${root.trust.config.channel} --state" wrote.`
+      : '';
+  throw verificationFailed(`${name} does not verify: ${found.message}.${handover}${help}`);
+}
+
+/** An archive that is older than the state is compared as far as its signatures go. */
+async function requireContinued(
+  tree: TreeSource,
+  known: Checkpoint | null,
+  checkpoint: Checkpoint,
+  name: string,
+): Promise<void> {
+  if (known === null || known.size > checkpoint.size) return;
+  const beginning = await tree.beginning(known.size, checkpoint).catch(nullIfDamaged);
+  if (beginning === null || equalBytes(beginning.root, known.root)) return;
+  throw verificationFailed(`${name} has other blocks than the given state.`);
+}
+
+function nullIfDamaged(error: unknown): null {
+  if (error instanceof LedgerError) return null;
+  throw error;
+}
+
+/** A config block that exchanges voters, and the numbers for which a light client gets its proof. */
+interface Exchange {
+  readonly number: number;
+  readonly hash: Uint8Array;
+  readonly before: readonly Node[];
+  readonly asked: readonly number[];
+}
+
+class FilesAudit {
+  readonly faults: ArchiveFault[] = [];
+  size = 0;
+  verified = 0;
+  readonly #source: ArchiveSource;
+  readonly #tree: TreeSource;
+  readonly #checkpoint: Checkpoint;
+  readonly #chain: ChainJudge;
+  /** Null once the hashes of some blocks are in no file. */
+  #tiles: TileWriter | null = new TileWriter();
+  /** Behind each config block since the last exchange. */
+  #asked: number[] = [1];
+  #exchanges: Exchange[] = [];
+
+  constructor(
+    source: ArchiveSource,
+    tree: TreeSource,
+    checkpoint: Checkpoint,
+    channelId: Uint8Array,
+  ) {
+    this.#source = source;
+    this.#tree = tree;
+    this.#checkpoint = checkpoint;
+    this.#chain = new ChainJudge(channelId, null);
+  }
+
+  /** The next file of blocks, and the tiles that it completes. */
+  async next(onBlock: () => void): Promise<void> {
+    const index = this.size / TILE_WIDTH;
+    const { size } = this.#checkpoint;
+    const width = tileWidthAt(size, { level: 'entries', index });
+    const certified = await this.#tree.blockHashes(this.#checkpoint, index).catch(nullIfDamaged);
+    const hashes = (await this.#blocks({ index, width }, certified, onBlock)) ?? certified;
+    this.size += width;
+    if (hashes === null) this.#tiles = null;
+    for (const hash of hashes ?? []) {
+      for (const tile of this.#tiles?.append(crypto, hash) ?? []) await this.#compare(tile);
+    }
+  }
+
+  /** The hashes of the blocks, if all are valid. */
+  async #blocks(
+    file: BlockFile,
+    certified: readonly Uint8Array[] | null,
+    onBlock: () => void,
+  ): Promise<readonly Uint8Array[] | null> {
+    const before = this.verified;
+    const verdict = await this.#chain.judge(this.#source, file, certified, (state) => {
+      this.verified++;
+      if (state !== null) this.#note(state);
+      onBlock();
+    });
+    for (const exchange of this.#exchanges) await this.#judgeHandovers(exchange);
+    this.#exchanges = [];
+    if (verdict.kind === 'whole') return verdict.hashes;
+    this.verified = before;
+    const isOpen = file.width < TILE_WIDTH;
+    // The newest blocks come with the rest of their file, which can already be there.
+    if (verdict.kind === 'missing' && isOpen) return null;
+    const path = blockFilePath(file);
+    this.#report(
+      path,
+      verdict.kind === 'missing' ? this.#source.whyMissing(path) : verdict.message,
+    );
+    const last = file.index * TILE_WIDTH + file.width - 1;
+    this.#chain.skip(last, certified?.at(-1) ?? null);
+    return null;
+  }
+
+  #note({ number, hash, config }: ChainState): void {
+    if (number === 0 || config.number !== number) return;
+    const before = leavingVoters(config.config);
+    if (before.length > 0) {
+      this.#exchanges.push({ number, hash, before, asked: this.#asked });
+      this.#asked = [];
+    }
+    this.#asked.push(number + 1);
+  }
+
+  /** One that is missing is no fault by itself: an administrator can have forced the exchange. */
+  async #judgeHandovers({ number, hash, before, asked }: Exchange): Promise<void> {
+    for (const from of asked) {
+      const path = `handover/${from}`;
+      const text = await readSmall(this.#source, path);
+      const proof = text && handoverIn(text);
+      if (proof === null || (!(proof instanceof LedgerError) && proof.number > number)) continue;
+      const fault = handoverFault(proof, hash, before);
+      if (fault !== null) this.#report(path, fault);
+    }
+  }
+
+  async #compare({ tile, bytes }: TileFile): Promise<void> {
+    const path = tilePath(tile);
+    const found = await fetchFromArchive(this.#source)(path);
+    if (found === null) this.#report(path, this.#source.whyMissing(path));
+    else if (!equalBytes(found, bytes))
+      this.#report(path, 'its hashes are not those of the blocks');
+  }
+
+  async end(): Promise<void> {
+    const tiles = this.#tiles;
+    if (tiles === null) return;
+    for (const tile of tiles.rest()) await this.#compare(tile);
+    if (equalBytes(tiles.root(crypto), this.#checkpoint.root)) return;
+    this.#report('checkpoint', 'it covers other blocks than those that are there');
+  }
+
+  #report(path: string, message: string): void {
+    this.faults.push({ file: this.#source.nameOf(path), message });
+  }
+}

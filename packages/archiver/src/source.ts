@@ -1,0 +1,191 @@
+/** Reads the files of one channel in an archive: below a directory, or from any web server. */
+import { open } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { LightFetch } from '@cairn/client/verification';
+import {
+  BLOCK_LENGTHS_BYTES,
+  blockRangesIn,
+  LedgerError,
+  orThrow,
+  parseTilePath,
+  TILE_WIDTH,
+  tilePath,
+} from '@cairn/ledger';
+import { type Trouble, troubleOf, troubleOfBody, troubleOfStatus } from '@cairn/platform';
+import { unreadable } from '@cairn/toolkit';
+import { cairnError } from '@cairn/transport';
+
+export interface ArchiveSource {
+  /** How people find the file. */
+  nameOf(path: string): string;
+  /** The bytes of a file in pieces; null if it is not there. */
+  open(path: string): Promise<AsyncIterable<Uint8Array> | null>;
+  /** Why there is no such file, as far as anyone can know: a clause. */
+  whyMissing(path: string): string;
+}
+
+export const MISSING = 'it is missing';
+export const UNREADABLE = 'it may not be read, or is missing';
+
+const PIECE_BYTES = 256 * 1024;
+
+export function directorySource(directory: string): ArchiveSource {
+  const nameOf = (path: string): string => join(directory, path);
+  return {
+    nameOf,
+    whyMissing: () => MISSING,
+    open: async (path) => {
+      try {
+        const file = await open(nameOf(path));
+        return file.createReadStream({ highWaterMark: PIECE_BYTES });
+      } catch (error) {
+        const { code } = error as NodeJS.ErrnoException;
+        if (code === 'ENOENT' || code === 'ENOTDIR') return null;
+        throw unreadable(nameOf(path), error);
+      }
+    },
+  };
+}
+
+export function httpSource(address: string, signal: AbortSignal): ArchiveSource {
+  const nameOf = (path: string): string => `${address.replace(/\/+$/, '')}/${path}`;
+  /** Buckets answer so for a file that is not there, if they may not be listed, and for all that may not be read. */
+  const notAllowed = new Map<string, string>();
+  return {
+    nameOf,
+    whyMissing: (path) => {
+      const text = notAllowed.get(path);
+      return text === undefined ? MISSING : `${UNREADABLE}: ${text}`;
+    },
+    open: async (path) => {
+      const url = nameOf(path);
+      const unanswered = (cause: unknown) => {
+        signal.throwIfAborted();
+        const message = `${url} cannot be read: ${troubleOf(cause).text}.`;
+        return cairnError('NO_ANSWER', { message }, cause);
+      };
+      const response = await fetch(url, { redirect: 'manual', signal }).catch((cause: unknown) => {
+        throw unanswered(cause);
+      });
+      const { status, body, headers } = response;
+      if (status === 200) return filePieces(url, headers, piecesOf(body, unanswered));
+      await body?.cancel();
+      const found = troubleOfStatus(status, headers.get('location'));
+      const { cause, text } = found;
+      if (cause === 'notAllowed') notAllowed.set(path, text);
+      if (cause === 'missing' || cause === 'notAllowed') return null;
+      throw badReply(url, found);
+    },
+  };
+}
+
+const badReply = (url: string, { text }: Trouble): Error =>
+  cairnError('BAD_REPLY', { message: `${url} cannot be read: ${text}.` });
+
+/** Throws for a web page in place of the file, which would otherwise be called damaged. */
+async function* filePieces(url: string, headers: Headers, pieces: AsyncIterable<Uint8Array>) {
+  let type = headers.get('content-type');
+  for await (const piece of pieces) {
+    const page = troubleOfBody(type, piece);
+    if (page !== null) throw badReply(url, page);
+    // Later pieces can begin with a page that somebody has submitted.
+    type = null;
+    yield piece;
+  }
+}
+
+async function* piecesOf(
+  body: AsyncIterable<Uint8Array> | null,
+  unanswered: (cause: unknown) => Error,
+): AsyncGenerator<Uint8Array> {
+  try {
+    yield* body ?? [];
+  } catch (cause) {
+    throw unanswered(cause);
+  }
+}
+
+/** More than the proof of the largest config block has. */
+const SMALL_BYTES_MAX = 1024 * 1024;
+
+/** A whole file that is no file of blocks; null if it is not there, or too large. */
+export async function readSmall(source: ArchiveSource, path: string): Promise<Uint8Array | null> {
+  const pieces = await source.open(path);
+  if (pieces === null) return null;
+  const read: Uint8Array[] = [];
+  let size = 0;
+  for await (const piece of pieces) {
+    size += piece.length;
+    if (size > SMALL_BYTES_MAX) return null;
+    read.push(piece);
+  }
+  return Buffer.concat(read);
+}
+
+/**
+ * Tiles and handovers as orderers answer them. A tile that was incomplete can have been replaced by the complete
+ * one, which begins with the same hashes.
+ */
+export function fetchFromArchive(source: ArchiveSource): LightFetch {
+  return async (request) => {
+    const path = request.replace(' ', '/');
+    const found = await readSmall(source, path);
+    const tile = parseTilePath(path);
+    if (found !== null || tile instanceof LedgerError) return found;
+    const whole = await readSmall(source, tilePath({ ...tile, width: TILE_WIDTH }));
+    return whole?.subarray(0, (whole.length / TILE_WIDTH) * tile.width) ?? null;
+  };
+}
+
+/** Takes pieces of any length apart again. */
+class ByteReader {
+  readonly #pieces: AsyncIterator<Uint8Array>;
+  #rest: Uint8Array = new Uint8Array(0);
+
+  constructor(pieces: AsyncIterable<Uint8Array>) {
+    this.#pieces = pieces[Symbol.asyncIterator]();
+  }
+
+  /** Fewer at the end. */
+  async take(count: number): Promise<Uint8Array> {
+    const taken: Uint8Array[] = [];
+    let missing = count;
+    while (missing > 0) {
+      if (this.#rest.length === 0) {
+        const next = await this.#pieces.next();
+        if (next.done === true) break;
+        this.#rest = next.value;
+      }
+      const part = this.#rest.subarray(0, missing);
+      this.#rest = this.#rest.subarray(part.length);
+      missing -= part.length;
+      taken.push(part);
+    }
+    return Buffer.concat(taken);
+  }
+
+  async close(): Promise<void> {
+    await this.#pieces.return?.();
+  }
+}
+
+/** The blocks of a file, one after the other. Throws a `LedgerError` where the file is damaged. */
+export async function* blocksIn(
+  pieces: AsyncIterable<Uint8Array>,
+  width: number,
+): AsyncGenerator<Uint8Array> {
+  const reader = new ByteReader(pieces);
+  try {
+    const ranges = orThrow(blockRangesIn(await reader.take(BLOCK_LENGTHS_BYTES), width));
+    for (const { start, end } of ranges) {
+      const bytes = await reader.take(end - start);
+      if (bytes.length < end - start) throw damaged('it is too short');
+      yield bytes;
+    }
+    if ((await reader.take(1)).length > 0) throw damaged('it is too long');
+  } finally {
+    await reader.close();
+  }
+}
+
+const damaged = (why: string): LedgerError => new LedgerError('BAD_BLOCK_FILE', why);

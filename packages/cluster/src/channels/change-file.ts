@@ -1,0 +1,105 @@
+/**
+ * A change of settings as a file: people edit it, administrators sign it one after the other, and
+ * one of them sends it. It names its channel and the block that settled the present settings, so it
+ * can be signed without a connection.
+ */
+import type { Configuration } from '@cairn/client';
+import {
+  type Approval,
+  type ChannelSettings,
+  LedgerError,
+  readApprovals,
+  readSettings,
+  settingsOf,
+} from '@cairn/ledger';
+import {
+  describeIssues,
+  everyNameSchema,
+  linesOfValues,
+  parseAsMeant,
+  parseYaml,
+} from '@cairn/orderer/settings';
+import { readTextOrFail } from '@cairn/toolkit';
+import { stringify } from 'yaml';
+import { z } from 'zod';
+import { invalidFile, keySchema } from '../directory/channel-file.ts';
+
+export interface ChangeFile {
+  readonly channelId: string;
+  readonly settledBy: string;
+  readonly approvals: readonly Approval[];
+  readonly settings: ChannelSettings;
+}
+
+const hash = z.string().regex(/^[0-9a-f]{64}$/, 'must be a hash in hex');
+
+const keys = z.array(keySchema);
+
+/** The ledger judges the settings; their kinds are named here, so that a slip of an editor is read as it is meant. */
+const schema = z.strictObject({
+  channelId: hash,
+  settledBy: hash,
+  approvals: z.unknown().default([]),
+  config: z.looseObject({
+    version: z.number(),
+    channel: everyNameSchema,
+    createdMs: z.number(),
+    frozen: z.boolean(),
+    members: z.array(
+      z.looseObject({ name: everyNameSchema, role: z.enum(['voter', 'learner']), key: keySchema }),
+    ),
+    batch: z.record(z.string(), z.number()),
+    raft: z.record(z.string(), z.number()),
+    policies: z.looseObject({
+      admins: z.looseObject({ keys, required: z.number() }).exactOptional(),
+      writers: z.looseObject({ keys }).exactOptional(),
+    }),
+  }),
+});
+
+export function changeFileOf({ config, settledBy }: Configuration, channelId: string): ChangeFile {
+  return { channelId, settledBy, approvals: [], settings: settingsOf(config) };
+}
+
+/** `ownKey`: key of the administrator who edits the file, shown there because a policy needs it. */
+export function changeText(
+  { channelId, settledBy, approvals, settings }: ChangeFile,
+  ownKey?: string,
+): string {
+  const heading = `# Settings of ${settings.channel}. Edit "config" below, then:
+#   cairn channel config diff -f FILE     what would change
+#   cairn channel config sign -f FILE     only if the channel has a policy for administrators
+#   cairn channel config apply -f FILE
+# With "policies: {admins: {keys: [U...], required: 1}}" only signed changes are accepted.${
+    ownKey === undefined ? '' : ` Your key is ${ownKey}.`
+  }
+# With "policies: {writers: {keys: [U...]}}" only transactions that these authors signed are ordered.
+`;
+  return (
+    heading + stringify({ channelId, settledBy, approvals, config: settings }, { lineWidth: 0 })
+  );
+}
+
+export function readChangeFile(path: string): ChangeFile {
+  return parseChange(path, readTextOrFail(path));
+}
+
+export function parseChange(path: string, text: string): ChangeFile {
+  const parsed = parseAsMeant(schema, parseYaml(path, text, invalidFile));
+  if (!parsed.success) {
+    throw invalidFile(describeIssues(path, parsed.error.issues, linesOfValues(text)));
+  }
+  const { channelId, settledBy, config } = parsed.data;
+  const settings = valid(path, readSettings(config));
+  return {
+    channelId,
+    settledBy,
+    settings,
+    approvals: valid(path, readApprovals(parsed.data.approvals)),
+  };
+}
+
+function valid<T>(path: string, read: T | LedgerError): T {
+  if (!(read instanceof LedgerError)) return read;
+  throw invalidFile(`${path} cannot be used: ${read.message}.`);
+}

@@ -1,0 +1,63 @@
+/** Members of a channel as administrators name them, and who leads it. */
+import { existsSync } from 'node:fs';
+import { announceChannel, type ChannelClient } from '@cairn/client';
+import { type Member, type MemberRole, parseOrdererName } from '@cairn/ledger';
+import { until } from '@cairn/toolkit';
+import { cairnError } from '@cairn/transport';
+import type { Connection } from '../connection.ts';
+import { publicKeyOf } from '../directory/keys.ts';
+import type { Home } from '../directory/paths.ts';
+import { requestFrom } from './administration.ts';
+
+/** With the key that it reports itself. It must run, and expects the channel from now on. */
+export async function memberNamed(
+  name: string,
+  role: MemberRole,
+  channel: ChannelClient,
+  connection: Connection,
+): Promise<Member> {
+  const { channelId } = await channel.info();
+  const answer = await announceChannel(
+    name,
+    { channel: channel.name, channelId },
+    connection.patient,
+  );
+  if (answer !== null) return { name: parseOrdererName(name), key: answer.key, role };
+  throw cairnError('NO_ANSWER', {
+    message: `${name} does not answer: start it first. "cairn orderer add ${name}" makes a new one.`,
+  });
+}
+
+/** A sentence for each member that reports another signing key than this home has of it. */
+export function otherKeys(home: Home, members: readonly Member[]): string[] {
+  return members.flatMap(({ name, key }) => {
+    const seed = home.signingSeed(name);
+    if (!existsSync(seed) || publicKeyOf(seed) === key) return [];
+    const what = `${name} reports the signing key ${key}, which is not that of ${seed}.`;
+    return `${what} Unless its key was replaced, another program answers in its name: remove it again with "cairn member remove".`;
+  });
+}
+
+export const sortedMembers = (members: readonly Member[]): Member[] =>
+  [...members].sort((left, right) => (left.name < right.name ? -1 : 1));
+
+/** Returns the name of the new leader. With `to` null, the best follower takes over. */
+export async function transferLeadership(
+  name: string,
+  to: string | null,
+  connection: Connection,
+): Promise<string> {
+  const channel = connection.client.channel(name);
+  const { leader: before } = await channel.info();
+  if (before === null) throw cairnError('NO_LEADER', { channel: name });
+  if (before === to) return before;
+  await requestFrom(before, 'transfer', { channel: name, to }, connection.patient);
+  const after = await until(connection.patient.timeoutMs, async () => {
+    const { leader } = await channel.info();
+    return leader === before ? null : leader;
+  });
+  if (after !== null) return after;
+  throw cairnError('NO_ANSWER', {
+    message: `${before} still leads ${name}: ${to ?? 'no other voter'} has not caught up, or does not answer.`,
+  });
+}

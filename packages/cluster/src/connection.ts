@@ -1,0 +1,85 @@
+/** An open connection to the orderers of a cluster. */
+import {
+  type AdministrationPorts,
+  type Client,
+  createClient,
+  realClock,
+  realRandom,
+  type Target as ServerTarget,
+  type SurveyPorts,
+} from '@cairn/client';
+import { readSeedFile } from '@cairn/orderer/settings';
+import { nodeCrypto } from '@cairn/platform';
+import {
+  type Bus,
+  connectNatsBus,
+  defaultSubjectPrefix,
+  inboxPrefixOf,
+  type Subjects,
+  subjectsOf,
+} from '@cairn/transport';
+import { type ClusterFile, requireClusterFile } from './directory/cluster-file.ts';
+import { type administratorName, clientName, type Home } from './directory/paths.ts';
+
+export interface Reached extends Pick<ServerTarget, 'servers'> {
+  /** Subjects that include the name of the user, if it is known. */
+  readonly subjects: Subjects;
+  /** The local cluster if the command connects to it, otherwise null. */
+  readonly cluster: ClusterFile | null;
+}
+
+/** An open connection, and what requests need. `timeoutMs` is for a question to all orderers, of which some may be down. */
+export interface Connection extends Reached, AdministrationPorts, SurveyPorts {
+  readonly bus: Bus;
+  readonly client: Client;
+  readonly home: Home;
+  /** For a request to one orderer that has to answer: `timeoutMs` is what the user allows. */
+  readonly patient: AdministrationPorts;
+}
+
+const ASK_TIMEOUT_MS = 2_000;
+const ANSWER_TIMEOUT_MS = 10_000;
+
+export function connectionOver(
+  bus: Bus,
+  home: Home,
+  { servers, subjects, cluster }: Reached,
+  timeoutMs = ANSWER_TIMEOUT_MS,
+): Connection {
+  const { prefix, user } = subjects;
+  const ports = { clock: realClock, random: realRandom, crypto: nodeCrypto, timeoutMs };
+  return {
+    ...{ bus, home, servers, subjects, cluster, clock: realClock },
+    client: createClient(bus, { ...ports, prefix, user: user ?? undefined }),
+    timeoutMs: Math.min(timeoutMs, ASK_TIMEOUT_MS),
+    patient: { bus, subjects, clock: realClock, timeoutMs },
+  };
+}
+
+export type Work<T> = (connection: Connection) => Promise<T>;
+
+export async function closing<T>(connection: Connection, work: Work<T>): Promise<T> {
+  try {
+    return await work(connection);
+  } finally {
+    await connection.client.close();
+  }
+}
+
+/** The same as a user that every local cluster has, whatever options and variables say. */
+export async function asUser<T>(
+  home: Home,
+  user: typeof clientName | typeof administratorName,
+  work: Work<T>,
+): Promise<T> {
+  const cluster = requireClusterFile(home);
+  const isClient = user === clientName;
+  const nkeySeed = readSeedFile(isClient ? cluster.creds : home.loginSeed(user));
+  const servers = [cluster.nats];
+  const bus = await connectNatsBus({
+    ...{ servers, name: 'cairn', inboxPrefix: inboxPrefixOf(user) },
+    credentials: { kind: 'nkeySeed', nkeySeed },
+  });
+  const subjects = subjectsOf(defaultSubjectPrefix, isClient ? user : undefined);
+  return await closing(connectionOver(bus, home, { servers, subjects, cluster }), work);
+}

@@ -1,0 +1,104 @@
+/**
+ * `cluster.json`: the processes and addresses of a local cluster. It is complete, every `pid`
+ * included, once `up` reports the cluster as ready.
+ */
+import { existsSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
+import { foreignOwnerOf } from '@cairn/client';
+import {
+  jsonFileIn,
+  mismatch,
+  notFound,
+  readTextOrFail,
+  unavailable,
+  writeFileAtomically,
+} from '@cairn/toolkit';
+import { z } from 'zod';
+import { changeFiles } from './lock.ts';
+import type { Home } from './paths.ts';
+
+const ordererEntrySchema = z.object({
+  name: z.string(),
+  pid: z.number().int().nullable(),
+  http: z.string(),
+  operations: z.string(),
+  data: z.string(),
+  log: z.string(),
+});
+
+const clusterFileSchema = z.object({
+  nats: z.string(),
+  /** URL of the web console; null in a directory that an older version made. */
+  console: z.string().nullable().default(null),
+  creds: z.string(),
+  orderers: z.array(ordererEntrySchema),
+  channels: z.array(z.string()),
+  /** Absolute path of their definitions; missing in a directory that an older version made. */
+  channelsDirectory: z.string().optional(),
+});
+
+export type ClusterFile = z.output<typeof clusterFileSchema>;
+export type OrdererEntry = z.output<typeof ordererEntrySchema>;
+
+/** Refuses a directory of another user, who could replace its keys and choose the server. */
+export function readClusterFile(home: Home): ClusterFile | null {
+  const foreign = foreignOwnerOf(home.directory);
+  if (foreign !== null) {
+    throw mismatch(`${foreign} with --dir.`);
+  }
+  if (!existsSync(home.clusterFile)) return null;
+  return jsonFileIn(
+    home.clusterFile,
+    readTextOrFail(home.clusterFile),
+    clusterFileSchema,
+    (fault) =>
+      mismatch(`${fault} Correct it, or remove it and run "cairn init" to create it again.`),
+  );
+}
+
+export function requireClusterFile(home: Home): ClusterFile {
+  const cluster = readClusterFile(home);
+  if (cluster !== null) return cluster;
+  throw unavailable(
+    'NOT_INITIALISED',
+    `There is no cluster in ${home.directory}; "cairn up" creates and starts one, --dir chooses another directory.`,
+  );
+}
+
+export function requireOrderer(home: Home, name: string): OrdererEntry {
+  const { orderers } = requireClusterFile(home);
+  const entry = orderers.find((orderer) => orderer.name === name);
+  if (entry !== undefined) return entry;
+  const names = orderers.map((orderer) => orderer.name).join(', ');
+  throw notFound(`There is no orderer "${name}" in this cluster; it has ${names}.`);
+}
+
+export function writeClusterFile(home: Home, cluster: ClusterFile): void {
+  writeFileAtomically(home.clusterFile, `${JSON.stringify(cluster, null, 2)}\n`);
+}
+
+export async function changeClusterFile(
+  home: Home,
+  change: (cluster: ClusterFile) => ClusterFile,
+): Promise<void> {
+  const next = (): ClusterFile | null => {
+    const cluster = readClusterFile(home);
+    const changed = cluster === null ? null : change(cluster);
+    return isDeepStrictEqual(cluster, changed) ? null : changed;
+  };
+  // Most commands find nothing to change, also where they may not write.
+  if (next() === null) return;
+  await changeFiles(home, () => {
+    const changed = next();
+    if (changed !== null) writeClusterFile(home, changed);
+  });
+}
+
+export const listChannel = (home: Home, channel: string, isThere: boolean): Promise<void> =>
+  changeClusterFile(home, ({ channels, ...others }) => ({
+    ...others,
+    channels: [
+      ...channels.filter((name) => name !== channel),
+      ...(isThere ? [channel] : []),
+    ].sort(),
+  }));

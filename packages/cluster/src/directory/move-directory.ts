@@ -1,0 +1,36 @@
+/** Moves a directory of files, also to another disk: it is there whole under its name or not at all, and is gone here only then. */
+import { mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { cp } from 'node:fs/promises';
+import { basename, join, resolve } from 'node:path';
+import { cannotRename, PART, removeLeftParts, syncFile } from '@cairn/toolkit';
+
+/** Gives the new path, below `folder`. */
+export async function moveDirectory(from: string, folder: string): Promise<string> {
+  mkdirSync(folder, { recursive: true });
+  await removeLeftParts(folder);
+  const target = resolve(folder, basename(from));
+  try {
+    renameSync(from, target);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EXDEV') throw error;
+    const unfinished = `${target}${PART}`;
+    rmSync(unfinished, { recursive: true, force: true });
+    await copyDurably(from, unfinished);
+    try {
+      renameSync(unfinished, target);
+    } catch (refusal) {
+      if (!cannotRename(refusal)) throw refusal;
+      await copyDurably(from, target);
+      rmSync(unfinished, { recursive: true });
+    }
+    syncFile(folder);
+    rmSync(from, { recursive: true });
+  }
+  return target;
+}
+
+async function copyDurably(from: string, to: string): Promise<void> {
+  await cp(from, to, { recursive: true });
+  for (const name of readdirSync(to)) syncFile(join(to, name));
+  syncFile(to);
+}

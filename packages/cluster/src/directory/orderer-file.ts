@@ -1,0 +1,97 @@
+/** The YAML file of one orderer. Later only what the cluster decides is changed: edits stay. */
+import { existsSync } from 'node:fs';
+import { dirname, relative, resolve } from 'node:path';
+import { parseYaml, yamlDocumentIn } from '@cairn/orderer/settings';
+import { mismatch, readTextOrFail, writeIfDifferent } from '@cairn/toolkit';
+import { defaultSubjectPrefix } from '@cairn/transport';
+import type { Document } from 'yaml';
+import type { ClusterFile, OrdererEntry } from './cluster-file.ts';
+import type { Home } from './paths.ts';
+import { type OrdererPorts, portOf } from './ports.ts';
+import { runningProcess } from './processes.ts';
+
+const HEADING = ` One orderer of a local cluster. Paths are relative to this file.
+ Every setting can be given as a variable too: http.port is CAIRN_HTTP_PORT.
+ The ports and the NATS address are set by "cairn up"; you can edit everything else.`;
+
+/** The log has at most two files of this size: a day under light load, an hour under heavy load. */
+const LOG_BYTES_MAX = 100_000_000;
+
+function emptyDocument(): Document {
+  const document = yamlDocumentIn('name: orderer\n');
+  document.commentBefore = HEADING;
+  return document as unknown as Document;
+}
+
+/** Throws `CLUSTER_MISMATCH` if the operator's edits are not valid YAML. */
+function readDocument(path: string): Document {
+  const text = readTextOrFail(path);
+  parseYaml(path, text, mismatch);
+  return yamlDocumentIn(text) as unknown as Document;
+}
+
+type Path = readonly (string | number)[];
+
+/** Replaces the node only if its value differs, to keep its comments and style. */
+function setValue(document: Document, path: Path, value: unknown): void {
+  const present = document.getIn(path);
+  const plain =
+    present !== null && typeof present === 'object' ? JSON.stringify(present) : undefined;
+  if (present === value || plain === JSON.stringify(value)) return;
+  document.setIn(path, document.createNode(value));
+}
+
+/** Where the orderer keeps its data: the operator may have moved it to another disk. */
+export function dataDirectoryOf(home: Home, name: string): string {
+  const path = home.ordererFile(name);
+  const directory = existsSync(path) ? readDocument(path).get('directory') : undefined;
+  return typeof directory === 'string' ? resolve(dirname(path), directory) : home.data(name);
+}
+
+export const entryOf = (home: Home, name: string, ports: OrdererPorts): OrdererEntry => ({
+  name,
+  pid: runningProcess(home, name)?.pid ?? null,
+  http: `http://127.0.0.1:${ports.http}`,
+  operations: `http://127.0.0.1:${ports.operations}`,
+  data: dataDirectoryOf(home, name),
+  log: home.log(name),
+});
+
+/** Those of an older orderer: without `archive`, a new one could not read the blocks that are only there. */
+function oldBlocksSettings(home: Home, orderers: ClusterFile['orderers']): [string, unknown][] {
+  const paths = orderers.map(({ name }) => home.ordererFile(name)).filter(existsSync);
+  const document = paths.map(readDocument).find((each) => each.has('archive'));
+  const settings: Record<string, unknown> = document?.toJS() ?? {};
+  return ['archive', 'keep'].flatMap((key): [string, unknown][] =>
+    settings[key] === undefined ? [] : [[key, settings[key]]],
+  );
+}
+
+export function writeOrdererFile(
+  home: Home,
+  { nats, orderers }: Pick<ClusterFile, 'nats' | 'orderers'>,
+  { name, http, operations }: OrdererEntry,
+  prefix = defaultSubjectPrefix,
+): void {
+  const path = home.ordererFile(name);
+  const isNew = !existsSync(path);
+  const document = isNew ? emptyDocument() : readDocument(path);
+  const fromFile = (target: string): string => relative(dirname(path), target);
+  const set = (keys: Path, value: unknown): void => setValue(document, keys, value);
+  if (isNew) {
+    set(['name'], name);
+    set(['directory'], fromFile(home.data(name)));
+    set(['log', 'file'], fromFile(home.log(name)));
+    set(['log', 'fileBytesMax'], LOG_BYTES_MAX);
+    set(['prefix'], prefix);
+    set(['keys', 'loginSeedFile'], fromFile(home.loginSeed(name)));
+    set(['keys', 'signingSeedFile'], fromFile(home.signingSeed(name)));
+    for (const [key, value] of oldBlocksSettings(home, orderers)) set([key], value);
+  }
+  set(['nats', 'servers'], [nats]);
+  set(['http', 'port'], portOf(http));
+  set(['operations', 'port'], portOf(operations));
+  // An earlier version listed the channels here; now the data directory has them.
+  document.delete('channels');
+  writeIfDifferent(path, document.toString());
+}

@@ -1,0 +1,131 @@
+/** The ports of a local cluster, checked before anything is started. */
+import { type AddressInfo, createServer } from 'node:net';
+import { unavailable, usageError } from '@cairn/toolkit';
+import type { ClusterFile } from './cluster-file.ts';
+
+export interface PortBases {
+  readonly natsPort?: number | undefined;
+  /** Orderer i listens on base + i; 0 = any free port. */
+  readonly httpPort?: number | undefined;
+  readonly operationsPort?: number | undefined;
+}
+
+export interface OrdererPorts {
+  readonly http: number;
+  readonly operations: number;
+}
+
+export interface ClusterPorts {
+  readonly nats: number;
+  /** Port of the console: the base of the orderers' HTTP ports. */
+  readonly console: number;
+  readonly orderers: readonly OrdererPorts[];
+}
+
+export const defaultPortBases = { natsPort: 4222, httpPort: 8080, operationsPort: 9100 };
+
+const HOST = '127.0.0.1';
+const PORT_MAX = 65_535;
+
+export const portOf = (url: string): number => Number(new URL(url).port);
+
+/** Browsers open no connection to these: https://fetch.spec.whatwg.org/#port-blocking. */
+const blockedPorts: ReadonlySet<number> = new Set([
+  0, 1, 7, 9, 11, 13, 15, 17, 19, 20, 21, 22, 23, 25, 37, 42, 43, 53, 69, 77, 79, 87, 95, 101, 102,
+  103, 104, 109, 110, 111, 113, 115, 117, 119, 123, 135, 137, 139, 143, 161, 179, 389, 427, 465,
+  512, 513, 514, 515, 526, 530, 531, 532, 540, 548, 554, 556, 563, 587, 601, 636, 989, 990, 993,
+  995, 1719, 1720, 1723, 2049, 3659, 4045, 4190, 5060, 5061, 6000, 6566, 6665, 6666, 6667, 6668,
+  6669, 6679, 6697, 10_080,
+]);
+
+/** Binds a port for a moment. Returns the bound port, or why that is not possible. */
+export function tryBind(port: number, host = HOST): Promise<number | NodeJS.ErrnoException> {
+  return new Promise((resolve) => {
+    const server = createServer();
+    server.once('error', resolve);
+    server.listen({ host, port, exclusive: true }, () => {
+      const bound = (server.address() as AddressInfo).port;
+      server.close(() => resolve(bound));
+    });
+  });
+}
+
+const isFree = async (port: number): Promise<boolean> => typeof (await tryBind(port)) === 'number';
+
+async function freePort(taken: ReadonlySet<number>): Promise<number> {
+  for (;;) {
+    const port = await tryBind(0);
+    if (typeof port === 'number' && !taken.has(port) && !blockedPorts.has(port)) return port;
+  }
+}
+
+/** Without a given base the recorded port is kept, so that a second `up` has the same addresses. */
+export async function choosePorts(
+  given: PortBases,
+  ordererCount: number,
+  recorded: ClusterFile | null = null,
+): Promise<ClusterPorts> {
+  const taken = new Set<number>();
+  const choose = async (
+    option: keyof PortBases,
+    offset: number,
+    url?: string | null,
+  ): Promise<number> => {
+    const base = given[option] ?? defaultPortBases[option];
+    const kept = given[option] === undefined && url != null ? portOf(url) : null;
+    const port = kept ?? (base === 0 ? await freePort(taken) : base + offset);
+    if (option !== 'natsPort' && kept === null && blockedPorts.has(port)) {
+      throw blocked(option, base, port);
+    }
+    taken.add(port);
+    return port;
+  };
+  const nats = await choose('natsPort', 0, recorded?.nats);
+  const orderers: OrdererPorts[] = [];
+  for (let i = 1; i <= ordererCount; i++) {
+    const known = recorded?.orderers[i - 1];
+    const http = await choose('httpPort', i, known?.http);
+    orderers.push({ http, operations: await choose('operationsPort', i, known?.operations) });
+  }
+  const console = await choose('httpPort', 0, recorded?.console);
+  // Its port must not keep the cluster from starting.
+  return { nats, console: (await isFree(console)) ? console : await freePort(taken), orderers };
+}
+
+function blocked(option: 'httpPort' | 'operationsPort', base: number, port: number): Error {
+  const flag = option === 'httpPort' ? '--http-port' : '--operations-port';
+  return usageError(
+    `${flag} ${base} leads to port ${port}, on which browsers open no HTTP connection: choose another base (0 = any free).`,
+  );
+}
+
+/** Ports for one more orderer: the next ones if they are free, otherwise any. */
+export async function portsBeside({ orderers }: ClusterFile): Promise<OrdererPorts> {
+  const taken = new Set(orderers.flatMap(({ http, operations }) => [http, operations]).map(portOf));
+  const choose = async (kind: keyof OrdererPorts): Promise<number> => {
+    const next = Math.max(...orderers.map((orderer) => portOf(orderer[kind]))) + 1;
+    const isAllowed = !taken.has(next) && next <= PORT_MAX && !blockedPorts.has(next);
+    const port = isAllowed && (await isFree(next)) ? next : await freePort(taken);
+    taken.add(port);
+    return port;
+  };
+  return { http: await choose('http'), operations: await choose('operations') };
+}
+
+/** Throws with exit code 4 and the port's number if another process uses one. */
+export async function requireFreePorts({ nats, orderers }: ClusterPorts): Promise<void> {
+  const wanted: [port: number, purpose: string][] = [
+    [nats, 'NATS (--nats-port)'],
+    ...orderers.flatMap(({ http, operations }, i): [number, string][] => [
+      [http, `HTTP of orderer${i + 1} (--http-port)`],
+      [operations, `operations of orderer${i + 1} (--operations-port)`],
+    ]),
+  ];
+  for (const [port, purpose] of wanted) {
+    if (await isFree(port)) continue;
+    throw unavailable(
+      'PORT_IN_USE',
+      `Port ${port} on ${HOST}, wanted for ${purpose}, is in use; stop the process that uses it or choose another base (0 = any free).`,
+    );
+  }
+}

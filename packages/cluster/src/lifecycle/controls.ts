@@ -1,0 +1,73 @@
+/** The buttons of the console: they do what `cairn orderer start`, `stop` and `kill` do. */
+import type { Client } from '@cairn/client';
+import type { Load, LocalControls, LocalOrdererProcess, ProcessAction } from '@cairn/gateway';
+import { requireClusterFile } from '../directory/cluster-file.ts';
+import { readControlsKey } from '../directory/keys.ts';
+import type { Home } from '../directory/paths.ts';
+import { isPaused, runningProcess } from '../directory/processes.ts';
+import { launchOrderer } from './start.ts';
+import { stopOrderer } from './stop.ts';
+
+const LOAD_EVERY_MS = 50;
+/** Load stops after this time without a request from the console, which polls every two seconds. */
+const UNWATCHED_MS = 15_000;
+const SUBMIT_TIMEOUT_MS = 10_000;
+
+export class HomeControls implements LocalControls {
+  readonly key: string;
+  load: Load | null = null;
+  readonly #home: Home;
+  readonly #client: Client;
+  #sending: NodeJS.Timeout | undefined;
+  #lookedAtMs = 0;
+  #sent = 0;
+  /** Transactions that are due at the chosen rate but not sent yet; can be a fraction. */
+  #due = 0;
+
+  constructor(home: Home, client: Client) {
+    this.key = readControlsKey(home);
+    this.#home = home;
+    this.#client = client;
+  }
+
+  orderers(): readonly LocalOrdererProcess[] {
+    this.#lookedAtMs = performance.now();
+    return requireClusterFile(this.#home).orderers.map(({ name }) => {
+      const process = runningProcess(this.#home, name);
+      if (process === null) return { name, state: 'stopped' };
+      return { name, state: isPaused(process) ? 'paused' : 'running' };
+    });
+  }
+
+  async act(orderer: string, action: ProcessAction): Promise<void> {
+    const running = runningProcess(this.#home, orderer);
+    if (running === null) {
+      if (action === 'start') await launchOrderer(this.#home, orderer);
+    } else if (action === 'kill' || action === 'stop') {
+      await stopOrderer(this.#home, orderer, action === 'kill');
+    } else {
+      process.kill(running.pid, action === 'pause' ? 'SIGSTOP' : 'SIGCONT');
+    }
+  }
+
+  setLoad(load: Load | null): void {
+    clearInterval(this.#sending);
+    this.load = load;
+    if (load !== null) this.#sending = setInterval(() => this.#send(load), LOAD_EVERY_MS);
+  }
+
+  #send({ channel, perSecond }: Load): void {
+    if (performance.now() - this.#lookedAtMs > UNWATCHED_MS) return this.setLoad(null);
+    this.#due += (perSecond * LOAD_EVERY_MS) / 1000;
+    for (; this.#due >= 1; this.#due--) {
+      const payload = JSON.stringify({ from: 'alice', to: 'bob', amount: ++this.#sent });
+      const options = { timeoutMs: SUBMIT_TIMEOUT_MS };
+      // Failures are ignored: without a leader there are no receipts, and the console is meant to
+      // show that.
+      this.#client
+        .channel(channel)
+        .submit(payload, options)
+        .catch(() => {});
+    }
+  }
+}

@@ -1,0 +1,141 @@
+/**
+ * The official release of nats-server. The archive is bounded while it arrives and unpacks, nothing
+ * in it is read before its SHA-256 is the expected one, and only the program is taken out of it.
+ */
+import { spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { gunzipSync } from 'node:zlib';
+import { clauseOf, troubleOf, troubleOfStatus } from '@cairn/platform';
+import { CommandError, unavailable, writeFileAtomically } from '@cairn/toolkit';
+
+/** Replacement for the pinned release: a mirror, another version, another platform. */
+export interface NatsDownload {
+  readonly url?: string | undefined;
+  readonly sha256?: string | undefined;
+}
+
+const VERSION = 'v2.15.3';
+
+const pinned: Readonly<Record<string, { readonly name: string; readonly sha256: string }>> = {
+  'linux-x64': {
+    name: 'linux-amd64',
+    sha256: '32e18c1e78d7ef4f86e483070eef3abb2647c3d4d67e29668077c7ad81da0797',
+  },
+  'linux-arm64': {
+    name: 'linux-arm64',
+    sha256: '4a2088b3ec7103bf79d6484f55e80ab5d10204811d9ae6f7a33e8544d98dd45d',
+  },
+};
+
+interface Archive {
+  readonly url: string;
+  readonly sha256: string;
+}
+
+/** Null where no checksum is known: then nothing is downloaded. */
+export function archiveFor(
+  { url, sha256 }: NatsDownload,
+  platform = `${process.platform}-${process.arch}`,
+): Archive | null {
+  const release = pinned[platform];
+  const expected = sha256 ?? release?.sha256;
+  const address =
+    url ??
+    (release &&
+      `https://github.com/nats-io/nats-server/releases/download/${VERSION}/nats-server-${VERSION}-${release.name}.tar.gz`);
+  if (address === undefined || expected === undefined) return null;
+  return { url: address, sha256: expected.toLowerCase() };
+}
+
+const ARCHIVE_BYTES_MAX = 32 * 1024 * 1024;
+const UNPACKED_BYTES_MAX = 256 * 1024 * 1024;
+/** The download is given up after this time without a byte. */
+const SILENCE_TIMEOUT_MS = 20_000;
+const PROGRESS_EVERY_MS = 1_000;
+
+const megabytes = (bytes: number): string => (bytes / 1_000_000).toFixed(1);
+
+async function receive(url: string, progress: (step: string) => void): Promise<Buffer> {
+  const silence = new AbortController();
+  const timer = setTimeout(
+    () => silence.abort(new Error(`the server sent nothing for ${SILENCE_TIMEOUT_MS / 1000} s`)),
+    SILENCE_TIMEOUT_MS,
+  );
+  try {
+    const response = await fetch(url, { signal: silence.signal });
+    if (!response.ok || response.body === null) {
+      const { cause } = troubleOfStatus(response.status);
+      throw new Error(`the server answered ${response.status}: ${clauseOf(cause)}`);
+    }
+    const total = Number(response.headers.get('content-length') ?? 0);
+    const of = total > 0 ? ` of ${megabytes(total)}` : '';
+    const parts: Uint8Array[] = [];
+    let bytes = 0;
+    let shownAtMs = performance.now();
+    for await (const part of response.body) {
+      timer.refresh();
+      bytes += part.length;
+      if (bytes > ARCHIVE_BYTES_MAX) {
+        throw new Error(`it is larger than ${megabytes(ARCHIVE_BYTES_MAX)} MB`);
+      }
+      parts.push(part);
+      if (performance.now() - shownAtMs < PROGRESS_EVERY_MS) continue;
+      shownAtMs = performance.now();
+      progress(`received ${megabytes(bytes)}${of} MB`);
+    }
+    return Buffer.concat(parts);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+const BLOCK_BYTES = 512;
+
+function programIn(tar: Buffer): Buffer | null {
+  for (let offset = 0; offset + BLOCK_BYTES <= tar.length; ) {
+    const text = (start: number, length: number): string =>
+      tar.toString('latin1', offset + start, offset + start + length).replace(/\0.*$/s, '');
+    const size = Number.parseInt(text(124, 12), 8);
+    if (!(size >= 0)) return null;
+    const isFile = ['', '0'].includes(text(156, 1));
+    const start = offset + BLOCK_BYTES;
+    if (isFile && /(^|\/)nats-server$/.test(text(0, 100))) {
+      return start + size <= tar.length ? tar.subarray(start, start + size) : null;
+    }
+    offset = start + Math.ceil(size / BLOCK_BYTES) * BLOCK_BYTES;
+  }
+  return null;
+}
+
+/** The cause of a failed `fetch`, whose own message says only that it failed. */
+function reasonOf(error: unknown): string {
+  const { message, cause } = error as Error;
+  return cause === undefined ? message : troubleOf(cause).text;
+}
+
+/** Writes the program to `path`. Throws `NATS_SERVER_MISSING`, and then there is no file. */
+export async function downloadNatsServer(
+  path: string,
+  { url, sha256 }: Archive,
+  progress: (step: string) => void,
+): Promise<void> {
+  progress(`downloading nats-server from ${url} to ${path}`);
+  try {
+    const archive = await receive(url, progress);
+    const found = createHash('sha256').update(archive).digest('hex');
+    if (found !== sha256) {
+      throw new Error(`the archive has the SHA-256 ${found}, and ${sha256} is expected`);
+    }
+    const program = programIn(gunzipSync(archive, { maxOutputLength: UNPACKED_BYTES_MAX }));
+    if (program === null) throw new Error('there is no file nats-server in it');
+    writeFileAtomically(path, program, 0o755);
+    if (spawnSync(path, ['--version'], { stdio: 'ignore' }).status === 0) return;
+    rmSync(path, { force: true });
+    throw new Error('the program in it does not run on this machine');
+  } catch (error) {
+    if (error instanceof CommandError) throw error;
+    const message = `nats-server cannot be downloaded from ${url}: ${reasonOf(error)}.`;
+    throw unavailable('NATS_SERVER_MISSING', message);
+  }
+}

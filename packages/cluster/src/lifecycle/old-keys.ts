@@ -1,0 +1,69 @@
+/**
+ * Destroys old signing seeds: whoever finds one could sign for a voter of the past. A seed is kept
+ * while no member can prove an exchange of voters that it can still certify.
+ */
+import { randomBytes } from 'node:crypto';
+import {
+  closeSync,
+  fsyncSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
+import { orThrow, parseConfig } from '@cairn/ledger';
+import { seedIn } from '@cairn/platform';
+import { syncFile } from '@cairn/toolkit';
+import { everyChannel } from '../channels/administration.ts';
+import type { Connection } from '../connection.ts';
+import { publicKeyOfSeed } from '../directory/keys.ts';
+import type { Observer } from '../observer.ts';
+
+export function destroyFile(path: string): void {
+  const file = openSync(path, 'r+');
+  writeSync(file, randomBytes(statSync(path).size), 0, null, 0);
+  fsyncSync(file);
+  closeSync(file);
+  rmSync(path);
+  syncFile(dirname(path));
+}
+
+/** Destroys every copy of the seed in this home. Returns why it is kept, if it is. */
+export async function destroyOldKey(key: string, connection: Connection): Promise<string | null> {
+  const asked = (await everyChannel(connection)).map(({ channel }) =>
+    unprovedIn(channel, key, connection),
+  );
+  const needing = (await Promise.all(asked)).flat();
+  if (needing.length > 0) return `it can still certify ${needing.join(', ')}`;
+  const { directory } = connection.home;
+  const seeds = readdirSync(directory, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile() && /\.nk(\.|$)/.test(entry.name))
+    .map(({ parentPath, name }) => join(parentPath, name));
+  for (const path of seeds) {
+    const seed = seedIn(readFileSync(path, 'utf8'));
+    if (seed !== null && publicKeyOfSeed(seed) === key) destroyFile(path);
+  }
+  return null;
+}
+
+/** The exchanges in a channel that this key can certify, as the leader knows them. */
+async function unprovedIn(name: string, key: string, { client }: Connection) {
+  const channel = client.channel(name);
+  const { leader } = await channel.info();
+  const { unproved = [] } = leader === null ? await channel.info() : await channel.infoOf(leader);
+  const judged = unproved.map(async ({ block: number }) => {
+    const [transaction] = (await channel.block(number)).transactions;
+    const { nodes, outgoing } = orThrow(parseConfig(transaction!.payload)).config;
+    const isNeeded = nodes.some((node) => outgoing.includes(node.id) && node.key === key);
+    return isNeeded ? [`block ${number} of ${name}`] : [];
+  });
+  return (await Promise.all(judged)).flat();
+}
+
+export function noteKept(observer: Observer, path: string, why: string): void {
+  const remedy = `"cairn status" says how. Destroy it afterwards: "shred -u ${path}".`;
+  observer.onWarning(`${path} is kept, because ${why}: ${remedy}`);
+}

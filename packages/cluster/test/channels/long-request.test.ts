@@ -1,0 +1,65 @@
+/** `cairn orderer backup` and other requests that may take hours: they wait for a process that runs, and for no other. */
+import { realClock } from '@cairn/client';
+import { utf8 } from '@cairn/ledger';
+import { type Bus, connectNatsBus, type ServiceRequest, subjectsOf } from '@cairn/transport';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { startNatsServer, type TestNatsServer } from '../../../../test/support/nats-server.ts';
+import { requestLong } from '../../src/channels/long-request.ts';
+import type { Connection } from '../../src/connection.ts';
+
+const TIMEOUT_MS = 1_500;
+let server: TestNatsServer;
+let bus: Bus;
+beforeAll(async () => {
+  server = await startNatsServer();
+  bus = await connectNatsBus({
+    servers: [server.url],
+    credentials: { kind: 'none' },
+    name: 'test',
+  });
+});
+afterAll(async () => {
+  await bus.close();
+  await server.stop();
+});
+
+const subjects = subjectsOf('cairn');
+
+/** An orderer of which only the backup works, as a process of its own on the server. */
+async function serveBackups(orderer: string, handle: (request: ServiceRequest) => void) {
+  const own = await connectNatsBus({
+    servers: [server.url],
+    credentials: { kind: 'none' },
+    name: orderer,
+  });
+  const endpoint = { name: 'backup', subject: subjects.admin(orderer, 'backup'), handle };
+  own.serve({ version: '0.0.0', description: '', metadata: { orderer }, endpoints: [endpoint] });
+  return own;
+}
+
+function request(orderer: string): Promise<unknown> {
+  const patient = { bus, subjects, clock: realClock, timeoutMs: TIMEOUT_MS };
+  return requestLong(orderer, 'backup', { ...patient, patient } as unknown as Connection);
+}
+
+test('an orderer that works for longer than the timeout is waited for', async () => {
+  const own = await serveBackups('orderer1', (asked) => {
+    setTimeout(() => asked.respond(utf8('{"path":"/copy"}')), 2 * TIMEOUT_MS);
+  });
+  expect(await request('orderer1')).toEqual({ path: '/copy' });
+  await own.close();
+});
+
+test('the wait ends with the process, also if another one of that name follows', async () => {
+  let next: Bus | null = null;
+  const own = await serveBackups('orderer2', () => {
+    void own.close().then(async () => {
+      next = await serveBackups('orderer2', () => {});
+    });
+  });
+  await expect(request('orderer2')).rejects.toMatchObject({
+    code: 'NO_ANSWER',
+    message: expect.stringMatching(/^orderer2 has ended or lost its connection .* 1\.5 s/),
+  });
+  await next!.close();
+});

@@ -1,0 +1,249 @@
+import { execFileSync } from 'node:child_process';
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { genesisBlock, initialConfig, parseChannelName, parseOrdererName } from '@cairn/ledger';
+import { loadOrdererConfig } from '@cairn/orderer/settings';
+import { writeFileAtomically } from '@cairn/toolkit';
+import { describe, expect, test } from 'vitest';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
+import { cairn } from '../../../../test/support/session.ts';
+import { publicKeyOf, signingKeyOf } from '../../src/directory/keys.ts';
+import { type Home, homeAt } from '../../src/directory/paths.ts';
+import { type InitOptions, initialise } from '../../src/lifecycle/init.ts';
+import { findNatsServer } from '../../src/lifecycle/nats-server.ts';
+
+function portsFrom(base: number, count: number): InitOptions['ports'] {
+  const orderers = Array.from({ length: count }, (_, i) => ({
+    http: base + 10 + i,
+    operations: base + 20 + i,
+  }));
+  return { nats: base, console: base + 1, orderers };
+}
+
+function setUp(ordererCount = 3) {
+  const folder = temporaryFolder();
+  const channelsDirectory = join(folder, 'channels');
+  mkdirSync(channelsDirectory);
+  writeFileSync(join(channelsDirectory, 'mychannel.yaml'), 'channel: mychannel\n');
+  const home = homeAt(join(folder, '.cairn'));
+  const ports = portsFrom(30_000, ordererCount);
+  const options = { channelsDirectory, ports };
+  return { home, options, channelsDirectory };
+}
+
+/** Block 0 of `mychannel` as founding keeps it. */
+function foundHere(home: Home): Buffer {
+  const members = ['orderer1', 'orderer2', 'orderer3'].map((name) => ({
+    name: parseOrdererName(name),
+    key: publicKeyOf(home.signingSeed(name)),
+    role: 'voter' as const,
+  }));
+  const channel = parseChannelName('mychannel');
+  const definition = { channel, createdMs: 1_795_000_000_000, members };
+  const { bytes } = genesisBlock(initialConfig(definition, (name) => Number(name.at(-1))));
+  writeFileAtomically(home.genesis('mychannel'), bytes);
+  return Buffer.from(bytes);
+}
+
+/** Every file of a home with its content, to see what a second run changes. */
+function snapshot(home: Home): Record<string, string> {
+  const files = readdirSync(home.directory, { recursive: true, withFileTypes: true });
+  const contents = files
+    .filter((file) => file.isFile())
+    .map((file) => join(file.parentPath, file.name))
+    .map((path) => [path, readFileSync(path, 'hex')]);
+  return Object.fromEntries(contents);
+}
+
+describe('init', () => {
+  test('makes two keys for each orderer, the client and the administrator, readable by their owner only', () => {
+    const { home, options } = setUp();
+    expect(initialise(home, options).keysMade).toBe(10);
+    const names = ['admin', 'client', 'orderer1', 'orderer2', 'orderer3'];
+    const keys = names.flatMap((name) => [home.loginSeed(name), home.signingSeed(name)]);
+    for (const path of keys) expect(statSync(path).mode & 0o777).toBe(0o600);
+    expect(statSync(home.keysDirectory).mode & 0o077).toBe(0);
+    expect(new Set(keys.map(publicKeyOf)).size).toBe(10);
+  });
+
+  test('makes orderer files that load, and founds no channel', () => {
+    const { home, options } = setUp();
+    const { cluster } = initialise(home, options);
+    expect(cluster.channels).toEqual(['mychannel']);
+    expect(existsSync(home.genesis('mychannel'))).toBe(false);
+    expect(loadOrdererConfig(home.ordererFile('orderer2'), {})).toMatchObject({
+      name: 'orderer2',
+      directory: home.data('orderer2'),
+      nats: { servers: ['nats://127.0.0.1:30000'] },
+      http: { host: '127.0.0.1', port: 30_011 },
+      operations: { port: 30_021 },
+      channels: [],
+    });
+  });
+
+  test('changes nothing when it is run again', () => {
+    const { home, options } = setUp();
+    initialise(home, options);
+    const before = snapshot(home);
+    const report = initialise(home, options);
+    expect(report).toMatchObject({ keysMade: 0, channelsEdited: [] });
+    expect(snapshot(home)).toEqual(before);
+  });
+
+  test('keeps block 0 of an edited definition and reports the edit', () => {
+    const { home, options, channelsDirectory } = setUp();
+    initialise(home, options);
+    const before = foundHere(home);
+    const path = join(channelsDirectory, 'mychannel.yaml');
+    appendFileSync(path, 'description: only for people\n');
+    expect(initialise(home, options).channelsEdited).toEqual([]);
+    appendFileSync(path, 'batch: { timeoutMs: 5 }\n');
+    expect(initialise(home, options).channelsEdited).toEqual(['mychannel']);
+    expect(readFileSync(home.genesis('mychannel')).equals(before)).toBe(true);
+  });
+
+  test('names channels that are defined and those that were founded', () => {
+    const { home, options, channelsDirectory } = setUp();
+    initialise(home, options);
+    foundHere(home);
+    const two = 'channel: two\nmembers: [orderer1, { name: orderer3, role: learner }]\n';
+    writeFileSync(join(channelsDirectory, 'two.yaml'), two);
+    rmSync(join(channelsDirectory, 'mychannel.yaml'));
+    expect(initialise(home, options).cluster.channels).toEqual(['mychannel', 'two']);
+  });
+
+  test("keeps what an orderer file's owner wrote, comments included, when the ports change", () => {
+    const { home, options } = setUp();
+    initialise(home, options);
+    const path = home.ordererFile('orderer1');
+    appendFileSync(path, '# mine\nlimits:\n  deliverStreamsMax: 7 # a few\n');
+    initialise(home, { ...options, ports: portsFrom(40_000, 3) });
+    const text = readFileSync(path, 'utf8');
+    expect(text).toContain('# mine');
+    expect(text).toContain('deliverStreamsMax: 7 # a few');
+    expect(loadOrdererConfig(path, {}).http.port).toBe(40_010);
+  });
+
+  test('says which orderer file is no YAML any more, and where', () => {
+    const { home, options } = setUp();
+    initialise(home, options);
+    const path = home.ordererFile('orderer1');
+    appendFileSync(path, 'name: twice\n');
+    expect(() => initialise(home, options)).toThrow(
+      /orderer1\.yaml is not YAML: line \d+, column \d+: .*unique/,
+    );
+  });
+
+  test('refuses another number of orderers', () => {
+    const { home, options } = setUp();
+    initialise(home, options);
+    const five = { ...options, ports: portsFrom(30_000, 5) };
+    expect(() => initialise(home, five)).toThrow(/was made for 3 orderers, not 5/);
+  });
+
+  test('refuses to replace a lost signing key whose data is there', () => {
+    const { home, options } = setUp();
+    initialise(home, options);
+    rmSync(home.signingSeed('orderer2'));
+    mkdirSync(home.data('orderer2'), { recursive: true });
+    writeFileSync(join(home.data('orderer2'), 'data.mdb'), '');
+    expect(() => initialise(home, options)).toThrow(/belongs to that key/);
+    expect(existsSync(home.signingSeed('orderer2'))).toBe(false);
+  });
+
+  test('makes no signing seed for a member whose seed is only on its own machine', () => {
+    const { home, options } = setUp();
+    initialise(home, options);
+    foundHere(home);
+    const key = publicKeyOf(home.signingSeed('orderer2'));
+    rmSync(home.signingSeed('orderer2'));
+    expect(initialise(home, options)).toMatchObject({ keysMade: 0, channelsEdited: [] });
+    expect(existsSync(home.signingSeed('orderer2'))).toBe(false);
+    expect(signingKeyOf(home, 'orderer2')).toBe(key);
+  });
+
+  test('keeps the key that an orderer got there since', () => {
+    const { home, options } = setUp();
+    initialise(home, options);
+    foundHere(home);
+    const key = publicKeyOf(home.signingSeed('orderer3'));
+    rmSync(home.signingSeed('orderer2'));
+    writeFileAtomically(home.signingKey('orderer2'), `${key}\n`);
+    expect(initialise(home, options)).toMatchObject({ keysMade: 0, channelsEdited: [] });
+    expect(signingKeyOf(home, 'orderer2')).toBe(key);
+  });
+
+  test.each([
+    ['members: [nobody]', /"nobody" is not an orderer of this cluster/],
+    ['batch: { preferredBytes: 655360 }', /largest block/],
+    ['raft: { electionTicks: 1, heartbeatTicks: 2 }', /cannot be used/],
+  ])('refuses a definition that cannot be used: %s', (line, sentence) => {
+    const { home, options, channelsDirectory } = setUp();
+    appendFileSync(join(channelsDirectory, 'mychannel.yaml'), `${line}\n`);
+    expect(() => initialise(home, options)).toThrow(sentence);
+    expect(existsSync(home.genesis('mychannel'))).toBe(false);
+  });
+
+  test('refuses a genesis file that is none, by name', () => {
+    const { home, options } = setUp();
+    initialise(home, options);
+    foundHere(home);
+    writeFileSync(home.genesis('mychannel'), 'nonsense');
+    expect(() => initialise(home, options)).toThrow(/mychannel\.genesis is not the block 0/);
+  });
+
+  test('writes a NATS configuration that the server accepts', () => {
+    const { home, options } = setUp();
+    initialise(home, options);
+    const server = findNatsServer(process.env);
+    if (server === null) throw new Error('nats-server is needed: npm test installs it');
+    execFileSync(server, ['-t', '-c', home.natsConfiguration], {
+      stdio: 'ignore',
+      timeout: 30_000,
+    });
+  });
+});
+
+describe('the command init', () => {
+  test('says what it did and what comes next, or JSON', async () => {
+    const { home, channelsDirectory } = setUp();
+    const words = ['init', '--dir', home.directory, '--channels-dir', channelsDirectory];
+    const first = await cairn([...words, '--orderers', '3']);
+    expect(first).toMatchObject({ exitCode: 0, notes: '' });
+    expect(first.out).toMatch(/3 orderers, 10 keys made\.\nNext, on this machine: cairn up/);
+    const second = await cairn([...words, '--json']);
+    expect(JSON.parse(second.out)).toMatchObject({
+      keysMade: 0,
+      cluster: {
+        nats: 'nats://127.0.0.1:4222',
+        creds: home.loginSeed('client'),
+        channels: ['mychannel'],
+      },
+    });
+  });
+
+  test('keeps to the given channels when it is repeated beside a directory "channels" with others', async () => {
+    const { home, channelsDirectory } = setUp();
+    const words = ['init', '--dir', home.directory, '--json'];
+    await cairn([...words, '--channels-dir', channelsDirectory]);
+    expect(existsSync('channels/audit.yaml')).toBe(true);
+    expect(JSON.parse((await cairn(words)).out).cluster.channels).toEqual(['mychannel']);
+  });
+
+  test('fails in one sentence on a file where the directory should be', async () => {
+    const folder = temporaryFolder();
+    writeFileSync(join(folder, 'file'), '');
+    const { exitCode, notes } = await cairn(['init', '--dir', join(folder, 'file')]);
+    expect(exitCode).toBe(1);
+    expect(notes).toMatch(/^cairn: Cannot create [^\n]*: a part of the path is not a directory\.$/);
+  });
+});

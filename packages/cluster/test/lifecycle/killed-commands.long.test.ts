@@ -1,0 +1,58 @@
+/** Commands that are killed at any of their writes: the same command, repeated, leaves what it leaves without that. */
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { exitCodes } from '@cairn/transport';
+import { expect, test } from 'vitest';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
+import { cairn } from '../../../../test/support/session.ts';
+import { killedAt } from '../support/killed.ts';
+
+/** Names and modes of all files, and the users that are listed. Keys differ from home to home. */
+function contentOf(home: string) {
+  const names = readdirSync(home, { recursive: true, encoding: 'utf8' }).sort();
+  const files = names.map((name) => {
+    const mode = (statSync(join(home, name)).mode & 0o777).toString(8);
+    return `${name.replace(/U[A-Z2-7]{55}/, 'KEY')} ${mode}`;
+  });
+  const usersIn = (file: string) =>
+    readFileSync(join(home, file), 'utf8').match(/"name": .*|# .*/g);
+  return { files: files.sort(), users: ['http-users.json', 'nats/users.conf'].map(usersIn) };
+}
+
+const ports = ['--nats-port', '24222', '--http-port', '24080', '--operations-port', '24180'];
+
+const commands: readonly (readonly string[])[] = [
+  ['init', '--orderers', '1', ...ports],
+  ['user', 'add', 'shop'],
+  ['user', 'add', 'web', '--http'],
+  ['orderer', 'add', 'orderer2'],
+  ['user', 'remove', 'web'],
+  ['user', 'remove', 'shop'],
+];
+
+const run = (home: string, words: readonly string[]) => cairn([...words, '--dir', home]);
+
+async function homeBefore(command: number): Promise<string> {
+  const home = join(temporaryFolder(), 'home');
+  for (const words of commands.slice(0, command)) await run(home, words);
+  return home;
+}
+
+test.each(commands.map((words, at) => [words.slice(0, 3).join(' '), at] as const))(
+  'cairn %s',
+  async (_, command) => {
+    const words = commands[command]!;
+    const whole = await homeBefore(command);
+    expect(await run(whole, words)).toMatchObject({ exitCode: exitCodes.done });
+    const wanted = contentOf(whole);
+    for (let at = 1; ; at++) {
+      const home = await homeBefore(command);
+      if (!(await killedAt(at, () => run(home, words)))) break;
+      const { exitCode, notes } = await run(home, words);
+      // Killed behind its last change, a removal finds nothing to remove.
+      const isOver = words.includes('remove') && exitCode === exitCodes.notFound;
+      expect({ at, notes, exitCode: isOver ? 0 : exitCode }).toMatchObject({ at, exitCode: 0 });
+      expect({ at, ...contentOf(home) }).toEqual({ at, ...wanted });
+    }
+  },
+);

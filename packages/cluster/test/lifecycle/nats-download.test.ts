@@ -1,0 +1,109 @@
+/** Against a real HTTP server. The archives are made by tar, as those of the project are. */
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
+import { homeAt } from '../../src/directory/paths.ts';
+import { archiveFor, downloadNatsServer } from '../../src/lifecycle/nats-download.ts';
+
+/** By path, as the server sends them. */
+const archives = new Map<string, Buffer>();
+let server: Server;
+let address: string;
+
+beforeAll(async () => {
+  server = createServer((request, response) => {
+    const body = archives.get(request.url ?? '');
+    if (request.url === '/endless') {
+      const piece = Buffer.alloc(1024 * 1024);
+      const write = (): void => {
+        while (!response.destroyed && response.write(piece));
+      };
+      response.on('drain', write);
+      write();
+    } else if (body === undefined) response.writeHead(404).end();
+    else response.end(body);
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+});
+
+afterAll(() => {
+  server.closeAllConnections();
+  server.close();
+});
+
+/** An archive with these files, sent at `path`. Returns how it is asked for. */
+function serve(path: string, files: Readonly<Record<string, string>>) {
+  const folder = temporaryFolder();
+  for (const [name, content] of Object.entries(files)) {
+    mkdirSync(join(folder, 'in', dirname(name)), { recursive: true });
+    writeFileSync(join(folder, 'in', name), content);
+    chmodSync(join(folder, 'in', name), 0o755);
+  }
+  const file = join(folder, 'archive.tar.gz');
+  execFileSync('tar', ['-czf', file, '-C', join(folder, 'in'), '.']);
+  archives.set(path, readFileSync(file));
+  const sha256 = createHash('sha256').update(readFileSync(file)).digest('hex');
+  return { url: `${address}${path}`, sha256 };
+}
+
+const program = '#!/bin/sh\necho nats-server: v2.12.15\n';
+
+function download(source: { url: string; sha256: string }) {
+  const home = homeAt(temporaryFolder());
+  const steps: string[] = [];
+  const done = downloadNatsServer(home.natsProgram, source, (step) => void steps.push(step));
+  return { home, steps, done };
+}
+
+test('the program of the expected archive is taken out, and nothing else', async () => {
+  const release = 'nats-server-v2.15.3-linux-amd64';
+  const source = serve('/right', {
+    [`${release}/LICENSE`]: 'Apache',
+    [`${release}/nats-server`]: program,
+    [`${release}/zzz`]: 'something else',
+  });
+  const { home, steps, done } = download(source);
+  await done;
+  expect(readFileSync(home.natsProgram, 'utf8')).toBe(program);
+  expect(execFileSync('ls', [dirname(home.natsProgram)], { encoding: 'utf8' })).toBe(
+    'nats-server\n',
+  );
+  expect(steps[0]).toBe(`downloading nats-server from ${source.url} to ${home.natsProgram}`);
+});
+
+test.each([
+  ['another archive', { 'a/nats-server': program }, '0'.repeat(64), /has the SHA-256 .* expected/],
+  ['no program in it', { 'a/nats-server.txt': program }, null, /no file nats-server in it/],
+  [
+    'a program that does not run',
+    { 'nats-server': 'exit 1' },
+    null,
+    /does not run on this machine/,
+  ],
+])('%s is refused and leaves no file', async (name, files, sha256, sentence) => {
+  const source = serve(`/${encodeURIComponent(name)}`, files);
+  const { home, done } = download({ ...source, sha256: sha256 ?? source.sha256 });
+  await expect(done).rejects.toThrow(sentence);
+  expect(existsSync(home.natsProgram)).toBe(false);
+});
+
+test('an answer without an end, none, and a missing one are refused', async () => {
+  const sha256 = '0'.repeat(64);
+  const refusal = (url: string) => download({ url, sha256 }).done;
+  await expect(refusal(`${address}/endless`)).rejects.toThrow(/larger than 33.6 MB/);
+  await expect(refusal(`${address}/missing`)).rejects.toThrow(/answered 404/);
+  await expect(refusal('http://127.0.0.1:1/')).rejects.toThrow(/ECONNREFUSED|bad port/);
+});
+
+test('a mirror has the pinned checksum, and another platform needs one', () => {
+  const mirror = archiveFor({ url: 'http://mirror/nats.tar.gz' }, 'linux-arm64');
+  expect(mirror?.sha256).toMatch(/^4a2088b3/);
+  expect(archiveFor({}, 'linux-x64')?.url).toContain('v2.15.3-linux-amd64.tar.gz');
+  expect(archiveFor({ url: 'http://mirror/nats.tar.gz' }, 'sunos-x64')).toBeNull();
+});

@@ -1,0 +1,39 @@
+import { createServer, type Server } from 'node:http';
+import { afterEach, describe, expect, test } from 'vitest';
+import { isOpen, problemIn, readinessAt } from '../../src/lifecycle/readiness.ts';
+
+let server: Server | null = null;
+afterEach(() => {
+  server?.closeAllConnections();
+  server?.close();
+});
+
+async function answering(status: number, body: string): Promise<string> {
+  const opened = createServer((_request, response) => response.writeHead(status).end(body));
+  server = opened;
+  await new Promise<void>((resolve) => opened.listen(0, '127.0.0.1', resolve));
+  return `http://127.0.0.1:${(opened.address() as { port: number }).port}`;
+}
+
+const withChannels = (...channels: object[]): string => JSON.stringify({ ready: false, channels });
+
+describe('an orderer', () => {
+  test('is quoted with its first problem', async () => {
+    const fine = { channel: 'audit', problem: null };
+    const late = { channel: 'mychannel', code: 'NO_LEADER', problem: 'It knows no leader.' };
+    const url = await answering(503, withChannels(fine, late));
+    expect(problemIn((await readinessAt(url))!)).toBe('mychannel: It knows no leader.');
+  });
+
+  test.each([
+    [false, 'channels that are not open', withChannels({ code: 'NOT_OPEN', problem: 'No.' })],
+    [true, 'a channel without a leader', withChannels({ code: 'NO_LEADER', problem: 'No.' })],
+    [true, 'no channel', '{"ready":false,"code":"NOT_FOUNDED","channels":[]}'],
+  ])('is open: %s, with %s', async (expected, _what, body) => {
+    expect(isOpen((await readinessAt(await answering(503, body)))!)).toBe(expected);
+  });
+
+  test('says nothing when it does not answer', async () => {
+    expect(await readinessAt('http://127.0.0.1:9')).toBeNull();
+  });
+});

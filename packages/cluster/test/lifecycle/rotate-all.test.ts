@@ -1,0 +1,106 @@
+/** `cairn orderer rotate-key --all`: which keys are replaced after an interruption, and what the commands say of it. */
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { exitCodes } from '@cairn/transport';
+import { beforeEach, expect, test, vi } from 'vitest';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
+import { cairn, recordingTerminal, run } from '../../../../test/support/session.ts';
+import { changeProcesses } from '../../src/directory/lock.ts';
+import { type Home, homeAt } from '../../src/directory/paths.ts';
+import { rotateAll, unfinishedRotations } from '../../src/lifecycle/rotate-all.ts';
+
+const DAY_MS = 24 * 60 * 60 * 1000;
+const all = ['orderer1', 'orderer2', 'orderer3'];
+let home: Home;
+
+beforeEach(() => {
+  home = homeAt(temporaryFolder());
+  const orderers = all.map((name) => ({
+    ...{ name, pid: null, http: '', operations: '', data: home.data(name), log: '' },
+  }));
+  const cluster = { nats: 'nats://127.0.0.1:1', creds: '', orderers, channels: [] };
+  writeFileSync(home.clusterFile, JSON.stringify(cluster));
+});
+
+/** The orderers that get new keys, until the command is interrupted while it works on the last one. */
+async function round(first: string | null, interruptedAt = Number.POSITIVE_INFINITY) {
+  const [rotated, notes]: [string[], string[]] = [[], []];
+  const steps = {
+    ask: async () => {},
+    rotate: async (name: string) => {
+      rotated.push(name);
+      const isInterrupted = rotated.length === interruptedAt;
+      if (isInterrupted) writeFileSync(home.rotation(name), '');
+      else rmSync(home.rotation(name), { force: true });
+      return !isInterrupted;
+    },
+    note: (sentence: string) => void notes.push(sentence),
+  };
+  await rotateAll(home, first, steps);
+  return { rotated, notes: notes.join('\n') };
+}
+
+test('the same command goes on with an interrupted round, and says so', async () => {
+  expect((await round('orderer2', 2)).rotated).toEqual(['orderer2', 'orderer1']);
+  const { rotated, notes } = await round('orderer2');
+  expect(rotated).toEqual(['orderer1', 'orderer3']);
+  expect(notes).toMatch(/goes on .* give the same command again/);
+  expect(unfinishedRotations(home)).toEqual([]);
+  expect(await round('orderer2')).toEqual({
+    rotated: ['orderer2', 'orderer1', 'orderer3'],
+    notes: '',
+  });
+});
+
+test.each([
+  ['weeks later', 'orderer2', 20 * DAY_MS],
+  ['after the theft of another key', 'orderer3', 0],
+  ['when the clock was set back', 'orderer2', -20 * DAY_MS],
+])('%s, every key that is in force is replaced', async (_when, stolen, laterMs) => {
+  await round('orderer2', 2);
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + laterMs });
+  const { rotated, notes } = await round(stolen).finally(() => vi.useRealTimers());
+  // The first one is half done: its next key is as old as the interrupted round.
+  expect(rotated[0]).toBe('orderer1');
+  expect(rotated.slice(1)).toEqual([stolen, ...all.filter((name) => name !== stolen)]);
+  expect(notes).toContain('a new one replaces all keys');
+});
+
+test('a list that is damaged, or has no time, begins a new round', async () => {
+  const path = join(home.keysDirectory, 'rotations.json');
+  await round('orderer1', 3);
+  for (const text of ['{"first"', '{"first":"orderer1","left":["orderer3"]}']) {
+    rmSync(home.rotation('orderer3'), { force: true });
+    writeFileSync(path, text);
+    expect((await round('orderer1')).rotated, text).toEqual(all);
+  }
+});
+
+test('the advice is the whole command until all keys are replaced', async () => {
+  await round('orderer1', 2);
+  const command = 'cairn orderer rotate-key orderer1 --all';
+  expect(unfinishedRotations(home)).toEqual([{ names: ['orderer2', 'orderer3'], command }]);
+  rmSync(home.rotation('orderer2'));
+  expect(unfinishedRotations(home)).toEqual([{ names: ['orderer2', 'orderer3'], command }]);
+  await round('orderer1');
+  writeFileSync(home.rotation('orderer3'), '');
+  expect(unfinishedRotations(home)).toEqual([
+    { names: ['orderer3'], command: 'cairn orderer rotate-key orderer3' },
+  ]);
+});
+
+test('Ctrl-C says which command finishes the round', async () => {
+  await round('orderer1', 2);
+  const words = ['orderer', 'rotate-key', 'orderer1', '--all', '--dir', home.directory];
+  // The lock keeps the command from a cluster that does not run.
+  await changeProcesses(home, async () => {
+    const { terminal, notes } = recordingTerminal();
+    const exitCode = await run(words, { terminal, signal: AbortSignal.abort() });
+    expect(exitCode).toBe(exitCodes.interrupted);
+    expect(notes.join('\n')).toMatch(
+      /not finished: "cairn orderer rotate-key orderer1 --all.*" goes on with orderer2, orderer3/,
+    );
+    expect((await cairn(words)).notes).toContain('changing the orderers');
+  });
+  expect(existsSync(home.rotation('orderer2'))).toBe(true);
+});

@@ -1,0 +1,125 @@
+/** `cairn orderer rotate-key --config`: what happens on the machine of an orderer that runs elsewhere. */
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import {
+  encodeSeed,
+  genesisBlock,
+  initialConfig,
+  parseChannelName,
+  parseOrdererName,
+} from '@cairn/ledger';
+import { openLmdbDisk, Store } from '@cairn/store';
+import { exitCodes } from '@cairn/transport';
+import { expect, test } from 'vitest';
+import { temporaryFolder } from '../../../../test/support/folder.ts';
+import { cairn } from '../../../../test/support/session.ts';
+import { publicKeyOf } from '../../src/directory/keys.ts';
+
+const fatal = (error: unknown): never => {
+  throw error;
+};
+
+/** The number of a data directory; the disk stays open. */
+async function opened(directory: string) {
+  const disk = await openLmdbDisk({ directory, mapBytes: 1024 ** 3, fatal });
+  return { disk, number: Store.open(disk, { directory: () => 5 }).directory };
+}
+
+async function orderer() {
+  const folder = temporaryFolder();
+  const [directory, seedFile, config] = ['data', 'orderer.signing.nk', 'orderer.yaml'].map((name) =>
+    join(folder, name),
+  ) as [string, string, string];
+  writeFileSync(seedFile, `${encodeSeed(new Uint8Array(32).fill(1))}\n`, { mode: 0o600 });
+  const settings = {
+    name: 'orderer1',
+    directory,
+    nats: { servers: ['nats://127.0.0.1:4222'] },
+    keys: { signingSeedFile: seedFile },
+  };
+  writeFileSync(config, JSON.stringify(settings));
+  return { directory, seedFile, words: ['orderer', 'rotate-key', '--config', config] };
+}
+
+test('the seed is replaced, and the data gets another number, under which it may vote again', async () => {
+  const { directory, seedFile, words } = await orderer();
+  const { disk, number } = await opened(directory);
+  expect(number).toBe(5);
+  await disk.close();
+  const before = publicKeyOf(seedFile);
+
+  const { exitCode, out } = await cairn([...words, '--json']);
+  expect(exitCode).toBe(exitCodes.done);
+  const { key } = JSON.parse(out);
+  expect(key).not.toBe(before);
+  expect(publicKeyOf(seedFile)).toBe(key);
+  const after = await opened(directory);
+  expect(after.number).not.toBe(number);
+  await after.disk.close();
+});
+
+test('an interrupted replacement goes on with the seed that it had made', async () => {
+  const { directory, seedFile, words } = await orderer();
+  await (await opened(directory)).disk.close();
+  writeFileSync(`${seedFile}.next`, `${encodeSeed(new Uint8Array(32).fill(2))}\n`, { mode: 0o600 });
+  const next = publicKeyOf(`${seedFile}.next`);
+  expect((await cairn(words)).out).toBe(`The signing key is ${next}.`);
+  expect(publicKeyOf(seedFile)).toBe(next);
+  expect(existsSync(`${seedFile}.next`)).toBe(false);
+});
+
+test('an interrupted destruction of the old seed is finished, and the new one stays', async () => {
+  const { seedFile, words } = await orderer();
+  const key = publicKeyOf(seedFile);
+  writeFileSync(`${seedFile}.old`, `${encodeSeed(new Uint8Array(32).fill(3))}\n`, { mode: 0o600 });
+  expect((await cairn(words)).out).toBe(`The signing key is ${key}.`);
+  expect(existsSync(`${seedFile}.old`)).toBe(false);
+});
+
+test('without the variable that names its data directory, nothing is changed', async () => {
+  const { directory, seedFile, words } = await orderer();
+  const elsewhere = temporaryFolder();
+  await (await opened(elsewhere)).disk.close();
+  const before = readFileSync(seedFile, 'utf8');
+  const { exitCode, notes } = await cairn(words);
+  expect([exitCode, notes]).toEqual([
+    1,
+    expect.stringMatching(`${directory} has.*CAIRN_DIRECTORY`),
+  ]);
+  expect(readFileSync(seedFile, 'utf8')).toBe(before);
+  expect(existsSync(`${seedFile}.next`)).toBe(false);
+  expect((await cairn(words, { CAIRN_DIRECTORY: elsewhere })).exitCode).toBe(exitCodes.done);
+  expect(readFileSync(seedFile, 'utf8')).not.toBe(before);
+});
+
+test('a member keeps its key', async () => {
+  const { directory, seedFile, words } = await orderer();
+  const key = publicKeyOf(seedFile);
+  const definition = {
+    ...{ channel: parseChannelName('mychannel'), createdMs: 1 },
+    members: [{ name: parseOrdererName('orderer1'), key, role: 'voter' as const }],
+  };
+  const { hash: channelId, bytes } = genesisBlock(initialConfig(definition, () => 5));
+  const { disk } = await opened(directory);
+  const store = Store.open(disk, { directory: () => 5 });
+  const genesis = { name: definition.channel, channelId, genesis: bytes };
+  await new Promise((resolve) => store.createChannel(genesis, resolve));
+  await disk.close();
+  const { exitCode, notes } = await cairn(words);
+  expect([exitCode, notes]).toEqual([
+    1,
+    expect.stringContaining('cairn member remove orderer1 -c mychannel'),
+  ]);
+  expect(publicKeyOf(seedFile)).toBe(key);
+});
+
+test('the seed stays while the orderer runs', async () => {
+  const { directory, seedFile, words } = await orderer();
+  const { disk } = await opened(directory);
+  const before = readFileSync(seedFile, 'utf8');
+  const { exitCode, notes } = await cairn(words);
+  expect(exitCode).not.toBe(exitCodes.done);
+  expect(notes).toMatch(/use|runs|lock/i);
+  expect(readFileSync(seedFile, 'utf8')).toBe(before);
+  await disk.close();
+});

@@ -1,0 +1,37 @@
+import type { ChannelAnswers, InfoAnswer } from '@cairn/client';
+import { expect, test } from 'vitest';
+import { shareOf } from '../../src/lifecycle/survey.ts';
+
+function channel(name: string, height: number, node: number): ChannelAnswers {
+  const names = ['orderer1', 'orderer2'];
+  const members = names.map((each, i) => ({
+    ...{ id: i + 1, name: each, role: 'voter' as const, active: true, height: 0 },
+  }));
+  const answer = (orderer: string, own: object): InfoAnswer => ({
+    orderer,
+    info: {
+      ...{ status: 200, channel: name, channelId: 'ab', newestHash: 'cd', newestTimestampMs: 0 },
+      ...{ timeAheadMs: 0, leader: 'orderer2', state: 'follower', term: 3, configNumber: 0 },
+      ...{ settledBy: 'ab', frozen: false, removed: false, members, problem: null },
+      ...{ voters: members.map((member) => ({ id: member.id, name: member.name })) },
+      ...{ height: 400, node: 2 },
+      ...own,
+    } as InfoAnswer['info'],
+  });
+  return { channel: name, answers: [answer('orderer1', { height, node }), answer('orderer2', {})] };
+}
+
+test('what an orderer lacks is said for each channel, with its height', () => {
+  const channels = [channel('audit', 120, 0), channel('late', 300, 1), channel('well', 399, 1)];
+  expect(shareOf(channels, 'orderer1')?.lacking).toEqual([
+    'audit: 120 of 400 blocks, no vote yet',
+    'late: 300 of 400 blocks',
+  ]);
+  expect(shareOf(channels, 'orderer2')?.lacking).toEqual([]);
+  expect(shareOf(channels, 'orderer3'), 'no channel names it').toBeNull();
+});
+
+test('blocks and votes of an orderer are counted, not those of the channel', () => {
+  const channels = [channel('audit', 120, 0), channel('late', 300, 1)];
+  expect(shareOf(channels, 'orderer1')?.held).toBe(421);
+});

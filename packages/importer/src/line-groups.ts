@@ -1,0 +1,25 @@
+/** Names some of the lines of a text for a message: `line 1, lines 4 to 9`. */
+import { numbered } from '@cairn/toolkit';
+
+const GROUPS_SHOWN = 5;
+
+export class LineGroups {
+  /** At most one more than are shown. */
+  readonly #groups: { readonly first: number; last: number }[] = [];
+  #isInGroup = false;
+
+  /** For each record in order. */
+  see(line: number, isMember: boolean): void {
+    const isFirst = isMember && !this.#isInGroup;
+    this.#isInGroup = isMember;
+    if (isFirst && this.#groups.length <= GROUPS_SHOWN) {
+      this.#groups.push({ first: line, last: line });
+    } else if (isMember) this.#groups.at(-1)!.last = line;
+  }
+
+  toString(): string {
+    const shown = this.#groups.slice(0, GROUPS_SHOWN);
+    const more = this.#groups.length > GROUPS_SHOWN ? ' and others' : '';
+    return `${shown.map(({ first, last }) => numbered('line', first, last)).join(', ')}${more}`;
+  }
+}

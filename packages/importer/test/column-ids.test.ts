@@ -1,0 +1,67 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { temporaryFolder } from '../../../test/support/folder.ts';
+import { ColumnIds, titleIn } from '../src/column-ids.ts';
+import { openLines } from '../src/line-input.ts';
+
+async function idsIn(text: string, column: string, idPrefix?: string): Promise<string[]> {
+  const path = join(temporaryFolder(), 'orders.csv');
+  writeFileSync(path, text);
+  const input = await openLines(path, { titled: titleIn(column), idPrefix });
+  const ids = await ColumnIds.of(column, input);
+  const found: string[] = [];
+  for await (const record of input.records()) found.push(ids.idOf(record));
+  return found;
+}
+
+test.each([
+  ['Nr,Name\n17,a\n18,b\n', 'nr'],
+  ['Orders,\n,\nName;Nr\na;17\nb;18\n', 'Nr '],
+  ['17\ta\n18\tb\n', '1'],
+  ['\ufeff"17";"a; b"\r\n"18";"c"\r\n', '1'],
+  ['{"Nr":17}\n{"Nr":"18"}\n', 'Nr'],
+])('%j has the ids of its column %s', async (text, column) => {
+  expect(await idsIn(text, column)).toEqual(['17', '18']);
+  expect(await idsIn(text, column, 'may')).toEqual(['may-17', 'may-18']);
+});
+
+test('any text of a column is an id, and the same one in each Unicode form', async () => {
+  const [id = ''] = await idsIn('Nr,a\nBüro 17,b\n', 'Nr');
+  expect(id).toMatch(/^sha256-/);
+  expect(await idsIn('Nr,a\n Bu\u0308ro 17\u200b,b\n', 'Nr')).toEqual([id]);
+});
+
+test.each([
+  ['Nr,a\n17,b\n18,c\n17,d\n,e\n', 'Nr', /lines 2 and 4 both have "17"; line 5 has none/],
+  ['a,b\n1,2\n', '3', /line 2 has none/],
+  ['{"Nr":12345678901234567890}\n', 'Nr', /line 1 has none/],
+])('%j is refused before anything is ordered', async (text, column, cause) => {
+  const path = join(temporaryFolder(), 'orders.csv');
+  writeFileSync(path, text);
+  const input = await openLines(path, {
+    titled: titleIn(column),
+    titles: text.startsWith('{') ? 0 : 1,
+  });
+  await expect(ColumnIds.of(column, input)).rejects.toMatchObject({
+    code: 'USAGE',
+    message: cause,
+  });
+});
+
+test('a column that the table does not have is refused with those that it has', async () => {
+  const path = join(temporaryFolder(), 'orders.csv');
+  writeFileSync(path, 'Nr,Name\n17,a\n');
+  const input = await openLines(path, { titled: 'Number', titles: 1 });
+  await expect(ColumnIds.of('Number', input)).rejects.toThrow(/only "Nr", "Name"/);
+});
+
+test('units below the titles are no record, and the advice leaves them out', async () => {
+  const path = join(temporaryFolder(), 'orders.csv');
+  writeFileSync(path, 'Nr,Amount\n-,EUR\n17,12.50\n');
+  await expect(openLines(path, { titled: 'Nr' })).rejects.toThrow(
+    /units below its titles.* --titles 2 to submit 1 transaction, or --titles 1 /,
+  );
+  const ids = await ColumnIds.of('Nr', await openLines(path, { titled: 'Nr', titles: 2 }));
+  expect(ids.idOf({ number: 3, bytes: Buffer.from('17,12.50') })).toBe('17');
+});

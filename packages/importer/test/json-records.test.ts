@@ -1,0 +1,71 @@
+import { Readable } from 'node:stream';
+import { linesOf } from '@cairn/toolkit';
+import fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import { jsonIn, jsonRecordsOf } from '../src/json-records.ts';
+
+async function recordsIn(text: string): Promise<string[]> {
+  const found: string[] = [];
+  const lines = linesOf(Readable.from([Buffer.from(text)]));
+  for await (const { number, bytes } of jsonRecordsOf(lines, 'orders.json')) {
+    found.push(`${number} ${bytes}`);
+  }
+  return found;
+}
+
+const withoutLines = (records: readonly string[]) =>
+  records.map((each) => each.replace(/^\d+ /, ''));
+
+test('the same values are the same records in each form in which people keep them', async () => {
+  const value = fc.record({
+    order: fc.integer(),
+    note: fc.string(),
+    items: fc.array(fc.jsonValue()),
+  });
+  await fc.assert(
+    fc.asyncProperty(fc.array(value, { minLength: 1 }), async (values) => {
+      const whole = values.map((each) => JSON.stringify(each));
+      const forms = [
+        whole.join('\n'),
+        `[\n${whole.join(',\n')}\n]\n`,
+        JSON.stringify(values),
+        JSON.stringify(values, null, 2),
+        values.map((each) => JSON.stringify(each, null, '\t')).join('\r\n'),
+        whole.join(',\n'),
+      ];
+      for (const form of forms) expect(withoutLines(await recordsIn(form))).toEqual(whole);
+    }),
+    { numRuns: 30 },
+  );
+});
+
+test('lines that are arrays of words and numbers are records, and records know their lines', async () => {
+  expect(await recordsIn('["alice",5]\n["bob",6]\n')).toEqual(['1 ["alice",5]', '2 ["bob",6]']);
+  expect(await recordsIn('[\n  {\n "a": 1.50\n },\n "b"\n]')).toEqual(['2 {"a":1.50}', '5 "b"']);
+});
+
+test.each([
+  ['{"a":1}\n{"a":2,,}\n', /line 2 is no value/],
+  ['{"a":1} /* orders\n[\n{"b": x}]\n*/ y', /line 4 has y/],
+  ['[\n{"a":1}\n', /never closed/],
+  ['{"a":NaN}', /line 1 has NaN/],
+  ['{"a" 1}', /line 1 is no value/],
+])('%j is refused with the cause', async (text, cause) => {
+  await expect(recordsIn(text)).rejects.toThrow(cause);
+});
+
+describe('a line', () => {
+  test.each([
+    ['{"a":1}', 'whole'],
+    ['["a",1]', 'whole'],
+    ['[info] started', 'whole'],
+    ['{name} has paid', 'whole'],
+    ['pay 5 to alice', 'whole'],
+    ['[', 'part'],
+    ['  {', 'part'],
+    ['{"a":1},', 'part'],
+    ['[{"a":1},{"a":2}]', 'array'],
+  ])('%j is %s', (line, kind) => {
+    expect(jsonIn(Buffer.from(line))).toBe(kind);
+  });
+});

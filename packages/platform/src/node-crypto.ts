@@ -1,0 +1,102 @@
+/**
+ * `Crypto` of the ledger on node:crypto, for the hot path: the same bytes and the same verdicts as
+ * noble's, 14 to 16 times faster for Ed25519 and up to 10 for SHA-256.
+ *
+ * Keys and signatures on which OpenSSL and noble could disagree are refused first by the ledger's
+ * own rules: keys by `checkPublicKey`, signatures by `isCanonicalSignature`.
+ */
+import {
+  createHash,
+  createPrivateKey,
+  createPublicKey,
+  diffieHellman,
+  type KeyObject,
+  sign as signEd25519,
+  verify as verifyEd25519,
+} from 'node:crypto';
+import {
+  agreementKeyOf,
+  type Crypto,
+  checkPublicKey,
+  isCanonicalSignature,
+  type KeyPair,
+  LedgerError,
+  SEED_BYTES,
+  type Verifier,
+} from '@cairn/ledger';
+import { hash } from './crypto-hash.ts';
+
+const HASH_BYTES = 32;
+
+// RFC 8410: the bytes before the 32 bytes of a PKCS#8 seed and of an SPKI public key.
+const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex');
+const SPKI_PREFIX = Buffer.from('302a300506032b6570032100', 'hex');
+// The same for X25519.
+const AGREEMENT_PKCS8_PREFIX = Buffer.from('302e020100300506032b656e04220420', 'hex');
+const AGREEMENT_SPKI_PREFIX = Buffer.from('302a300506032b656e032100', 'hex');
+
+export const nodeCrypto: Crypto = { sha256, sha256Into, createSigner, createVerifier };
+
+function sha256(data: Uint8Array): Uint8Array {
+  const target = new Uint8Array(HASH_BYTES);
+  sha256Into(data, target, 0);
+  return target;
+}
+
+/** A `Buffer` as result would cost 1.4 us a transaction (`npm run bench -- peers`). */
+function sha256Into(data: Uint8Array, target: Uint8Array, offset: number): void {
+  const text = hash('sha256', data, 'binary');
+  for (let i = 0; i < HASH_BYTES; i++) target[offset + i] = text.charCodeAt(i);
+}
+
+function createSigner(seed: Uint8Array): KeyPair {
+  if (seed.length !== SEED_BYTES) throw new LedgerError('BAD_SEED', 'a seed has 32 bytes');
+  const key = privateKeyOf(PKCS8_PREFIX, seed);
+  // RFC 8032: the scalar of a signing key is the first half of its seed's hash.
+  const scalar = createHash('sha512').update(seed).digest().subarray(0, HASH_BYTES);
+  const privateKey = privateKeyOf(AGREEMENT_PKCS8_PREFIX, scalar);
+  scalar.fill(0);
+  return {
+    publicKey: publicBytes(key),
+    sign: (message) => plain(signEd25519(null, message, key)),
+    agree: (other) => {
+      const der = Buffer.concat([AGREEMENT_SPKI_PREFIX, agreementKeyOf(other)]);
+      const publicKey = createPublicKey({ key: der, format: 'der', type: 'spki' });
+      return plain(diffieHellman({ privateKey, publicKey }));
+    },
+  };
+}
+
+function privateKeyOf(prefix: Buffer, secret: Uint8Array): KeyObject {
+  const der = Buffer.concat([prefix, secret]);
+  const key = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' });
+  der.fill(0);
+  return key;
+}
+
+/** For `verify` of node:crypto, also in another thread. Throws `BAD_KEY` as `createVerifier`. */
+export function keyObjectOf(publicKey: Uint8Array): KeyObject {
+  const refusal = checkPublicKey(publicKey);
+  if (refusal !== null) throw refusal;
+  const der = Buffer.concat([SPKI_PREFIX, publicKey]);
+  return createPublicKey({ key: der, format: 'der', type: 'spki' });
+}
+
+function createVerifier(publicKey: Uint8Array): Verifier {
+  const key = keyObjectOf(publicKey);
+  return {
+    publicKey: Uint8Array.from(publicKey),
+    verify: (message, signature) =>
+      isCanonicalSignature(signature) && verifyEd25519(null, message, key, signature),
+  };
+}
+
+function publicBytes(key: KeyObject): Uint8Array {
+  const der = createPublicKey(key).export({ format: 'der', type: 'spki' });
+  return Uint8Array.from(der.subarray(SPKI_PREFIX.length));
+}
+
+/** The same bytes as a plain `Uint8Array`, so that callers never depend on Buffer. */
+function plain(buffer: Buffer): Uint8Array {
+  return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length);
+}

@@ -1,0 +1,12 @@
+/**
+ * Code shared by the tools: errors with exit codes, atomic file writes, polling and number
+ * formats.
+ */
+export * from './errors.ts';
+export * from './files.ts';
+export * from './interrupt.ts';
+export * from './json-file.ts';
+export * from './lines.ts';
+export * from './numbers.ts';
+export * from './partial-files.ts';
+export * from './until.ts';

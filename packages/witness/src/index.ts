@@ -1,0 +1,6 @@
+/** Cosigns the checkpoints of a channel after checking that its log is append-only. */
+export * from './http-log.ts';
+export * from './server.ts';
+export * from './witness-key.ts';
+export * from './witnessed-channel.ts';
+export * from './witnessed-proof.ts';
