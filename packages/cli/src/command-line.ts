@@ -2,13 +2,14 @@
  * From words on the command line to one command and its values, or to help and completions. Variables,
  * defaults and checks come from each command's schema.
  */
+
 import { parseArgs } from 'node:util';
 import { nearestOf } from '@cairn/client';
 import { usageError } from '@cairn/toolkit';
 import { type Command, type Named, type Option, type RawValues, valuesOf } from './command.ts';
 import { columns } from './present.ts';
 import type { Terminal } from './terminal.ts';
-import { asTyped } from './typed-commands.ts';
+import { typedCommand, withTypedCommands } from './typed-commands.ts';
 
 export type Parsed =
   | { readonly kind: 'run'; readonly command: Command; readonly values: RawValues }
@@ -197,7 +198,7 @@ function overview(line: CommandLine): string {
   return [
     'cairn <command>: an ordering service for append-only block ledgers\n',
     `${columns(rows, Math.min(line.terminal.columns, 110))}\n`,
-    asTyped(
+    withTypedCommands(
       line.terminal,
       '"cairn COMMAND --help" explains one, and "cairn cheat" lists the most used command lines.',
     ),
@@ -226,13 +227,15 @@ function helpOf(line: CommandLine, { name, positionals, summary, options, exampl
   const places = options.filter(({ positional }) => positional).map(optionRow);
   const flags = options.filter(({ positional }) => !positional).map(optionRow);
   // On separate lines, because a command that is broken in a column cannot be copied.
-  const shown = examples.map(([text, meaning]) => `  ${text}\n      ${meaning}`);
+  const shown = examples.map(
+    ([text, meaning]) => `  ${typedCommand(line.terminal, text)}\n      ${meaning}`,
+  );
   return [
     `${`cairn ${name} ${positionals}`.trimEnd()}\n\n${summary}\n`,
     ...(others.length === 0 ? [] : [table(line, 'Commands', others)]),
     ...(places.length === 0 ? [] : [table(line, 'Arguments', places)]),
     table(line, 'Options', [...flags, ...general]),
-    asTyped(line.terminal, `Examples:\n${shown.join('\n')}`),
+    withTypedCommands(line.terminal, `Examples:\n${shown.join('\n')}`),
   ].join('\n');
 }
 

@@ -1,6 +1,7 @@
 /**
  * The command `cairn`: reads the command line, runs one command, turns every failure into one sentence and an exit code.
  */
+
 import { localClusterDirectory } from '@cairn/client';
 import { ForkError } from '@cairn/client/verification';
 import { homeAt, readClusterFile } from '@cairn/cluster';
@@ -14,7 +15,7 @@ import { commands, topics } from './commands/index.ts';
 import { cairnVersion } from './commands/version.ts';
 import { leaveOutThisMachine } from './proxy-variables.ts';
 import { processTerminal, type Terminal, withoutColour } from './terminal.ts';
-import { asTyped } from './typed-commands.ts';
+import { withTypedCommands } from './typed-commands.ts';
 
 function namesForCompletion(
   { environment }: Terminal,
@@ -62,7 +63,7 @@ export async function run(given: readonly string[], session: Session): Promise<n
   let hasPrinted = false;
   let terminal: Terminal = {
     ...own,
-    note: (line) => own.note(shown(asTyped(terminal, line))),
+    note: (line) => own.note(shown(withTypedCommands(terminal, line))),
     redraw: (text) => own.redraw(shown(text)),
     print: (line) => {
       hasPrinted = true;

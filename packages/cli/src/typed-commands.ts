@@ -42,29 +42,30 @@ export function startOf(environment: Terminal['environment'], directory = proces
   return `node ${shellWord(near.startsWith('..') ? cairnProgram : near)}`;
 }
 
-/** In quotes, or to the end of the line or of its colour. */
-const COMMAND =
-  /(?<=")cairn (?=-*[a-z])[^"\p{Cc}]+|(?<=`)cairn (?=-*[a-z])[^`\p{Cc}]+|(?<=^ +| {2}|: )cairn (?=-*[a-z])\P{Cc}+/gmu;
-/** What follows a command on its line. */
-const COMMAND_END = / {2}| [>|#] |[.,;]?$/;
-
 /** Files that were given are verified without a cluster. */
 const needsNoCluster = (command: string): boolean =>
   /^cairn (-|explain|cheat|version|completion|help)|--help\b/.test(command) ||
   (/^cairn verify .*--(proof|evidence|genesis|data)\b/.test(command) &&
     !/ (-c|--receipt) /.test(command));
 
-/** The text with its commands as the reader can run them. Not for results, which may contain anything. */
-export function asTyped(
-  { environment, directory }: Pick<Terminal, 'environment' | 'directory'>,
-  text: string,
-): string {
-  return text.replace(COMMAND, (command) => {
-    const start = startOf(environment);
-    const typed = command.replace(/^cairn/, () => start);
-    // Without the reader's --dir, a command would work on another cluster.
-    if (directory === undefined || / --dir\b/.test(command) || needsNoCluster(command))
-      return typed;
-    return typed.replace(COMMAND_END, (end) => ` --dir ${shellWord(directory)}${end}`);
-  });
+type Reader = Pick<Terminal, 'environment' | 'directory'>;
+
+/** Returns one command line, `cairn ...`, in the form in which the user can run it. */
+export function typedCommand({ environment, directory }: Reader, command: string): string {
+  if (!command.startsWith('cairn ')) return command;
+  const typed = `${startOf(environment)}${command.slice('cairn'.length)}`;
+  // Without the user's --dir, the command would operate on another cluster.
+  if (directory === undefined || / --dir\b/.test(command) || needsNoCluster(command)) return typed;
+  const [invocation, ...redirection] = typed.split(' > ');
+  return [`${invocation} --dir ${shellWord(directory)}`, ...redirection].join(' > ');
 }
+
+const QUOTED_COMMAND = /(?<=")cairn (?=-*[a-z])[^"\p{Cc}]+|(?<=`)cairn (?=-*[a-z])[^`\p{Cc}]+/gu;
+
+/**
+ * Applies `typedCommand` to the commands that a message quotes. Errors and remedies come from other
+ * packages and from orderers, which cannot know how the user starts the CLI. Do not use this on
+ * results, which can contain user data.
+ */
+export const withTypedCommands = (reader: Reader, message: string): string =>
+  message.replace(QUOTED_COMMAND, (command) => typedCommand(reader, command));

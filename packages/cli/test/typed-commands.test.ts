@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { cairnProgram } from '@cairn/cluster';
 import { expect, test } from 'vitest';
 import { temporaryFolder } from '../../../test/support/folder.ts';
-import { asTyped, startOf } from '../src/typed-commands.ts';
+import { startOf, typedCommand, withTypedCommands } from '../src/typed-commands.ts';
 
 function folderWith(link: string, target: string): string {
   const folder = realpathSync(temporaryFolder());
@@ -37,32 +37,34 @@ test('what npm adds to the PATH is not on that of the reader', () => {
   expect(startOf({ PATH }, elsewhere)).toBe('cairn');
 });
 
-test('only commands change in a message', () => {
+test('only quoted commands change in a message', () => {
   const terminal = { environment: { PATH: '/none' } };
   const text = (start: string) =>
-    `Run "${start} up", or again: ${start} submit. cairn is down:\n  ${start} status\n  next   ${start} --help\n  cairn/mychannel`;
+    `Run "${start} up" or \`${start} --help\`. cairn is down. line 3: cairn status\n  cairn/mychannel`;
   const start = startOf(terminal.environment);
   expect(start).not.toBe('cairn');
-  expect(asTyped(terminal, text('cairn'))).toBe(text(start));
+  expect(withTypedCommands(terminal, text('cairn'))).toBe(text(start));
+  expect(typedCommand(terminal, 'cairn status')).toBe(`${start} status`);
 });
 
 test('after --dir, the next command names the same cluster', () => {
-  const typed = (text: string): string =>
-    asTyped({ environment: {}, directory: '/tmp/my cluster' }, text);
+  const reader = { environment: {}, directory: '/tmp/my cluster' };
+  const typed = (command: string): string => typedCommand(reader, command);
   const dir = "--dir '/tmp/my cluster'";
-  expect(typed('  cairn channel info -c a --state > a.state')).toBe(
-    `  cairn channel info -c a --state ${dir} > a.state`,
+  expect(typed('cairn channel info -c a --state > a.state')).toBe(
+    `cairn channel info -c a --state ${dir} > a.state`,
   );
-  expect(typed('Run "cairn up", then `cairn prove x -c a`.')).toBe(
+  expect(withTypedCommands(reader, 'Run "cairn up", then `cairn prove x -c a`.')).toBe(
     `Run "cairn up ${dir}", then \`cairn prove x -c a ${dir}\`.`,
   );
-  expect(typed(`  cairn submit -c a "b c"`)).toBe(`  cairn submit -c a "b c" ${dir}`);
-  expect(typed('  cairn verify -c a --genesis b')).toContain(dir);
+  expect(typed('cairn submit -c a "b c"')).toBe(`cairn submit -c a "b c" ${dir}`);
+  expect(typed('cairn verify -c a --genesis b')).toContain(dir);
   const unchanged = [
-    `again: cairn submit -c a --lines x ${dir}`,
-    '  cairn verify --proof x --genesis y --state z',
-    '"cairn explain NO_LEADER" and "cairn --help"',
+    `cairn submit -c a --lines x ${dir}`,
+    'cairn verify --proof x --genesis y --state z',
+    'cairn explain NO_LEADER',
+    'cairn --help',
     'cairn: it is down',
   ];
-  for (const text of unchanged) expect(typed(text)).toBe(text);
+  for (const command of unchanged) expect(typed(command)).toBe(command);
 });

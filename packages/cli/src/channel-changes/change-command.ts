@@ -8,7 +8,7 @@ import { type ConnectionInput, withAdministration } from '../connection.ts';
 import { optionalText, setting, text, toggle } from '../options.ts';
 import { tick } from '../present.ts';
 import { paint } from '../terminal.ts';
-import { asTyped } from '../typed-commands.ts';
+import { typedCommand } from '../typed-commands.ts';
 
 export const changeOptions = {
   signWith: setting(
@@ -26,11 +26,11 @@ export const outOption = text(
 );
 
 export function keptResult({ terminal }: Session, file: string): Result {
-  const next = `  others sign it   cairn channel config sign -f ${file}
-  one applies it   cairn channel config apply -f ${file}`;
+  const next = `  others sign it   ${typedCommand(terminal, `cairn channel config sign -f ${file}`)}
+  one applies it   ${typedCommand(terminal, `cairn channel config apply -f ${file}`)}`;
   return {
     json: { file },
-    text: [`${tick} ${file} contains the change.`, asTyped(terminal, next)],
+    text: [`${tick} ${file} contains the change.`, next],
   };
 }
 

@@ -1,4 +1,5 @@
 /** `cairn orderer backup` and `cairn orderer restore`: a copy of an orderer's data, and the way back. */
+
 import { existsSync } from 'node:fs';
 import {
   dataDirectoryOf,
@@ -25,7 +26,7 @@ import {
   toggle,
 } from '../options.ts';
 import { tick } from '../present.ts';
-import { asTyped } from '../typed-commands.ts';
+import { withTypedCommands } from '../typed-commands.ts';
 
 export const backupCommand = defineCommand({
   name: 'orderer backup',
@@ -63,7 +64,10 @@ export const backupCommand = defineCommand({
       const path = to === undefined ? written : await moveDirectory(written, to);
       const where = to === undefined ? 'Move it to another machine. ' : '';
       const next = `  ${where}"cairn verify --data ${shellWord(path)}" reads every block in it.`;
-      const text = [`${tick} ${orderer} has written ${path}`, asTyped(session.terminal, next)];
+      const text = [
+        `${tick} ${orderer} has written ${path}`,
+        withTypedCommands(session.terminal, next),
+      ];
       return { json: { orderer, path }, text };
     });
   },
@@ -121,7 +125,7 @@ export const restoreCommand = defineCommand({
     }
     const start = orderer === undefined ? 'Start the orderer' : `"cairn orderer start ${orderer}"`;
     const next = `  ${start}: it receives the newer blocks from the other members, then its vote.`;
-    const text = [`${tick} ${to} holds the blocks of the copy.`, asTyped(terminal, next)];
+    const text = [`${tick} ${to} holds the blocks of the copy.`, withTypedCommands(terminal, next)];
     return { json: { data: to, from }, text };
   },
 });

@@ -1,10 +1,11 @@
 /** `cairn cheat`: the most used commands on one screen. A test parses each of them. */
+
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
 import { jsonOption } from '../options.ts';
 import { columns } from '../present.ts';
 import { paint, type Terminal } from '../terminal.ts';
-import { asTyped } from '../typed-commands.ts';
+import { typedCommand } from '../typed-commands.ts';
 
 type Line = readonly [command: string, meaning: string];
 
@@ -46,7 +47,7 @@ export function cheatText(terminal: Terminal): string {
   const typed = Object.entries(cheatSheet).map(([topic, lines]) => ({
     topic,
     rows: lines.map(([command, meaning]) => [
-      asTyped(terminal, `  ${command}`),
+      `  ${typedCommand(terminal, command)}`,
       paint('dim', meaning),
     ]),
   }));

@@ -9,7 +9,7 @@ import { type Finding, type FoldedFinding, folded, isProblem } from '../doctor/f
 import { connectionOptions, optionalText, setting } from '../options.ts';
 import { tick } from '../present.ts';
 import { paint } from '../terminal.ts';
-import { asTyped } from '../typed-commands.ts';
+import { withTypedCommands } from '../typed-commands.ts';
 
 const NAMES_MAX = 5;
 
@@ -57,7 +57,8 @@ export const doctorCommand = defineCommand({
       const lines = folded(group);
       shown.push(...lines);
       // At once, because later checks can take seconds.
-      for (const line of input.json ? [] : lines) terminal.print(asTyped(terminal, lineOf(line)));
+      for (const line of input.json ? [] : lines)
+        terminal.print(withTypedCommands(terminal, lineOf(line)));
     }
     const ok = !findings.some(isProblem);
     return {

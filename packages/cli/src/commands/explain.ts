@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { defineCommand } from '../command.ts';
 import { jsonOption, option } from '../options.ts';
 import { paint } from '../terminal.ts';
-import { asTyped } from '../typed-commands.ts';
+import { withTypedCommands } from '../typed-commands.ts';
 
 export const explainCommand = defineCommand({
   name: 'explain',
@@ -39,7 +39,7 @@ export const explainCommand = defineCommand({
     const again = row.retryable ? 'a retry may succeed' : 'a retry does not help';
     const text = [
       `${paint('bold', code)} (status ${row.status}, ${again})`,
-      asTyped(terminal, `  ${row.meaning}\n  ${row.whatToDo}`),
+      withTypedCommands(terminal, `  ${row.meaning}\n  ${row.whatToDo}`),
     ];
     return { json: { code, ...row }, text };
   },

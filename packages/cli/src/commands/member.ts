@@ -46,9 +46,8 @@ import {
 import { withAdministration } from '../connection.ts';
 import { connectionOptions, names, option, optionalChannelOption, toggle } from '../options.ts';
 import { tick } from '../present.ts';
-
 import { paint } from '../terminal.ts';
-import { asTyped } from '../typed-commands.ts';
+import { withTypedCommands } from '../typed-commands.ts';
 
 const ordererNames = { words: 'orderers', positional: true } as const;
 
@@ -297,7 +296,7 @@ async function run(input: Input, session: CommandSession): Promise<Result> {
       if (wish.leaving.length === 0 || dryRun || out !== undefined || input.json) return result;
       const keys = await keyNotes(wish.leaving, connection);
       const text = [result.text ?? []].flat();
-      return { ...result, text: [...text, asTyped(session.terminal, keys.join('\n'))] };
+      return { ...result, text: [...text, withTypedCommands(session.terminal, keys.join('\n'))] };
     });
   const { home } = session;
   // No other command may stop an orderer while one leaves: together they could take away the majority.

@@ -36,7 +36,7 @@ import {
 } from '../options.ts';
 import { tick } from '../present.ts';
 import type { Terminal } from '../terminal.ts';
-import { asTyped } from '../typed-commands.ts';
+import { typedCommand, withTypedCommands } from '../typed-commands.ts';
 
 /** Nothing may run after this: the orderer could acknowledge what is not on disk. */
 function endAtOnce(terminal: Terminal, error: unknown): never {
@@ -88,9 +88,9 @@ async function add(input: Input, { home, terminal }: CommandSession): Promise<Re
     `${tick} ${name} ${isRunning ? 'runs' : 'is ready to be started'}.`,
     `  configuration  ${configuration}`,
     ...(isRunning ? [] : [start]),
-    `  next           cairn member add ${name} -c mychannel`,
+    `  next           ${typedCommand(terminal, `cairn member add ${name} -c mychannel`)}`,
   ];
-  return { json: added, text: asTyped(terminal, lines.join('\n')) };
+  return { json: added, text: withTypedCommands(terminal, lines.join('\n')) };
 }
 
 async function asOnlyChange<T>(
@@ -139,7 +139,7 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
         key === null
           ? `${tick} ${orderer} has left ${where}.\n${onItsMachine}`
           : `${tick} ${orderer} signs with ${key}.\n  member of  ${where}`;
-      terminal.print(json ? JSON.stringify(rotated) : asTyped(terminal, text));
+      terminal.print(json ? JSON.stringify(rotated) : withTypedCommands(terminal, text));
       return key !== null;
     };
     if (all) {

@@ -1,6 +1,7 @@
 /**
  * `cairn prove`: the file that proves a transaction to anyone who has block 0, offline and years later.
  */
+
 import type { ChannelClient } from '@cairn/client';
 import { addHandovers } from '@cairn/client/verification';
 import { nodeCrypto } from '@cairn/platform';
@@ -18,6 +19,7 @@ import {
   text,
 } from '../options.ts';
 import type { Terminal } from '../terminal.ts';
+import { typedCommand } from '../typed-commands.ts';
 import { genesisSourceOf, namingState, stateIn } from '../verify/given-file.ts';
 
 /** How often witnesses look at a channel, unless told otherwise. */
@@ -66,7 +68,7 @@ export const proveCommand = defineCommand({
     const json = { status: 200, channel, id, proof };
     if (out === undefined) return { json, text: proof.trimEnd() };
     writeOutputFile(out, new TextEncoder().encode(proof));
-    return { json, notes: howToVerify({ ...input, out }) };
+    return { json, notes: howToVerify({ ...input, out }, session.terminal) };
   },
 });
 
@@ -113,24 +115,28 @@ async function sayingWhatIsMissing<T>(
   }
 }
 
-function howToVerify({ dir, channel, id, out, state }: Input & { readonly out: string }): string[] {
+function howToVerify(
+  { dir, channel, id, out, state }: Input & { readonly out: string },
+  terminal: Terminal,
+): string[] {
+  const typed = (command: string): string => `  ${typedCommand(terminal, command)}`;
   const { file, command } = genesisSourceOf(dir, channel);
-  const verify = `  cairn verify --proof ${out} --genesis ${file}`;
-  const writeGenesis = command === null ? [] : [`  ${command}`];
+  const verify = `cairn verify --proof ${out} --genesis ${file}`;
+  const writeGenesis = command === null ? [] : [typed(command)];
   const done = `The proof of ${id} is in ${out}.`;
   if (state !== undefined) {
     return [
       `${done} With block 0 and this state, anyone verifies it offline:`,
       ...writeGenesis,
-      `${verify} --state ${state}`,
+      typed(`${verify} --state ${state}`),
     ];
   }
   return [
     `${done} Anyone verifies it offline, with block 0 of the channel:`,
     ...writeGenesis,
-    verify,
+    typed(verify),
     'If signing keys of orderers were ever replaced, add a state, so that the old keys can forge nothing:',
-    `  cairn channel info -c ${channel} --state > ${channel}.state`,
-    `${verify} --state ${channel}.state`,
+    typed(`cairn channel info -c ${channel} --state > ${channel}.state`),
+    typed(`${verify} --state ${channel}.state`),
   ];
 }

@@ -1,4 +1,5 @@
 /** `cairn status`: leaders, heights and problems of all channels. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type ChannelStatus,
@@ -28,7 +29,7 @@ import { connectionOptions, setting, text, toggle } from '../options.ts';
 import { schemaOption, tablesState, tablesView, withDatabase } from '../postgres.ts';
 import { columns, noChannels } from '../present.ts';
 import { paint } from '../terminal.ts';
-import { asTyped } from '../typed-commands.ts';
+import { withTypedCommands } from '../typed-commands.ts';
 
 const schema = z.object({
   channel: setting(nameSchema.optional(), 'Only this channel', { alias: 'c' }),
@@ -165,7 +166,7 @@ async function watch(
     for (;;) {
       const status = await unlessInterrupted(signal, look());
       catchingUp.add(status, performance.now());
-      const view = asTyped(terminal, statusView(status, catchingUp));
+      const view = withTypedCommands(terminal, statusView(status, catchingUp));
       if (json) terminal.print(JSON.stringify(status));
       else if (terminal.liveOutput) terminal.redraw(`${view}\n\nCtrl-C ends.`);
       else terminal.print(`${new Date().toISOString()}  ${view}\n`);
@@ -228,6 +229,6 @@ export const statusCommand = defineCommand({
         ...(tables === null ? [] : ['', tablesView(tables)]),
         ...(await localNotes(connection, status)),
       ];
-      return { text: asTyped(terminal, lines.join('\n')), exitCode: exitCodeFor(status) };
+      return { text: withTypedCommands(terminal, lines.join('\n')), exitCode: exitCodeFor(status) };
     }),
 });

@@ -1,6 +1,7 @@
 /**
  * `cairn submit`: one transaction from the command line or standard input, or one for each line of a file.
  */
+
 import { statSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import { type ChannelClient, isReceipt } from '@cairn/client';
@@ -30,7 +31,8 @@ import {
 } from '../options.ts';
 import { tick } from '../present.ts';
 import { progressBar } from '../progress.ts';
-import { paint } from '../terminal.ts';
+import { paint, type Terminal } from '../terminal.ts';
+import { typedCommand } from '../typed-commands.ts';
 import { namingAuthor } from '../unsigned.ts';
 
 const idPrefixSchema = z
@@ -156,7 +158,7 @@ class LineSubmission {
     const sayHowFar = (): void => {
       bar.stop();
       terminal.note(`${this.#summary()} Interrupted: ${this.#remainder()}.`);
-      terminal.note(`The same input again completes the run: ${this.#commandAgain()}`);
+      terminal.note(`The same input again completes the run: ${this.#commandAgain(terminal)}`);
     };
     signal.addEventListener('abort', sayHowFar);
     try {
@@ -175,7 +177,7 @@ class LineSubmission {
     if (isRead && unknown === 0) {
       return { text: this.#summary(), notes: this.#whatFollows(), exitCode };
     }
-    const sentence = `The run is not complete: ${this.#remainder()}. The same input again completes it, and no line is ordered twice: ${this.#commandAgain()}`;
+    const sentence = `The run is not complete: ${this.#remainder()}. The same input again completes it, and no line is ordered twice: ${this.#commandAgain(terminal)}`;
     return { text: this.#summary(), failure: unavailable('INCOMPLETE', sentence) };
   }
 
@@ -200,7 +202,7 @@ class LineSubmission {
   #whatFollows(): string[] {
     const { ordered, duplicates, refused } = this.#run;
     if (refused > 0) {
-      const command = this.#commandAgain();
+      const command = this.#commandAgain(terminal);
       return [
         ...this.#whatWasKnown(),
         `Correct the refused lines where they stand, then submit them with: ${command}`,
@@ -227,10 +229,10 @@ class LineSubmission {
   }
 
   /** Each line gets the same id again. */
-  #commandAgain(): string {
+  #commandAgain(terminal: Terminal): string {
     const server = this.#input.server?.split(',').map(withoutSecrets).join();
     const values = { ...this.#input, server, idPrefix: this.#lines.idPrefix ?? undefined };
-    return `cairn submit ${flagsFor(submitCommand.options, values)}`;
+    return typedCommand(terminal, `cairn submit ${flagsFor(submitCommand.options, values)}`);
   }
 }
 

@@ -25,7 +25,7 @@ import { canAsk, confirm } from '../confirm.ts';
 import { commonOptions, connectionOptions, names, option, toggle } from '../options.ts';
 import { columns, tick } from '../present.ts';
 import { paint } from '../terminal.ts';
-import { asTyped } from '../typed-commands.ts';
+import { typedCommand, withTypedCommands } from '../typed-commands.ts';
 
 const schema = z.object({
   action: option(z.enum(['add', 'list', 'remove']), 'What to do: add, list or remove', {
@@ -53,7 +53,7 @@ const elsewhereText = ({ natsUsers }: Home): string =>
   `NATS servers elsewhere have to be given ${natsUsers} and reloaded.`;
 
 async function addNatsUser(
-  home: Home,
+  { home, terminal }: CommandSession,
   cluster: ClusterFile | null,
   wish: UserWish,
 ): Promise<Result> {
@@ -76,7 +76,7 @@ async function addNatsUser(
   } else {
     const channel = access.channels?.[0] ?? 'mychannel';
     const what = access.maySubmit ? `submit -c ${channel} 'hello'` : `fetch newest -c ${channel}`;
-    text.push(...factLines({ try: `cairn ${what} --user ${name}` }));
+    text.push(...factLines({ try: typedCommand(terminal, `cairn ${what} --user ${name}`) }));
     if (place === 'stopped') text.push(`  "cairn up" takes it over; ${elsewhereText(home)}`);
   }
   return { json: { ...user, place }, text };
@@ -157,7 +157,7 @@ async function run(input: z.output<typeof schema>, session: CommandSession): Pro
   for (const channel of unknown) {
     terminal.note(paint('yellow', `! There is no channel ${channel} yet.`));
   }
-  if (!input.http) return await addNatsUser(home, cluster, wish);
+  if (!input.http) return await addNatsUser(session, cluster, wish);
   await confirmFirstToken(input.yes, session);
   return await addTokenUser(home, cluster, wish);
 }
@@ -178,6 +178,6 @@ export const userCommand = defineCommand({
   schema,
   run: async (input, session) => {
     const { text = [], ...result } = await run(input, session);
-    return { ...result, text: asTyped(session.terminal, [text].flat().join('\n')) };
+    return { ...result, text: withTypedCommands(session.terminal, [text].flat().join('\n')) };
   },
 });

@@ -117,7 +117,7 @@ export function judgeOldBlocks(
   const places = new Set(archives.flatMap((each) => [...each.places]));
   if (places.size > 0 && archivedHeight === 0 && height > BLOCKS_WITHOUT_ARCHIVE_MAX) {
     const text = `An archive has nothing of ${channel}, so its blocks stay on the disks.`;
-    const remedy = `Copy this channel, too: cairn archive -c ${channel} --to DIRECTORY`;
+    const remedy = `Copy this channel, too: "cairn archive -c ${channel} --to DIRECTORY"`;
     return [...incomplete, finding('archive', channel, 'warning', text, remedy)];
   }
   const oldest = Math.min(...members.map(({ kept = 0 }) => kept));

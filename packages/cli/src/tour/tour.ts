@@ -2,6 +2,7 @@
  * The tour: what a new user sees first. Real input is ordered, a block is fetched and shown, the whole chain is verified on
  * every orderer, and the next commands are named.
  */
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type BlockName, type ChannelClient, isReceipt } from '@cairn/client';
@@ -22,7 +23,7 @@ import { verifyMembers } from '../commands/verify.ts';
 import { blockView } from '../present.ts';
 import { progressBar } from '../progress.ts';
 import { paint } from '../terminal.ts';
-import { asTyped } from '../typed-commands.ts';
+import { typedCommand, withTypedCommands } from '../typed-commands.ts';
 import { tourInput } from './input.ts';
 
 const SHOWN_TRANSACTIONS_MAX = 5;
@@ -81,8 +82,8 @@ function showNext(home: Home, { terminal }: Session, channel: string, leader: st
   const reader = { environment: { ...terminal.environment } };
   const bin = join('node_modules', '.bin');
   const show = (command: string, meaning: string): void => {
-    terminal.print(paint('green', asTyped(reader, `  ${command}`)));
-    terminal.print(paint('dim', asTyped(reader, `      ${meaning}`)));
+    terminal.print(paint('green', `  ${typedCommand(reader, command)}`));
+    terminal.print(paint('dim', withTypedCommands(reader, `      ${meaning}`)));
   };
   if (existsSync(join(bin, 'cairn'))) {
     // npx takes two seconds each time.

@@ -1,4 +1,5 @@
 /** `cairn channel list` and `info`: all channels, and the settings and members of one. */
+
 import type { ChannelStatus } from '@cairn/client';
 import { type ChannelConfig, formatPolicy, type Node, nodeOf } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
@@ -7,7 +8,7 @@ import type { Result, Session } from '../../command.ts';
 import { withConnection } from '../../connection.ts';
 import { columns, noChannels } from '../../present.ts';
 import { paint } from '../../terminal.ts';
-import { asTyped } from '../../typed-commands.ts';
+import { withTypedCommands } from '../../typed-commands.ts';
 import { statusOf } from '../status.ts';
 import { certificateOf } from '../verify.ts';
 import { type ChannelInput, channelIn } from './config.ts';
@@ -67,7 +68,7 @@ export async function showChannel(input: ChannelInput, session: Session): Promis
     const view = `${paint('bold', name)}\n${columns(all)}\n\n${columns(members)}`;
     return {
       json: { channel: name, channelId, block, config, certified, problem },
-      text: asTyped(session.terminal, view),
+      text: withTypedCommands(session.terminal, view),
     };
   });
 }
