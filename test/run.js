@@ -92,11 +92,11 @@ function checkKubectl() {
 }
 
 async function prepareNats() {
-  const { ensureNatsServer, homeAt } = await import('@cairn/cli');
+  const { ensureNatsServer, clusterDirectoryAt } = await import('@cairn/cli');
   const { CAIRN_NATS_DOWNLOAD_URL: url, CAIRN_NATS_DOWNLOAD_SHA256: sha256 } = process.env;
   try {
     return await ensureNatsServer(
-      homeAt(join(checkout, '.cairn')),
+      clusterDirectoryAt(join(checkout, '.cairn')),
       process.env,
       { url, sha256 },
       say,

@@ -8,7 +8,7 @@ const readers = /^(fs\.|promises\.)?(readFile|readFileSync|createReadStream)$/;
 /** These return bytes: text from them is decoded by `decodeText`. */
 const byteReaders = /^(\(?await )?(readFileOrFail|allBytes)\(/;
 
-const fileReaders = /\b(readTextFile|readTextOrFail|readLoginFile|textWritten)\b/;
+const fileReaders = /\b(readTextFile|readTextOrFail|readLoginFile|readInPlaceFile)\b/;
 
 /** Whether this node parses files of people strictly, instead of with `parseEditedJson`, `parseYaml` or `yamlDocumentIn`. */
 export const readsStrictly = (node: SyntaxNode, source: SourceFile): boolean =>

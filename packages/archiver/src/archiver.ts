@@ -42,9 +42,9 @@ import { nodeCrypto as crypto } from '@cairn/platform';
 import { until } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { ArchiveWriter } from './files.ts';
-import { handoverFault, handoverIn, votersBefore } from './handover.ts';
+import { checkHandover, parseHandover, votersBefore } from './handover.ts';
 import { ChainJudge } from './judge.ts';
-import { type ArchiveSource, directorySource, fetchFromArchive, readSmall } from './source.ts';
+import { type ArchiveSource, directorySource, fetchFromArchive, readSmallFile } from './source.ts';
 
 export interface ArchiverOptions {
   readonly channel: ChannelClient;
@@ -59,7 +59,7 @@ export interface ArchiverOptions {
   readonly signal: AbortSignal;
 }
 
-export interface Copied {
+export interface CopyResult {
   readonly directory: string;
   /** In the archive. */
   readonly blocks: number;
@@ -110,7 +110,7 @@ export class Archiver {
    * Copies all complete files, and with `withRest` the newest blocks, too. Rejects with `ARCHIVE_CONTRADICTS` if the
    * archive has valid blocks that the channel does not have.
    */
-  async copy(withRest: boolean, progress: Progress = () => {}): Promise<Copied> {
+  async copy(withRest: boolean, progress: Progress = () => {}): Promise<CopyResult> {
     const { directory } = this.#options;
     const height = withRest ? await this.#height() : 0;
     const checkpoint = await this.#checkpointOver(height);
@@ -173,7 +173,7 @@ export class Archiver {
 
   /** Blocks that the checkpoint in the archive covers; 0 if it is none of this history. */
   async #sizeThere(newest: SignedCheckpoint): Promise<number> {
-    const note = await readSmall(this.#files, 'checkpoint');
+    const note = await readSmallFile(this.#files, 'checkpoint');
     const there = parseCheckpoint((note && utf8Decode(note)) ?? '');
     if (there instanceof LedgerError) return 0;
     const isAhead = there.size > newest.size;
@@ -190,7 +190,7 @@ export class Archiver {
 
   /** Whether the signatures of the checkpoint in the archive are whole. */
   async #isCertified(): Promise<boolean> {
-    const note = await readSmall(this.#files, 'checkpoint');
+    const note = await readSmallFile(this.#files, 'checkpoint');
     const there = parseCheckpoint((note && utf8Decode(note)) ?? '');
     const files = new TreeSource(crypto, fetchFromArchive(this.#files));
     if (there instanceof LedgerError) return false;
@@ -321,7 +321,7 @@ export class Archiver {
 
   /** An equal file stays. */
   async #write(path: string, bytes: Uint8Array): Promise<void> {
-    const found = await readSmall(this.#files, path);
+    const found = await readSmallFile(this.#files, path);
     if (found !== null && equalBytes(found, bytes)) return;
     await this.#put(path, async () => [bytes]);
   }
@@ -362,7 +362,7 @@ export class Archiver {
   async #copyHandovers(): Promise<void> {
     for (;;) {
       const from = this.#handoverFrom;
-      const there = await readSmall(this.#files, `handover/${from}`);
+      const there = await readSmallFile(this.#files, `handover/${from}`);
       const number = there && (await this.#numberOf(there));
       if (number !== null && !this.#options.isChecking) {
         this.#handoverFrom = number + 1;
@@ -383,7 +383,7 @@ export class Archiver {
 
   /** Signatures differ from orderer to orderer, so a valid text stays. */
   async #writeHandover(from: number, text: Uint8Array): Promise<void> {
-    const there = await readSmall(this.#files, `handover/${from}`);
+    const there = await readSmallFile(this.#files, `handover/${from}`);
     if (there === null || (await this.#numberOf(there)) === null) {
       await this.#write(`handover/${from}`, text);
     }
@@ -391,10 +391,10 @@ export class Archiver {
 
   /** The block in a handover; null if it is damaged. */
   async #numberOf(text: Uint8Array): Promise<number | null> {
-    const proof = handoverIn(text);
+    const proof = parseHandover(text);
     if (proof instanceof LedgerError) return null;
     const block = await this.#block(proof.number);
-    return handoverFault(proof, block.hash, votersBefore(block)) === null ? proof.number : null;
+    return checkHandover(proof, block.hash, votersBefore(block)) === null ? proof.number : null;
   }
 
   /** The config block in force after this block. */

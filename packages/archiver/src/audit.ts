@@ -28,9 +28,9 @@ import {
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { notFound, verificationFailed } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
-import { handoverFault, handoverIn } from './handover.ts';
+import { checkHandover, parseHandover } from './handover.ts';
 import { ChainJudge } from './judge.ts';
-import { type ArchiveSource, fetchFromArchive, MISSING, readSmall } from './source.ts';
+import { type ArchiveSource, fetchFromArchive, MISSING, readSmallFile } from './source.ts';
 
 export interface GivenGenesis {
   readonly bytes: Uint8Array;
@@ -82,7 +82,7 @@ export async function auditArchive(options: AuditOptions): Promise<ArchiveAudit>
 /** The checkpoint of the archive, if voters signed it to whom the files lead. */
 async function certifiedCheckpoint(source: ArchiveSource, root: Root): Promise<SignedCheckpoint> {
   const name = source.nameOf('checkpoint');
-  const note = await readSmall(source, 'checkpoint');
+  const note = await readSmallFile(source, 'checkpoint');
   if (note === null) {
     const { channel } = root.trust.config;
     const why = source.whyMissing('checkpoint');
@@ -221,10 +221,10 @@ class FilesAudit {
   async #judgeHandovers({ number, hash, before, asked }: Exchange): Promise<void> {
     for (const from of asked) {
       const path = `handover/${from}`;
-      const text = await readSmall(this.#source, path);
-      const proof = text && handoverIn(text);
+      const text = await readSmallFile(this.#source, path);
+      const proof = text && parseHandover(text);
       if (proof === null || (!(proof instanceof LedgerError) && proof.number > number)) continue;
-      const fault = handoverFault(proof, hash, before);
+      const fault = checkHandover(proof, hash, before);
       if (fault !== null) this.#report(path, fault);
     }
   }

@@ -8,7 +8,13 @@ import { randomUUID } from 'node:crypto';
 import { access, type FileHandle, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { giveTo } from '@cairn/store/whole-file';
-import { cannotRename, makeDirectory, PART, removeLeftParts, unavailable } from '@cairn/toolkit';
+import {
+  isRenameUnsupported,
+  makeDirectory,
+  PARTIAL_SUFFIX,
+  removeStalePartials,
+  unavailable,
+} from '@cairn/toolkit';
 
 type Pieces = readonly Uint8Array[];
 
@@ -25,14 +31,14 @@ export class ArchiveWriter {
   async write(path: string, gather: () => Promise<Pieces>): Promise<void> {
     const folder = dirname(path);
     makeDirectory(folder);
-    await removeLeftParts(folder);
+    await removeStalePartials(folder);
     if (this.#canRename) await this.#writeAndRename(path, gather);
     else await replace(path, await gather());
     await syncFolder(folder);
   }
 
   async #writeAndRename(path: string, gather: () => Promise<Pieces>): Promise<void> {
-    const part = `${path}.${randomUUID()}${PART}`;
+    const part = `${path}.${randomUUID()}${PARTIAL_SUFFIX}`;
     const file = await open(part, 'wx');
     let pieces: Pieces = [];
     try {
@@ -43,7 +49,7 @@ export class ArchiveWriter {
       await this.#rename(part, path);
     } catch (error) {
       await rm(part, { force: true }).catch(() => {});
-      if (!cannotRename(error)) throw error;
+      if (!isRenameUnsupported(error)) throw error;
       await replace(path, pieces);
       this.#canRename = false;
     }

@@ -17,7 +17,7 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 
-export const handoverIn = (text: Uint8Array): ParsedProof | LedgerError =>
+export const parseHandover = (text: Uint8Array): ParsedProof | LedgerError =>
   parseProof(crypto, utf8Decode(text) ?? '');
 
 /** Of the configuration in a block, without what an early release left out. */
@@ -25,7 +25,7 @@ export const votersBefore = (block: Block): readonly Node[] =>
   leavingVoters(orThrow(configOf(block)));
 
 /** `hash`: of the config block that the chain has there. */
-export function handoverFault(
+export function checkHandover(
   proof: ParsedProof | LedgerError,
   hash: Uint8Array,
   before: readonly Node[],

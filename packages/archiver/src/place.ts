@@ -17,7 +17,7 @@ export interface HeldPlace {
 }
 
 /** Where a file system was mounted there is an empty directory without it, and an archiver would begin anew in it. */
-export async function holdPlace(directory: string): Promise<HeldPlace> {
+export async function pinArchiveDirectory(directory: string): Promise<HeldPlace> {
   await namePlace(directory);
   const before = await placeIn(directory);
   const requireSame = async (): Promise<void> => {

@@ -12,7 +12,7 @@ import {
   tilePath,
 } from '@cairn/ledger';
 import { type Trouble, troubleOf, troubleOfBody, troubleOfStatus } from '@cairn/platform';
-import { unreadable } from '@cairn/toolkit';
+import { readError } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 
 export interface ArchiveSource {
@@ -41,7 +41,7 @@ export function directorySource(directory: string): ArchiveSource {
       } catch (error) {
         const { code } = error as NodeJS.ErrnoException;
         if (code === 'ENOENT' || code === 'ENOTDIR') return null;
-        throw unreadable(nameOf(path), error);
+        throw readError(nameOf(path), error);
       }
     },
   };
@@ -109,7 +109,10 @@ async function* piecesOf(
 const SMALL_BYTES_MAX = 1024 * 1024;
 
 /** A whole file that is no file of blocks; null if it is not there, or too large. */
-export async function readSmall(source: ArchiveSource, path: string): Promise<Uint8Array | null> {
+export async function readSmallFile(
+  source: ArchiveSource,
+  path: string,
+): Promise<Uint8Array | null> {
   const pieces = await source.open(path);
   if (pieces === null) return null;
   const read: Uint8Array[] = [];
@@ -129,10 +132,10 @@ export async function readSmall(source: ArchiveSource, path: string): Promise<Ui
 export function fetchFromArchive(source: ArchiveSource): LightFetch {
   return async (request) => {
     const path = request.replace(' ', '/');
-    const found = await readSmall(source, path);
+    const found = await readSmallFile(source, path);
     const tile = parseTilePath(path);
     if (found !== null || tile instanceof LedgerError) return found;
-    const whole = await readSmall(source, tilePath({ ...tile, width: TILE_WIDTH }));
+    const whole = await readSmallFile(source, tilePath({ ...tile, width: TILE_WIDTH }));
     return whole?.subarray(0, (whole.length / TILE_WIDTH) * tile.width) ?? null;
   };
 }

@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { ArchiveWriter } from '../src/files.ts';
-import { holdPlace } from '../src/place.ts';
+import { pinArchiveDirectory } from '../src/place.ts';
 
 let folder: string;
 beforeEach(() => {
@@ -70,7 +70,7 @@ test.runIf(process.getuid?.() === 0).each([
   ['cannot rename', failing('ENOSYS').rename],
 ])('belong to the owner of an archive that %s, if root writes them', async (_, rename) => {
   chownSync(folder, 65_534, 65_534);
-  await holdPlace(folder);
+  await pinArchiveDirectory(folder);
   await new ArchiveWriter(rename).write(join(folder, 'id/blocks/000'), async () => pieces('x'));
   const names = readdirSync(folder, { recursive: true, encoding: 'utf8' });
   expect(names).toHaveLength(4);

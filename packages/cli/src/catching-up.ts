@@ -1,6 +1,6 @@
 /** How fast members catch up, from the statuses of the last seconds. Pure. */
 import type { ChannelStatus, ClusterStatus, MemberStatus } from '@cairn/client';
-import { grouped } from '@cairn/toolkit';
+import { formatNumber } from '@cairn/toolkit';
 import { BEHIND_MAX, spanText } from '@cairn/transport';
 import { columns } from './present.ts';
 import { paint } from './terminal.ts';
@@ -54,7 +54,7 @@ export class CatchingUp {
     if (elapsedMs <= 0 || before?.height == null || before.lag === null) return [];
     const blocksPerSecond = ((height! - before.height) * 1_000) / elapsedMs;
     if (blocksPerSecond <= 0) return ['waiting for blocks'];
-    const speed = `${grouped(Math.ceil(blocksPerSecond))} blocks/s`;
+    const speed = `${formatNumber(Math.ceil(blocksPerSecond))} blocks/s`;
     const caughtUpPerMs = (before.lag - lag!) / elapsedMs;
     return [speed, caughtUpPerMs > 0 ? timeLeft(lag! / caughtUpPerMs) : 'not getting closer'];
   }

@@ -2,7 +2,7 @@
  * What a command is: a zod schema of its options, from which its flags, its `CAIRN_*` variables, its help and its checks are
  * made, and a function that does the work and returns what it found.
  */
-import { type Home, homeAt, type Observer } from '@cairn/cluster';
+import { type ClusterDirectory, clusterDirectoryAt, type Observer } from '@cairn/cluster';
 import { unwrapSchema, variableName } from '@cairn/orderer/settings';
 import { variableIn } from '@cairn/platform';
 import { usageError } from '@cairn/toolkit';
@@ -27,7 +27,7 @@ export const observerOf = ({ terminal, signal }: Session): Observer => ({
 
 export interface CommandSession extends Session {
   /** The local cluster in --dir, if there is one. */
-  readonly home: Home;
+  readonly clusterDir: ClusterDirectory;
 }
 
 /**
@@ -176,7 +176,7 @@ export function defineCommand<Schema extends z.ZodObject>(
       const parsed = schema.safeParse(values);
       if (parsed.success) {
         const { dir = '' } = parsed.data as { readonly dir?: string };
-        return run(parsed.data, { ...session, home: homeAt(dir) });
+        return run(parsed.data, { ...session, clusterDir: clusterDirectoryAt(dir) });
       }
       const faults = parsed.error.issues.map((issue) => describeIssue(this.options, issue));
       throw usageError(`${faults.join('; ')}. See "cairn ${about.name} --help".`);

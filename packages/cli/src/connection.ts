@@ -12,13 +12,13 @@ import {
 import {
   administratorName,
   type Connection,
-  closing,
-  connectionOver,
-  homeAt,
-  initialisedSeed,
-  type Reached,
+  type ConnectionTarget,
+  clusterDirectoryAt,
+  createConnection,
+  existingLoginSeed,
   readClusterFile,
   requireClusterFile,
+  runAndClose,
   type Work,
 } from '@cairn/cluster';
 import {
@@ -36,7 +36,7 @@ export type ConnectionInput = Readonly<
   Omit<z.output<z.ZodObject<typeof connectionOptions>>, 'json'>
 >;
 
-export interface Target extends Omit<ServerTarget, 'cluster' | 'servers'>, Reached {}
+export interface Target extends Omit<ServerTarget, 'cluster' | 'servers'>, ConnectionTarget {}
 
 const optionNames = { servers: '--server', credentials: '--creds or --nkey', user: '--user' };
 
@@ -52,11 +52,11 @@ export function targetOf(input: ConnectionInput, { terminal }: Session): Target 
   const target = findTarget(options, terminal.environment, optionNames);
   // A directory was named but has no cluster: the default server belongs to another cluster.
   const isNamed = dir !== localClusterDirectory({}) && creds === undefined && nkey === undefined;
-  if (target.addressFrom === null && isNamed) requireClusterFile(homeAt(dir));
+  if (target.addressFrom === null && isNamed) requireClusterFile(clusterDirectoryAt(dir));
   return {
     ...target,
     subjects: subjectsOf(prefix, target.user),
-    cluster: target.cluster === null ? null : readClusterFile(homeAt(dir)),
+    cluster: target.cluster === null ? null : readClusterFile(clusterDirectoryAt(dir)),
   };
 }
 
@@ -85,7 +85,12 @@ export async function connect(input: ConnectionInput, session: Session): Promise
   const { prefix, user } = target.subjects;
   // Older permissions have no user tokens.
   const subjects = subjectsOf(prefix, await permittedUser(bus, prefix, user));
-  return connectionOver(bus, homeAt(input.dir), { ...target, subjects }, input.timeoutMs);
+  return createConnection(
+    bus,
+    clusterDirectoryAt(input.dir),
+    { ...target, subjects },
+    input.timeoutMs,
+  );
 }
 
 /** Runs `work` with a connection that is closed afterwards, also after an error. */
@@ -93,11 +98,11 @@ export const withConnection = async <T>(
   input: ConnectionInput,
   session: Session,
   work: Work<T>,
-): Promise<T> => closing(await connect(input, session), work);
+): Promise<T> => runAndClose(await connect(input, session), work);
 
 function asAdministrator<Input extends ConnectionInput>(input: Input): Input {
   const isGiven = [input.creds, input.nkey, input.context].some((each) => each !== undefined);
-  const nkey = initialisedSeed(homeAt(input.dir), administratorName);
+  const nkey = existingLoginSeed(clusterDirectoryAt(input.dir), administratorName);
   if (isGiven || nkey === null) return input;
   // Replaces the user from CAIRN_USER, which is meant for other commands.
   return { ...input, nkey, user: administratorName };

@@ -3,7 +3,12 @@
  * nats-server is found and started.
  */
 
-export { ensureNatsServer, findNatsServer, homeAt, natsServerEnvironment } from '@cairn/cluster';
+export {
+  clusterDirectoryAt,
+  ensureNatsServer,
+  findNatsServer,
+  natsServerEnvironment,
+} from '@cairn/cluster';
 export type { Command, Option, Session } from './command.ts';
 export { commands } from './commands/index.ts';
 export { cairnVersion } from './commands/version.ts';

@@ -4,9 +4,9 @@
 
 import { localClusterDirectory } from '@cairn/client';
 import { ForkError } from '@cairn/client/verification';
-import { homeAt, readClusterFile } from '@cairn/cluster';
+import { clusterDirectoryAt, readClusterFile } from '@cairn/cluster';
 import { variableIn } from '@cairn/platform';
-import { describeFailure, keepTyped, unlessInterrupted } from '@cairn/toolkit';
+import { describeFailure, saveToTempFile, unlessInterrupted } from '@cairn/toolkit';
 import { CairnError, exitCodes } from '@cairn/transport';
 import { type Named, type Session, show } from './command.ts';
 import { parseCommandLine } from './command-line.ts';
@@ -23,7 +23,7 @@ function namesForCompletion(
   directory = environment.CAIRN_DIR,
 ): readonly string[] {
   const place = localClusterDirectory({ ...environment, CAIRN_DIR: directory });
-  const cluster = readClusterFile(homeAt(place));
+  const cluster = readClusterFile(clusterDirectoryAt(place));
   if (cluster === null) return [];
   return kind === 'channels' ? cluster.channels : cluster.orderers.map(({ name }) => name);
 }
@@ -40,7 +40,7 @@ function report(terminal: Terminal, error: unknown, json: boolean): number {
   }
   terminal.note(`cairn: ${message}`);
   if (error instanceof ForkError) {
-    const file = keepTyped(`${error.refusal.channel ?? 'fork'}.evidence`, error.evidence);
+    const file = saveToTempFile(`${error.refusal.channel ?? 'fork'}.evidence`, error.evidence);
     terminal.note(`The evidence is in ${file}; "cairn verify --evidence ${file}" names the liars.`);
   }
   return exitCode;

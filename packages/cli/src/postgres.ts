@@ -3,7 +3,7 @@ import { userInfo } from 'node:os';
 import type { Client } from '@cairn/client';
 import { nodeCrypto } from '@cairn/platform';
 import type { Database, TablesFault, TablesStatus } from '@cairn/postgres';
-import { counted, usageError, verificationFailed } from '@cairn/toolkit';
+import { formatCount, usageError, verificationFailed } from '@cairn/toolkit';
 import { z } from 'zod';
 import type { Result, Session } from './command.ts';
 import { option } from './options.ts';
@@ -75,7 +75,7 @@ export async function judgeTables(
   if (certified === null || faults.length > 0) {
     return { json: audit, failure: verificationFailed(firstOf(faults.map(sentenceOf))) };
   }
-  const rows = `${counted(transactions, 'transaction')} in ${counted(certified.blocks, 'block')}`;
+  const rows = `${formatCount(transactions, 'transaction')} in ${formatCount(certified.blocks, 'block')}`;
   const signedAt = new Date(certified.signedAtMs).toISOString();
   const text = [
     `${tick} ${genesis.channel}: ${rows} verified from the rows.`,
@@ -109,9 +109,9 @@ export function tablesView({
   isWorking,
 }: TablesState): string {
   const facts = [
-    behind === 0 ? 'has all blocks' : `${counted(behind, 'block')} behind`,
-    `${counted(waiting, 'row')} waiting`,
-    ...(refused > 0 ? [paint('yellow', `${counted(refused, 'row')} refused`)] : []),
+    behind === 0 ? 'has all blocks' : `${formatCount(behind, 'block')} behind`,
+    `${formatCount(waiting, 'row')} waiting`,
+    ...(refused > 0 ? [paint('yellow', `${formatCount(refused, 'row')} refused`)] : []),
     ...(isWorking ? [] : [paint('red', 'no "cairn postgres" works')]),
   ];
   return `${paint('bold', channel)} in PostgreSQL  ${facts.join('  ')}`;

@@ -2,7 +2,7 @@
  * Progress on standard error: a bar on a terminal, an occasional line in a log.
  */
 
-import { grouped } from '@cairn/toolkit';
+import { formatNumber } from '@cairn/toolkit';
 import { Presets, SingleBar } from 'cli-progress';
 import type { Terminal } from './terminal.ts';
 
@@ -22,8 +22,8 @@ function progressNotes(terminal: Terminal, label: string, total: number): Progre
       const nowMs = performance.now();
       if (nowMs - notedAtMs < NOTE_EVERY_MS) return;
       notedAtMs = nowMs;
-      const of = newTotal === 0 ? '' : ` of ${grouped(newTotal)}`;
-      terminal.note(`  ${label}: ${grouped(done)}${of}`);
+      const of = newTotal === 0 ? '' : ` of ${formatNumber(newTotal)}`;
+      terminal.note(`  ${label}: ${formatNumber(done)}${of}`);
     },
     stop: () => {},
   };

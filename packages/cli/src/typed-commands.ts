@@ -5,7 +5,7 @@
  */
 import { existsSync, realpathSync } from 'node:fs';
 import { delimiter, dirname, join, relative, sep } from 'node:path';
-import { cairnProgram } from '@cairn/cluster';
+import { cairnExecutable } from '@cairn/cluster';
 import { shellWord } from './command.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -19,18 +19,18 @@ function isOnPath({ PATH = '', npm_command }: Terminal['environment']): boolean 
     Boolean(npm_command) && directory.endsWith(join('node_modules', '.bin'));
   return PATH.split(delimiter)
     .filter((directory) => !isOfNpm(directory))
-    .some((directory) => realPath(join(directory, 'cairn')) === cairnProgram);
+    .some((directory) => realPath(join(directory, 'cairn')) === cairnExecutable);
 }
 
 /** npx looks in the nearest project first, then in the packages that it has downloaded. */
 function isFoundByNpx(directory: string): boolean {
-  if (cairnProgram.includes(`${sep}_npx${sep}`)) return cairnProgram.includes(PACKAGE);
+  if (cairnExecutable.includes(`${sep}_npx${sep}`)) return cairnExecutable.includes(PACKAGE);
   const isProject = ['package.json', 'node_modules'].some((each) =>
     existsSync(join(directory, each)),
   );
   if (!isProject && dirname(directory) !== directory) return isFoundByNpx(dirname(directory));
   const found = realPath(join(directory, PACKAGE));
-  return found !== null && cairnProgram.startsWith(found + sep);
+  return found !== null && cairnExecutable.startsWith(found + sep);
 }
 
 /** What stands for `cairn` in a command that is run in this directory. */
@@ -38,8 +38,8 @@ export function startOf(environment: Terminal['environment'], directory = proces
   // Without a PATH, nobody types commands.
   if (environment.PATH === undefined || isOnPath(environment)) return 'cairn';
   if (isFoundByNpx(directory)) return 'npx @cairn/cli';
-  const near = relative(directory, cairnProgram);
-  return `node ${shellWord(near.startsWith('..') ? cairnProgram : near)}`;
+  const near = relative(directory, cairnExecutable);
+  return `node ${shellWord(near.startsWith('..') ? cairnExecutable : near)}`;
 }
 
 /** Files that were given are verified without a cluster. */

@@ -1,6 +1,6 @@
 /** `--user` names who logs in, and `--author` who signs. A user has one name for both, so one option seems to be enough. */
 import { existsSync } from 'node:fs';
-import type { Home } from '@cairn/cluster';
+import type { ClusterDirectory } from '@cairn/cluster';
 import { CairnError } from '@cairn/transport';
 
 interface Names {
@@ -9,10 +9,14 @@ interface Names {
 }
 
 /** The refusal of an unsigned transaction with the option that lets its user sign; any other error as it is. */
-export function namingAuthor(error: unknown, { user, author }: Names, home: Home): unknown {
+export function namingAuthor(
+  error: unknown,
+  { user, author }: Names,
+  clusterDir: ClusterDirectory,
+): unknown {
   const isUnsigned = error instanceof CairnError && error.code === 'NOT_SIGNED';
   if (!isUnsigned || author !== undefined || user === undefined) return error;
-  if (!existsSync(home.signingSeed(user))) return error;
+  if (!existsSync(clusterDir.signingSeed(user))) return error;
   const { refusal } = error;
   const message = `The channel names its writers, so each transaction needs a signature. Add "--author ${user}": --user only logs in.`;
   return new CairnError({ ...refusal, error: { ...refusal.error, message } });

@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { httpSource, readSmall } from '@cairn/archiver';
+import { httpSource, readSmallFile } from '@cairn/archiver';
 import { fetchFromLog, LightClient } from '@cairn/client/verification';
 import { proveTransaction } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
@@ -76,5 +76,5 @@ describe.each(Object.entries(readers))('%s', (_, read) => {
 
 test('a server may give the type of a web page to all its files', async () => {
   const source = httpSource(await serverOf(200, 'the file'), new AbortController().signal);
-  expect(String(await readSmall(source, 'checkpoint'))).toBe('the file');
+  expect(String(await readSmallFile(source, 'checkpoint'))).toBe('the file');
 });

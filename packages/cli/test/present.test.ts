@@ -1,4 +1,4 @@
-import { counted, grouped } from '@cairn/toolkit';
+import { formatCount, formatNumber } from '@cairn/toolkit';
 import { describe, expect, test } from 'vitest';
 import { clip, columns, payloadPreview } from '../src/present.ts';
 
@@ -27,8 +27,8 @@ test('columns line up without borders', () => {
 });
 
 test('numbers are grouped and nouns follow them', () => {
-  expect(grouped(1234567)).toBe('1,234,567');
-  expect(counted(1, 'block')).toBe('1 block');
-  expect(counted(2000, 'block')).toBe('2,000 blocks');
+  expect(formatNumber(1234567)).toBe('1,234,567');
+  expect(formatCount(1, 'block')).toBe('1 block');
+  expect(formatCount(2000, 'block')).toBe('2,000 blocks');
   expect(clip('abc', 3)).toBe('abc');
 });

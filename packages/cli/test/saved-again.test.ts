@@ -6,9 +6,9 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import {
-  changeText,
+  clusterDirectoryAt,
   dataDirectoryOf,
-  homeAt,
+  formatChangeFile,
   parseChannelFile,
   publicKeyOf,
   readChangeFile,
@@ -48,7 +48,7 @@ const receipt = {
   ...{ blockHash: hash, duplicate: false },
 };
 const { key } = model.config.members[0]!;
-const change = changeText({
+const change = formatChangeFile({
   ...{ channelId, settledBy: channelId, approvals: [] },
   settings: {
     ...settingsOf(model.config),
@@ -143,7 +143,9 @@ const samples: readonly Sample[] = [
     read: (path) => {
       beside(path, { seed });
       const { directory } = loadOrdererConfig(path, {});
-      expect(dataDirectoryOf(homeAt(dirname(dirname(path))), 'orderer1')).toBe(directory);
+      expect(dataDirectoryOf(clusterDirectoryAt(dirname(dirname(path))), 'orderer1')).toBe(
+        directory,
+      );
       return loadOrdererConfig(path, {});
     },
   },
@@ -151,19 +153,22 @@ const samples: readonly Sample[] = [
     file: 'http-users.json',
     kind: 'json',
     text: pretty({ tokensRequired: true, users: [user] }),
-    read: (path) => readHttpUsers(homeAt(dirname(path))),
+    read: (path) => readHttpUsers(clusterDirectoryAt(dirname(path))),
   },
   {
     file: 'users.json',
     kind: 'json',
     text: pretty([{ name: 'billing', nkey: key, access: { maySubmit: true, channels: null } }]),
-    read: (path) => readUsers(homeAt(dirname(path))),
+    read: (path) => readUsers(clusterDirectoryAt(dirname(path))),
   },
   {
     file: 'cluster.json',
     kind: 'json',
     text: pretty(cluster),
-    read: (path) => [readClusterFile(homeAt(dirname(path))), readLocalCluster(dirname(path))],
+    read: (path) => [
+      readClusterFile(clusterDirectoryAt(dirname(path))),
+      readLocalCluster(dirname(path)),
+    ],
   },
   {
     file: 'nats/context/shop.json',
@@ -248,7 +253,7 @@ describe('a value that is gone or wrong is refused with its key and its line', (
     const readers: Record<string, (path: string) => unknown> = {
       'change.yaml': readChangeFile,
       'a.yaml': (place) => parseChannelFile(place, readTextOrFail(place)),
-      'http-users.json': (place) => readHttpUsers(homeAt(dirname(place))),
+      'http-users.json': (place) => readHttpUsers(clusterDirectoryAt(dirname(place))),
       'receipt.json': readReceipt,
     };
     await expect(async () => await readers[file]!(path)).rejects.toThrow(sentence);

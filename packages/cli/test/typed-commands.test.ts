@@ -1,6 +1,6 @@
 import { mkdirSync, realpathSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { cairnProgram } from '@cairn/cluster';
+import { cairnExecutable } from '@cairn/cluster';
 import { expect, test } from 'vitest';
 import { temporaryFolder } from '../../../test/support/folder.ts';
 import { startOf, typedCommand, withTypedCommands } from '../src/typed-commands.ts';
@@ -12,28 +12,28 @@ function folderWith(link: string, target: string): string {
   return folder;
 }
 
-const cliPackage = join(cairnProgram, '..', '..');
+const cliPackage = join(cairnExecutable, '..', '..');
 
 test('a command begins as it can be started where the message is read', () => {
   const elsewhere = realpathSync(temporaryFolder());
-  const withCommand = folderWith('cairn', cairnProgram);
+  const withCommand = folderWith('cairn', cairnExecutable);
   const withAnother = folderWith('cairn', process.execPath);
   expect(startOf({ PATH: `/none:${withCommand}` }, elsewhere)).toBe('cairn');
-  expect(startOf({ PATH: withAnother }, elsewhere)).toBe(`node ${cairnProgram}`);
+  expect(startOf({ PATH: withAnother }, elsewhere)).toBe(`node ${cairnExecutable}`);
 
   const project = folderWith('node_modules/@cairn/cli', cliPackage);
   const inside = join(project, 'orders');
   mkdirSync(inside);
   expect(startOf({ PATH: '/none' }, inside)).toBe('npx @cairn/cli');
   const ofOthers = folderWith('node_modules/@cairn/cli', elsewhere);
-  expect(startOf({ PATH: '/none' }, ofOthers)).toBe(`node ${cairnProgram}`);
+  expect(startOf({ PATH: '/none' }, ofOthers)).toBe(`node ${cairnExecutable}`);
 });
 
 test('what npm adds to the PATH is not on that of the reader', () => {
   const elsewhere = realpathSync(temporaryFolder());
-  const project = folderWith('node_modules/.bin/cairn', cairnProgram);
+  const project = folderWith('node_modules/.bin/cairn', cairnExecutable);
   const PATH = join(project, 'node_modules', '.bin');
-  expect(startOf({ PATH, npm_command: 'exec' }, elsewhere)).toBe(`node ${cairnProgram}`);
+  expect(startOf({ PATH, npm_command: 'exec' }, elsewhere)).toBe(`node ${cairnExecutable}`);
   expect(startOf({ PATH }, elsewhere)).toBe('cairn');
 });
 

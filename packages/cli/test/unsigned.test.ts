@@ -1,22 +1,22 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { homeAt } from '@cairn/cluster';
+import { clusterDirectoryAt } from '@cairn/cluster';
 import { describeFailure } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import { afterAll, expect, test } from 'vitest';
 import { namingAuthor } from '../src/unsigned.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'cairn-unsigned-'));
-const home = homeAt(directory);
+const clusterDir = clusterDirectoryAt(directory);
 afterAll(() => rmSync(directory, { recursive: true }));
-const seed = home.signingSeed('shop');
+const seed = clusterDir.signingSeed('shop');
 mkdirSync(dirname(seed), { recursive: true });
 writeFileSync(seed, '');
 
 test('who logs in as a user and does not sign is told how that user signs', () => {
   const refused = cairnError('NOT_SIGNED', { channel: 'payments', id: 'order-17' });
-  const named = namingAuthor(refused, { user: 'shop' }, home);
+  const named = namingAuthor(refused, { user: 'shop' }, clusterDir);
   const { code, exitCode, message } = describeFailure(named);
   expect([code, exitCode]).toEqual(['NOT_SIGNED', describeFailure(refused).exitCode]);
   expect(message).toMatch(/ Add "--author shop"/);
@@ -25,9 +25,9 @@ test('who logs in as a user and does not sign is told how that user signs', () =
 
 test('other refusals stay as they are', () => {
   const unsigned = cairnError('NOT_SIGNED');
-  expect(namingAuthor(unsigned, { user: 'shop', author: 'till' }, home)).toBe(unsigned);
-  expect(namingAuthor(unsigned, { user: 'stranger' }, home)).toBe(unsigned);
-  expect(namingAuthor(unsigned, {}, home)).toBe(unsigned);
+  expect(namingAuthor(unsigned, { user: 'shop', author: 'till' }, clusterDir)).toBe(unsigned);
+  expect(namingAuthor(unsigned, { user: 'stranger' }, clusterDir)).toBe(unsigned);
+  expect(namingAuthor(unsigned, {}, clusterDir)).toBe(unsigned);
   const frozen = cairnError('FROZEN');
-  expect(namingAuthor(frozen, { user: 'shop' }, home)).toBe(frozen);
+  expect(namingAuthor(frozen, { user: 'shop' }, clusterDir)).toBe(frozen);
 });

@@ -19,9 +19,9 @@ import {
   subjectsOf,
 } from '@cairn/transport';
 import { type ClusterFile, requireClusterFile } from './directory/cluster-file.ts';
-import { type administratorName, clientName, type Home } from './directory/paths.ts';
+import { type administratorName, type ClusterDirectory, clientName } from './directory/paths.ts';
 
-export interface Reached extends Pick<ServerTarget, 'servers'> {
+export interface ConnectionTarget extends Pick<ServerTarget, 'servers'> {
   /** Subjects that include the name of the user, if it is known. */
   readonly subjects: Subjects;
   /** The local cluster if the command connects to it, otherwise null. */
@@ -29,10 +29,10 @@ export interface Reached extends Pick<ServerTarget, 'servers'> {
 }
 
 /** An open connection, and what requests need. `timeoutMs` is for a question to all orderers, of which some may be down. */
-export interface Connection extends Reached, AdministrationPorts, SurveyPorts {
+export interface Connection extends ConnectionTarget, AdministrationPorts, SurveyPorts {
   readonly bus: Bus;
   readonly client: Client;
-  readonly home: Home;
+  readonly clusterDir: ClusterDirectory;
   /** For a request to one orderer that has to answer: `timeoutMs` is what the user allows. */
   readonly patient: AdministrationPorts;
 }
@@ -40,16 +40,16 @@ export interface Connection extends Reached, AdministrationPorts, SurveyPorts {
 const ASK_TIMEOUT_MS = 2_000;
 const ANSWER_TIMEOUT_MS = 10_000;
 
-export function connectionOver(
+export function createConnection(
   bus: Bus,
-  home: Home,
-  { servers, subjects, cluster }: Reached,
+  clusterDir: ClusterDirectory,
+  { servers, subjects, cluster }: ConnectionTarget,
   timeoutMs = ANSWER_TIMEOUT_MS,
 ): Connection {
   const { prefix, user } = subjects;
   const ports = { clock: realClock, random: realRandom, crypto: nodeCrypto, timeoutMs };
   return {
-    ...{ bus, home, servers, subjects, cluster, clock: realClock },
+    ...{ bus, clusterDir, servers, subjects, cluster, clock: realClock },
     client: createClient(bus, { ...ports, prefix, user: user ?? undefined }),
     timeoutMs: Math.min(timeoutMs, ASK_TIMEOUT_MS),
     patient: { bus, subjects, clock: realClock, timeoutMs },
@@ -58,7 +58,7 @@ export function connectionOver(
 
 export type Work<T> = (connection: Connection) => Promise<T>;
 
-export async function closing<T>(connection: Connection, work: Work<T>): Promise<T> {
+export async function runAndClose<T>(connection: Connection, work: Work<T>): Promise<T> {
   try {
     return await work(connection);
   } finally {
@@ -67,19 +67,19 @@ export async function closing<T>(connection: Connection, work: Work<T>): Promise
 }
 
 /** The same as a user that every local cluster has, whatever options and variables say. */
-export async function asUser<T>(
-  home: Home,
+export async function withClusterUser<T>(
+  clusterDir: ClusterDirectory,
   user: typeof clientName | typeof administratorName,
   work: Work<T>,
 ): Promise<T> {
-  const cluster = requireClusterFile(home);
+  const cluster = requireClusterFile(clusterDir);
   const isClient = user === clientName;
-  const nkeySeed = readSeedFile(isClient ? cluster.creds : home.loginSeed(user));
+  const nkeySeed = readSeedFile(isClient ? cluster.creds : clusterDir.loginSeed(user));
   const servers = [cluster.nats];
   const bus = await connectNatsBus({
     ...{ servers, name: 'cairn', inboxPrefix: inboxPrefixOf(user) },
     credentials: { kind: 'nkeySeed', nkeySeed },
   });
   const subjects = subjectsOf(defaultSubjectPrefix, isClient ? user : undefined);
-  return await closing(connectionOver(bus, home, { servers, subjects, cluster }), work);
+  return await runAndClose(createConnection(bus, clusterDir, { servers, subjects, cluster }), work);
 }

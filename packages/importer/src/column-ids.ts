@@ -6,7 +6,7 @@
  */
 import { type ChannelClient, transactionIdOf } from '@cairn/client';
 import { trimmed } from '@cairn/platform';
-import { counted, type Line, usageError } from '@cairn/toolkit';
+import { formatCount, type Line, usageError } from '@cairn/toolkit';
 import { cellsOf, type Separator, separatorIn } from './cells.ts';
 import { knownOf } from './earlier-imports.ts';
 import type { ImportIds } from './import-ids.ts';
@@ -16,7 +16,7 @@ import { isTitle } from './records.ts';
 /** A position is a number from 1; everything else is a title. */
 const POSITION = /^[1-9]\d{0,3}$/;
 
-export const titleIn = (column: string | undefined): string | undefined =>
+export const headerNameIn = (column: string | undefined): string | undefined =>
   column === undefined || POSITION.test(column) ? undefined : column;
 
 /** The text of a column in a record; null: the record has none. */
@@ -93,7 +93,9 @@ export class ColumnIds implements ImportIds {
     }
     if (faults.length === 0) return ids;
     const more =
-      faults.length > SHOWN_MAX ? `, and ${counted(faults.length - SHOWN_MAX, 'more fault')}` : '';
+      faults.length > SHOWN_MAX
+        ? `, and ${formatCount(faults.length - SHOWN_MAX, 'more fault')}`
+        : '';
     throw usageError(
       `Nothing was submitted, because each record needs an id of its own in column "${column}": ${faults.slice(0, SHOWN_MAX).join('; ')}${more}.`,
     );

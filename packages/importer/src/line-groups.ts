@@ -1,5 +1,5 @@
 /** Names some of the lines of a text for a message: `line 1, lines 4 to 9`. */
-import { numbered } from '@cairn/toolkit';
+import { formatRange } from '@cairn/toolkit';
 
 const GROUPS_SHOWN = 5;
 
@@ -20,6 +20,6 @@ export class LineGroups {
   toString(): string {
     const shown = this.#groups.slice(0, GROUPS_SHOWN);
     const more = this.#groups.length > GROUPS_SHOWN ? ' and others' : '';
-    return `${shown.map(({ first, last }) => numbered('line', first, last)).join(', ')}${more}`;
+    return `${shown.map(({ first, last }) => formatRange('line', first, last)).join(', ')}${more}`;
   }
 }

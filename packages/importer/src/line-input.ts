@@ -9,7 +9,7 @@ import { createReadStream, fstatSync, openSync, read } from 'node:fs';
 import { extname } from 'node:path';
 import { promisify } from 'node:util';
 import { textParts } from '@cairn/platform';
-import { CommandError, unreadable, usageError } from '@cairn/toolkit';
+import { CommandError, readError, usageError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { marksOf, separatorIn } from './cells.ts';
 import {
@@ -61,7 +61,7 @@ async function* textOf(chunks: AsyncIterable<Buffer>, name: string) {
   try {
     yield* textParts(chunks, name);
   } catch (error) {
-    throw error instanceof CommandError ? error : unreadable(name, error);
+    throw error instanceof CommandError ? error : readError(name, error);
   }
 }
 
@@ -89,7 +89,7 @@ function openOrFail(path: string): number {
   try {
     return openSync(path, 'r');
   } catch (error) {
-    throw unreadable(path, error);
+    throw readError(path, error);
   }
 }
 

@@ -1,6 +1,13 @@
 /** Chooses the ids of an import, with what its author should know of them before the first record is sent. */
 import type { ChannelClient } from '@cairn/client';
-import { CommandError, counted, grouped, type Line, linesOf, usageError } from '@cairn/toolkit';
+import {
+  CommandError,
+  formatCount,
+  formatNumber,
+  type Line,
+  linesOf,
+  usageError,
+} from '@cairn/toolkit';
 import { sameAs } from './cells.ts';
 import { ColumnIds } from './column-ids.ts';
 import { recordsOf } from './csv-records.ts';
@@ -12,7 +19,7 @@ import { OrderedRecords } from './ordered-records.ts';
 import { refuseOtherFile } from './other-file.ts';
 import type { Reading, Texts } from './records.ts';
 
-export interface NamedIds {
+export interface ChosenIds {
   readonly ids: ImportIds;
   readonly notes: readonly string[];
 }
@@ -25,11 +32,11 @@ interface Choice extends Reading {
   readonly signal: AbortSignal;
 }
 
-export async function namedIdsFor(
+export async function chooseIds(
   channel: ChannelClient,
   input: LineInput,
   choice: Choice,
-): Promise<NamedIds> {
+): Promise<ChosenIds> {
   const { idPrefix, texts, records } = input;
   const { idColumn } = choice;
   if (idColumn !== undefined) {
@@ -59,7 +66,7 @@ export async function namedIdsFor(
     earlier.count === 0
       ? []
       : [
-          `${counted(earlier.count, 'record')} of this file ${earlier.count === 1 ? 'was' : 'were'} ordered by an earlier release of Cairn. They are recognised only while the lines up to ${grouped(earlier.lastLine)} stay as they are.`,
+          `${formatCount(earlier.count, 'record')} of this file ${earlier.count === 1 ? 'was' : 'were'} ordered by an earlier release of Cairn. They are recognised only while the lines up to ${formatNumber(earlier.lastLine)} stay as they are.`,
         ];
   const ids = new ContinuedIds(earlier);
   return { ids: dayFirst.size === 0 ? ids : new DayFirstIds(ids, dayFirst), notes };

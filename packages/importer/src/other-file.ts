@@ -6,7 +6,7 @@
  * ordered beside the known records shows which it is: of an older version, this file still has most.
  */
 import type { ChannelClient } from '@cairn/client';
-import { grouped, usageError } from '@cairn/toolkit';
+import { formatNumber, usageError } from '@cairn/toolkit';
 import { haveOtherMarks, marksOf } from './cells.ts';
 import { type EarlierLines, knownOf } from './earlier-imports.ts';
 import { ContentIds, idWithMark } from './import-ids.ts';
@@ -51,9 +51,9 @@ export async function refuseOtherFile(
   const hasGrown = known.length >= BEGINNING_MIN && known.at(-1)!.at === known.length - 1;
   if (known.length === 0 || hasGrown) return;
   if (await isStillHere(channel, known, ids, options)) return;
-  const count = every === 1 ? grouped(known.length) : `${grouped(known.length)} or more`;
+  const count = every === 1 ? formatNumber(known.length) : `${formatNumber(known.length)} or more`;
   throw usageError(
-    `The ledger already has ${count} of the ${grouped(input.recordCount)} records of ${input.name} (see line ${known[0]!.line}), but they were ordered with records that this file does not have. Nothing was submitted. If it is a file of its own, order all its records with a new --id-prefix. If it is a newer version of an earlier file, add --newer-version to order only what is new.`,
+    `The ledger already has ${count} of the ${formatNumber(input.recordCount)} records of ${input.name} (see line ${known[0]!.line}), but they were ordered with records that this file does not have. Nothing was submitted. If it is a file of its own, order all its records with a new --id-prefix. If it is a newer version of an earlier file, add --newer-version to order only what is new.`,
   );
 }
 

@@ -6,7 +6,7 @@
  * read the text when the user gives them.
  */
 import { trimmed } from '@cairn/platform';
-import { CommandError, counted, type Line, linesOf, usageError } from '@cairn/toolkit';
+import { CommandError, formatCount, type Line, linesOf, usageError } from '@cairn/toolkit';
 import { cellsOf, separatorIn } from './cells.ts';
 import { RecordWatch, recordsOf } from './csv-records.ts';
 import { jsonIn, jsonRecordsOf } from './json-records.ts';
@@ -193,7 +193,7 @@ export class RecordReader {
     left ??= this.titles;
     if (left === 0) return;
     throw usageError(
-      `${this.#source.name} has ${counted(this.titles - left, 'row')}, fewer than --titles ${this.titles} leaves out, so nothing was submitted.`,
+      `${this.#source.name} has ${formatCount(this.titles - left, 'row')}, fewer than --titles ${this.titles} leaves out, so nothing was submitted.`,
     );
   }
 
@@ -314,7 +314,7 @@ export async function refusalOf(
     // The row that names the column of ids is a title in any case.
     ...(answer.titles && { titles: source.titled === undefined ? 0 : answer.titles - 1 }),
   };
-  const advice = `Add ${flagsOf(answer)} to submit ${isWhole ? counted(count, 'transaction') : 'its records'}, or ${flagsOf(others)} to submit each line as it stands.`;
+  const advice = `Add ${flagsOf(answer)} to submit ${isWhole ? formatCount(count, 'transaction') : 'its records'}, or ${flagsOf(others)} to submit each line as it stands.`;
   const example = first === '' ? '' : ` The first transaction would be: ${shown(first)}`;
   return usageError(
     `${source.name} ${[...found].join(', and ')}. Nothing was submitted. ${advice}${example}`,

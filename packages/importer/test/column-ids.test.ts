@@ -2,13 +2,13 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { temporaryFolder } from '../../../test/support/folder.ts';
-import { ColumnIds, titleIn } from '../src/column-ids.ts';
+import { ColumnIds, headerNameIn } from '../src/column-ids.ts';
 import { openLines } from '../src/line-input.ts';
 
 async function idsIn(text: string, column: string, idPrefix?: string): Promise<string[]> {
   const path = join(temporaryFolder(), 'orders.csv');
   writeFileSync(path, text);
-  const input = await openLines(path, { titled: titleIn(column), idPrefix });
+  const input = await openLines(path, { titled: headerNameIn(column), idPrefix });
   const ids = await ColumnIds.of(column, input);
   const found: string[] = [];
   for await (const record of input.records()) found.push(ids.idOf(record));
@@ -40,7 +40,7 @@ test.each([
   const path = join(temporaryFolder(), 'orders.csv');
   writeFileSync(path, text);
   const input = await openLines(path, {
-    titled: titleIn(column),
+    titled: headerNameIn(column),
     titles: text.startsWith('{') ? 0 : 1,
   });
   await expect(ColumnIds.of(column, input)).rejects.toMatchObject({

@@ -9,7 +9,7 @@ import { sameAs } from '../src/cells.ts';
 import { ContentIds } from '../src/import-ids.ts';
 import { openLines } from '../src/line-input.ts';
 import { LineRun } from '../src/line-run.ts';
-import { namedIdsFor } from '../src/named-ids.ts';
+import { chooseIds } from '../src/named-ids.ts';
 
 /** Each transaction is a block of its own. */
 class Ledger {
@@ -134,7 +134,7 @@ async function addedBy(versions: readonly string[], idColumn?: string): Promise<
   for (const version of versions) {
     writeFileSync(path, version.replace(/\S+/g, '$&,rent').replaceAll(' ', '\n'));
     const input = await openLines(path, { titles: 0 });
-    const { ids } = await namedIdsFor(ledger.channel, input, { idColumn, signal });
+    const { ids } = await chooseIds(ledger.channel, input, { idColumn, signal });
     const before = ledger.payloads.length;
     const run = new LineRun(input, ids);
     for await (const _ of run.outcomes(ledger.channel, 60_000));

@@ -51,7 +51,7 @@ export const notFound = (message: string): CommandError =>
   new CommandError('NOT_FOUND', exitCodes.notFound, message);
 
 /** The directory of a local cluster is not as the command needs it. */
-export const mismatch = (message: string): CommandError =>
+export const clusterMismatch = (message: string): CommandError =>
   new CommandError('CLUSTER_MISMATCH', exitCodes.refused, message);
 
 export const verificationFailed = (message: string): CommandError =>

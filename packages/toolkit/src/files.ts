@@ -24,7 +24,7 @@ import { exitCodes } from '@cairn/transport';
 import { CommandError, systemReason } from './errors.ts';
 
 /** A sentence with exit code 3 (not there), 1 (not readable) or 2 (not text). */
-export function unreadable(path: string, error: unknown): CommandError {
+export function readError(path: string, error: unknown): CommandError {
   if (error instanceof TextError) {
     return new CommandError('FILE_UNREADABLE', exitCodes.usage, error.message);
   }
@@ -38,7 +38,7 @@ export function readFileOrFail(path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (error) {
-    throw unreadable(path, error);
+    throw readError(path, error);
   }
 }
 
@@ -48,12 +48,12 @@ export function readTextOrFail(path: string): string {
   try {
     return decodeText(bytes, path);
   } catch (error) {
-    throw unreadable(path, error);
+    throw readError(path, error);
   }
 }
 
 /** Without the ending. Hidden files belong to editors and systems, as for `*.yaml` in a shell. */
-export function namesIn(folder: string, ending: string): string[] {
+export function listFileStems(folder: string, ending: string): string[] {
   if (!existsSync(folder) || !statSync(folder).isDirectory()) return [];
   return readdirSync(folder)
     .filter((file) => file.endsWith(ending) && !file.startsWith('.'))
@@ -91,7 +91,7 @@ export function writeFileAtomically(
 const CANNOT_RENAME: readonly (string | undefined)[] = ['ENOSYS', 'ENOTSUP', 'EPERM', 'EINVAL'];
 
 /** Mounted buckets refuse to rename. They show a file only once it is closed, so it can be written under its name. */
-export function cannotRename(error: unknown): boolean {
+export function isRenameUnsupported(error: unknown): boolean {
   const { code, syscall } = error as NodeJS.ErrnoException;
   return syscall === 'rename' && CANNOT_RENAME.includes(code);
 }
@@ -104,7 +104,7 @@ export function writeOutputFile(path: string, content: Uint8Array): void {
     try {
       writeWhole(path, content, { mode: present === undefined ? 0o644 : present.mode & 0o777 });
     } catch (error) {
-      if (!cannotRename(error)) throw error;
+      if (!isRenameUnsupported(error)) throw error;
       writeFileSync(path, content);
     }
   });
@@ -129,8 +129,8 @@ export function syncFile(path: string): void {
 /**
  * Changes the file itself, because a container that was given only this file keeps the old one when
  * it is replaced. Readers find the old text or the new one: one write makes the change, and spaces
- * fill up what is longer now. After a power cut `textWritten` finds the new text beside the file, and
- * `finishWriting` puts it in place.
+ * fill up what is longer now. After a power cut `readInPlaceFile` finds the new text beside the file, and
+ * `finishInPlaceWrite` puts it in place.
  */
 export function writeInPlace(path: string, text: string): void {
   const next = nextOf(path);
@@ -167,12 +167,12 @@ export function isAccessible(path: string, mode: number): boolean {
 const nextOf = (path: string): string => `${path}.next`;
 
 /** For the next process that may write the file, if the one before was killed. */
-export function finishWriting(path: string): void {
+export function finishInPlaceWrite(path: string): void {
   if (existsSync(nextOf(path))) writeInPlace(path, readTextOrFail(nextOf(path)));
 }
 
 /** The text of a file that `writeInPlace` writes. Null: there is none. */
-export function textWritten(path: string): string | null {
+export function readInPlaceFile(path: string): string | null {
   const present = [nextOf(path), path].find((each) => existsSync(each));
   return present === undefined ? null : readTextOrFail(present);
 }
@@ -188,7 +188,7 @@ function writing(path: string, write: () => void): void {
 }
 
 /** Writes what would be lost otherwise to a temporary file, and returns its path. */
-export function keepTyped(name: string, content: string | Uint8Array): string {
+export function saveToTempFile(name: string, content: string | Uint8Array): string {
   const path = join(mkdtempSync(join(tmpdir(), 'cairn-typed-')), name);
   writeFileSync(path, content, { mode: 0o600 });
   return path;

@@ -4,7 +4,7 @@ import { describeIssues, linesOfValues, parseAsMeant } from '@cairn/orderer/sett
 import type { z } from 'zod';
 
 /** The value in the text of a file. `refuse` makes the error of a sentence that names the file and what is wrong. */
-export function jsonFileIn<Schema extends z.ZodType>(
+export function parseJsonFile<Schema extends z.ZodType>(
   path: string,
   text: string,
   schema: Schema,

@@ -3,14 +3,15 @@ import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 
 /** The end of the name of a file or folder until it is whole. */
-export const PART = '.part';
+export const PARTIAL_SUFFIX = '.part';
 /** A part that nobody has written to for so long belongs to no running command. */
 const LEFT_AFTER_MS = 3_600_000;
 
-export async function removeLeftParts(folder: string): Promise<void> {
+export async function removeStalePartials(folder: string): Promise<void> {
   for (const name of await readdir(folder)) {
     const path = join(folder, name);
-    if (!name.endsWith(PART) || Date.now() - (await writtenAtMs(path)) <= LEFT_AFTER_MS) continue;
+    if (!name.endsWith(PARTIAL_SUFFIX) || Date.now() - (await writtenAtMs(path)) <= LEFT_AFTER_MS)
+      continue;
     await rm(path, { recursive: true, force: true }).catch(() => {});
   }
 }

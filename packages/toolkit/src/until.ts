@@ -22,7 +22,7 @@ export async function until<Result>(
 }
 
 /** Repeats a request that is refused with this code. The last refusal is thrown after `timeoutMs`. */
-export async function whileRefused<Result>(
+export async function retryOnCode<Result>(
   code: ErrorCode,
   timeoutMs: number,
   request: () => Promise<Result>,

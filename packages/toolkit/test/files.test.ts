@@ -12,8 +12,8 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { temporaryFolder } from '../../../test/support/folder.ts';
 import {
-  namesIn,
-  textWritten,
+  listFileStems,
+  readInPlaceFile,
   writeFileAtomically,
   writeInPlace,
   writeOutputFile,
@@ -60,10 +60,10 @@ test.each(['shorter', 'a text that is longer'])(
 
 test('a write in place that was interrupted is not lost', () => {
   const path = join(temporaryFolder(), 'file');
-  expect(textWritten(path)).toBeNull();
+  expect(readInPlaceFile(path)).toBeNull();
   writeFileSync(path, 'half of th');
   writeFileSync(`${path}.next`, 'half of the text');
-  expect(textWritten(path)).toBe('half of the text');
+  expect(readInPlaceFile(path)).toBe('half of the text');
 });
 
 test('a link to a file that is replaced stays a link', () => {
@@ -80,5 +80,5 @@ test('files that editors and systems leave in a folder are not read', () => {
   for (const name of ['._orders.yaml', '.orders.yaml.swp', 'orders.yaml~', 'Thumbs.db', '#x.yaml#'])
     writeFileSync(join(folder, name), '\0');
   writeFileSync(join(folder, 'orders.yaml'), '');
-  expect(namesIn(folder, '.yaml')).toEqual(['orders']);
+  expect(listFileStems(folder, '.yaml')).toEqual(['orders']);
 });

@@ -33,7 +33,7 @@ import {
 import { nodeCrypto } from '@cairn/platform';
 import {
   type CommandError,
-  jsonFileIn,
+  parseJsonFile,
   readTextOrFail,
   refused,
   verificationFailed,
@@ -99,7 +99,7 @@ export class WitnessedChannel {
       return begun;
     }
     const text = readTextOrFail(path);
-    const state = jsonFileIn(path, text, stateSchema, damaged);
+    const state = parseJsonFile(path, text, stateSchema, damaged);
     const checkpoint = parseCheckpoint(state.checkpoint);
     if (checkpoint instanceof LedgerError) throw damaged(`${path}: ${checkpoint.message}.`);
     const opened = new WitnessedChannel(options, await openLight(state.light), files);

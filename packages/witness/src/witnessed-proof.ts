@@ -2,7 +2,7 @@
 import { addWitness, type LightFetch } from '@cairn/client/verification';
 import { LedgerError, orThrow, parseCheckpoint, parseProof } from '@cairn/ledger';
 import { nodeCrypto, troubleOf, troubleOfBody, troubleOfStatus } from '@cairn/platform';
-import { whileRefused } from '@cairn/toolkit';
+import { retryOnCode } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { boundedGet } from './http-log.ts';
 import { checkpointPath } from './server.ts';
@@ -29,7 +29,7 @@ export async function proveWithWitness(options: WitnessedProofOptions): Promise<
     // Asked for afterwards, so that it knows all voters that signed this checkpoint.
     return await addWitness(await prove(), checkpoint, fetch, nodeCrypto);
   };
-  return await whileRefused('NOT_CERTIFIED', timeoutMs, finish, { everyMs: PAUSE_MS });
+  return await retryOnCode('NOT_CERTIFIED', timeoutMs, finish, { everyMs: PAUSE_MS });
 }
 
 /** Anyone can pass on what the voters have signed, and that covers the block just as well. */

@@ -2,7 +2,7 @@
 
 import { type ChangeInput, sendChange } from '@cairn/cluster';
 import type { ChannelSettings, Policies } from '@cairn/ledger';
-import { counted } from '@cairn/toolkit';
+import { formatCount } from '@cairn/toolkit';
 import type { Result, Session } from '../command.ts';
 import { type ConnectionInput, withAdministration } from '../connection.ts';
 import { optionalText, setting, text, toggle } from '../options.ts';
@@ -45,7 +45,7 @@ export const withPolicies = (
   next: (policies: Policies) => Policies,
   resultOf: (policies: Policies) => Result,
 ): Promise<Result> =>
-  withAdministration(input, session, async ({ client, home }) => {
+  withAdministration(input, session, async ({ client, clusterDir }) => {
     const channel = client.channel(input.channel);
     if (input.action === 'list') {
       const { config } = await channel.configuration();
@@ -55,7 +55,7 @@ export const withPolicies = (
       channel,
       (before) => ({ ...before, policies: next(before.policies) }),
       input,
-      home,
+      clusterDir,
     );
     return keptIn === undefined ? resultOf(settings.policies) : keptResult(session, keptIn);
   });
@@ -66,7 +66,10 @@ export function toleranceOf({ members }: ChannelSettings): string {
   return spare === 0
     ? paint(
         'yellow',
-        `! ${counted(voters, 'voter')}: the next failure stops ordering; 3 tolerate one`,
+        `! ${formatCount(voters, 'voter')}: the next failure stops ordering; 3 tolerate one`,
       )
-    : paint('dim', `${counted(voters, 'voter')}: ordering goes on while up to ${spare} are down`);
+    : paint(
+        'dim',
+        `${formatCount(voters, 'voter')}: ordering goes on while up to ${spare} are down`,
+      );
 }

@@ -5,8 +5,8 @@ import { dirname } from 'node:path';
 import {
   CommandError,
   describeFailure,
-  keepTyped,
   readTextOrFail,
+  saveToTempFile,
   usageError,
 } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
@@ -29,7 +29,7 @@ export async function editUntilAccepted<Result>(
   accept: (path: string, text: string) => Promise<Result>,
 ): Promise<Result> {
   const { terminal, signal } = session;
-  const path = keepTyped(name, original);
+  const path = saveToTempFile(name, original);
   let shown = original;
   let isEdited = false;
   let isRefused = false;

@@ -1,6 +1,6 @@
 /** `cairn admin`: which administrators may change a channel, and how many have to sign. */
 
-import { type Home, keyOf, signersOf, signingKeysNamed } from '@cairn/cluster';
+import { type ClusterDirectory, keyOf, loadSigners, resolveSigningKeys } from '@cairn/cluster';
 import type { AdminPolicy, Policies } from '@cairn/ledger';
 import { notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
@@ -30,15 +30,15 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-function keysIn({ keys: names = [], action }: Input, home: Home): string[] {
+function keysIn({ keys: names = [], action }: Input, clusterDir: ClusterDirectory): string[] {
   if (action === 'list') return [];
   if (names.length === 0) {
     throw usageError(
       `${action} needs the public key of an administrator. See "cairn admin --help".`,
     );
   }
-  return signingKeysNamed(
-    home,
+  return resolveSigningKeys(
+    clusterDir,
     names,
     (name) =>
       `${name} is not the public key of an administrator: "cairn admin list" prints theirs, U and 55 letters and digits. Users of this directory can be named, too.`,
@@ -98,8 +98,8 @@ export const adminCommand = defineCommand({
   ],
   schema,
   run: async (input, session) => {
-    const keys = keysIn(input, session.home);
-    const own = signersOf(input, session.home).map(keyOf);
+    const keys = keysIn(input, session.clusterDir);
+    const own = loadSigners(input, session.clusterDir).map(keyOf);
     const next = ({ admins: before, ...others }: Policies): Policies => {
       const admins = nextPolicy(before, keys, own, input);
       return { ...others, ...(admins !== undefined && { admins }) };

@@ -6,15 +6,15 @@
  */
 import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { Archiver, type Copied, holdPlace, serveArchive } from '@cairn/archiver';
+import { Archiver, type CopyResult, pinArchiveDirectory, serveArchive } from '@cairn/archiver';
 import type { ChannelClient } from '@cairn/client';
 import { hostNamesSchema } from '@cairn/gateway/settings';
 import {
   CommandError,
-  counted,
   describeFailure,
+  formatCount,
+  formatRange,
   interrupted,
-  numbered,
   unavailable,
   untilInterrupted,
   usageError,
@@ -86,7 +86,7 @@ async function archive(
     const { timeoutMs } = input;
     return new Archiver({ channel, channelId, light, directory, isChecking, timeoutMs, signal });
   };
-  const copyAll = (archiver: Archiver): Promise<Copied> =>
+  const copyAll = (archiver: Archiver): Promise<CopyResult> =>
     withProgress(terminal, `archiving ${name}`, 0, (progress) =>
       archiver.copy(input.once, progress),
     );
@@ -96,7 +96,7 @@ async function archive(
     const json = { channel: name, blocks, directory, ...(repaired.length > 0 && { repaired }) };
     if (lost.length > 0) return { json: { ...json, lost }, failure: lostFiles(lost) };
     if (blocks < height) return { json, failure: unsigned(blocks, height - 1) };
-    const text = [`${tick} ${name}: ${counted(blocks, 'block')} in ${directory}`];
+    const text = [`${tick} ${name}: ${formatCount(blocks, 'block')} in ${directory}`];
     if (repaired.length > 0) text.push(`  Lost or damaged, and whole again: ${shownOf(repaired)}`);
     return { json, text };
   }
@@ -113,7 +113,7 @@ async function archive(
     if (!isChecked && lost.length > 0) terminal.note(`cairn: ${lostFiles(lost).message}`);
     isChecked = true;
     if (before === null) {
-      const sentence = `${name}: ${counted(blocks, 'block')} in ${directory}; new ones follow, 256 at a time, until Ctrl-C.`;
+      const sentence = `${name}: ${formatCount(blocks, 'block')} in ${directory}; new ones follow, 256 at a time, until Ctrl-C.`;
       const event = { event: 'archiving', channel: name, blocks, directory };
       terminal.print(input.json ? JSON.stringify(event) : sentence);
     }
@@ -158,7 +158,7 @@ function lostFiles(files: readonly string[]): CommandError {
 }
 
 function unsigned(first: number, last: number): CommandError {
-  const sentence = `No majority of the voters has signed ${numbered('block', first, last)} yet. Older ones are in the archive.`;
+  const sentence = `No majority of the voters has signed ${formatRange('block', first, last)} yet. Older ones are in the archive.`;
   return unavailable('INCOMPLETE', `${sentence} "cairn status" names who has not signed.`);
 }
 
@@ -201,7 +201,7 @@ export const archiveCommand = defineCommand({
       throw usageError('--once ends when all is copied, and --serve goes on until Ctrl-C.');
     }
     const state = stateIn(input.state);
-    const place = channel === undefined ? null : await holdPlace(resolve(to));
+    const place = channel === undefined ? null : await pinArchiveDirectory(resolve(to));
     if (place?.isNew) {
       const advice = 'If there was one before, see whether its file system is mounted.';
       session.terminal.note(`${resolve(to)} is a new archive. ${advice}`);

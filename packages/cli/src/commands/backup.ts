@@ -2,8 +2,8 @@
 
 import { existsSync } from 'node:fs';
 import {
+  type ClusterDirectory,
   dataDirectoryOf,
-  type Home,
   moveDirectory,
   readClusterFile,
   requestLong,
@@ -84,15 +84,18 @@ const restoreSchema = z.object({
   ...commonOptions,
 });
 
-function targetOf({ orderer, to }: z.output<typeof restoreSchema>, home: Home): string {
+function targetOf(
+  { orderer, to }: z.output<typeof restoreSchema>,
+  clusterDir: ClusterDirectory,
+): string {
   if (to !== undefined && orderer === undefined) return to;
   if (orderer === undefined || to !== undefined) {
     throw usageError('restore needs the name of an orderer, or its data directory with --to.');
   }
-  if (readClusterFile(home) === null)
-    throw usageError(`There is no cluster in ${home.directory}: use --to.`);
-  requireOrderer(home, orderer);
-  if (existsSync(home.log(orderer))) return dataDirectoryOf(home, orderer);
+  if (readClusterFile(clusterDir) === null)
+    throw usageError(`There is no cluster in ${clusterDir.directory}: use --to.`);
+  requireOrderer(clusterDir, orderer);
+  if (existsSync(clusterDir.log(orderer))) return dataDirectoryOf(clusterDir, orderer);
   const message = `${orderer} has never run here: on its own machine, give its data directory with --to.`;
   throw refused(message);
 }
@@ -110,9 +113,9 @@ export const restoreCommand = defineCommand({
     ['cairn orderer restore PATH orderer5 --force', 'keeps the present data under another name'],
   ],
   schema: restoreSchema,
-  run: async (input, { home, terminal }) => {
+  run: async (input, { clusterDir, terminal }) => {
     const { backup: from, orderer, force } = input;
-    const to = targetOf(input, home);
+    const to = targetOf(input, clusterDir);
     const replacedName = force ? `replaced-${Date.now()}.mdb` : null;
     try {
       const number = drawDirectory(realRandom.bytes(8));

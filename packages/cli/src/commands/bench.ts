@@ -1,7 +1,7 @@
 /** `cairn bench`: load from several connections, and a report of rate and latency. */
 import type { ChannelClient, Client } from '@cairn/client';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
-import { counted, grouped, numbered } from '@cairn/toolkit';
+import { formatCount, formatNumber, formatRange } from '@cairn/toolkit';
 import { CairnError, errorRow, exitCodeOf, exitCodes, isErrorCode } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
@@ -37,12 +37,12 @@ type Report = Awaited<ReturnType<typeof measure>>;
 function reportView(report: Report): string {
   const { transactions, elapsedMs, latencyMs, blocks } = report;
   const refused = Object.entries(report.refused).map(
-    ([code, count]) => `${grouped(count)} ${code}`,
+    ([code, count]) => `${formatNumber(count)} ${code}`,
   );
-  const made = `${grouped(blocks.last - blocks.first + 1)} (${numbered('block', blocks.first, blocks.last)})`;
-  const rate = paint('bold', grouped(report.transactionsPerSecond));
+  const made = `${formatNumber(blocks.last - blocks.first + 1)} (${formatRange('block', blocks.first, blocks.last)})`;
+  const rate = paint('bold', formatNumber(report.transactionsPerSecond));
   const rows = {
-    ordered: `${counted(transactions, 'transaction')} in ${(elapsedMs / 1000).toFixed(1)} s`,
+    ordered: `${formatCount(transactions, 'transaction')} in ${(elapsedMs / 1000).toFixed(1)} s`,
     rate: `${rate} tx/s, ${report.mebibytesPerSecond} MiB/s`,
     latency: `p50 ${latencyMs.p50} ms, p90 ${latencyMs.p90} ms, p99 ${latencyMs.p99} ms, max ${latencyMs.max} ms`,
     blocks: transactions === 0 ? '0' : made,
@@ -151,7 +151,7 @@ export const benchCommand = defineCommand({
     const clients = (await Promise.all(opened)).map(({ client }) => client);
     if (!json) {
       terminal.note(
-        `${counted(clients.length, 'connection')} with ${counted(concurrency, 'open transaction')} each, ${counted(size, 'byte')} per transaction`,
+        `${formatCount(clients.length, 'connection')} with ${formatCount(concurrency, 'open transaction')} each, ${formatCount(size, 'byte')} per transaction`,
       );
     }
     try {

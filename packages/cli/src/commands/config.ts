@@ -61,7 +61,7 @@ function connectionValues(input: Input, session: CommandSession): Value[] {
     from: from ?? 'default',
   });
   return [
-    value('dir', session.home.directory, isUsualDirectory ? null : originOf('dir')),
+    value('dir', session.clusterDir.directory, isUsualDirectory ? null : originOf('dir')),
     value('server', servers.map(withoutSecrets), addressFrom),
     value(
       'login',
@@ -77,11 +77,11 @@ function connectionValues(input: Input, session: CommandSession): Value[] {
 
 function valuesOf(input: Input, session: CommandSession): Value[] {
   const { config, orderer } = input;
-  const { home } = session;
+  const { clusterDir } = session;
   if (config !== undefined) return ordererValues(config, session.terminal.environment);
   if (orderer === undefined) return connectionValues(input, session);
-  requireOrderer(home, orderer);
-  return ordererValues(home.ordererFile(orderer), ordererVariables(home));
+  requireOrderer(clusterDir, orderer);
+  return ordererValues(clusterDir.ordererFile(orderer), ordererVariables(clusterDir));
 }
 
 const textOf = (value: unknown): string => [value ?? []].flat().join(', ') || '-';

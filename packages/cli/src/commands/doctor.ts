@@ -1,6 +1,6 @@
 /** `cairn doctor`: checks everything that an installation needs, and changes nothing. */
 
-import { counted } from '@cairn/toolkit';
+import { formatCount } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
@@ -30,7 +30,7 @@ function summaryOf(findings: readonly Finding[]): string {
   const problems = findings.filter(isProblem).length;
   const warnings = findings.filter(({ state }) => state === 'warning').length;
   if (problems + warnings === 0) return 'No problems found.';
-  return `${counted(problems, 'problem')}, ${counted(warnings, 'warning')}.`;
+  return `${formatCount(problems, 'problem')}, ${formatCount(warnings, 'warning')}.`;
 }
 
 export const doctorCommand = defineCommand({

@@ -15,9 +15,9 @@ export const downCommand = defineCommand({
   ],
   stopsSomething: true,
   schema: z.object(commonOptions),
-  run: async (_, { home, terminal }) => {
-    terminal.note(`Stopping the cluster in ${home.directory}.`);
-    const stopped = await stopCluster(home);
+  run: async (_, { clusterDir, terminal }) => {
+    terminal.note(`Stopping the cluster in ${clusterDir.directory}.`);
+    const stopped = await stopCluster(clusterDir);
     const lines = stopped.map(({ name, kind }) => `${name} ${kind}`);
     return { json: { stopped }, text: lines.length === 0 ? 'Nothing was running.' : lines };
   },

@@ -6,7 +6,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { authorFile, changeProcesses, homeAt, knownChannels } from '@cairn/cluster';
+import { authorFile, clusterDirectoryAt, knownChannels, withProcessLock } from '@cairn/cluster';
 import type { BlockSigner, Cairn } from '@cairn/fabric';
 import { logLevels, nameSchema } from '@cairn/orderer/settings';
 import { keepFreedMemory, troubleOf } from '@cairn/platform';
@@ -110,7 +110,7 @@ function keyOf(cert: Buffer, keys: readonly Buffer[], directory: string): Buffer
 
 async function run(input: Input, session: Session): Promise<Result> {
   const { mspDir, tlsDir } = input;
-  const author = input.author && authorFile(homeAt(input.dir), input.author);
+  const author = input.author && authorFile(clusterDirectoryAt(input.dir), input.author);
   if (mspDir === undefined || tlsDir === undefined) {
     throw usageError(
       '--msp-dir and --tls-dir are missing: the certificates that peers know this orderer by.',
@@ -133,7 +133,7 @@ async function run(input: Input, session: Session): Promise<Result> {
       async info(name) {
         if (cluster === null || input.action !== 'serve') return client.info(name);
         // A channel is known here before its orderers have it, so another front may still be creating it.
-        const isKnown = knownChannels(homeAt(input.dir)).includes(name);
+        const isKnown = knownChannels(clusterDirectoryAt(input.dir)).includes(name);
         const found = isKnown ? await client.info(name).catch(() => null) : null;
         if (found !== null) return found;
         await createMissing(name, input, session);
@@ -155,20 +155,20 @@ async function run(input: Input, session: Session): Promise<Result> {
 
 /** For a newcomer with a local cluster, one command is enough. */
 async function createMissing(name: string, input: Input, session: Session): Promise<void> {
-  const home = homeAt(input.dir);
+  const clusterDir = clusterDirectoryAt(input.dir);
   const create = async (): Promise<void> => {
-    if (knownChannels(home).includes(name)) return;
-    const file = home.definition(name);
+    if (knownChannels(clusterDir).includes(name)) return;
+    const file = clusterDir.definition(name);
     const batch = { maxTransactionBytes: TRANSACTION_BYTES_MAX };
     if (!existsSync(file)) writeFileAtomically(file, stringify({ channel: name, batch }));
     await createChannels({ ...input, file, json: false }, session);
   };
   // Two fronts that start at once would make two channels.
-  await changeProcesses(home, create, { patienceMs: CREATION_PATIENCE_MS });
+  await withProcessLock(clusterDir, create, { patienceMs: CREATION_PATIENCE_MS });
 }
 
 const blocksIn = ({ blocksDir, dir, port }: Input): string =>
-  blocksDir ?? join(homeAt(dir).directory, 'fabric', `${port}`);
+  blocksDir ?? join(clusterDirectoryAt(dir).directory, 'fabric', `${port}`);
 
 /** Two processes that write the same blocks damage them. */
 async function lockBlocks(input: Input): Promise<FolderLock> {

@@ -4,7 +4,13 @@
 import { CairnError, type ChannelClient, type VerifiedBlock } from '@cairn/client';
 import { jsonOfTransaction, type Transaction } from '@cairn/ledger';
 import { nameSchema } from '@cairn/orderer/settings';
-import { counted, notFound, usageError, verificationFailed, writeOutputFile } from '@cairn/toolkit';
+import {
+  formatCount,
+  notFound,
+  usageError,
+  verificationFailed,
+  writeOutputFile,
+} from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, type Result } from '../command.ts';
 import { withConnection } from '../connection.ts';
@@ -155,7 +161,7 @@ export const fetchCommand = defineCommand({
     }
     if (out === undefined) return { json, text: shown.text(terminal.columns), notes };
     writeOutputFile(out, bytes);
-    const written = `${name} (${counted(bytes.length, 'byte')}, verified) written to ${out}.`;
+    const written = `${name} (${formatCount(bytes.length, 'byte')}, verified) written to ${out}.`;
     return { json, notes: [...notes, written] };
   },
 });

@@ -4,7 +4,7 @@
  * It keeps nothing on disk, so any number of them can run side by side. SIGTERM and SIGINT end event streams and stop it.
  */
 import type { Client } from '@cairn/client';
-import type { Home } from '@cairn/cluster';
+import type { ClusterDirectory } from '@cairn/cluster';
 import type { LocalControls } from '@cairn/gateway';
 import { hostNamesSchema } from '@cairn/gateway/settings';
 import { logLevels } from '@cairn/orderer/settings';
@@ -63,11 +63,11 @@ async function serve(input: Input, session: Session): Promise<Result> {
   const processLog = createLog({ name: 'gateway', log: { level: logLevel } });
   const log = processLog.channelLog(null);
   return withConnection(input, session, async (connection) => {
-    const { bus, servers, subjects, cluster, home, client } = connection;
-    const localFile = cluster === null ? null : home.httpUsers;
+    const { bus, servers, subjects, cluster, clusterDir, client } = connection;
+    const localFile = cluster === null ? null : clusterDir.httpUsers;
     const gateway = new Gateway({
       ...{ bus, subjects, name: 'gateway', natsServers: servers, orderer: null },
-      ...(controls && { local: await localControls(home, client) }),
+      ...(controls && { local: await localControls(clusterDir, client) }),
       ...{ version: cairnVersion(), streamsMax: STREAMS_MAX, log },
       usersFile: input.usersFile ?? localFile,
     });
@@ -87,9 +87,9 @@ async function serve(input: Input, session: Session): Promise<Result> {
   });
 }
 
-async function localControls(home: Home, client: Client): Promise<LocalControls> {
-  const { HomeControls } = await import('@cairn/cluster/controls');
-  return new HomeControls(home, client);
+async function localControls(clusterDir: ClusterDirectory, client: Client): Promise<LocalControls> {
+  const { ClusterControls } = await import('@cairn/cluster/controls');
+  return new ClusterControls(clusterDir, client);
 }
 
 export const gatewayCommand = defineCommand({

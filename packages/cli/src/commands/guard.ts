@@ -1,6 +1,6 @@
 /** `cairn guard` (hidden): stops a cluster in the foreground when the command that started it has ended. */
 
-import { keepGuard } from '@cairn/cluster';
+import { runGuard } from '@cairn/cluster';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
 import { commonOptions } from '../options.ts';
@@ -12,8 +12,8 @@ export const guardCommand = defineCommand({
   handlesInterrupt: true,
   examples: [],
   schema: z.object(commonOptions),
-  run: async (_, { home }) => {
-    await keepGuard(home, process.stdin);
+  run: async (_, { clusterDir }) => {
+    await runGuard(clusterDir, process.stdin);
     return {};
   },
 });

@@ -1,7 +1,7 @@
 /** `cairn init`: creates the keys and configuration of a local cluster, and starts nothing. */
 
-import { prepare, runningNames } from '@cairn/cluster';
-import { counted, mismatch } from '@cairn/toolkit';
+import { prepareCluster, runningNames } from '@cairn/cluster';
+import { clusterMismatch, formatCount } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
 import { clusterOptions, dirDefault } from '../options.ts';
@@ -25,18 +25,18 @@ export const initCommand = defineCommand({
     ['cairn init --channels-dir ./my-channels', 'your own channels'],
   ],
   schema: z.object(clusterOptions),
-  run: async (input, { home }) => {
-    if (runningNames(home).length > 0) {
-      throw mismatch(
-        `The cluster in ${home.directory} is running; stop it with "cairn down" first.`,
+  run: async (input, { clusterDir }) => {
+    if (runningNames(clusterDir).length > 0) {
+      throw clusterMismatch(
+        `The cluster in ${clusterDir.directory} is running; stop it with "cairn down" first.`,
       );
     }
-    const report = await prepare(home, input, { mustBeFree: false });
+    const report = await prepareCluster(clusterDir, input, { mustBeFree: false });
     const { cluster, keysMade, channelsEdited, spareAdministrator } = report;
-    const keys = keysMade === 0 ? 'all keys kept' : `${counted(keysMade, 'key')} made`;
+    const keys = keysMade === 0 ? 'all keys kept' : `${formatCount(keysMade, 'key')} made`;
     const command = input.dir === dirDefault ? 'cairn up' : `cairn up --dir ${input.dir}`;
     const text = [
-      `${home.directory}: ${counted(cluster.orderers.length, 'orderer')}, ${keys}.`,
+      `${clusterDir.directory}: ${formatCount(cluster.orderers.length, 'orderer')}, ${keys}.`,
       `Next, on this machine: ${command}, which creates the channels`,
       'For several machines: docs/operations/deploy.md',
     ];

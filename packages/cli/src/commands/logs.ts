@@ -1,6 +1,11 @@
 /** `cairn logs`: prints the logs of the local cluster, or formats a log from standard input. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Home, natsServerName, requireClusterFile, requireOrderer } from '@cairn/cluster';
+import {
+  type ClusterDirectory,
+  natsServerName,
+  requireClusterFile,
+  requireOrderer,
+} from '@cairn/cluster';
 import { linesOf, usageError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
@@ -25,10 +30,10 @@ type Input = z.output<typeof schema>;
 
 const LOOK_EVERY_MS = 250;
 
-function pathsOf({ orderer }: Input, home: Home): string[] {
-  if (orderer === natsServerName) return [home.log(natsServerName)];
-  if (orderer !== undefined) return [requireOrderer(home, orderer).log];
-  return requireClusterFile(home).orderers.map(({ log }) => log);
+function pathsOf({ orderer }: Input, clusterDir: ClusterDirectory): string[] {
+  if (orderer === natsServerName) return [clusterDir.log(natsServerName)];
+  if (orderer !== undefined) return [requireOrderer(clusterDir, orderer).log];
+  return requireClusterFile(clusterDir).orderers.map(({ log }) => log);
 }
 
 async function printInput(print: (line: string) => void): Promise<void> {
@@ -39,10 +44,10 @@ async function printInput(print: (line: string) => void): Promise<void> {
 
 async function printFiles(
   input: Input,
-  { home, signal, terminal }: CommandSession,
+  { clusterDir, signal, terminal }: CommandSession,
   print: (line: string) => void,
 ): Promise<void> {
-  const logs = pathsOf(input, home).map((path) => new LogFile(path));
+  const logs = pathsOf(input, clusterDir).map((path) => new LogFile(path));
   const old = merged(logs.map((log) => log.last(input.lines)));
   for (const line of input.lines === 0 ? [] : old.slice(-input.lines)) print(line);
   if (!input.follow) return;

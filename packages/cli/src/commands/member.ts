@@ -3,29 +3,29 @@
 import { leaveChannel } from '@cairn/client';
 import {
   type Connection,
-  changeProcesses,
-  copiesOf,
   deleteCopy,
-  everyChannel,
-  followNodes,
-  inEach,
-  memberNamed,
-  otherKeys,
+  describeAllChannels,
+  describeKeyMismatches,
+  findChannelCopies,
+  forEachConcurrently,
+  noAnswerError,
+  pendingMembershipSteps,
   readClusterFile,
+  resolveMember,
   sendChange,
-  silent,
   sortedMembers,
   transferLeadership,
-  waitingIn,
+  waitForMembership,
+  withProcessLock,
 } from '@cairn/cluster';
 import { type ChannelSettings, type Member, sameSettings } from '@cairn/ledger';
 import {
   CommandError,
   notFound,
   refused,
+  retryOnCode,
   unavailable,
   usageError,
-  whileRefused,
 } from '@cairn/toolkit';
 import { CairnError, cairnError, type InfoReply } from '@cairn/transport';
 import { z } from 'zod';
@@ -140,22 +140,22 @@ async function change(
   session: Session,
 ): Promise<Result> {
   const { dryRun } = input;
-  const { home, client } = connection;
+  const { clusterDir, client } = connection;
   const { terminal } = session;
   const channel = client.channel(wish.channel);
   const role = input.learner ? 'learner' : 'voter';
   const added = await Promise.all(
-    wish.coming.map((name) => memberNamed(name, role, channel, connection)),
+    wish.coming.map((name) => resolveMember(name, role, channel, connection)),
   );
   const sent = await sendChange(
     channel,
     (settings) => ({ ...settings, members: nextMembers(settings, input, wish, added) }),
     input,
-    home,
+    clusterDir,
   );
   const { config } = sent.before;
   const isNew = ({ name }: Member) => !config.members.some((member) => member.name === name);
-  for (const doubt of otherKeys(home, sent.settings.members.filter(isNew))) {
+  for (const doubt of describeKeyMismatches(clusterDir, sent.settings.members.filter(isNew))) {
     terminal.note(paint('yellow', `! ${doubt}`));
   }
   if (sent.keptIn !== undefined) return keptResult(session, sent.keptIn);
@@ -163,10 +163,10 @@ async function change(
   if (sent.receipt !== null) {
     if (sameSettings(config, sent.settings)) terminal.note(paint('yellow', WITHOUT_HANDOVER));
     if (!input.detach) {
-      await followNodes(channel, observerOf(session), sent.receipt.block, names);
+      await waitForMembership(channel, observerOf(session), sent.receipt.block, names);
     }
   } else if (sent.isUnchanged) {
-    for (const lack of waitingIn(config, names)) terminal.note(`  ${lack}`);
+    for (const lack of pendingMembershipSteps(config, names)) terminal.note(`  ${lack}`);
   }
   const members = sent.settings.members.map(({ name, role }) => ({ name, role }));
   const verb = sent.isUnchanged ? 'are already' : sent.receipt === null ? 'would be' : 'are';
@@ -183,10 +183,10 @@ async function change(
 /** Deletes the channel on a removed orderer, which may need a second to learn of its removal. */
 async function deleteOn(name: string, channel: string, connection: Connection): Promise<void> {
   const { timeoutMs } = connection.patient;
-  const answer = await whileRefused('STILL_A_MEMBER', timeoutMs, () =>
+  const answer = await retryOnCode('STILL_A_MEMBER', timeoutMs, () =>
     leaveChannel(name, channel, connection.patient),
   );
-  if (answer === null) throw silent(name);
+  if (answer === null) throw noAnswerError(name);
   if (answer.left.length > 0) return;
   const message = `${name} has no blocks of a channel ${channel}.`;
   throw notFound(message);
@@ -199,7 +199,7 @@ async function leave(
   connection: Connection,
 ): Promise<Result> {
   const { dryRun } = input;
-  const { stale } = await copiesOf(channel, connection, leaving);
+  const { stale } = await findChannelCopies(channel, connection, leaving);
   const isStale = (name: string) => stale.some(({ orderer }) => orderer === name);
   if (!leaving.every(isStale)) {
     const { config } = await connection.client.channel(channel).configuration();
@@ -231,12 +231,12 @@ async function transfer({ channel: name, leaving }: Wish, connection: Connection
 async function changeAll(input: Input, connection: Connection, session: Session): Promise<Result> {
   const { terminal } = session;
   const failures: unknown[] = [];
-  const infos = await everyChannel(connection, (sentence) => {
+  const infos = await describeAllChannels(connection, (sentence) => {
     terminal.note(sentence);
     failures.push(unavailable('NO_LEADER', sentence));
   });
   const wishes = infos.flatMap((info) => wishIn(info, wishOf(input, '')) ?? []);
-  const failed = await inEach(wishes, async (wish) => {
+  const failed = await forEachConcurrently(wishes, async (wish) => {
     try {
       show(terminal, await change(input, wish, connection, session), input.json);
     } catch (error) {
@@ -253,7 +253,7 @@ async function changeAll(input: Input, connection: Connection, session: Session)
 
 /** A removed member may still need its key in other channels. */
 async function keyNotes(names: readonly string[], connection: Connection) {
-  const infos = await everyChannel(connection, () => {});
+  const infos = await describeAllChannels(connection, () => {});
   return names.map((name) => {
     const serving = infos.filter(({ members }) => members.some((member) => member.name === name));
     const channels = serving.map(({ channel }) => channel).join(', ');
@@ -298,11 +298,11 @@ async function run(input: Input, session: CommandSession): Promise<Result> {
       const text = [result.text ?? []].flat();
       return { ...result, text: [...text, withTypedCommands(session.terminal, keys.join('\n'))] };
     });
-  const { home } = session;
+  const { clusterDir } = session;
   // No other command may stop an orderer while one leaves: together they could take away the majority.
   const takesVotes = ['remove', 'replace'].includes(action) && !dryRun && out === undefined;
-  if (!takesVotes || readClusterFile(home) === null) return await act();
-  return await changeProcesses(home, act, { patienceMs: OTHERS_CHANGE_WITHIN_MS });
+  if (!takesVotes || readClusterFile(clusterDir) === null) return await act();
+  return await withProcessLock(clusterDir, act, { patienceMs: OTHERS_CHANGE_WITHIN_MS });
 }
 
 const OTHERS_CHANGE_WITHIN_MS = 60_000;

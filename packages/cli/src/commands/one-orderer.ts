@@ -1,16 +1,16 @@
 /** `cairn orderer start`, which waits for all blocks and votes, `stop`, `restart` and `kill`. */
 
 import {
-  changeProcesses,
-  type EndKind,
-  type Home,
-  natsRuns,
+  type ClusterDirectory,
+  describeQuorumRisk,
+  isNatsRunning,
   requireOrderer,
   runningProcess,
+  type StopResult,
   startOrderer,
   stopOrderer,
-  waitForArrival,
-  whyNeeded,
+  waitForCatchUp,
+  withProcessLock,
 } from '@cairn/cluster';
 import { unavailable } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
@@ -26,19 +26,19 @@ const resultOf = (orderer: string, state: string): Result => ({
   text: `${orderer}: ${state}`,
 });
 
-const stateOf: Readonly<Record<EndKind, string>> = {
+const stateOf: Readonly<Record<StopResult, string>> = {
   stopped: 'stopped',
   killed: 'killed',
   notRunning: 'was not running',
 };
 
 /** Null: it may stop, or nothing is ordered through it now. */
-async function whyKept(home: Home, orderer: string): Promise<string | null> {
-  requireOrderer(home, orderer);
-  const isUp = runningProcess(home, orderer) !== null && (await natsRuns(home));
+async function whyKept(clusterDir: ClusterDirectory, orderer: string): Promise<string | null> {
+  requireOrderer(clusterDir, orderer);
+  const isUp = runningProcess(clusterDir, orderer) !== null && (await isNatsRunning(clusterDir));
   if (!isUp) return null;
   try {
-    return await whyNeeded(home, orderer);
+    return await describeQuorumRisk(clusterDir, orderer);
   } catch (error) {
     // Another cluster's NATS server has taken the port.
     if (error instanceof CairnError && error.code === 'NOT_AUTHENTICATED') return null;
@@ -62,16 +62,16 @@ interface Stopping {
   readonly force: boolean;
 }
 
-async function stop({ orderer, force }: Stopping, home: Home): Promise<Result> {
-  requireOrderer(home, orderer);
+async function stop({ orderer, force }: Stopping, clusterDir: ClusterDirectory): Promise<Result> {
+  requireOrderer(clusterDir, orderer);
   const stopNow = async (): Promise<Result> =>
-    resultOf(orderer, stateOf[await stopOrderer(home, orderer)]);
+    resultOf(orderer, stateOf[await stopOrderer(clusterDir, orderer)]);
   if (force) return await stopNow();
   // No other command may take away a vote between the look at the votes and the end of the process.
-  return await changeProcesses(
-    home,
+  return await withProcessLock(
+    clusterDir,
     async () => {
-      const why = await whyKept(home, orderer);
+      const why = await whyKept(clusterDir, orderer);
       if (why === null) return await stopNow();
       const advice = 'Wait until "cairn status" shows no problem, or add --force.';
       throw cairnError('QUORUM_AT_RISK', { message: `${why} ${advice}` });
@@ -88,20 +88,20 @@ interface Starting {
 
 async function start(
   { orderer, timeoutMs, json }: Starting,
-  { home, terminal }: CommandSession,
+  { clusterDir, terminal }: CommandSession,
 ): Promise<Result> {
-  requireOrderer(home, orderer);
-  const wasRunning = runningProcess(home, orderer) !== null;
-  if (!(await natsRuns(home))) {
-    const message = `The cluster in ${home.directory} is down; "cairn up" starts it.`;
+  requireOrderer(clusterDir, orderer);
+  const wasRunning = runningProcess(clusterDir, orderer) !== null;
+  if (!(await isNatsRunning(clusterDir))) {
+    const message = `The cluster in ${clusterDir.directory} is down; "cairn up" starts it.`;
     throw unavailable('NOT_RUNNING', message);
   }
-  const started = await startOrderer(home, orderer);
+  const started = await startOrderer(clusterDir, orderer);
   const progress = (step: string): void => {
     if (!json) terminal.note(`  ${step}`);
   };
   const wait = { started, timeoutMs, progress };
-  const { standing, stale } = await waitForArrival(home, orderer, wait);
+  const { standing, stale } = await waitForCatchUp(clusterDir, orderer, wait);
   for (const sentence of stale) terminal.note(sentence);
   return resultOf(orderer, `${wasRunning ? 'was running already' : 'started'}${standing}`);
 }
@@ -117,7 +117,7 @@ export const stopCommand = defineCommand({
   ],
   stopsSomething: true,
   schema: z.object({ ...options, force: forceOption }),
-  run: (input, { home }) => stop(input, home),
+  run: (input, { clusterDir }) => stop(input, clusterDir),
 });
 
 export const killCommand = defineCommand({
@@ -131,10 +131,10 @@ export const killCommand = defineCommand({
   ],
   stopsSomething: true,
   schema: z.object(options),
-  run: async ({ json, orderer }, { home, terminal }) => {
-    const why = await whyKept(home, orderer);
+  run: async ({ json, orderer }, { clusterDir, terminal }) => {
+    const why = await whyKept(clusterDir, orderer);
     if (why !== null && !json) terminal.note(paint('yellow', `! ${why}`));
-    return resultOf(orderer, stateOf[await stopOrderer(home, orderer, true)]);
+    return resultOf(orderer, stateOf[await stopOrderer(clusterDir, orderer, true)]);
   },
 });
 
@@ -166,7 +166,7 @@ export const restartCommand = defineCommand({
   stopsSomething: true,
   schema: z.object({ ...options, force: forceOption, timeoutMs: startTimeout }),
   run: async (input, session) => {
-    await stop(input, session.home);
+    await stop(input, session.clusterDir);
     return await start(input, session);
   },
 });

@@ -5,12 +5,12 @@
 
 import {
   type Connection,
-  changeProcesses,
   requireAccess,
   requireClusterFile,
   requireOrderer,
   rotateAll,
   unfinishedRotations,
+  withProcessLock,
 } from '@cairn/cluster';
 import { loadOrdererConfig } from '@cairn/orderer/settings';
 import { describeFailure, unlessInterrupted, untilInterrupted, usageError } from '@cairn/toolkit';
@@ -78,10 +78,10 @@ function nameIn({ name }: Input): string {
   throw usageError('The name of the orderer is missing.');
 }
 
-async function add(input: Input, { home, terminal }: CommandSession): Promise<Result> {
+async function add(input: Input, { clusterDir, terminal }: CommandSession): Promise<Result> {
   const name = nameIn(input);
   const { addOrderer } = await import('@cairn/cluster/orderers');
-  const added = await changeProcesses(home, () => addOrderer(home, { ...input, name }));
+  const added = await withProcessLock(clusterDir, () => addOrderer(clusterDir, { ...input, name }));
   const { configuration, usersFile, isRunning } = added;
   const start = `  "cairn up" starts it; NATS servers elsewhere have to be given ${usersFile}.`;
   const lines = [
@@ -98,10 +98,10 @@ async function asOnlyChange<T>(
   session: CommandSession,
   work: (connection: Connection) => Promise<T>,
 ): Promise<T> {
-  const { home } = session;
-  if (input.name === undefined) requireClusterFile(home);
-  else requireOrderer(home, input.name);
-  return await changeProcesses(home, () => withAdministration(input, session, work));
+  const { clusterDir } = session;
+  if (input.name === undefined) requireClusterFile(clusterDir);
+  else requireOrderer(clusterDir, input.name);
+  return await withProcessLock(clusterDir, () => withAdministration(input, session, work));
 }
 
 async function remove(input: Input, session: CommandSession): Promise<Result> {
@@ -128,7 +128,7 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
     return { json: { key }, text: `The signing key is ${key}.` };
   }
   if (!all) nameIn(input);
-  const { requireSpared, rotateKey } = await import('@cairn/cluster/rotation');
+  const { checkRotation, rotateKey } = await import('@cairn/cluster/rotation');
   return await asOnlyChange(input, session, async (connection) => {
     const common = { connection, input, observer: observerOf(session) };
     const one = async (orderer: string): Promise<boolean> => {
@@ -143,8 +143,8 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
       return key !== null;
     };
     if (all) {
-      await rotateAll(connection.home, name ?? null, {
-        ask: (orderer) => requireSpared({ ...common, name: orderer }),
+      await rotateAll(connection.clusterDir, name ?? null, {
+        ask: (orderer) => checkRotation({ ...common, name: orderer }),
         rotate: (orderer, left) => {
           terminal.note(`${left} ${left === 1 ? 'key is' : 'keys are'} left to replace.`);
           return one(orderer);
@@ -156,8 +156,8 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
   });
 }
 
-function noteUnfinished({ home, terminal }: CommandSession): void {
-  for (const { names, command } of unfinishedRotations(home)) {
+function noteUnfinished({ clusterDir, terminal }: CommandSession): void {
+  for (const { names, command } of unfinishedRotations(clusterDir)) {
     terminal.note(`The rotation is not finished: "${command}" goes on with ${names.join(', ')}.`);
   }
 }

@@ -6,7 +6,7 @@
 
 import { authorFile } from '@cairn/cluster';
 import type { Database, RunOptions } from '@cairn/postgres';
-import { counted, describeFailure, interrupted } from '@cairn/toolkit';
+import { describeFailure, formatCount, interrupted } from '@cairn/toolkit';
 import { z } from 'zod';
 import { type CommandSession, defineCommand, type Result, type Session } from '../command.ts';
 import { withConnection } from '../connection.ts';
@@ -67,7 +67,7 @@ function tellingOf(input: Input, { terminal }: Session): Pick<RunOptions, 'onWor
           `Another command keeps ${channel} in this schema. This one takes over when it ends.`,
         );
       } else {
-        const sentence = `${channel}: ${counted(blocks, 'block')} in the schema ${input.schema}; new ones follow, and the outbox is ordered, until Ctrl-C.`;
+        const sentence = `${channel}: ${formatCount(blocks, 'block')} in the schema ${input.schema}; new ones follow, and the outbox is ordered, until Ctrl-C.`;
         say('working', sentence, { blocks });
       }
     },
@@ -83,7 +83,8 @@ function tellingOf(input: Input, { terminal }: Session): Pick<RunOptions, 'onWor
 async function keep(input: Input, session: CommandSession, database: Database): Promise<Result> {
   const { runPostgres } = await import('@cairn/postgres');
   const { signal } = session;
-  const author = input.author === undefined ? undefined : authorFile(session.home, input.author);
+  const author =
+    input.author === undefined ? undefined : authorFile(session.clusterDir, input.author);
   const state = stateIn(input.state);
   await withConnection(input, session, async ({ client }) => {
     const channel = client.channel(input.channel, { author, ...(state && { state }) });

@@ -6,13 +6,13 @@ import { administer, channelStatus, discoverChannels, surveyChannel } from '@cai
 import {
   byKey,
   type Connection,
-  copiesOf,
+  findChannelCopies,
   howToSign,
   keyOf,
+  loadSigners,
   ordererNames,
-  ownCopyOf,
   readClusterFile,
-  signersOf,
+  readOwnCopy,
 } from '@cairn/cluster';
 import {
   type Approval,
@@ -22,7 +22,7 @@ import {
   fromHex,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { CommandError, notFound, refused, until, usageError, whileRefused } from '@cairn/toolkit';
+import { CommandError, notFound, refused, retryOnCode, until, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError, jsonIn, type RecoverReply } from '@cairn/transport';
 import { z } from 'zod';
 import { changeOptions } from '../channel-changes/change-command.ts';
@@ -91,7 +91,7 @@ async function recoveryOf(
       `${best.orderer} has a longer log than ${chosen.orderer}: what only it has would be lost. Add --force to accept that.`,
     );
   }
-  const { stale } = await copiesOf(channel, connection, [chosen.orderer]);
+  const { stale } = await findChannelCopies(channel, connection, [chosen.orderer]);
   if (stale.length === 0) return { channel, survivors, chosen };
   throw refused(
     `${channel} was removed after the copy on ${chosen.orderer} was made: "cairn channel remove -c ${channel}" deletes that, too. Add --force to bring the channel back.`,
@@ -106,7 +106,7 @@ async function recoveriesOf(
 ): Promise<Recovery[]> {
   const orderers = await ordererNames(connection);
   const { channel: only } = input;
-  const known = readClusterFile(connection.home)?.channels ?? [];
+  const known = readClusterFile(connection.clusterDir)?.channels ?? [];
   const channels =
     input.all || only === undefined
       ? new Set([...known, ...(await discoverChannels(connection))].sort())
@@ -139,13 +139,13 @@ async function approvalsFor(
   connection: Connection,
 ): Promise<Approval[]> {
   const { channelId, hash, orderer, channel } = chosen;
-  const { config } = await ownCopyOf(chosen, connection);
+  const { config } = await readOwnCopy(chosen, connection);
   const place = {
     channelId: asHash(fromHex(channelId)),
     previousHash: asHash(fromHex(hash)),
     orderer,
   };
-  const approvals = signersOf(input, connection.home)
+  const approvals = loadSigners(input, connection.clusterDir)
     .filter((signer) => config.policies.admins?.keys.includes(keyOf(signer)))
     .map((signer) => approveRecovery(signer, place))
     .sort(byKey);
@@ -166,11 +166,11 @@ async function carryOut(
 ): Promise<void> {
   const body = { channel, hash: chosen.hash, approvals };
   const request = () => administer(chosen.orderer, 'recover', body, connection.patient);
-  await whileRefused('MAJORITY_ANSWERS', JUST_ENDED_MS, request, { signal });
+  await retryOnCode('MAJORITY_ANSWERS', JUST_ENDED_MS, request, { signal });
   const led = await until(
     connection.patient.timeoutMs,
     async () => {
-      const { info } = await ownCopyOf(chosen, connection);
+      const { info } = await readOwnCopy(chosen, connection);
       if (info.leader !== chosen.orderer) return null;
       const { leader } = channelStatus(await surveyChannel(connection, channel, []));
       return leader === chosen.orderer ? leader : null;

@@ -10,13 +10,13 @@ import {
 } from '@cairn/client';
 import {
   type Connection,
-  problemIn,
+  fetchReadiness,
+  firstProblem,
   readClusterFile,
-  readinessAt,
   unfinishedRotations,
 } from '@cairn/cluster';
 import { nameSchema } from '@cairn/orderer/settings';
-import { counted, unlessInterrupted } from '@cairn/toolkit';
+import { formatCount, unlessInterrupted } from '@cairn/toolkit';
 import { cairnError, DISK_DAYS_WANTED, exitCodes } from '@cairn/transport';
 import { z } from 'zod';
 import { CatchingUp, isCatchingUp } from '../catching-up.ts';
@@ -99,7 +99,7 @@ function diskView({ orderers }: ClusterStatus): string[] {
   if (first === null) return [];
   const { daysLeft, growth, sentence } = first;
   if (daysLeft < DISK_DAYS_WANTED) return [paint('yellow', `! ${sentence}`)];
-  const span = daysLeft > 365 ? 'over a year' : counted(daysLeft, 'day');
+  const span = daysLeft > 365 ? 'over a year' : formatCount(daysLeft, 'day');
   return [paint('dim', `Disks last ${span}${growth}.`)];
 }
 
@@ -122,24 +122,24 @@ export function statusView(status: ClusterStatus, catchingUp = new CatchingUp())
 }
 
 /** The rest of what "cairn doctor" finds about the archives of a local cluster. */
-async function archiveNotes({ home, cluster }: Connection, { channels }: ClusterStatus) {
-  const files = cluster?.orderers.map(({ name }) => home.ordererFile(name)) ?? [];
+async function archiveNotes({ clusterDir, cluster }: Connection, { channels }: ClusterStatus) {
+  const files = cluster?.orderers.map(({ name }) => clusterDir.ordererFile(name)) ?? [];
   const configs = files.flatMap((file) => examineOrdererFiles(file, {}).config ?? []);
   return (await unsaidOfArchives(configs, channels)).map(({ message }) => `! ${message}`);
 }
 
 /** What the status itself cannot show, because no channel misses these orderers or hears them. */
 async function localNotes(connection: Connection, status: ClusterStatus): Promise<string[]> {
-  const { home } = connection;
+  const { clusterDir } = connection;
   const isSilent = (name: string) => status.orderers.some((each) => each.name === name && !each.up);
-  const silent = readClusterFile(home)?.orderers.filter(({ name }) => isSilent(name)) ?? [];
+  const silent = readClusterFile(clusterDir)?.orderers.filter(({ name }) => isSilent(name)) ?? [];
   // Such an orderer may say itself why, such as an expired certificate.
   const problems = silent.map(async ({ name, operations }) => {
-    const readiness = await readinessAt(operations);
-    const problem = readiness && problemIn(readiness);
+    const readiness = await fetchReadiness(operations);
+    const problem = readiness && firstProblem(readiness);
     return problem === null ? [] : [`! ${name}, ${problem}`];
   });
-  const rotations = unfinishedRotations(home).map(
+  const rotations = unfinishedRotations(clusterDir).map(
     ({ names, command }) =>
       `! New signing keys are not in force yet (${names.join(', ')}): repeat "${command}" if that was interrupted.`,
   );

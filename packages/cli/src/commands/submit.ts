@@ -7,14 +7,21 @@ import { buffer } from 'node:stream/consumers';
 import { type ChannelClient, isReceipt } from '@cairn/client';
 import { authorFile } from '@cairn/cluster';
 import {
+  type ChosenIds,
+  chooseIds,
+  headerNameIn,
   type LineInput,
   LineRun,
-  type NamedIds,
-  namedIdsFor,
   openLines,
-  titleIn,
 } from '@cairn/importer';
-import { counted, grouped, keepTyped, numbered, unavailable, usageError } from '@cairn/toolkit';
+import {
+  formatCount,
+  formatNumber,
+  formatRange,
+  saveToTempFile,
+  unavailable,
+  usageError,
+} from '@cairn/toolkit';
 import { CairnError, exitCodes, withoutSecrets } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand, flagsFor, type Result, type Session, shellWord } from '../command.ts';
@@ -127,7 +134,7 @@ async function submitOne(channel: ChannelClient, input: Input, session: Session)
   const bytes = payload === '-' ? await buffer(process.stdin) : payload;
   const receipt = await channel.submit(bytes, { id, signal }).catch((error) => {
     if (payload === '-' && process.stdin.isTTY) {
-      terminal.note(`The payload that you typed is kept in ${keepTyped('payload', bytes)}.`);
+      terminal.note(`The payload that you typed is kept in ${saveToTempFile('payload', bytes)}.`);
     }
     throw error;
   });
@@ -140,10 +147,10 @@ async function submitOne(channel: ChannelClient, input: Input, session: Session)
 class LineSubmission {
   readonly #input: Input;
   readonly #lines: LineInput;
-  readonly #ids: NamedIds;
+  readonly #ids: ChosenIds;
   readonly #run: LineRun;
 
-  constructor(input: Input, lines: LineInput, ids: NamedIds) {
+  constructor(input: Input, lines: LineInput, ids: ChosenIds) {
     this.#input = input;
     this.#lines = lines;
     this.#ids = ids;
@@ -175,7 +182,7 @@ class LineSubmission {
     }
     const { isRead, unknown, exitCode } = this.#run;
     if (isRead && unknown === 0) {
-      return { text: this.#summary(), notes: this.#whatFollows(), exitCode };
+      return { text: this.#summary(), notes: this.#whatFollows(terminal), exitCode };
     }
     const sentence = `The run is not complete: ${this.#remainder()}. The same input again completes it, and no line is ordered twice: ${this.#commandAgain(terminal)}`;
     return { text: this.#summary(), failure: unavailable('INCOMPLETE', sentence) };
@@ -184,22 +191,23 @@ class LineSubmission {
   #summary(): string {
     const { ordered, refused, duplicates, firstBlock, lastBlock } = this.#run;
     const { emptyRows } = this.#lines.reader();
-    const where = ordered === 0 ? '' : ` in ${numbered('block', firstBlock, lastBlock)}`;
-    const before = duplicates === 0 ? '' : `, ${grouped(duplicates)} of them by an earlier attempt`;
-    const empty = emptyRows === 0 ? '' : `; ${counted(emptyRows, 'empty row')} left out`;
-    return `${counted(ordered, 'transaction')} ordered${where}${before}; ${grouped(refused)} refused${empty}.`;
+    const where = ordered === 0 ? '' : ` in ${formatRange('block', firstBlock, lastBlock)}`;
+    const before =
+      duplicates === 0 ? '' : `, ${formatNumber(duplicates)} of them by an earlier attempt`;
+    const empty = emptyRows === 0 ? '' : `; ${formatCount(emptyRows, 'empty row')} left out`;
+    return `${formatCount(ordered, 'transaction')} ordered${where}${before}; ${formatNumber(refused)} refused${empty}.`;
   }
 
   /** The lines that a second run of the command has to complete. */
   #remainder(): string {
     const { unknown, open, lastRead, isRead } = this.#run;
     const without = unknown + open.length;
-    const sent = `${counted(without, 'line')} without an outcome may be in a block`;
-    const rest = `lines after ${grouped(lastRead)} were not sent`;
+    const sent = `${formatCount(without, 'line')} without an outcome may be in a block`;
+    const rest = `lines after ${formatNumber(lastRead)} were not sent`;
     return [...(without === 0 ? [] : [sent]), ...(isRead ? [] : [rest])].join('; ');
   }
 
-  #whatFollows(): string[] {
+  #whatFollows(terminal: Terminal): string[] {
     const { ordered, duplicates, refused } = this.#run;
     if (refused > 0) {
       const command = this.#commandAgain(terminal);
@@ -224,7 +232,7 @@ class LineSubmission {
     const { duplicates, duplicateLines } = this.#run;
     if (duplicates === 0) return [];
     return [
-      `Already in a block, so not ordered again: ${counted(duplicates, 'record')} (${duplicateLines}). For a new order that reads the same, submit only its line, with a new --id-prefix.`,
+      `Already in a block, so not ordered again: ${formatCount(duplicates, 'record')} (${duplicateLines}). For a new order that reads the same, submit only its line, with a new --id-prefix.`,
     ];
   }
 
@@ -243,8 +251,8 @@ async function submitLines(
 ): Promise<Result> {
   const { signal } = session;
   const { lines: path = '-', idColumn } = input;
-  const lines = await openLines(path, { ...input, titled: titleIn(idColumn) });
-  const ids = await knownOrFail(namedIdsFor(channel, lines, { ...input, signal }));
+  const lines = await openLines(path, { ...input, titled: headerNameIn(idColumn) });
+  const ids = await knownOrFail(chooseIds(channel, lines, { ...input, signal }));
   return await new LineSubmission(input, lines, ids).run(channel, session);
 }
 
@@ -291,13 +299,13 @@ export const submitCommand = defineCommand({
     requireOneSource(input);
     return await withConnection(input, session, ({ client }) => {
       const { author } = input;
-      const signing = author !== undefined && { author: authorFile(session.home, author) };
+      const signing = author !== undefined && { author: authorFile(session.clusterDir, author) };
       const channel = client.channel(input.channel, { ...signing });
       return input.lines === undefined
         ? submitOne(channel, input, session)
         : submitLines(channel, input, session);
     }).catch((error) => {
-      throw namingAuthor(error, input, session.home);
+      throw namingAuthor(error, input, session.clusterDir);
     });
   },
 });

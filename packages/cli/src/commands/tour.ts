@@ -26,25 +26,25 @@ export const tourCommand = defineCommand({
     exit: toggle('Stop everything at the end'),
   }),
   run: async (input, session) => {
-    const { home, terminal, signal } = session;
-    const running = await runningCluster(home);
+    const { clusterDir, terminal, signal } = session;
+    const running = await runningCluster(clusterDir);
     if (running?.missing.length === 0) {
-      heading(session, `The cluster in ${home.directory} is already up; it stays up`);
-      await walk(home, session);
+      heading(session, `The cluster in ${clusterDir.directory} is already up; it stays up`);
+      await walk(clusterDir, session);
       return exitCodes.done;
     }
-    heading(session, `Starting NATS and orderers in ${home.directory}`);
+    heading(session, `Starting NATS and orderers in ${clusterDir.directory}`);
     const progress = (step: string): void => terminal.print(`  ${step}`);
-    const up = await bringUp(home, input, { foreground: true, signal, progress });
+    const up = await bringUp(clusterDir, input, { foreground: true, signal, progress });
     for (const note of problemNotes(up)) terminal.note(note);
     /** Unless a part of the cluster ran before this command. */
     const stopAll = async (): Promise<void> => {
       if (up.releaseGuard === null) return;
-      await stopCluster(home);
+      await stopCluster(clusterDir);
       await up.releaseGuard();
     };
     try {
-      await unlessInterrupted(signal, walk(home, session));
+      await unlessInterrupted(signal, walk(clusterDir, session));
     } catch (error) {
       await stopAll();
       throw error;
@@ -54,7 +54,7 @@ export const tourCommand = defineCommand({
       await stopAll();
     } else if (up.releaseGuard !== null) {
       terminal.print(`\n${paint('bold', 'Up and running. Ctrl-C stops everything.')}`);
-      await stayUntilInterrupted(home, up, session);
+      await stayUntilInterrupted(clusterDir, up, session);
     }
     return exitCodes.done;
   },

@@ -4,15 +4,15 @@ import { resolve } from 'node:path';
 import { localClusterDirectory } from '@cairn/client';
 import {
   bringUp,
+  type ClusterDirectory,
   type ClusterFile,
   consoleAddress,
-  type Home,
   type RunningCluster,
   runningCluster,
   runningNames,
   stopCluster,
 } from '@cairn/cluster';
-import { mismatch, untilInterrupted } from '@cairn/toolkit';
+import { clusterMismatch, untilInterrupted } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand, type Session } from '../command.ts';
@@ -23,8 +23,13 @@ import { editNotes } from './init.ts';
 export const fact = (name: string, value: string): string =>
   `${paint('dim', name.padEnd(11))} ${value}`;
 
-export const addressLines = (home: Home, { console, nats, orderers }: ClusterFile): string[] => [
-  ...(console === null ? [] : [fact('console', paint('bold', consoleAddress(home, console)))]),
+export const addressLines = (
+  clusterDir: ClusterDirectory,
+  { console, nats, orderers }: ClusterFile,
+): string[] => [
+  ...(console === null
+    ? []
+    : [fact('console', paint('bold', consoleAddress(clusterDir, console)))]),
   fact('NATS', nats),
   ...orderers.map(({ name, http, operations }) =>
     fact(name, `${http}   metrics ${operations}/metrics`),
@@ -43,27 +48,27 @@ const LOOK_AGAIN_MS = 1_000;
 
 /** Stays until Ctrl-C or SIGTERM, then stops everything; or until `cairn down` has done that. */
 export async function stayUntilInterrupted(
-  home: Home,
+  clusterDir: ClusterDirectory,
   { releaseGuard }: RunningCluster,
   { terminal, signal }: Session,
 ): Promise<void> {
   const gone = new AbortController();
   const looking = setInterval(() => {
-    if (runningNames(home).length === 0) gone.abort();
+    if (runningNames(clusterDir).length === 0) gone.abort();
   }, LOOK_AGAIN_MS);
   await untilInterrupted(AbortSignal.any([signal, gone.signal]));
   clearInterval(looking);
   terminal.note(gone.signal.aborted ? '\nThe cluster was stopped.' : '\nStopping.');
   // One that is started meanwhile belongs to another command.
-  if (!gone.signal.aborted) await stopCluster(home);
+  if (!gone.signal.aborted) await stopCluster(clusterDir);
   await releaseGuard?.();
 }
 
 /** Other commands use the nearest cluster above; this one makes another ledger. */
-function noteClusterAbove({ terminal }: Session, home: Home): void {
+function noteClusterAbove({ terminal }: Session, clusterDir: ClusterDirectory): void {
   const above = resolve(localClusterDirectory({}));
-  const isChosen = home.directory !== resolve('.cairn');
-  if (isChosen || above === home.directory || existsSync(home.clusterFile)) return;
+  const isChosen = clusterDir.directory !== resolve('.cairn');
+  if (isChosen || above === clusterDir.directory || existsSync(clusterDir.clusterFile)) return;
   const text = `! This is a new cluster with ledgers of its own. There is another one in ${above}: to start that, run "cairn up" in its directory.`;
   terminal.note(paint('yellow', text));
 }
@@ -87,23 +92,23 @@ export const upCommand = defineCommand({
     ),
   }),
   run: async (input, session) => {
-    const { home, terminal, signal } = session;
-    const running = await runningCluster(home);
+    const { clusterDir, terminal, signal } = session;
+    const running = await runningCluster(clusterDir);
     const ordererCount = running?.cluster.orderers.length;
     if (running !== null && (input.orderers ?? ordererCount) !== ordererCount) {
-      throw mismatch(
-        `The cluster in ${home.directory} runs with ${ordererCount} orderers. Stop it with "cairn down", or choose another --dir.`,
+      throw clusterMismatch(
+        `The cluster in ${clusterDir.directory} runs with ${ordererCount} orderers. Stop it with "cairn down", or choose another --dir.`,
       );
     }
     if (running?.missing.length === 0) {
-      terminal.note(`The cluster in ${home.directory} is already up; "cairn down" stops it.`);
-      return { json: running.cluster, text: addressLines(home, running.cluster) };
+      terminal.note(`The cluster in ${clusterDir.directory} is already up; "cairn down" stops it.`);
+      return { json: running.cluster, text: addressLines(clusterDir, running.cluster) };
     }
-    noteClusterAbove(session, home);
+    noteClusterAbove(session, clusterDir);
     const progress = (step: string): void => terminal.note(`  ${step}`);
-    const up = await bringUp(home, input, { foreground: !input.detach, signal, progress });
+    const up = await bringUp(clusterDir, input, { foreground: !input.detach, signal, progress });
     const lines = [
-      ...addressLines(home, up.cluster),
+      ...addressLines(clusterDir, up.cluster),
       ...[...up.leaders].map(([channel, leader]) =>
         fact(channel, `led by ${paint('bold', leader)}`),
       ),
@@ -114,7 +119,7 @@ export const upCommand = defineCommand({
       return up.leaderless.length === 0 ? exitCodes.done : exitCodes.unavailable;
     }
     terminal.note('Ready. Ctrl-C stops everything.');
-    await stayUntilInterrupted(home, up, session);
+    await stayUntilInterrupted(clusterDir, up, session);
     return exitCodes.done;
   },
 });

@@ -4,18 +4,18 @@
  */
 
 import {
-  accessText,
   addHttpUser,
   addUser,
+  type ClusterDirectory,
   type ClusterFile,
-  type Home,
+  describeAccess,
   listUsers,
   natsUserOf,
   readClusterFile,
   readHttpUsers,
   reloadUsers,
   removeUser,
-  type UserWish,
+  type UserSpec,
   userBlock,
 } from '@cairn/cluster';
 import { usageError } from '@cairn/toolkit';
@@ -49,22 +49,22 @@ const factLines = (facts: Readonly<Record<string, string>>): string[] =>
 const added = (name: string, isNew: boolean): string =>
   `${tick} ${isNew ? `User ${name} is added` : `User ${name} was there already`}.`;
 
-const elsewhereText = ({ natsUsers }: Home): string =>
+const elsewhereText = ({ natsUsers }: ClusterDirectory): string =>
   `NATS servers elsewhere have to be given ${natsUsers} and reloaded.`;
 
 async function addNatsUser(
-  { home, terminal }: CommandSession,
+  { clusterDir, terminal }: CommandSession,
   cluster: ClusterFile | null,
-  wish: UserWish,
+  wish: UserSpec,
 ): Promise<Result> {
   const { name, access, prefix } = wish;
-  const user = await addUser(home, wish);
-  const isReloaded = cluster !== null && (await reloadUsers(home, user));
+  const user = await addUser(clusterDir, wish);
+  const isReloaded = cluster !== null && (await reloadUsers(clusterDir, user));
   const place = cluster === null ? 'elsewhere' : isReloaded ? 'running' : 'stopped';
   const text = [
     added(name, user.isNew),
     ...factLines({
-      may: accessText(access),
+      may: describeAccess(access),
       login: user.seedFile,
       signs: user.signingSeedFile,
       key: user.signingKey,
@@ -77,14 +77,14 @@ async function addNatsUser(
     const channel = access.channels?.[0] ?? 'mychannel';
     const what = access.maySubmit ? `submit -c ${channel} 'hello'` : `fetch newest -c ${channel}`;
     text.push(...factLines({ try: typedCommand(terminal, `cairn ${what} --user ${name}`) }));
-    if (place === 'stopped') text.push(`  "cairn up" takes it over; ${elsewhereText(home)}`);
+    if (place === 'stopped') text.push(`  "cairn up" takes it over; ${elsewhereText(clusterDir)}`);
   }
   return { json: { ...user, place }, text };
 }
 
 /** The first token closes the REST API to everybody else. A script has no terminal, and goes on as it always did. */
 async function confirmFirstToken(yes: boolean, session: CommandSession): Promise<void> {
-  const isOpen = !readHttpUsers(session.home).tokensRequired;
+  const isOpen = !readHttpUsers(session.clusterDir).tokensRequired;
   if (!isOpen || !canAsk(session.terminal)) return;
   const loss =
     'So far, the REST API and the console are open. From the first token on, they refuse everybody who has none.';
@@ -92,18 +92,18 @@ async function confirmFirstToken(yes: boolean, session: CommandSession): Promise
 }
 
 async function addTokenUser(
-  home: Home,
+  clusterDir: ClusterDirectory,
   cluster: ClusterFile | null,
-  wish: UserWish,
+  wish: UserSpec,
 ): Promise<Result> {
   const { name, access } = wish;
-  const user = await addHttpUser(home, wish);
+  const user = await addHttpUser(clusterDir, wish);
   const address = cluster?.orderers[0]?.http ?? 'http://HOST';
   const path = access.channels === null ? '' : `/${access.channels[0]}`;
   const request = `curl -H "Authorization: Bearer $(cat ${user.tokenFile})" ${address}/v1/channels${path}`;
   const text = [
     added(name, user.isNew),
-    ...factLines({ may: accessText(access), token: user.tokenFile, try: request }),
+    ...factLines({ may: describeAccess(access), token: user.tokenFile, try: request }),
   ];
   if (user.isFirst) text.push('  From now on, every request to the REST API needs a token.');
   if (cluster === null) {
@@ -112,46 +112,49 @@ async function addTokenUser(
   return { json: user, text };
 }
 
-function listed(home: Home): Result {
-  const users = listUsers(home);
+function listed(clusterDir: ClusterDirectory): Result {
+  const users = listUsers(clusterDir);
   const kinds = { nats: 'NATS', http: 'REST API' };
   const rows = users.map(({ name, kind, access }) => [
     name,
     kinds[kind],
-    `may ${accessText(access)}`,
+    `may ${describeAccess(access)}`,
   ]);
   const none = 'No users; "cairn user add NAME" adds one for an application.';
   return { json: users, text: users.length === 0 ? none : columns(rows) };
 }
 
-async function remove(home: Home, wish: Omit<UserWish, 'access'>): Promise<Result> {
+async function remove(
+  clusterDir: ClusterDirectory,
+  wish: Omit<UserSpec, 'access'>,
+): Promise<Result> {
   const { name } = wish;
-  const removed = await removeUser(home, wish);
+  const removed = await removeUser(clusterDir, wish);
   const { kind, isCutOff, signingKey } = removed;
   const text = [`${tick} User ${name} is removed.`];
   if (signingKey !== undefined) {
     text.push(
-      `  Its signing key is kept in ${home.removedSigningSeed(signingKey)}.`,
+      `  Its signing key is kept in ${clusterDir.removedSigningSeed(signingKey)}.`,
       `  Where a channel names it: "cairn writer remove ${signingKey} -c CHANNEL"`,
     );
   }
-  if (!isCutOff) text.push(`  ${elsewhereText(home)}`);
-  const isLast = kind === 'http' && !listUsers(home).some((user) => user.kind === 'http');
+  if (!isCutOff) text.push(`  ${elsewhereText(clusterDir)}`);
+  const isLast = kind === 'http' && !listUsers(clusterDir).some((user) => user.kind === 'http');
   const notes = [
     '  No user of the REST API is left, and it still needs a token:',
     '  "cairn user add NAME --http" lets a caller in.',
-    `  "tokensRequired": false in ${home.httpUsers} opens it to all.`,
+    `  "tokensRequired": false in ${clusterDir.httpUsers} opens it to all.`,
   ];
   return { json: { name, ...removed }, text, notes: isLast ? notes : [] };
 }
 
 async function run(input: z.output<typeof schema>, session: CommandSession): Promise<Result> {
-  const { home, terminal } = session;
+  const { clusterDir, terminal } = session;
   const { action, name, channels = null, readOnly, prefix } = input;
-  if (action === 'list') return listed(home);
+  if (action === 'list') return listed(clusterDir);
   if (name === undefined) throw usageError('<name> is missing. See "cairn user --help".');
-  if (action === 'remove') return await remove(home, { name, prefix });
-  const cluster = readClusterFile(home);
+  if (action === 'remove') return await remove(clusterDir, { name, prefix });
+  const cluster = readClusterFile(clusterDir);
   const wish = { name, prefix, access: { maySubmit: !readOnly, channels } };
   const unknown = (channels ?? []).filter((each) => cluster?.channels.includes(each) === false);
   for (const channel of unknown) {
@@ -159,7 +162,7 @@ async function run(input: z.output<typeof schema>, session: CommandSession): Pro
   }
   if (!input.http) return await addNatsUser(session, cluster, wish);
   await confirmFirstToken(input.yes, session);
-  return await addTokenUser(home, cluster, wish);
+  return await addTokenUser(clusterDir, cluster, wish);
 }
 
 export const userCommand = defineCommand({

@@ -11,7 +11,7 @@ import {
 import type { LightClient } from '@cairn/client/verification';
 import type { Connection } from '@cairn/cluster';
 import { nameSchema } from '@cairn/orderer/settings';
-import { counted, unavailable, usageError, verificationFailed } from '@cairn/toolkit';
+import { formatCount, unavailable, usageError, verificationFailed } from '@cairn/toolkit';
 import { CairnError, type Receipt } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand, type Result, type Session } from '../command.ts';
@@ -114,7 +114,7 @@ function membersResult(
   }
   const lines = members.map(({ name, height }) => {
     const behind = named.includes(name) ? `${verified - height} behind` : 'removed since';
-    return `${tick} ${name}: ${counted(height, 'block')}${height < verified ? `, ${behind}` : ''}`;
+    return `${tick} ${name}: ${formatCount(height, 'block')}${height < verified ? `, ${behind}` : ''}`;
   });
   const all = members.length + missing.length;
   const whole = missing.length === 0 ? `all ${all}` : `${members.length} of ${all}`;
@@ -123,12 +123,12 @@ function membersResult(
   const text = [
     ...lines,
     ...missing.map((name) => `- ${name} did not answer`),
-    `${tick} ${channel}: ${counted(verified, 'block')} verified from the bytes, the same on ${where}.`,
+    `${tick} ${channel}: ${formatCount(verified, 'block')} verified from the bytes, the same on ${where}.`,
   ];
   const archived = Math.min(...members.map(({ kept = 0 }) => kept));
   if (archived > 0) {
     text.push(
-      `- The first ${counted(archived, 'block')} are on no disk of a member, and were read once.`,
+      `- The first ${formatCount(archived, 'block')} are on no disk of a member, and were read once.`,
     );
   }
   if (problem !== null) {
@@ -221,7 +221,7 @@ async function verifyData(directory: string, { terminal }: Session): Promise<Res
     return { json, failure: verificationFailed(`${directory} holds no channel to verify.`) };
   }
   const text = channels.map(({ channel, height, elsewhere }) => {
-    const verified = `${tick} ${channel}: ${counted(height - elsewhere, 'block')} verified from the bytes on disk`;
+    const verified = `${tick} ${channel}: ${formatCount(height - elsewhere, 'block')} verified from the bytes on disk`;
     if (elsewhere === 0) return verified;
     return `${verified}, ${elsewhere} older ones by their hashes: their bytes are in an archive`;
   });

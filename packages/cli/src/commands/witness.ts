@@ -14,8 +14,8 @@ import { fetchFromLog, LightClient } from '@cairn/client/verification';
 import { formatNote } from '@cairn/ledger';
 import { nodeCrypto, withoutSpaces } from '@cairn/platform';
 import {
-  counted,
   describeFailure,
+  formatCount,
   readTextOrFail,
   untilInterrupted,
   usageError,
@@ -207,7 +207,7 @@ async function watch(watched: Watched, input: Input, session: Session, url: stri
       watched.problem = null;
       if (before !== undefined) {
         const address = `${url}${checkpointPath(witnessed.signed!.origin)}`;
-        const sentence = `${channel}: signed, with ${counted(height, 'block')}: ${address}`;
+        const sentence = `${channel}: signed, with ${formatCount(height, 'block')}: ${address}`;
         const event = { event: 'signing', channel, height, url: address };
         terminal.print(json ? JSON.stringify(event) : sentence);
       }

@@ -1,6 +1,6 @@
 /** `cairn writer`: the authors whose transactions a channel takes. */
 import { existsSync } from 'node:fs';
-import { type Home, publicKeyOf, readUsers, signingKeysNamed } from '@cairn/cluster';
+import { type ClusterDirectory, publicKeyOf, readUsers, resolveSigningKeys } from '@cairn/cluster';
 import type { Policies, WriterPolicy } from '@cairn/ledger';
 import { notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
@@ -29,17 +29,17 @@ const schema = z.object({
 type Input = z.output<typeof schema>;
 
 /** The keys that the command line names; null for all. */
-function keysIn({ writers = [], action }: Input, home: Home): string[] | null {
+function keysIn({ writers = [], action }: Input, clusterDir: ClusterDirectory): string[] | null {
   if (action === 'list') return [];
   if (writers.length === 0) {
     throw usageError(`${action} needs a user or a public key. See "cairn writer --help".`);
   }
   if (action === 'remove' && writers.join() === 'all') return null;
-  return signingKeysNamed(
-    home,
+  return resolveSigningKeys(
+    clusterDir,
     writers,
     (name) =>
-      `${name} is neither the public key of an author (U and 55 letters and digits) nor a user with a signing key in ${home.directory}; "cairn user add" makes one.`,
+      `${name} is neither the public key of an author (U and 55 letters and digits) nor a user with a signing key in ${clusterDir.directory}; "cairn user add" makes one.`,
   );
 }
 
@@ -63,16 +63,16 @@ function nextPolicy(
   );
 }
 
-function namesIn(home: Home): ReadonlyMap<string, string> {
-  const names = readUsers(home).map(({ name }) => name);
-  const known = names.filter((name) => existsSync(home.signingSeed(name)));
-  return new Map(known.map((name) => [publicKeyOf(home.signingSeed(name)), name]));
+function namesIn(clusterDir: ClusterDirectory): ReadonlyMap<string, string> {
+  const names = readUsers(clusterDir).map(({ name }) => name);
+  const known = names.filter((name) => existsSync(clusterDir.signingSeed(name)));
+  return new Map(known.map((name) => [publicKeyOf(clusterDir.signingSeed(name)), name]));
 }
 
-function resultOf({ channel, dryRun }: Input, policies: Policies, home: Home) {
+function resultOf({ channel, dryRun }: Input, policies: Policies, clusterDir: ClusterDirectory) {
   const writers = policies.writers?.keys ?? null;
   const takes = dryRun ? 'would take' : 'takes';
-  const names = namesIn(home);
+  const names = namesIn(clusterDir);
   const text =
     writers === null
       ? `${channel} ${takes} transactions of every client.`
@@ -94,13 +94,13 @@ export const writerCommand = defineCommand({
   ],
   schema,
   run: async (input, session) => {
-    const keys = keysIn(input, session.home);
+    const keys = keysIn(input, session.clusterDir);
     const next = ({ writers: before, ...others }: Policies): Policies => {
       const writers = nextPolicy(before, keys, input);
       return { ...others, ...(writers !== undefined && { writers }) };
     };
     return await withPolicies(input, session, next, (policies) =>
-      resultOf(input, policies, session.home),
+      resultOf(input, policies, session.clusterDir),
     );
   },
 });

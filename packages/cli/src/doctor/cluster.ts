@@ -8,7 +8,7 @@ import {
   surveyCluster,
 } from '@cairn/client';
 import type { Connection } from '@cairn/cluster';
-import { counted, inBinaryUnits } from '@cairn/toolkit';
+import { formatBytes, formatCount } from '@cairn/toolkit';
 import {
   CLOCK_OFF_MS_MAX,
   clockIn,
@@ -125,8 +125,8 @@ export function firstFullDisk(orderers: ClusterStatus['orderers']) {
   const [first] = known.sort((left, right) => left.daysLeft - right.daysLeft);
   if (first === undefined) return null;
   const { name, roomBytes, bytesPerDay, daysLeft } = first;
-  const growth = bytesPerDay === null ? '' : ` at ${inBinaryUnits(bytesPerDay)} a day`;
-  const when = roomBytes === 0 ? '' : ` in ${counted(daysLeft, 'day')}${growth}`;
+  const growth = bytesPerDay === null ? '' : ` at ${formatBytes(bytesPerDay)} a day`;
+  const when = roomBytes === 0 ? '' : ` in ${formatCount(daysLeft, 'day')}${growth}`;
   return { name, daysLeft, growth, sentence: `The disk of ${name} is full${when}.` };
 }
 

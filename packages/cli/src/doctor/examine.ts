@@ -5,10 +5,10 @@
 import { existsSync } from 'node:fs';
 import { discoverChannels } from '@cairn/client';
 import {
+  type ClusterDirectory,
   type ClusterFile,
+  clusterDirectoryAt,
   consoleName,
-  type Home,
-  homeAt,
   knownChannels,
   readClusterFile,
   runningProcess,
@@ -35,17 +35,19 @@ export async function* examine(
   input: DoctorInput,
   session: Session,
 ): AsyncGenerator<readonly Finding[]> {
-  const home = homeAt(input.dir);
-  const cluster = readClusterFile(home);
-  const files = filesOf(input, home, cluster);
+  const clusterDir = clusterDirectoryAt(input.dir);
+  const cluster = readClusterFile(clusterDir);
+  const files = filesOf(input, clusterDir, cluster);
   const isLocal = input.config === undefined && files.length > 0;
   // Too old a release has ended the command before.
   yield [finding('node', 'Node.js', 'ok', `${process.versions.node}.`)];
-  if (isLocal) yield [examineNatsProgram(process.env, home)];
+  if (isLocal) yield [examineNatsProgram(process.env, clusterDir)];
   if (files.length === 0 && input.server === undefined && input.context === undefined) {
     const remedy =
       'Create one with "cairn up", choose another with --dir, or an orderer with --config.';
-    yield [finding('cluster', home.directory, 'problem', 'There is no cluster here.', remedy)];
+    yield [
+      finding('cluster', clusterDir.directory, 'problem', 'There is no cluster here.', remedy),
+    ];
     return;
   }
   // An orderer of the local cluster gets no variables.
@@ -63,17 +65,17 @@ export async function* examine(
   const hasNats = greetings.length === 0 || !greetings.every(isProblem);
   const running: string[] = [];
   for (const config of configs) {
-    yield await examineData(config, expectedChannels(home, cluster, config));
+    yield await examineData(config, expectedChannels(clusterDir, cluster, config));
     const listeners = await examineListeners(config);
     const isRunning = listeners.some(({ check }) => check === 'readiness');
     if (isRunning) running.push(config.name);
-    if (isLocal) yield localFindings(home, config.name, { isRunning, hasNats });
-    const isSilent = isLocal && !isRunning && runningProcess(home, config.name) !== null;
+    if (isLocal) yield localFindings(clusterDir, config.name, { isRunning, hasNats });
+    const isSilent = isLocal && !isRunning && runningProcess(clusterDir, config.name) !== null;
     // Its ports are in use by itself, and without NATS its readiness says nothing more.
     if (!isSilent) yield listeners.filter(({ check }) => hasNats || check !== 'readiness');
   }
   if (hasNats) {
-    if (isLocal && running.length > 0) yield consoleFindings(home, cluster);
+    if (isLocal && running.length > 0) yield consoleFindings(clusterDir, cluster);
     yield* examineLogins(input, session, configs, channelsOf(cluster, configs));
   } else if (running.length > 0) {
     const runs = running.length === 1 ? 'runs' : 'run';
@@ -85,19 +87,19 @@ export async function* examine(
 
 /** What only the directory of a local cluster tells of an orderer. */
 function localFindings(
-  home: Home,
+  clusterDir: ClusterDirectory,
   name: string,
   { isRunning, hasNats }: { readonly isRunning: boolean; readonly hasNats: boolean },
 ): Finding[] {
   const found: Finding[] = [];
-  const unfinished = unfinishedRotations(home).find(({ names }) => names.includes(name));
+  const unfinished = unfinishedRotations(clusterDir).find(({ names }) => names.includes(name));
   if (unfinished !== undefined) {
-    const text = existsSync(home.rotation(name))
+    const text = existsSync(clusterDir.rotation(name))
       ? 'Its signing key is being replaced: until that is finished, channels go on without it.'
       : 'Its signing key is still to be replaced, as those of all orderers after a theft.';
     found.push(finding('keys', name, 'warning', text, `Repeat "${unfinished.command}".`));
   }
-  const own = runningProcess(home, name);
+  const own = runningProcess(clusterDir, name);
   if (own !== null && !isRunning) {
     const text =
       'Its process runs and does not answer: it has just started, is paused, or has far too much to do.';
@@ -113,23 +115,23 @@ function localFindings(
   return found;
 }
 
-function consoleFindings(home: Home, cluster: ClusterFile | null): Finding[] {
+function consoleFindings(clusterDir: ClusterDirectory, cluster: ClusterFile | null): Finding[] {
   const url = cluster?.console ?? null;
-  if (url === null || runningProcess(home, consoleName) !== null) return [];
+  if (url === null || runningProcess(clusterDir, consoleName) !== null) return [];
   const text = 'The web console does not run, while the cluster does.';
   return [finding('console', url, 'warning', text, 'Start it with "cairn up".')];
 }
 
 function filesOf(
   { config, server, context }: DoctorInput,
-  home: Home,
+  clusterDir: ClusterDirectory,
   cluster: ClusterFile | null,
 ): string[] {
   if (config !== undefined) return [config];
   // A variable may name the server of the local cluster.
   const isElsewhere = server !== undefined && server !== cluster?.nats;
   if (isElsewhere || context !== undefined) return [];
-  return cluster?.orderers.map(({ name }) => home.ordererFile(name)) ?? [];
+  return cluster?.orderers.map(({ name }) => clusterDir.ordererFile(name)) ?? [];
 }
 
 const isOfCluster = (cluster: ClusterFile | null, { directory }: OrdererConfig): boolean =>
@@ -137,13 +139,13 @@ const isOfCluster = (cluster: ClusterFile | null, { directory }: OrdererConfig):
 
 /** Those in its configuration, and those created from this home with the orderer as a member. */
 function expectedChannels(
-  home: Home,
+  clusterDir: ClusterDirectory,
   cluster: ClusterFile | null,
   config: OrdererConfig,
 ): string[] {
-  const created = isOfCluster(cluster, config) ? knownChannels(home) : [];
+  const created = isOfCluster(cluster, config) ? knownChannels(clusterDir) : [];
   const own = created.filter((channel) => {
-    const genesis = genesisIn(home.genesis(channel));
+    const genesis = genesisIn(clusterDir.genesis(channel));
     return typeof genesis !== 'string' && genesis.members.some(({ name }) => name === config.name);
   });
   return [...new Set([...config.channels.map(({ name }) => name), ...own])];

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
 import { natsLoginOf, type OrdererConfig } from '@cairn/orderer/settings';
 import { troubleOf } from '@cairn/platform';
-import { counted, inBinaryUnits } from '@cairn/toolkit';
+import { formatBytes, formatCount } from '@cairn/toolkit';
 import {
   type Bus,
   CairnError,
@@ -69,7 +69,7 @@ export async function examineNatsServer(
 
 export function judgeGreeting(address: string, greeting: Greeting): Finding {
   const { version, max_payload: payloadBytesMax, headers } = greeting;
-  const limit = inBinaryUnits(payloadBytesMax);
+  const limit = formatBytes(payloadBytesMax);
   return judge(
     'nats',
     address,
@@ -82,7 +82,7 @@ export function judgeGreeting(address: string, greeting: Greeting): Finding {
     [
       payloadBytesMax < BLOCK_BYTES_MAX + HEADER_BYTES,
       'problem',
-      `The server takes messages up to ${limit}, and a block can have ${inBinaryUnits(BLOCK_BYTES_MAX)}: large blocks could not be read.`,
+      `The server takes messages up to ${limit}, and a block can have ${formatBytes(BLOCK_BYTES_MAX)}: large blocks could not be read.`,
       'Set max_payload to 1048576, which is its default.',
     ],
     [
@@ -112,7 +112,7 @@ export function judgeExpiry(
   if (expiresMs === Number.POSITIVE_INFINITY) return [];
   const days = Math.floor((expiresMs - nowMs) / DAY_MS);
   const day = dayOf(expiresMs);
-  const text = `${what} expires on ${day}, in ${counted(days, 'day')}`;
+  const text = `${what} expires on ${day}, in ${formatCount(days, 'day')}`;
   return [
     judge(
       'expiry',

@@ -5,10 +5,10 @@
 import { accessSync, constants, existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import {
+  fetchReadiness,
   publicKeyOf,
   type Readiness,
   readGenesisConfig,
-  readinessAt,
   readStore,
   tryBind,
 } from '@cairn/cluster';
@@ -19,7 +19,7 @@ import {
   StartError,
 } from '@cairn/orderer/settings';
 import { freeBytesAt } from '@cairn/store/free-space';
-import { CommandError, describeFailure, inBinaryUnits, systemReason } from '@cairn/toolkit';
+import { CommandError, describeFailure, formatBytes, systemReason } from '@cairn/toolkit';
 import { defaultSubjectPrefix } from '@cairn/transport';
 import { z } from 'zod';
 import { type Finding, finding, judge } from './finding.ts';
@@ -198,7 +198,7 @@ const FREE_BYTES_NEEDED = 256 * 1024 ** 2;
 const FREE_BYTES_WANTED = 2 * 1024 ** 3;
 
 export function judgeSpace(orderer: string, directory: string, freeBytes: number): Finding {
-  const free = `${inBinaryUnits(freeBytes)} are free at ${directory}`;
+  const free = `${formatBytes(freeBytes)} are free at ${directory}`;
   return judge(
     'disk',
     orderer,
@@ -230,7 +230,7 @@ export async function examineListeners(config: OrdererConfig): Promise<Finding[]
     response?.json().catch(() => null),
   );
   const isRunning = versionSchema.safeParse(version).data?.name === name;
-  const readiness = isRunning ? await readinessAt(base) : null;
+  const readiness = isRunning ? await fetchReadiness(base) : null;
   if (readiness !== null) {
     return [...judgeReadiness(name, readiness), ...(await examineAccess(config))];
   }

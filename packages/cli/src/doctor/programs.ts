@@ -1,14 +1,17 @@
 /** The program nats-server, which a local cluster needs. */
 import { spawnSync } from 'node:child_process';
-import { findNatsServer, type Home } from '@cairn/cluster';
+import { type ClusterDirectory, findNatsServer } from '@cairn/cluster';
 import { type Finding, finding, judge } from './finding.ts';
 
 export const isAtLeast = (version: string, wanted: string): boolean =>
   version.localeCompare(wanted, 'en', { numeric: true }) >= 0;
 
-export function examineNatsProgram(environment: NodeJS.ProcessEnv, home: Home): Finding {
+export function examineNatsProgram(
+  environment: NodeJS.ProcessEnv,
+  clusterDir: ClusterDirectory,
+): Finding {
   try {
-    const program = findNatsServer(environment, home);
+    const program = findNatsServer(environment, clusterDir);
     const said = program && spawnSync(program, ['--version'], { encoding: 'utf8' }).stdout;
     const version = /v?(\d+\.\d+\.\d+)/.exec(`${said}`)?.[1] ?? 'of an unknown version';
     return judge(

@@ -7,14 +7,14 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type BlockName, type ChannelClient, isReceipt } from '@cairn/client';
 import {
-  asUser,
+  type ClusterDirectory,
   type ClusterFile,
   type Connection,
   clientName,
-  type Home,
   requireClusterFile,
+  withClusterUser,
 } from '@cairn/cluster';
-import { counted } from '@cairn/toolkit';
+import { formatCount } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
 import type { Session } from '../command.ts';
 import { statusOf, statusView } from '../commands/status.ts';
@@ -72,13 +72,19 @@ async function orderInput(session: Session, channel: ChannelClient): Promise<Blo
   const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
   const known = before === 0 ? '' : ` ${before} of them were already ordered and keep their place.`;
   terminal.print(
-    `  ${counted(total, 'transaction')} in ${counted(blocks.size, 'block')}, on disk at a majority, in ${seconds} s.${known}`,
+    `  ${formatCount(total, 'transaction')} in ${formatCount(blocks.size, 'block')}, on disk at a majority, in ${seconds} s.${known}`,
   );
   return blocks.size === 0 ? 'newest' : Math.max(...blocks);
 }
 
-function showNext(home: Home, { terminal }: Session, channel: string, leader: string): void {
-  const dir = home.directory === `${process.cwd()}/.cairn` ? '' : ` --dir ${home.directory}`;
+function showNext(
+  clusterDir: ClusterDirectory,
+  { terminal }: Session,
+  channel: string,
+  leader: string,
+): void {
+  const dir =
+    clusterDir.directory === `${process.cwd()}/.cairn` ? '' : ` --dir ${clusterDir.directory}`;
   const reader = { environment: { ...terminal.environment } };
   const bin = join('node_modules', '.bin');
   const show = (command: string, meaning: string): void => {
@@ -103,12 +109,12 @@ function showNext(home: Home, { terminal }: Session, channel: string, leader: st
 }
 
 /** Runs the whole tour on a running cluster. */
-export const walk = (home: Home, session: Session): Promise<void> =>
-  asUser(home, clientName, (connection) => walkOn(connection, session));
+export const walk = (clusterDir: ClusterDirectory, session: Session): Promise<void> =>
+  withClusterUser(clusterDir, clientName, (connection) => walkOn(connection, session));
 
 async function walkOn(connection: Connection, session: Session): Promise<void> {
-  const { home, client } = connection;
-  const cluster = requireClusterFile(home);
+  const { clusterDir, client } = connection;
+  const cluster = requireClusterFile(clusterDir);
   const { terminal } = session;
   const channel = channelOf(cluster);
   const name = await orderInput(session, client.channel(channel));
@@ -116,7 +122,7 @@ async function walkOn(connection: Connection, session: Session): Promise<void> {
   heading(session, `Fetching block ${block.number} by its number, and verifying it`);
   terminal.print(indented(blockView(block, SHOWN_TRANSACTIONS_MAX, terminal.columns)));
   heading(session, `Verifying ${channel} from block 0 on every orderer`);
-  const genesis = home.genesis(channel);
+  const genesis = clusterDir.genesis(channel);
   const { text = [], failure } = await verifyMembers(connection, { channel, genesis }, session);
   if (failure !== undefined) throw failure;
   terminal.print(indented([text].flat().join('\n')));
@@ -124,9 +130,9 @@ async function walkOn(connection: Connection, session: Session): Promise<void> {
   const status = await statusOf(connection);
   terminal.print(indented(statusView(status)));
   heading(session, 'Addresses and files');
-  const addresses = [...addressLines(home, cluster), fact('logs', home.logsDirectory)];
+  const addresses = [...addressLines(clusterDir, cluster), fact('logs', clusterDir.logsDirectory)];
   terminal.print(indented(addresses.join('\n')));
   heading(session, 'Try next, in another terminal');
   const leader = status.channels.find((each) => each.channel === channel)?.leader;
-  showNext(home, session, channel, leader ?? 'orderer1');
+  showNext(clusterDir, session, channel, leader ?? 'orderer1');
 }

@@ -1,7 +1,7 @@
 /** `cairn verify --archive`: what an archive shows to anyone who has block 0. */
 
 import { auditArchive, directorySource, httpSource, UNREADABLE } from '@cairn/archiver';
-import { counted, usageError, verificationFailed } from '@cairn/toolkit';
+import { formatCount, usageError, verificationFailed } from '@cairn/toolkit';
 import type { Result, Session } from '../command.ts';
 import { firstOf, tick } from '../present.ts';
 import { withProgress } from '../progress.ts';
@@ -42,16 +42,16 @@ export async function judgeArchive(
     return { json: audit, failure: verificationFailed(`${shown} ${advice}`) };
   }
   if (verified === 0) {
-    const sentence = `The archive has no block of ${channel}, but a checkpoint over ${counted(certified, 'block')}.`;
+    const sentence = `The archive has no block of ${channel}, but a checkpoint over ${formatCount(certified, 'block')}.`;
     const advice = `"cairn archive -c ${channel} --to DIRECTORY --once" copies the newest ones, too, as long as the channel exists.`;
     return { json: audit, failure: verificationFailed(`${sentence} ${advice}`) };
   }
   const text = [
-    `${tick} ${channel}: ${counted(verified, 'block')} verified from the files of the archive.`,
+    `${tick} ${channel}: ${formatCount(verified, 'block')} verified from the files of the archive.`,
   ];
   if (verified < certified) {
     text.push(
-      `- Without the newest ${counted(certified - verified, 'block')} of its checkpoint: they come when their file is full, or with --once.`,
+      `- Without the newest ${formatCount(certified - verified, 'block')} of its checkpoint: they come when their file is full, or with --once.`,
     );
   }
   return { json: audit, text };

@@ -6,7 +6,7 @@
  * damage, but verifies the chain of a channel only up to its first bad block.
  */
 
-import { handoverFault, handoverIn } from '@cairn/archiver';
+import { checkHandover, parseHandover } from '@cairn/archiver';
 import { readDisk } from '@cairn/cluster';
 import {
   type ChainState,
@@ -119,7 +119,7 @@ class ChannelWalk {
     const fault =
       exchange === undefined
         ? 'that block exchanges no voters'
-        : handoverFault(handoverIn(text), exchange.hash, exchange.before);
+        : checkHandover(parseHandover(text), exchange.hash, exchange.before);
     return fault && `the handover of block ${number} is wrong: ${fault}`;
   }
 }

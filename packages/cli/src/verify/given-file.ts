@@ -7,12 +7,12 @@ import { existsSync } from 'node:fs';
 import { relative, sep } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import type { GivenGenesis } from '@cairn/archiver';
-import { homeAt } from '@cairn/cluster';
+import { clusterDirectoryAt } from '@cairn/cluster';
 import { channelIdOf, decodeGenesis, LedgerError, toHex } from '@cairn/ledger';
 import { everyNameSchema } from '@cairn/orderer/settings';
 import { decodeText, genesisIn, nodeCrypto } from '@cairn/platform';
 import {
-  jsonFileIn,
+  parseJsonFile,
   readFileOrFail,
   readTextOrFail,
   usageError,
@@ -116,7 +116,7 @@ export async function readReceipt(path: string): Promise<Receipt> {
   const source = path === '-' ? 'Standard input' : path;
   const text =
     path === '-' ? decodeText(await buffer(process.stdin), source) : readTextOrFail(path);
-  return jsonFileIn(source, text, receiptSchema, (fault) =>
+  return parseJsonFile(source, text, receiptSchema, (fault) =>
     usageError(`${fault} A receipt is what "cairn submit --json" prints.`),
   );
 }
@@ -135,7 +135,7 @@ export function namingState(error: unknown, path: string | undefined): unknown {
  * null: it is there.
  */
 export function genesisSourceOf(directory: string, channel: string) {
-  const kept = homeAt(directory).genesis(channel);
+  const kept = clusterDirectoryAt(directory).genesis(channel);
   if (existsSync(kept)) {
     const near = relative('', kept);
     return { file: near.startsWith(`..${sep}`) ? kept : near, command: null };

@@ -6,7 +6,7 @@ import { basisText, LedgerError } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import {
   type CommandError,
-  counted,
+  formatCount,
   readTextOrFail,
   usageError,
   verificationFailed,
@@ -60,7 +60,7 @@ function explained(
       const signed = new Set(proof.match(/^\u2014 cairn\/[^/\s]+ /gm)).size;
       if (signed < signatures) {
         return verificationFailed(
-          `${message} The file has the signatures of ${counted(signed, 'voter')}, so --signatures can be ${signed} at most.`,
+          `${message} The file has the signatures of ${formatCount(signed, 'voter')}, so --signatures can be ${signed} at most.`,
         );
       }
       if (state !== undefined) return error;
@@ -136,9 +136,9 @@ const PAYLOAD_SHOWN_MAX = 2_000;
 function payloadText(payload: Uint8Array): string {
   const text = readableText(payload)?.replaceAll('\r\n', '\n');
   if (text === undefined)
-    return `${counted(payload.length, 'byte')} that are no text: --json has them`;
+    return `${formatCount(payload.length, 'byte')} that are no text: --json has them`;
   if (text.length <= PAYLOAD_SHOWN_MAX) return text;
-  return `${clip(text, PAYLOAD_SHOWN_MAX)}\n(${counted(payload.length, 'byte')}: --json has all)`;
+  return `${clip(text, PAYLOAD_SHOWN_MAX)}\n(${formatCount(payload.length, 'byte')}: --json has all)`;
 }
 
 /** Clocks of honest orderers may differ so much. */
@@ -176,7 +176,7 @@ export function judgeEvidence(path: string, input: ProofInput): Result {
       : `  ${signer.key} ${side}`;
   const text = [
     `${verdict}: ${what} of ${of} were signed.`,
-    `They differ within the first ${counted(height, 'block')}.`,
+    `They differ within the first ${formatCount(height, 'block')}.`,
     ...liars.map(lineOf('signed both')),
     ...others.map(lineOf('signed one')),
   ];

@@ -1,13 +1,13 @@
-import { homeAt, makeKeys, publicKeyOf } from '@cairn/cluster';
+import { clusterDirectoryAt, generateMissingKeys, publicKeyOf } from '@cairn/cluster';
 import { defaultBatch, defaultRaft, orThrow, readSettings } from '@cairn/ledger';
 import { expect, test } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { withNumbers } from '../../src/channel-changes/set.ts';
 
 function channelSettings() {
-  const home = homeAt(temporaryFolder());
-  makeKeys(home, ['orderer1']);
-  const key = publicKeyOf(home.signingSeed('orderer1'));
+  const clusterDir = clusterDirectoryAt(temporaryFolder());
+  generateMissingKeys(clusterDir, ['orderer1']);
+  const key = publicKeyOf(clusterDir.signingSeed('orderer1'));
   return orThrow(
     readSettings({
       ...{ version: 2, channel: 'mychannel', createdMs: 1, frozen: false, policies: {} },

@@ -2,53 +2,58 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { changeProcesses, type Home, homeAt, runningProcess } from '@cairn/cluster';
+import {
+  type ClusterDirectory,
+  clusterDirectoryAt,
+  runningProcess,
+  withProcessLock,
+} from '@cairn/cluster';
 import { expect, onTestFinished, test } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { cairn } from '../../../../test/support/session.ts';
 
 /** A home whose orderer1 is a process that only waits. */
-async function homeWithOrderer(): Promise<Home> {
-  const home = homeAt(temporaryFolder());
+async function homeWithOrderer(): Promise<ClusterDirectory> {
+  const clusterDir = clusterDirectoryAt(temporaryFolder());
   const entry = { name: 'orderer1', pid: null, http: '', operations: '', data: '', log: '' };
   const cluster = { nats: 'nats://127.0.0.1:1', creds: '', orderers: [entry], channels: [] };
-  writeFileSync(home.clusterFile, JSON.stringify(cluster));
+  writeFileSync(clusterDir.clusterFile, JSON.stringify(cluster));
   const child = spawn('sleep', ['60'], { stdio: 'ignore' });
   onTestFinished(() => void child.kill('SIGKILL'));
   await once(child, 'spawn');
-  mkdirSync(home.runDirectory);
-  writeFileSync(home.run('orderer1'), JSON.stringify({ pid: child.pid }));
-  return home;
+  mkdirSync(clusterDir.runDirectory);
+  writeFileSync(clusterDir.run('orderer1'), JSON.stringify({ pid: child.pid }));
+  return clusterDir;
 }
 
 test('stop waits for the other command, and then stops the orderer', async () => {
-  const home = await homeWithOrderer();
-  const words = ['stop', 'orderer1', '--dir', home.directory];
+  const clusterDir = await homeWithOrderer();
+  const words = ['stop', 'orderer1', '--dir', clusterDir.directory];
   let stopping: ReturnType<typeof cairn> | null = null;
-  await changeProcesses(home, async () => {
+  await withProcessLock(clusterDir, async () => {
     stopping = cairn(words);
     const first = await Promise.race([stopping, new Promise((done) => setTimeout(done, 1_000))]);
     expect(first).toBeUndefined();
-    expect(runningProcess(home, 'orderer1')).not.toBeNull();
+    expect(runningProcess(clusterDir, 'orderer1')).not.toBeNull();
   });
   expect(await stopping).toMatchObject({ exitCode: 0, out: 'orderer1: stopped' });
 });
 
 test.each(['stop orderer1 --force', 'kill orderer1', 'down'])('%s does not wait', async (line) => {
-  const home = await homeWithOrderer();
-  await changeProcesses(home, async () => {
-    expect((await cairn([...line.split(' '), '--dir', home.directory])).exitCode).toBe(0);
-    expect(runningProcess(home, 'orderer1')).toBeNull();
+  const clusterDir = await homeWithOrderer();
+  await withProcessLock(clusterDir, async () => {
+    expect((await cairn([...line.split(' '), '--dir', clusterDir.directory])).exitCode).toBe(0);
+    expect(runningProcess(clusterDir, 'orderer1')).toBeNull();
   });
 });
 
 test.each(['remove orderer1', 'replace orderer1 orderer2'])(
   'member %s waits for the other command, which may stop an orderer',
   async (line) => {
-    const home = await homeWithOrderer();
-    const words = ['member', ...line.split(' '), '-c', 'mychannel', '--dir', home.directory];
+    const clusterDir = await homeWithOrderer();
+    const words = ['member', ...line.split(' '), '-c', 'mychannel', '--dir', clusterDir.directory];
     let changing: ReturnType<typeof cairn> | null = null;
-    await changeProcesses(home, async () => {
+    await withProcessLock(clusterDir, async () => {
       changing = cairn(words);
       const first = await Promise.race([changing, new Promise((done) => setTimeout(done, 1_000))]);
       expect(first).toBeUndefined();
@@ -59,10 +64,10 @@ test.each(['remove orderer1', 'replace orderer1 orderer2'])(
 );
 
 test('who holds the orderers is said, and what else can be done', async () => {
-  const home = await homeWithOrderer();
+  const clusterDir = await homeWithOrderer();
   const again = () =>
-    changeProcesses(home, async () => {}, { patienceMs: 0, otherwise: ', or add --force' });
-  await expect(changeProcesses(home, again)).rejects.toThrow(
+    withProcessLock(clusterDir, async () => {}, { patienceMs: 0, otherwise: ', or add --force' });
+  await expect(withProcessLock(clusterDir, again)).rejects.toThrow(
     new RegExp(`Process ${process.pid} is .*changing the orderers.* ended, or add --force\\.`),
   );
 });

@@ -10,7 +10,7 @@ import {
 import { createServer as createHttpServer } from 'node:http';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { type Home, homeAt, publicKeyOf } from '@cairn/cluster';
+import { type ClusterDirectory, clusterDirectoryAt, publicKeyOf } from '@cairn/cluster';
 import { genesisBlock, initialConfig, parseChannelName, parseOrdererName } from '@cairn/ledger';
 import { openLmdbDisk, Store } from '@cairn/store';
 import { writeFileAtomically } from '@cairn/toolkit';
@@ -20,7 +20,7 @@ import { startNatsServer, type TestNatsServer } from '../../../../test/support/n
 import { cairn } from '../../../../test/support/session.ts';
 import type { Finding } from '../../src/doctor/finding.ts';
 
-let home: Home;
+let clusterDir: ClusterDirectory;
 let nats: TestNatsServer | null = null;
 
 beforeEach(async () => {
@@ -28,9 +28,17 @@ beforeEach(async () => {
   const channels = join(folder, 'channels');
   mkdirSync(channels);
   writeFileSync(join(channels, 'mychannel.yaml'), 'channel: mychannel\n');
-  home = homeAt(join(folder, '.cairn'));
+  clusterDir = clusterDirectoryAt(join(folder, '.cairn'));
   const free = ['--nats-port', '0', '--http-port', '0', '--operations-port', '0'];
-  const words = ['init', '--dir', home.directory, '--orderers', '3', '--channels-dir', channels];
+  const words = [
+    'init',
+    '--dir',
+    clusterDir.directory,
+    '--orderers',
+    '3',
+    '--channels-dir',
+    channels,
+  ];
   expect((await cairn([...words, ...free])).exitCode).toBe(0);
 });
 
@@ -41,8 +49,8 @@ afterEach(async () => {
 
 /** The server of this home; `change` for one that is not as it should be. */
 async function startNats(change: (configuration: string) => string = (text) => text) {
-  const cluster = JSON.parse(readFileSync(home.clusterFile, 'utf8'));
-  const configuration = change(readFileSync(home.natsConfiguration, 'utf8'));
+  const cluster = JSON.parse(readFileSync(clusterDir.clusterFile, 'utf8'));
+  const configuration = change(readFileSync(clusterDir.natsConfiguration, 'utf8'));
   nats = await startNatsServer({ configuration, port: Number(new URL(cluster.nats).port) });
 }
 
@@ -53,7 +61,13 @@ interface Diagnosis {
 }
 
 async function diagnose(...words: string[]): Promise<Diagnosis> {
-  const { exitCode, out } = await cairn(['doctor', '--json', '--dir', home.directory, ...words]);
+  const { exitCode, out } = await cairn([
+    'doctor',
+    '--json',
+    '--dir',
+    clusterDir.directory,
+    ...words,
+  ]);
   return { exitCode, ...JSON.parse(out) };
 }
 
@@ -63,27 +77,27 @@ const firstDirectoryOf = (name: string): number => Number(name.at(-1));
 function pinGenesis(): void {
   const members = ['orderer1', 'orderer2', 'orderer3'].map((name) => ({
     name: parseOrdererName(name),
-    key: publicKeyOf(home.signingSeed(name)),
+    key: publicKeyOf(clusterDir.signingSeed(name)),
     role: 'voter' as const,
   }));
   const channel = parseChannelName('mychannel');
   const { bytes } = genesisBlock(
     initialConfig({ channel, createdMs: 1, members }, firstDirectoryOf),
   );
-  writeFileAtomically(home.genesis('mychannel'), bytes);
-  const pin = `channels: [{ name: mychannel, genesis: ${home.genesis('mychannel')} }]\n`;
-  appendFileSync(home.ordererFile('orderer1'), pin);
+  writeFileAtomically(clusterDir.genesis('mychannel'), bytes);
+  const pin = `channels: [{ name: mychannel, genesis: ${clusterDir.genesis('mychannel')} }]\n`;
+  appendFileSync(clusterDir.ordererFile('orderer1'), pin);
 }
 
 /** The one orderer whose configuration is looked at. */
-const one = () => diagnose('--config', home.ordererFile('orderer1'));
+const one = () => diagnose('--config', clusterDir.ordererFile('orderer1'));
 
 const found = ({ findings }: Diagnosis, check: string) =>
   findings.filter((finding) => finding.check === check);
 
 describe('the doctor', () => {
   test('says for a directory without a cluster what to do', async () => {
-    const { exitCode, out } = await cairn(['doctor', '--dir', join(home.directory, 'none')]);
+    const { exitCode, out } = await cairn(['doctor', '--dir', join(clusterDir.directory, 'none')]);
     expect(exitCode).toBe(1);
     expect(out).toMatch(
       /✗ cluster .*There is no cluster here\.\n {4}Create one with "cairn up --dir /,
@@ -105,7 +119,7 @@ describe('the doctor', () => {
 
 /** The port of a listener in the first orderer's configuration. */
 function portOf(listener: 'http' | 'operations'): number {
-  const text = readFileSync(home.ordererFile('orderer1'), 'utf8');
+  const text = readFileSync(clusterDir.ordererFile('orderer1'), 'utf8');
   return Number(new RegExp(`${listener}:\\s+port: (\\d+)`).exec(text)?.[1]);
 }
 
@@ -135,19 +149,19 @@ test('an orderer of systemd is checked with the variables of its unit', async ()
     new URL('../../../../deploy/systemd/cairn@.service', import.meta.url),
     'utf8',
   );
-  const folder = join(home.directory, 'machine');
+  const folder = join(clusterDir.directory, 'machine');
   mkdirSync(folder);
   const here = (text: string) =>
-    text.replaceAll('/etc/cairn', home.directory).replaceAll('/var/lib/cairn', folder);
+    text.replaceAll('/etc/cairn', clusterDir.directory).replaceAll('/var/lib/cairn', folder);
   const dropIn = `\n# override.conf\n[Service]\nEnvironment="CAIRN_HTTP_PORT=0" 'CAIRN_LOG_FILE=-'\n`;
   writeFileSync(join(folder, 'unit'), here(unit) + dropIn);
-  writeFileSync(join(home.directory, 'cairn.env'), '# for all\nCAIRN_OPERATIONS_PORT="0"\n');
+  writeFileSync(join(clusterDir.directory, 'cairn.env'), '# for all\nCAIRN_OPERATIONS_PORT="0"\n');
   // What `systemctl cat` prints, for this unit alone.
   const script = `#!/bin/sh\n[ "$4" = cairn@orderer1.service ] && cat ${folder}/unit\n`;
   writeFileSync(join(folder, 'systemctl'), script, { mode: 0o755 });
   const environment = { PATH: `${folder}:${process.env.PATH}` };
   const check = async (name: string) => {
-    const words = ['doctor', '--json', '--config', home.ordererFile(name)];
+    const words = ['doctor', '--json', '--config', clusterDir.ordererFile(name)];
     const { out } = await cairn(words, environment);
     return JSON.parse(out) as Diagnosis;
   };
@@ -157,12 +171,12 @@ test('an orderer of systemd is checked with the variables of its unit', async ()
   expect(found(diagnosis, 'ports').map(({ message }) => message)).toEqual([
     ...['Any free port is used.', 'Any free port is used.'],
   ]);
-  expect(found(await check('orderer2'), 'data')[0]?.message).toContain(home.data('orderer2'));
+  expect(found(await check('orderer2'), 'data')[0]?.message).toContain(clusterDir.data('orderer2'));
 });
 
 describe('the files of an orderer', () => {
   test('with a key that others can read are a problem, named once', async () => {
-    chmodSync(home.signingSeed('orderer1'), 0o644);
+    chmodSync(clusterDir.signingSeed('orderer1'), 0o644);
     const [finding] = found(await one(), 'keys');
     expect(finding).toMatchObject({ state: 'problem' });
     expect(finding?.message).toContain('chmod 600');
@@ -170,26 +184,26 @@ describe('the files of an orderer', () => {
 
   test('with the key of another name are a problem that names both keys', async () => {
     pinGenesis();
-    copyFileSync(home.signingSeed('orderer2'), home.signingSeed('orderer1'));
+    copyFileSync(clusterDir.signingSeed('orderer2'), clusterDir.signingSeed('orderer1'));
     const [finding] = found(await one(), 'genesis');
     expect(finding).toMatchObject({ state: 'problem', subject: 'orderer1, mychannel' });
     expect(finding?.message).toMatch(/signs as U\w+, but block 0 of mychannel has the key U\w+/);
   });
 
   test('with one key for two purposes are worth a warning', async () => {
-    copyFileSync(home.signingSeed('orderer1'), home.loginSeed('orderer1'));
+    copyFileSync(clusterDir.signingSeed('orderer1'), clusterDir.loginSeed('orderer1'));
     expect(found(await one(), 'keys')).toMatchObject([{ state: 'warning' }]);
   });
 
   test('with a genesis file that is none, or of another channel, are a problem', async () => {
     pinGenesis();
-    writeFileSync(home.genesis('mychannel'), 'nonsense');
+    writeFileSync(clusterDir.genesis('mychannel'), 'nonsense');
     expect(found(await one(), 'genesis')).toMatchObject([{ state: 'problem' }]);
     expect(found(await one(), 'genesis')[0]?.message).toContain('is not the block 0');
   });
 
   test('that cannot be read as a configuration are one problem', async () => {
-    writeFileSync(home.ordererFile('orderer1'), 'nam: orderer1\n');
+    writeFileSync(clusterDir.ordererFile('orderer1'), 'nam: orderer1\n');
     const diagnosis = await one();
     expect(found(diagnosis, 'configuration')).toMatchObject([{ state: 'problem' }]);
     expect(found(diagnosis, 'data')).toEqual([]);
@@ -197,7 +211,7 @@ describe('the files of an orderer', () => {
 });
 
 describe('the data directory', () => {
-  const place = () => home.data('orderer1');
+  const place = () => clusterDir.data('orderer1');
 
   async function withStore<T>(work: () => Promise<T>): Promise<T> {
     const fatal = (error: Error): never => {
@@ -270,7 +284,7 @@ test('a port that somebody else has is a problem that names it', async () => {
 });
 
 test('a prefix that differs from that of others in its capitals alone is worth a warning', async () => {
-  const path = home.ordererFile('orderer1');
+  const path = clusterDir.ordererFile('orderer1');
   writeFileSync(path, readFileSync(path, 'utf8').replace('prefix: cairn', 'prefix: CAIRN'));
   expect(found(await one(), 'configuration')).toMatchObject([
     { state: 'warning', message: expect.stringContaining('tells capitals apart') },
@@ -291,7 +305,10 @@ describe('NATS', () => {
 
   test('that does not know the login says so, once', async () => {
     await startNats();
-    copyFileSync(join(home.directory, 'keys', 'client.signing.nk'), home.loginSeed('orderer1'));
+    copyFileSync(
+      join(clusterDir.directory, 'keys', 'client.signing.nk'),
+      clusterDir.loginSeed('orderer1'),
+    );
     const [finding, ...more] = found(await one(), 'login').filter(
       ({ subject }) => subject !== 'client',
     );
@@ -315,7 +332,7 @@ describe('NATS', () => {
   });
 
   test('is not what answers with something else', async () => {
-    const text = readFileSync(home.ordererFile('orderer1'), 'utf8');
+    const text = readFileSync(clusterDir.ordererFile('orderer1'), 'utf8');
     const port = Number(/nats:\/\/127\.0\.0\.1:(\d+)/.exec(text)?.[1]);
     const other = createServer((socket) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'));
     await new Promise<void>((resolve) => other.listen(port, '127.0.0.1', resolve));
@@ -327,8 +344,8 @@ describe('NATS', () => {
 
 test('keys that an interrupted round has not replaced are named with the whole command', async () => {
   const round = { first: 'orderer1', left: ['orderer2', 'orderer3'], savedAtMs: Date.now() };
-  writeFileSync(join(home.keysDirectory, 'rotations.json'), JSON.stringify(round));
-  writeFileSync(home.rotation('orderer2'), '');
+  writeFileSync(join(clusterDir.keysDirectory, 'rotations.json'), JSON.stringify(round));
+  writeFileSync(clusterDir.rotation('orderer2'), '');
   const { findings } = await diagnose();
   const unfinished = findings.filter(({ remedy }) => remedy?.includes('rotate-key'));
   expect(unfinished.map(({ subject }) => subject)).toEqual(['orderer2', 'orderer3']);

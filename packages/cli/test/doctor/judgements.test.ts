@@ -1,6 +1,6 @@
 import type { ChannelStatus } from '@cairn/client';
-import { homeAt } from '@cairn/cluster';
-import { inBinaryUnits } from '@cairn/toolkit';
+import { clusterDirectoryAt } from '@cairn/cluster';
+import { formatBytes } from '@cairn/toolkit';
 import { describe, expect, test } from 'vitest';
 import { judgeOldBlocks } from '../../src/doctor/archives.ts';
 import { judgeChannel, judgeClocks, judgeDisks } from '../../src/doctor/cluster.ts';
@@ -45,7 +45,10 @@ describe('findings about many channels', () => {
 });
 
 test('a NATS_SERVER_BIN that is no program is a problem', () => {
-  const found = examineNatsProgram({ NATS_SERVER_BIN: '/nowhere/nats-server' }, homeAt('/nowhere'));
+  const found = examineNatsProgram(
+    { NATS_SERVER_BIN: '/nowhere/nats-server' },
+    clusterDirectoryAt('/nowhere'),
+  );
   expect(found).toMatchObject({ check: 'nats-program', state: 'problem' });
   expect(found.message).toContain('/nowhere/nats-server');
 });
@@ -85,7 +88,7 @@ describe('room on the disk', () => {
   });
 
   test('is said in units that people read', () => {
-    expect([0, 1, 1023, 1024, 1_048_576, 5.5 * 1024 ** 4].map(inBinaryUnits)).toEqual([
+    expect([0, 1, 1023, 1024, 1_048_576, 5.5 * 1024 ** 4].map(formatBytes)).toEqual([
       ...['0 bytes', '1 bytes', '1023 bytes', '1.0 KiB', '1.0 MiB', '5.5 TiB'],
     ]);
   });

@@ -5,7 +5,7 @@ import { type CairnError, cairnError, type InfoReply, jsonIn } from '@cairn/tran
 import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
 
-export function silent(orderer: string): CairnError {
+export function noAnswerError(orderer: string): CairnError {
   const message = `${orderer} does not answer: start it first. "cairn status" names all orderers.`;
   return cairnError('NO_ANSWER', { message });
 }
@@ -18,17 +18,17 @@ export async function requestFrom(
 ): Promise<unknown> {
   const message = await administer(orderer, verb, body, ports);
   if (message !== null) return jsonIn(message);
-  throw silent(orderer);
+  throw noAnswerError(orderer);
 }
 
 /** As one orderer of each describes it. `onSilence` gets a sentence where nobody answers. */
-export async function everyChannel(
+export async function describeAllChannels(
   connection: Connection,
   onSilence = (sentence: string): void => {
     throw unavailable('NO_LEADER', sentence);
   },
 ): Promise<readonly InfoReply[]> {
-  const known = readClusterFile(connection.home)?.channels ?? [];
+  const known = readClusterFile(connection.clusterDir)?.channels ?? [];
   const infos = await listChannels(connection, known);
   for (const name of known) {
     if (infos.some(({ channel }) => channel === name)) continue;
@@ -41,7 +41,7 @@ export async function everyChannel(
 const CHANNELS_AT_ONCE = 8;
 
 /** A failure in one channel does not keep the others from the work. Returns all failures. */
-export async function inEach<Item>(
+export async function forEachConcurrently<Item>(
   items: readonly Item[],
   work: (item: Item) => Promise<void>,
   atOnce = CHANNELS_AT_ONCE,

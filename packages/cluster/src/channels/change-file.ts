@@ -62,7 +62,7 @@ export function changeFileOf({ config, settledBy }: Configuration, channelId: st
 }
 
 /** `ownKey`: key of the administrator who edits the file, shown there because a policy needs it. */
-export function changeText(
+export function formatChangeFile(
   { channelId, settledBy, approvals, settings }: ChangeFile,
   ownKey?: string,
 ): string {

@@ -32,9 +32,9 @@ import { readSeedFile } from '@cairn/orderer/settings';
 import { nodeCrypto } from '@cairn/platform';
 import { until, writeOutputFile } from '@cairn/toolkit';
 import { CairnError, cairnError, type Receipt } from '@cairn/transport';
-import { administratorName, type Home } from '../directory/paths.ts';
+import { administratorName, type ClusterDirectory } from '../directory/paths.ts';
 import type { Observer } from '../observer.ts';
-import { changeText } from './change-file.ts';
+import { formatChangeFile } from './change-file.ts';
 
 /** The end of a refusal that has named the missing signatures. */
 export const howToSign = 'Name the files with their seeds: --sign-with FILE,FILE';
@@ -58,7 +58,7 @@ export interface SentChange {
 }
 
 /** As `ChannelClient.configure`, but settings that are already in force are no failure. */
-export async function configureOrKeep(
+export async function configureIfChanged(
   channel: ChannelClient,
   settings: ChannelSettings,
   options: ConfigureOptions,
@@ -111,7 +111,7 @@ export async function sendChange(
   channel: ChannelClient,
   change: (settings: ChannelSettings) => ChannelSettings,
   input: ChangeInput,
-  home: Home,
+  clusterDir: ClusterDirectory,
 ): Promise<SentChange> {
   const { out, dryRun, force } = input;
   for (let attempt = 1; ; attempt++) {
@@ -119,14 +119,18 @@ export async function sendChange(
     const { settledBy } = before;
     const settings = change(settingsOf(before.config));
     const place = { channelId: channel.channelId!, settledBy };
-    const approvals = approvalsBy(approversIn(input, home, before, settings), place, settings);
+    const approvals = signApprovals(
+      loadApprovers(input, clusterDir, before, settings),
+      place,
+      settings,
+    );
     if (typeof out === 'string' && !sameSettings(before.config, settings)) {
-      writeOutputFile(out, utf8(changeText({ ...place, approvals, settings })));
+      writeOutputFile(out, utf8(formatChangeFile({ ...place, approvals, settings })));
       return { before, settings, receipt: null, isUnchanged: false, keptIn: out };
     }
     try {
       const options = { settledBy, approvals, dryRun, force };
-      return { before, settings, ...(await configureOrKeep(channel, settings, options)) };
+      return { before, settings, ...(await configureIfChanged(channel, settings, options)) };
     } catch (error) {
       if (!(error instanceof CairnError)) throw error;
       if (error.code === 'NOT_APPROVED') {
@@ -139,22 +143,25 @@ export async function sendChange(
   }
 }
 
-export function signersOf({ signWith }: Pick<ChangeInput, 'signWith'>, home: Home): Signer[] {
-  const own = home.signingSeed(administratorName);
+export function loadSigners(
+  { signWith }: Pick<ChangeInput, 'signWith'>,
+  clusterDir: ClusterDirectory,
+): Signer[] {
+  const own = clusterDir.signingSeed(administratorName);
   const paths = signWith?.split(',').map((path) => path.trim()) ?? (existsSync(own) ? [own] : []);
   return paths.map((path) => nodeCrypto.createSigner(orThrow(decodeSeed(readSeedFile(path)))));
 }
 
 export const keyOf = (signer: Signer): string => encodeKey(signer.publicKey);
 
-export function approversIn(
+export function loadApprovers(
   input: Pick<ChangeInput, 'signWith'>,
-  home: Home,
+  clusterDir: ClusterDirectory,
   { config }: Pick<Configuration, 'config'>,
   settings: ChannelSettings,
 ): Signer[] {
   const keys = approversOf(config, settings);
-  return signersOf(input, home).filter((signer) => keys.includes(keyOf(signer)));
+  return loadSigners(input, clusterDir).filter((signer) => keys.includes(keyOf(signer)));
 }
 
 interface ChangePlace {
@@ -169,7 +176,7 @@ const hashesOf = ({ channelId, settledBy }: ChangePlace) => ({
 });
 
 /** In the order in which a block holds them. */
-export const approvalsBy = (
+export const signApprovals = (
   signers: readonly Signer[],
   place: ChangePlace,
   settings: ChannelSettings,
@@ -178,7 +185,7 @@ export const approvalsBy = (
     .map((signer) => approveSettings(nodeCrypto, signer, hashesOf(place), settings))
     .sort(byKey);
 
-export const outdatedIn = (
+export const findOutdatedApprovals = (
   approvals: readonly Approval[],
   place: ChangePlace,
   settings: ChannelSettings,
@@ -192,7 +199,7 @@ const POLL_MS = 250;
 const LONG_MS = 20_000;
 
 /** Returns once every member has its node and vote, and others have left. `names`: only these. */
-export async function followNodes(
+export async function waitForMembership(
   channel: ChannelClient,
   observer: Observer,
   block: number,
@@ -209,7 +216,7 @@ export async function followNodes(
         const message = `The change of ${channel.name} is in block ${block}, but whether all follow it is not known: ${error.message}`;
         throw cairnError(error.code, { channel: channel.name, message }, error);
       });
-    const waiting = waitingIn(config, names);
+    const waiting = pendingMembershipSteps(config, names);
     // The orderer that answers may not have applied the change yet.
     if (waiting.length + config.outgoing.length === 0 && newest >= block) return;
     const said = waiting.join('; ');
@@ -225,7 +232,7 @@ export async function followNodes(
 }
 
 /** What these orderers lack, or who of them has not left yet, a few words for each. By default all. */
-export function waitingIn(config: ChannelConfig, given?: readonly string[]): string[] {
+export function pendingMembershipSteps(config: ChannelConfig, given?: readonly string[]): string[] {
   const { members, nodes } = config;
   const known = new Set<string>([...members, ...nodes].map(({ name }) => name));
   const names = given?.filter((name) => known.has(name)) ?? [...known];

@@ -6,11 +6,11 @@ import { until } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { publicKeyOf } from '../directory/keys.ts';
-import type { Home } from '../directory/paths.ts';
+import type { ClusterDirectory } from '../directory/paths.ts';
 import { requestFrom } from './administration.ts';
 
 /** With the key that it reports itself. It must run, and expects the channel from now on. */
-export async function memberNamed(
+export async function resolveMember(
   name: string,
   role: MemberRole,
   channel: ChannelClient,
@@ -29,9 +29,12 @@ export async function memberNamed(
 }
 
 /** A sentence for each member that reports another signing key than this home has of it. */
-export function otherKeys(home: Home, members: readonly Member[]): string[] {
+export function describeKeyMismatches(
+  clusterDir: ClusterDirectory,
+  members: readonly Member[],
+): string[] {
   return members.flatMap(({ name, key }) => {
-    const seed = home.signingSeed(name);
+    const seed = clusterDir.signingSeed(name);
     if (!existsSync(seed) || publicKeyOf(seed) === key) return [];
     const what = `${name} reports the signing key ${key}, which is not that of ${seed}.`;
     return `${what} Unless its key was replaced, another program answers in its name: remove it again with "cairn member remove".`;

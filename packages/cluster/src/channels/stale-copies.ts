@@ -9,15 +9,19 @@ import { CairnError, type InfoReply, type JoinReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
 import { removedId } from '../directory/genesis.ts';
-import { approvalsBy, approversIn, type ChangeInput } from './change.ts';
+import { type ChangeInput, loadApprovers, signApprovals } from './change.ts';
 
 export async function ordererNames(connection: Connection): Promise<string[]> {
-  const known = readClusterFile(connection.home)?.orderers.map(({ name }) => name) ?? [];
+  const known = readClusterFile(connection.clusterDir)?.orderers.map(({ name }) => name) ?? [];
   return [...new Set([...known, ...(await discoverOrderers(connection))])];
 }
 
 /** The orderers that have data of the channel, and those for which it has ended. `names`: only these are judged. */
-export async function copiesOf(channel: string, connection: Connection, names?: readonly string[]) {
+export async function findChannelCopies(
+  channel: string,
+  connection: Connection,
+  names?: readonly string[],
+) {
   const asked = (await ordererNames(connection)).map((name) =>
     askOrderer(name, channel, connection),
   );
@@ -39,9 +43,9 @@ async function isStale(
   connection: Connection,
 ): Promise<boolean> {
   const { orderer, channel, channelId } = holder;
-  const { info } = await ownCopyOf(holder, connection);
+  const { info } = await readOwnCopy(holder, connection);
   if (info.leader !== null || channelId === null) return false;
-  if (removedId(connection.home, channel) === channelId) return true;
+  if (removedId(connection.clusterDir, channel) === channelId) return true;
   const names = info.members.map(({ name }) => name);
   const others = answers.filter(
     (each) => names.includes(each.orderer) && each.channelId !== channelId,
@@ -69,7 +73,7 @@ async function livingInfo(
 export type Holder = Pick<JoinReply, 'orderer' | 'channel' | 'channelId'>;
 
 /** Not verified: other orderers may not have its blocks, and this one judges what is made of it. */
-export async function ownCopyOf(
+export async function readOwnCopy(
   { orderer, channel: name, channelId }: Holder,
   { client, timeoutMs }: Connection,
 ): Promise<{ readonly info: InfoReply; readonly config: ChannelConfig }> {
@@ -85,11 +89,11 @@ export async function deleteCopy(
   input: Pick<ChangeInput, 'signWith'>,
   connection: Connection,
 ): Promise<JoinReply | null> {
-  const { info, config } = await ownCopyOf(holder, connection);
+  const { info, config } = await readOwnCopy(holder, connection);
   const { channelId, settledBy } = info;
   const settings = { ...settingsOf(config), removed: true } as const;
-  const signers = approversIn(input, connection.home, { config }, settings);
-  const approvals = approvalsBy(signers, { channelId, settledBy }, settings);
+  const signers = loadApprovers(input, connection.clusterDir, { config }, settings);
+  const approvals = signApprovals(signers, { channelId, settledBy }, settings);
   return await leaveChannel(holder.orderer, holder.channel, connection, {
     channelId,
     approvals,

@@ -12,7 +12,7 @@ import {
   parseAsMeant,
   parseYaml,
 } from '@cairn/orderer/settings';
-import { CommandError, namesIn, readTextOrFail } from '@cairn/toolkit';
+import { CommandError, listFileStems, readTextOrFail } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
 
@@ -125,7 +125,7 @@ export function readChannelFile(path: string): ChannelFile {
 
 const definitionsIn = (directory: string): string[] =>
   ['.yaml', '.yml'].flatMap((ending) =>
-    namesIn(directory, ending).map((name) => join(directory, `${name}${ending}`)),
+    listFileStems(directory, ending).map((name) => join(directory, `${name}${ending}`)),
   );
 
 export const holdsChannelFiles = (directory: string): boolean =>

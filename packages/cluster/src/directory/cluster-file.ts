@@ -6,16 +6,16 @@ import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { foreignOwnerOf } from '@cairn/client';
 import {
-  jsonFileIn,
-  mismatch,
+  clusterMismatch,
   notFound,
+  parseJsonFile,
   readTextOrFail,
   unavailable,
   writeFileAtomically,
 } from '@cairn/toolkit';
 import { z } from 'zod';
-import { changeFiles } from './lock.ts';
-import type { Home } from './paths.ts';
+import { withFileLock } from './lock.ts';
+import type { ClusterDirectory } from './paths.ts';
 
 const ordererEntrySchema = z.object({
   name: z.string(),
@@ -41,61 +41,65 @@ export type ClusterFile = z.output<typeof clusterFileSchema>;
 export type OrdererEntry = z.output<typeof ordererEntrySchema>;
 
 /** Refuses a directory of another user, who could replace its keys and choose the server. */
-export function readClusterFile(home: Home): ClusterFile | null {
-  const foreign = foreignOwnerOf(home.directory);
+export function readClusterFile(clusterDir: ClusterDirectory): ClusterFile | null {
+  const foreign = foreignOwnerOf(clusterDir.directory);
   if (foreign !== null) {
-    throw mismatch(`${foreign} with --dir.`);
+    throw clusterMismatch(`${foreign} with --dir.`);
   }
-  if (!existsSync(home.clusterFile)) return null;
-  return jsonFileIn(
-    home.clusterFile,
-    readTextOrFail(home.clusterFile),
+  if (!existsSync(clusterDir.clusterFile)) return null;
+  return parseJsonFile(
+    clusterDir.clusterFile,
+    readTextOrFail(clusterDir.clusterFile),
     clusterFileSchema,
     (fault) =>
-      mismatch(`${fault} Correct it, or remove it and run "cairn init" to create it again.`),
+      clusterMismatch(`${fault} Correct it, or remove it and run "cairn init" to create it again.`),
   );
 }
 
-export function requireClusterFile(home: Home): ClusterFile {
-  const cluster = readClusterFile(home);
+export function requireClusterFile(clusterDir: ClusterDirectory): ClusterFile {
+  const cluster = readClusterFile(clusterDir);
   if (cluster !== null) return cluster;
   throw unavailable(
     'NOT_INITIALISED',
-    `There is no cluster in ${home.directory}; "cairn up" creates and starts one, --dir chooses another directory.`,
+    `There is no cluster in ${clusterDir.directory}; "cairn up" creates and starts one, --dir chooses another directory.`,
   );
 }
 
-export function requireOrderer(home: Home, name: string): OrdererEntry {
-  const { orderers } = requireClusterFile(home);
+export function requireOrderer(clusterDir: ClusterDirectory, name: string): OrdererEntry {
+  const { orderers } = requireClusterFile(clusterDir);
   const entry = orderers.find((orderer) => orderer.name === name);
   if (entry !== undefined) return entry;
   const names = orderers.map((orderer) => orderer.name).join(', ');
   throw notFound(`There is no orderer "${name}" in this cluster; it has ${names}.`);
 }
 
-export function writeClusterFile(home: Home, cluster: ClusterFile): void {
-  writeFileAtomically(home.clusterFile, `${JSON.stringify(cluster, null, 2)}\n`);
+export function writeClusterFile(clusterDir: ClusterDirectory, cluster: ClusterFile): void {
+  writeFileAtomically(clusterDir.clusterFile, `${JSON.stringify(cluster, null, 2)}\n`);
 }
 
 export async function changeClusterFile(
-  home: Home,
+  clusterDir: ClusterDirectory,
   change: (cluster: ClusterFile) => ClusterFile,
 ): Promise<void> {
   const next = (): ClusterFile | null => {
-    const cluster = readClusterFile(home);
+    const cluster = readClusterFile(clusterDir);
     const changed = cluster === null ? null : change(cluster);
     return isDeepStrictEqual(cluster, changed) ? null : changed;
   };
   // Most commands find nothing to change, also where they may not write.
   if (next() === null) return;
-  await changeFiles(home, () => {
+  await withFileLock(clusterDir, () => {
     const changed = next();
-    if (changed !== null) writeClusterFile(home, changed);
+    if (changed !== null) writeClusterFile(clusterDir, changed);
   });
 }
 
-export const listChannel = (home: Home, channel: string, isThere: boolean): Promise<void> =>
-  changeClusterFile(home, ({ channels, ...others }) => ({
+export const setChannelListed = (
+  clusterDir: ClusterDirectory,
+  channel: string,
+  isThere: boolean,
+): Promise<void> =>
+  changeClusterFile(clusterDir, ({ channels, ...others }) => ({
     ...others,
     channels: [
       ...channels.filter((name) => name !== channel),

@@ -16,18 +16,23 @@ import {
   sameSettings,
   toHex,
 } from '@cairn/ledger';
-import { type CommandError, namesIn, readFileOrFail, verificationFailed } from '@cairn/toolkit';
+import {
+  type CommandError,
+  listFileStems,
+  readFileOrFail,
+  verificationFailed,
+} from '@cairn/toolkit';
 import { type ChannelFile, invalidFile } from './channel-file.ts';
 import { withFormerDefaults } from './first-release.ts';
 import { signingKeyOf } from './keys.ts';
-import type { Home } from './paths.ts';
+import type { ClusterDirectory } from './paths.ts';
 
 export const unusableDefinition = (channel: string, sentence: string): CommandError =>
   invalidFile(`The definition of channel ${channel} cannot be used: ${sentence}.`);
 
 /** Signing keys that the definition does not give are those of `keyOf` or of this home. */
-export function wishOf(
-  home: Home,
+export function resolveDefinition(
+  clusterDir: ClusterDirectory,
   { channel, members, batch, raft, policies: written }: ChannelFile,
   orderers: readonly string[],
   keyOf: (name: string) => string | undefined = () => undefined,
@@ -40,7 +45,7 @@ export function wishOf(
       role = 'voter',
       key,
     } = typeof member === 'string' ? { name: member, key: undefined } : member;
-    return { name, role, key: key ?? keyOf(name) ?? signingKeyOf(home, name) ?? undefined };
+    return { name, role, key: key ?? keyOf(name) ?? signingKeyOf(clusterDir, name) ?? undefined };
   });
   return { channel, batch, raft, policies, members: named };
 }
@@ -69,36 +74,40 @@ export function readGenesisConfig(path: string): ChannelConfig {
   throw verificationFailed(`${path} is not the block 0 of a channel: ${genesis.message}.`);
 }
 
-export function knownChannels(home: Home): string[] {
-  return namesIn(home.channelsDirectory, '.genesis');
+export function knownChannels(clusterDir: ClusterDirectory): string[] {
+  return listFileStems(clusterDir.channelsDirectory, '.genesis');
 }
 
 /** Then its definition alone does not found it. */
-export function isRemovedHere(home: Home, channel: string): boolean {
-  return existsSync(home.removedGenesis(channel)) && !existsSync(home.genesis(channel));
+export function isRemovedHere(clusterDir: ClusterDirectory, channel: string): boolean {
+  return existsSync(clusterDir.removedGenesis(channel)) && !existsSync(clusterDir.genesis(channel));
 }
 
-export function removedId(home: Home, channel: string): string | null {
-  const path = home.removedGenesis(channel);
+export function removedId(clusterDir: ClusterDirectory, channel: string): string | null {
+  const path = clusterDir.removedGenesis(channel);
   const genesis = existsSync(path) ? decodeGenesis(nobleCrypto, readFileOrFail(path)) : null;
   return genesis === null || genesis instanceof LedgerError ? null : toHex(genesis.block.hash);
 }
 
 /** After this, commands no longer take the channel as existing. */
-export function setAside(home: Home, channel: string): void {
-  if (existsSync(home.genesis(channel))) {
-    renameSync(home.genesis(channel), home.removedGenesis(channel));
+export function markChannelRemoved(clusterDir: ClusterDirectory, channel: string): void {
+  if (existsSync(clusterDir.genesis(channel))) {
+    renameSync(clusterDir.genesis(channel), clusterDir.removedGenesis(channel));
   }
 }
 
 /** Whether it differs from block 0. Throws if the definition cannot be used. */
-export function isEdited(home: Home, file: ChannelFile, orderers: readonly string[]): boolean {
-  const path = home.genesis(file.channel);
+export function isEdited(
+  clusterDir: ClusterDirectory,
+  file: ChannelFile,
+  orderers: readonly string[],
+): boolean {
+  const path = clusterDir.genesis(file.channel);
   const kept = existsSync(path) ? readGenesisConfig(path) : null;
   // "all" means the members that the channel was created with, and an orderer may have got another key since.
   const all = kept?.members.map(({ name }) => `${name}`) ?? orderers;
   const keyOf = (name: string) => kept?.members.find((member) => member.name === name)?.key;
-  const wish = wishOf(home, file, all, keyOf);
+  const wish = resolveDefinition(clusterDir, file, all, keyOf);
   // A definition without administrators got those of the home.
   const policies = { ...kept?.policies, ...wish.policies };
   const defined = settingsIn({ ...wish, policies }, kept?.createdMs ?? 0);

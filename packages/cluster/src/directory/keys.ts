@@ -24,7 +24,7 @@ import {
   writeIfDifferent,
   writeSecret,
 } from '@cairn/toolkit';
-import { administratorName, type Home, spareAdministratorName } from './paths.ts';
+import { administratorName, type ClusterDirectory, spareAdministratorName } from './paths.ts';
 
 const SEED_BYTES = 32;
 
@@ -34,9 +34,9 @@ export const publicKeyOfSeed = (seed: string): string =>
   encodeKey(nobleCrypto.createSigner(orThrow(decodeSeed(seed))).publicKey);
 
 /** Null if this home does not know it. */
-export function signingKeyOf(home: Home, name: string): string | null {
-  if (existsSync(home.signingSeed(name))) return publicKeyOf(home.signingSeed(name));
-  const known = home.signingKey(name);
+export function signingKeyOf(clusterDir: ClusterDirectory, name: string): string | null {
+  if (existsSync(clusterDir.signingSeed(name))) return publicKeyOf(clusterDir.signingSeed(name));
+  const known = clusterDir.signingKey(name);
   return existsSync(known) ? withoutSpaces(readTextOrFail(known)) : null;
 }
 
@@ -48,18 +48,21 @@ export function makeSeed(path: string): boolean {
 }
 
 /** Makes the missing seeds and returns their number. A signing key that was made elsewhere is not missing. */
-export function makeKeys(home: Home, names: readonly string[]): number {
+export function generateMissingKeys(
+  clusterDir: ClusterDirectory,
+  names: readonly string[],
+): number {
   return names
     .flatMap((name) => [
-      home.loginSeed(name),
-      ...(existsSync(home.signingKey(name)) ? [] : [home.signingSeed(name)]),
+      clusterDir.loginSeed(name),
+      ...(existsSync(clusterDir.signingKey(name)) ? [] : [clusterDir.signingSeed(name)]),
     ])
     .filter((path) => makeSeed(path)).length;
 }
 
 /** Users of this home can be named, too. Refuses a seed: messages repeat what is unknown. */
-export function signingKeysNamed(
-  home: Home,
+export function resolveSigningKeys(
+  clusterDir: ClusterDirectory,
   names: readonly string[],
   unknown: (name: string) => string,
 ): string[] {
@@ -70,29 +73,31 @@ export function signingKeysNamed(
       );
     }
     if (!(decodeKey(name) instanceof LedgerError)) return name;
-    const key = isName(name) ? signingKeyOf(home, name) : null;
+    const key = isName(name) ? signingKeyOf(clusterDir, name) : null;
     if (key !== null) return key;
     throw usageError(unknown(JSON.stringify(name)));
   });
 }
 
 /** `author` is its path, or the name of a user of this home. */
-export const authorFile = (home: Home, author: string): string =>
-  isName(author) && existsSync(home.signingSeed(author)) ? home.signingSeed(author) : author;
+export const authorFile = (clusterDir: ClusterDirectory, author: string): string =>
+  isName(author) && existsSync(clusterDir.signingSeed(author))
+    ? clusterDir.signingSeed(author)
+    : author;
 
 /** Makes the key of a second administrator, to be kept elsewhere; returns the path of its seed. */
-export function makeSpareAdministrator(home: Home): string {
-  const seed = home.signingSeed(spareAdministratorName);
-  if (existsSync(home.spareAdministrator)) return seed;
+export function makeSpareAdministrator(clusterDir: ClusterDirectory): string {
+  const seed = clusterDir.signingSeed(spareAdministratorName);
+  if (existsSync(clusterDir.spareAdministrator)) return seed;
   makeSeed(seed);
-  writeFileAtomically(home.spareAdministrator, `${publicKeyOf(seed)}\n`);
+  writeFileAtomically(clusterDir.spareAdministrator, `${publicKeyOf(seed)}\n`);
   return seed;
 }
 
 /** With a second one, a lost file blocks nothing. Undefined in a home made without one. */
-export function administratorsOf(home: Home): AdminPolicy | undefined {
-  const own = home.signingSeed(administratorName);
-  const { administrators: listed, spareAdministrator: spare } = home;
+export function administratorsOf(clusterDir: ClusterDirectory): AdminPolicy | undefined {
+  const own = clusterDir.signingSeed(administratorName);
+  const { administrators: listed, spareAdministrator: spare } = clusterDir;
   const texts =
     existsSync(own) && existsSync(spare)
       ? [publicKeyOf(own), readTextOrFail(spare)]
@@ -104,23 +109,23 @@ export function administratorsOf(home: Home): AdminPolicy | undefined {
 }
 
 /** Writes them down for machines that have no seed of an administrator. */
-export function listAdministrators(home: Home): void {
-  const keys = administratorsOf(home)?.keys ?? [];
-  writeIfDifferent(home.administrators, keys.map((key) => `${key}\n`).join(''));
+export function listAdministrators(clusterDir: ClusterDirectory): void {
+  const keys = administratorsOf(clusterDir)?.keys ?? [];
+  writeIfDifferent(clusterDir.administrators, keys.map((key) => `${key}\n`).join(''));
 }
 
-export function initialisedSeed(home: Home, name: string): string | null {
-  return existsSync(home.loginSeed(name)) ? home.loginSeed(name) : null;
+export function existingLoginSeed(clusterDir: ClusterDirectory, name: string): string | null {
+  return existsSync(clusterDir.loginSeed(name)) ? clusterDir.loginSeed(name) : null;
 }
 
 const CONTROLS_KEY_BYTES = 12;
 
-export function readControlsKey({ controlsKey }: Home): string {
+export function readControlsKey({ controlsKey }: ClusterDirectory): string {
   if (!existsSync(controlsKey)) {
     writeSecret(controlsKey, `${randomBytes(CONTROLS_KEY_BYTES).toString('base64url')}\n`);
   }
   return withoutSpaces(readTextOrFail(controlsKey));
 }
 
-export const consoleAddress = (home: Home, url: string): string =>
-  `${url}/#${readControlsKey(home)}`;
+export const consoleAddress = (clusterDir: ClusterDirectory, url: string): string =>
+  `${url}/#${readControlsKey(clusterDir)}`;

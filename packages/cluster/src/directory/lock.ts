@@ -4,9 +4,9 @@
  */
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { finishWriting, makeDirectory, unavailable } from '@cairn/toolkit';
+import { finishInPlaceWrite, makeDirectory, unavailable } from '@cairn/toolkit';
 import { requireAccess } from './access.ts';
-import type { Home } from './paths.ts';
+import type { ClusterDirectory } from './paths.ts';
 
 /** Longer than a queue of a hundred commands needs. */
 const PATIENCE_MS = 60_000;
@@ -15,23 +15,28 @@ const PATIENCE_MS = 60_000;
  * Runs `change` while no other command changes files of the home. It must not call itself. What a killed command has
  * begun to write is finished first, because orderers and NATS read only the files themselves.
  */
-export const changeFiles = <Result>(
-  home: Home,
+export const withFileLock = <Result>(
+  clusterDir: ClusterDirectory,
   change: () => Result | Promise<Result>,
 ): Promise<Result> =>
-  alone(home, home.directory, { what: 'is changing the files', patienceMs: PATIENCE_MS }, () => {
-    for (const path of [home.httpUsers, home.natsUsers]) finishWriting(path);
-    return change();
-  });
+  alone(
+    clusterDir,
+    clusterDir.directory,
+    { what: 'is changing the files', patienceMs: PATIENCE_MS },
+    () => {
+      for (const path of [clusterDir.httpUsers, clusterDir.natsUsers]) finishInPlaceWrite(path);
+      return change();
+    },
+  );
 
 /** Runs `work` while no other command starts the cluster, or adds, removes, renews or stops orderers. */
-export const changeProcesses = <Result>(
-  home: Home,
+export const withProcessLock = <Result>(
+  clusterDir: ClusterDirectory,
   work: () => Promise<Result>,
   waiting: Omit<Waiting, 'what'> = { patienceMs: 0 },
 ): Promise<Result> => {
   const what = 'is starting, stopping or changing the orderers';
-  return alone(home, home.runDirectory, { what, ...waiting }, work);
+  return alone(clusterDir, clusterDir.runDirectory, { what, ...waiting }, work);
 };
 
 interface Waiting {
@@ -42,7 +47,7 @@ interface Waiting {
 }
 
 async function alone<Result>(
-  { directory: top }: Home,
+  { directory: top }: ClusterDirectory,
   directory: string,
   { what, patienceMs, otherwise = '' }: Waiting,
   work: () => Result | Promise<Result>,

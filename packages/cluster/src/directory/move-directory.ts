@@ -2,24 +2,24 @@
 import { mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
-import { cannotRename, PART, removeLeftParts, syncFile } from '@cairn/toolkit';
+import { isRenameUnsupported, PARTIAL_SUFFIX, removeStalePartials, syncFile } from '@cairn/toolkit';
 
 /** Gives the new path, below `folder`. */
 export async function moveDirectory(from: string, folder: string): Promise<string> {
   mkdirSync(folder, { recursive: true });
-  await removeLeftParts(folder);
+  await removeStalePartials(folder);
   const target = resolve(folder, basename(from));
   try {
     renameSync(from, target);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EXDEV') throw error;
-    const unfinished = `${target}${PART}`;
+    const unfinished = `${target}${PARTIAL_SUFFIX}`;
     rmSync(unfinished, { recursive: true, force: true });
     await copyDurably(from, unfinished);
     try {
       renameSync(unfinished, target);
     } catch (refusal) {
-      if (!cannotRename(refusal)) throw refusal;
+      if (!isRenameUnsupported(refusal)) throw refusal;
       await copyDurably(from, target);
       rmSync(unfinished, { recursive: true });
     }

@@ -2,11 +2,11 @@
 import { existsSync } from 'node:fs';
 import { dirname, relative, resolve } from 'node:path';
 import { parseYaml, yamlDocumentIn } from '@cairn/orderer/settings';
-import { mismatch, readTextOrFail, writeIfDifferent } from '@cairn/toolkit';
+import { clusterMismatch, readTextOrFail, writeIfDifferent } from '@cairn/toolkit';
 import { defaultSubjectPrefix } from '@cairn/transport';
 import type { Document } from 'yaml';
 import type { ClusterFile, OrdererEntry } from './cluster-file.ts';
-import type { Home } from './paths.ts';
+import type { ClusterDirectory } from './paths.ts';
 import { type OrdererPorts, portOf } from './ports.ts';
 import { runningProcess } from './processes.ts';
 
@@ -26,7 +26,7 @@ function emptyDocument(): Document {
 /** Throws `CLUSTER_MISMATCH` if the operator's edits are not valid YAML. */
 function readDocument(path: string): Document {
   const text = readTextOrFail(path);
-  parseYaml(path, text, mismatch);
+  parseYaml(path, text, clusterMismatch);
   return yamlDocumentIn(text) as unknown as Document;
 }
 
@@ -42,24 +42,31 @@ function setValue(document: Document, path: Path, value: unknown): void {
 }
 
 /** Where the orderer keeps its data: the operator may have moved it to another disk. */
-export function dataDirectoryOf(home: Home, name: string): string {
-  const path = home.ordererFile(name);
+export function dataDirectoryOf(clusterDir: ClusterDirectory, name: string): string {
+  const path = clusterDir.ordererFile(name);
   const directory = existsSync(path) ? readDocument(path).get('directory') : undefined;
-  return typeof directory === 'string' ? resolve(dirname(path), directory) : home.data(name);
+  return typeof directory === 'string' ? resolve(dirname(path), directory) : clusterDir.data(name);
 }
 
-export const entryOf = (home: Home, name: string, ports: OrdererPorts): OrdererEntry => ({
+export const entryOf = (
+  clusterDir: ClusterDirectory,
+  name: string,
+  ports: OrdererPorts,
+): OrdererEntry => ({
   name,
-  pid: runningProcess(home, name)?.pid ?? null,
+  pid: runningProcess(clusterDir, name)?.pid ?? null,
   http: `http://127.0.0.1:${ports.http}`,
   operations: `http://127.0.0.1:${ports.operations}`,
-  data: dataDirectoryOf(home, name),
-  log: home.log(name),
+  data: dataDirectoryOf(clusterDir, name),
+  log: clusterDir.log(name),
 });
 
 /** Those of an older orderer: without `archive`, a new one could not read the blocks that are only there. */
-function oldBlocksSettings(home: Home, orderers: ClusterFile['orderers']): [string, unknown][] {
-  const paths = orderers.map(({ name }) => home.ordererFile(name)).filter(existsSync);
+function oldBlocksSettings(
+  clusterDir: ClusterDirectory,
+  orderers: ClusterFile['orderers'],
+): [string, unknown][] {
+  const paths = orderers.map(({ name }) => clusterDir.ordererFile(name)).filter(existsSync);
   const document = paths.map(readDocument).find((each) => each.has('archive'));
   const settings: Record<string, unknown> = document?.toJS() ?? {};
   return ['archive', 'keep'].flatMap((key): [string, unknown][] =>
@@ -68,25 +75,25 @@ function oldBlocksSettings(home: Home, orderers: ClusterFile['orderers']): [stri
 }
 
 export function writeOrdererFile(
-  home: Home,
+  clusterDir: ClusterDirectory,
   { nats, orderers }: Pick<ClusterFile, 'nats' | 'orderers'>,
   { name, http, operations }: OrdererEntry,
   prefix = defaultSubjectPrefix,
 ): void {
-  const path = home.ordererFile(name);
+  const path = clusterDir.ordererFile(name);
   const isNew = !existsSync(path);
   const document = isNew ? emptyDocument() : readDocument(path);
   const fromFile = (target: string): string => relative(dirname(path), target);
   const set = (keys: Path, value: unknown): void => setValue(document, keys, value);
   if (isNew) {
     set(['name'], name);
-    set(['directory'], fromFile(home.data(name)));
-    set(['log', 'file'], fromFile(home.log(name)));
+    set(['directory'], fromFile(clusterDir.data(name)));
+    set(['log', 'file'], fromFile(clusterDir.log(name)));
     set(['log', 'fileBytesMax'], LOG_BYTES_MAX);
     set(['prefix'], prefix);
-    set(['keys', 'loginSeedFile'], fromFile(home.loginSeed(name)));
-    set(['keys', 'signingSeedFile'], fromFile(home.signingSeed(name)));
-    for (const [key, value] of oldBlocksSettings(home, orderers)) set([key], value);
+    set(['keys', 'loginSeedFile'], fromFile(clusterDir.loginSeed(name)));
+    set(['keys', 'signingSeedFile'], fromFile(clusterDir.signingSeed(name)));
+    for (const [key, value] of oldBlocksSettings(clusterDir, orderers)) set([key], value);
   }
   set(['nats', 'servers'], [nats]);
   set(['http', 'port'], portOf(http));

@@ -9,9 +9,9 @@ export const spareAdministratorName = 'admin.spare';
 export const natsServerName = 'nats-server';
 export const consoleName = 'console';
 
-export type Home = ReturnType<typeof homeAt>;
+export type ClusterDirectory = ReturnType<typeof clusterDirectoryAt>;
 
-export function homeAt(path: string) {
+export function clusterDirectoryAt(path: string) {
   const directory = resolve(path);
   const inside = (...parts: string[]): string => join(directory, ...parts);
   const key = (file: string): string => inside('keys', file);

@@ -6,8 +6,8 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { namesIn, until, writeFileAtomically } from '@cairn/toolkit';
-import type { Home } from './paths.ts';
+import { listFileStems, until, writeFileAtomically } from '@cairn/toolkit';
+import type { ClusterDirectory } from './paths.ts';
 
 export interface ProcessIdentity {
   readonly pid: number;
@@ -82,16 +82,18 @@ function readIdentity(path: string): ProcessIdentity | null {
 }
 
 /** The running process of this name in this home; forgets one that has ended. */
-export function runningProcess(home: Home, name: string): ProcessIdentity | null {
-  const identity = readIdentity(home.run(name));
+export function runningProcess(clusterDir: ClusterDirectory, name: string): ProcessIdentity | null {
+  const identity = readIdentity(clusterDir.run(name));
   if (identity !== null && isRunning(identity)) return identity;
-  rmSync(home.run(name), { force: true });
+  rmSync(clusterDir.run(name), { force: true });
   return null;
 }
 
 /** The names of all running processes of this home. */
-export const runningNames = (home: Home): string[] =>
-  namesIn(home.runDirectory, '.json').filter((name) => runningProcess(home, name) !== null);
+export const runningNames = (clusterDir: ClusterDirectory): string[] =>
+  listFileStems(clusterDir.runDirectory, '.json').filter(
+    (name) => runningProcess(clusterDir, name) !== null,
+  );
 
 export interface Launch {
   readonly name: string;
@@ -113,13 +115,13 @@ const RECORD_AND_START = `[ -e "$0" ] || printf '{"pid":%s}' $$ > "$0"; exec "$@
 
 /** Starts a process in a session of its own, with its output appended to `logs/<name>.log`. */
 export function launch(
-  home: Home,
+  clusterDir: ClusterDirectory,
   { name, command, parameters, environment }: Launch,
 ): StartedProcess {
-  mkdirSync(dirname(home.log(name)), { recursive: true });
-  const log = openSync(home.log(name), 'a');
-  mkdirSync(home.runDirectory, { recursive: true });
-  const words = ['-c', RECORD_AND_START, home.run(name), command, ...parameters];
+  mkdirSync(dirname(clusterDir.log(name)), { recursive: true });
+  const log = openSync(clusterDir.log(name), 'a');
+  mkdirSync(clusterDir.runDirectory, { recursive: true });
+  const words = ['-c', RECORD_AND_START, clusterDir.run(name), command, ...parameters];
   const child = spawn('/bin/sh', words, {
     detached: true,
     stdio: ['ignore', log, log],
@@ -133,7 +135,7 @@ export function launch(
   child.unref();
   const pid = child.pid ?? 0;
   const identity = { pid, startTime: statusOf(pid)?.startTime ?? '' };
-  writeFileAtomically(home.run(name), `${JSON.stringify(identity)}\n`);
+  writeFileAtomically(clusterDir.run(name), `${JSON.stringify(identity)}\n`);
   return { ...identity, ended };
 }
 
@@ -148,29 +150,30 @@ function signal(identity: ProcessIdentity, name: NodeJS.Signals): void {
   }
 }
 
-export type EndKind = 'stopped' | 'killed' | 'notRunning';
+export type StopResult = 'stopped' | 'killed' | 'notRunning';
 
 const STOP_TIMEOUT_MS = 20_000;
 const KILL_TIMEOUT_MS = 10_000;
 
 /** With SIGTERM, and with SIGKILL if it still runs after 20 s. Returns when it has ended. */
-export async function endProcess(
-  home: Home,
+export async function stopProcess(
+  clusterDir: ClusterDirectory,
   name: string,
-  { isKilled = false, identity = runningProcess(home, name) } = {},
-): Promise<EndKind> {
+  { isKilled = false, identity = runningProcess(clusterDir, name) } = {},
+): Promise<StopResult> {
   if (identity === null) return 'notRunning';
   const hasEnded = async () => (isRunning(identity) ? null : true);
   signal(identity, isKilled ? 'SIGKILL' : 'SIGTERM');
   const timeoutMs = isKilled ? KILL_TIMEOUT_MS : STOP_TIMEOUT_MS;
   const isOver = await until(timeoutMs, hasEnded, { everyMs: 20 });
-  if (!isOver && !isKilled) return await endProcess(home, name, { isKilled: true, identity });
-  rmSync(home.run(name), { force: true });
+  if (!isOver && !isKilled)
+    return await stopProcess(clusterDir, name, { isKilled: true, identity });
+  rmSync(clusterDir.run(name), { force: true });
   return isKilled ? 'killed' : 'stopped';
 }
 
 /** Continues a paused process; a running one is not affected. */
-export function resumeProcess(home: Home, name: string): void {
-  const identity = runningProcess(home, name);
+export function resumeProcess(clusterDir: ClusterDirectory, name: string): void {
+  const identity = runningProcess(clusterDir, name);
   if (identity !== null) signal(identity, 'SIGCONT');
 }

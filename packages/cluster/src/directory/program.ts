@@ -2,7 +2,7 @@
 import { fileURLToPath } from 'node:url';
 
 /** The start script, which has the same relative path from `src/home` and `dist/home`. */
-export const cairnProgram = fileURLToPath(new URL('../../../cli/bin/cairn.js', import.meta.url));
+export const cairnExecutable = fileURLToPath(new URL('../../../cli/bin/cairn.js', import.meta.url));
 
 /** Variables such as CAIRN_HTTP_PORT are for the command that starts the orderers, not for them. */
 export function environmentWithoutSettings(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {

@@ -6,9 +6,9 @@
  */
 import { everyNameSchema, type HttpUsersFile, httpUsersSchema } from '@cairn/gateway/settings';
 import {
-  jsonFileIn,
-  mismatch,
-  textWritten,
+  clusterMismatch,
+  parseJsonFile,
+  readInPlaceFile,
   writeFileAtomically,
   writeIfDifferent,
   writeInPlace,
@@ -24,7 +24,7 @@ import { z } from 'zod';
 import { keySchema } from './channel-file.ts';
 import type { ClusterFile } from './cluster-file.ts';
 import { publicKeyOf } from './keys.ts';
-import { administratorName, clientName, type Home } from './paths.ts';
+import { administratorName, type ClusterDirectory, clientName } from './paths.ts';
 import { portOf } from './ports.ts';
 
 const accessSchema = z.object({
@@ -45,47 +45,52 @@ function readList<Schema extends z.ZodType>(
   schema: Schema,
   empty: z.output<Schema>,
 ): z.output<Schema> {
-  const text = textWritten(path);
+  const text = readInPlaceFile(path);
   if (text === null) return empty;
-  return jsonFileIn(path, text, schema, (fault) =>
-    mismatch(`${fault} Correct it, or remove it and add the users again: their keys are kept.`),
+  return parseJsonFile(path, text, schema, (fault) =>
+    clusterMismatch(
+      `${fault} Correct it, or remove it and add the users again: their keys are kept.`,
+    ),
   );
 }
 
 const jsonOf = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;
 
-export function readUsers(home: Home): readonly ClientUser[] {
-  return readList(home.users, z.array(userSchema), []);
+export function readUsers(clusterDir: ClusterDirectory): readonly ClientUser[] {
+  return readList(clusterDir.users, z.array(userSchema), []);
 }
 
-export function writeUsers(home: Home, users: readonly ClientUser[]): void {
-  writeFileAtomically(home.users, jsonOf(sorted(users)));
+export function writeUsers(clusterDir: ClusterDirectory, users: readonly ClientUser[]): void {
+  writeFileAtomically(clusterDir.users, jsonOf(sorted(users)));
 }
 
 /** Until there is a user, callers need no token. */
 const noHttpUsers: HttpUsersFile = { tokensRequired: false, users: [] };
 
-export function readHttpUsers(home: Home): HttpUsersFile {
-  return readList(home.httpUsers, httpUsersSchema, noHttpUsers);
+export function readHttpUsers(clusterDir: ClusterDirectory): HttpUsersFile {
+  return readList(clusterDir.httpUsers, httpUsersSchema, noHttpUsers);
 }
 
-export function writeHttpUsers(home: Home, { tokensRequired, users }: HttpUsersFile): void {
-  writeInPlace(home.httpUsers, jsonOf({ tokensRequired, users: sorted(users) }));
+export function writeHttpUsers(
+  clusterDir: ClusterDirectory,
+  { tokensRequired, users }: HttpUsersFile,
+): void {
+  writeInPlace(clusterDir.httpUsers, jsonOf({ tokensRequired, users: sorted(users) }));
 }
 
 /** Makes the list of REST API users, because without the file orderers refuse every caller. */
-export function ensureHttpUsers(home: Home): void {
+export function ensureHttpUsers(clusterDir: ClusterDirectory): void {
   writeIfDifferent(
-    home.httpUsers,
-    textWritten(home.httpUsers) ?? jsonOf(noHttpUsers),
+    clusterDir.httpUsers,
+    readInPlaceFile(clusterDir.httpUsers) ?? jsonOf(noHttpUsers),
     writeInPlace,
   );
 }
 
-export function listUsers(home: Home) {
+export function listUsers(clusterDir: ClusterDirectory) {
   return sorted([
-    ...readUsers(home).map(({ name, access }) => ({ name, kind: 'nats' as const, access })),
-    ...readHttpUsers(home).users.map(({ name, maySubmit, channels }) => ({
+    ...readUsers(clusterDir).map(({ name, access }) => ({ name, kind: 'nats' as const, access })),
+    ...readHttpUsers(clusterDir).users.map(({ name, maySubmit, channels }) => ({
       name,
       kind: 'http' as const,
       access: { maySubmit, channels },
@@ -99,14 +104,14 @@ function sorted<User extends { readonly name: string }>(users: readonly User[]):
 
 /** Also a file with only the users, for other servers. */
 export function writeNatsConfiguration(
-  home: Home,
+  clusterDir: ClusterDirectory,
   { nats, orderers }: Pick<ClusterFile, 'nats' | 'orderers'>,
   prefix: string,
-  users = readUsers(home),
+  users = readUsers(clusterDir),
 ): void {
   const userOf = (name: string, permissions: SubjectPermissions): NatsUser => ({
     name,
-    nkey: publicKeyOf(home.loginSeed(name)),
+    nkey: publicKeyOf(clusterDir.loginSeed(name)),
     permissions,
   });
   const all = [
@@ -115,8 +120,8 @@ export function writeNatsConfiguration(
     ...sorted(users).map((user) => natsUserOf(prefix, user)),
     userOf(administratorName, administratorPermissions(prefix, administratorName)),
   ];
-  writeIfDifferent(home.natsConfiguration, natsConfiguration(portOf(nats), all));
-  writeIfDifferent(home.natsUsers, natsUsers(all), writeInPlace);
+  writeIfDifferent(clusterDir.natsConfiguration, natsConfiguration(portOf(nats), all));
+  writeIfDifferent(clusterDir.natsUsers, natsUsers(all), writeInPlace);
 }
 
 export const natsUserOf = (prefix: string, { name, nkey, access }: ClientUser): NatsUser => ({

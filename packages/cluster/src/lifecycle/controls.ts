@@ -3,7 +3,7 @@ import type { Client } from '@cairn/client';
 import type { Load, LocalControls, LocalOrdererProcess, ProcessAction } from '@cairn/gateway';
 import { requireClusterFile } from '../directory/cluster-file.ts';
 import { readControlsKey } from '../directory/keys.ts';
-import type { Home } from '../directory/paths.ts';
+import type { ClusterDirectory } from '../directory/paths.ts';
 import { isPaused, runningProcess } from '../directory/processes.ts';
 import { launchOrderer } from './start.ts';
 import { stopOrderer } from './stop.ts';
@@ -13,10 +13,10 @@ const LOAD_EVERY_MS = 50;
 const UNWATCHED_MS = 15_000;
 const SUBMIT_TIMEOUT_MS = 10_000;
 
-export class HomeControls implements LocalControls {
+export class ClusterControls implements LocalControls {
   readonly key: string;
   load: Load | null = null;
-  readonly #home: Home;
+  readonly #home: ClusterDirectory;
   readonly #client: Client;
   #sending: NodeJS.Timeout | undefined;
   #lookedAtMs = 0;
@@ -24,9 +24,9 @@ export class HomeControls implements LocalControls {
   /** Transactions that are due at the chosen rate but not sent yet; can be a fraction. */
   #due = 0;
 
-  constructor(home: Home, client: Client) {
-    this.key = readControlsKey(home);
-    this.#home = home;
+  constructor(clusterDir: ClusterDirectory, client: Client) {
+    this.key = readControlsKey(clusterDir);
+    this.#home = clusterDir;
     this.#client = client;
   }
 

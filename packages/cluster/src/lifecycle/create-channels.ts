@@ -13,27 +13,27 @@ import {
 import { LedgerError } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { readFileOrFail, writeDurably } from '@cairn/toolkit';
-import { asUser, type Connection } from '../connection.ts';
+import { type Connection, withClusterUser } from '../connection.ts';
 import { readChannelFiles } from '../directory/channel-file.ts';
-import { type ClusterFile, listChannel } from '../directory/cluster-file.ts';
+import { type ClusterFile, setChannelListed } from '../directory/cluster-file.ts';
 import {
   isRemovedHere,
   knownChannels,
   readGenesisConfig,
+  resolveDefinition,
   unusableDefinition,
-  wishOf,
 } from '../directory/genesis.ts';
 import { administratorsOf } from '../directory/keys.ts';
-import { administratorName, type Home } from '../directory/paths.ts';
+import { administratorName, type ClusterDirectory } from '../directory/paths.ts';
 
 /** A definition that names no administrators gets those of the home. */
 export async function createChannel(
   wish: ChannelWish,
   connection: Connection,
 ): Promise<FoundingReport> {
-  const { home } = connection;
-  const path = home.genesis(wish.channel);
-  const admins = wish.policies?.admins ?? administratorsOf(home);
+  const { clusterDir } = connection;
+  const path = clusterDir.genesis(wish.channel);
+  const admins = wish.policies?.admins ?? administratorsOf(clusterDir);
   const policies = { ...wish.policies, ...(admins !== undefined && { admins }) };
   try {
     return await foundChannel(
@@ -51,20 +51,24 @@ export async function createChannel(
 }
 
 /** Also those whose definition is gone, as their block 0 describes them. */
-function wishesOf(home: Home, cluster: ClusterFile, directory: string): ChannelWish[] {
+function wishesOf(
+  clusterDir: ClusterDirectory,
+  cluster: ClusterFile,
+  directory: string,
+): ChannelWish[] {
   const orderers = cluster.orderers.map(({ name }) => name);
   const defined = readChannelFiles(directory)
-    .filter(({ channel }) => !isRemovedHere(home, channel))
-    .map((file) => wishOf(home, file, orderers));
-  const undefinedHere = knownChannels(home)
+    .filter(({ channel }) => !isRemovedHere(clusterDir, channel))
+    .map((file) => resolveDefinition(clusterDir, file, orderers));
+  const undefinedHere = knownChannels(clusterDir)
     .filter((channel) => !defined.some((wish) => wish.channel === channel))
-    .map((channel) => readGenesisConfig(home.genesis(channel)));
+    .map((channel) => readGenesisConfig(clusterDir.genesis(channel)));
   return [...defined, ...undefinedHere];
 }
 
 /** `empty`: orderers started without data. Throws if the first creation of a channel fails. */
 export async function createChannels(
-  home: Home,
+  clusterDir: ClusterDirectory,
   cluster: ClusterFile,
   directory: string,
   empty: readonly string[],
@@ -73,16 +77,16 @@ export async function createChannels(
   // Those that can have a leader.
   const able: string[] = [];
   const problems: string[] = [];
-  await asUser(home, administratorName, async (connection) => {
-    for (const wish of wishesOf(home, cluster, directory)) {
-      const isKnown = existsSync(home.genesis(wish.channel));
+  await withClusterUser(clusterDir, administratorName, async (connection) => {
+    for (const wish of wishesOf(clusterDir, cluster, directory)) {
+      const isKnown = existsSync(clusterDir.genesis(wish.channel));
       try {
         const report = await createChannel(wish, connection);
-        await listChannel(home, wish.channel, true);
+        await setChannelListed(clusterDir, wish.channel, true);
         const isOld = report.outcome === 'existed';
-        if (!isOld) progress(outcomeText(report));
+        if (!isOld) progress(describeCreation(report));
         const lost = [...new Set([...(isOld ? empty : []), ...report.lost])].sort();
-        const { isAble, losses } = await standingOf({ ...report, lost }, connection);
+        const { isAble, losses } = await assessChannel({ ...report, lost }, connection);
         problems.push(...losses);
         if (isAble) able.push(wish.channel);
       } catch (error) {
@@ -94,7 +98,7 @@ export async function createChannels(
   return { able, problems };
 }
 
-export function outcomeText({ genesis, outcome }: FoundingReport): string {
+export function describeCreation({ genesis, outcome }: FoundingReport): string {
   const { channel } = genesis.config;
   const steps = {
     founded: `created ${channel}: block 0 is on every member`,
@@ -105,7 +109,7 @@ export function outcomeText({ genesis, outcome }: FoundingReport): string {
 }
 
 /** `losses`: a sentence for each present member that has lost its data. */
-export async function standingOf(
+export async function assessChannel(
   { genesis, outcome, lost }: FoundingReport,
   connection: Connection,
 ) {

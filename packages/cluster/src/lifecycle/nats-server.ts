@@ -5,7 +5,7 @@ import { availableParallelism } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { variableIn } from '@cairn/platform';
 import { isAccessible, unavailable } from '@cairn/toolkit';
-import type { Home } from '../directory/paths.ts';
+import type { ClusterDirectory } from '../directory/paths.ts';
 import { archiveFor, downloadNatsServer, type NatsDownload } from './nats-download.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -20,7 +20,10 @@ const isProgram = (path: string): boolean =>
   isAccessible(path, constants.X_OK) && statSync(path).isFile();
 
 /** The path of nats-server, or null. A NATS_SERVER_BIN that is no program is an error, not a reason to look elsewhere. */
-export function findNatsServer(environment: Environment, home: Home | null = null): string | null {
+export function findNatsServer(
+  environment: Environment,
+  clusterDir: ClusterDirectory | null = null,
+): string | null {
   const named = variableIn(environment, 'NATS_SERVER_BIN');
   if (named !== undefined) {
     if (isProgram(named)) return named;
@@ -31,7 +34,7 @@ export function findNatsServer(environment: Environment, home: Home | null = nul
   }
   const directories = [...(environment.PATH ?? '').split(delimiter), ...usualDirectories];
   const places = directories.map((directory) => join(directory, 'nats-server'));
-  if (home !== null) places.push(home.natsProgram);
+  if (clusterDir !== null) places.push(clusterDir.natsProgram);
   return places.find(isProgram) ?? null;
 }
 
@@ -91,20 +94,20 @@ function installNatsServer(environment: Environment, note: (line: string) => voi
 
 /** Installs or downloads it if it is missing. */
 export async function ensureNatsServer(
-  home: Home,
+  clusterDir: ClusterDirectory,
   environment: Environment,
   download: NatsDownload,
   note: (line: string) => void,
 ): Promise<string> {
-  const found = findNatsServer(environment, home) ?? installNatsServer(environment, note);
+  const found = findNatsServer(environment, clusterDir) ?? installNatsServer(environment, note);
   if (found !== null) return found;
   const archive = archiveFor(download);
   if (archive === null) {
     const message = `There is no nats-server on this machine. ${HOW_TO_GET_IT}`;
     throw unavailable('NATS_SERVER_MISSING', message);
   }
-  await downloadNatsServer(home.natsProgram, archive, note).catch((error: Error) => {
+  await downloadNatsServer(clusterDir.natsProgram, archive, note).catch((error: Error) => {
     throw unavailable('NATS_SERVER_MISSING', `${error.message} ${HOW_TO_GET_IT}`);
   });
-  return home.natsProgram;
+  return clusterDir.natsProgram;
 }

@@ -17,7 +17,7 @@ import { dirname, join } from 'node:path';
 import { orThrow, parseConfig } from '@cairn/ledger';
 import { seedIn } from '@cairn/platform';
 import { syncFile } from '@cairn/toolkit';
-import { everyChannel } from '../channels/administration.ts';
+import { describeAllChannels } from '../channels/administration.ts';
 import type { Connection } from '../connection.ts';
 import { publicKeyOfSeed } from '../directory/keys.ts';
 import type { Observer } from '../observer.ts';
@@ -33,12 +33,12 @@ export function destroyFile(path: string): void {
 
 /** Destroys every copy of the seed in this home. Returns why it is kept, if it is. */
 export async function destroyOldKey(key: string, connection: Connection): Promise<string | null> {
-  const asked = (await everyChannel(connection)).map(({ channel }) =>
+  const asked = (await describeAllChannels(connection)).map(({ channel }) =>
     unprovedIn(channel, key, connection),
   );
   const needing = (await Promise.all(asked)).flat();
   if (needing.length > 0) return `it can still certify ${needing.join(', ')}`;
-  const { directory } = connection.home;
+  const { directory } = connection.clusterDir;
   const seeds = readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && /\.nk(\.|$)/.test(entry.name))
     .map(({ parentPath, name }) => join(parentPath, name));

@@ -13,15 +13,20 @@ import { basename, join } from 'node:path';
 import { discoverOrderers } from '@cairn/client';
 import { isName } from '@cairn/ledger';
 import { refused, usageError } from '@cairn/toolkit';
-import { everyChannel } from '../channels/administration.ts';
+import { describeAllChannels } from '../channels/administration.ts';
 import type { Connection } from '../connection.ts';
 import { requireClusterFile, writeClusterFile } from '../directory/cluster-file.ts';
-import { makeKeys, publicKeyOf, signingKeyOf } from '../directory/keys.ts';
-import { changeFiles } from '../directory/lock.ts';
+import { generateMissingKeys, publicKeyOf, signingKeyOf } from '../directory/keys.ts';
+import { withFileLock } from '../directory/lock.ts';
 import { dataDirectoryOf, entryOf, writeOrdererFile } from '../directory/orderer-file.ts';
-import { administratorName, clientName, type Home, natsServerName } from '../directory/paths.ts';
+import {
+  administratorName,
+  type ClusterDirectory,
+  clientName,
+  natsServerName,
+} from '../directory/paths.ts';
 import { portsBeside } from '../directory/ports.ts';
-import { endProcess, runningProcess } from '../directory/processes.ts';
+import { runningProcess, stopProcess } from '../directory/processes.ts';
 import { listUsers, writeNatsConfiguration } from '../directory/user-lists.ts';
 import type { Observer } from '../observer.ts';
 import { destroyOldKey, noteKept } from './old-keys.ts';
@@ -30,65 +35,71 @@ import { nameRule, reloadUsers, tellServer } from './users.ts';
 
 /** Starts it if the cluster runs. It has no channel until it is made a member of one. */
 export async function addOrderer(
-  home: Home,
+  clusterDir: ClusterDirectory,
   { name, prefix }: { readonly name: string; readonly prefix: string },
 ) {
-  await changeFiles(home, async () => {
-    const before = requireClusterFile(home);
-    requireOrdererName(home, name);
-    makeKeys(home, [name]);
+  await withFileLock(clusterDir, async () => {
+    const before = requireClusterFile(clusterDir);
+    requireOrdererName(clusterDir, name);
+    generateMissingKeys(clusterDir, [name]);
     const present = before.orderers.find((each) => each.name === name);
-    const entry = present ?? entryOf(home, name, await portsBeside(before));
+    const entry = present ?? entryOf(clusterDir, name, await portsBeside(before));
     const orderers = [...before.orderers, ...(present === undefined ? [entry] : [])];
     const cluster = { ...before, orderers };
-    writeOrdererFile(home, cluster, entry, prefix);
-    writeNatsConfiguration(home, cluster, prefix);
-    writeClusterFile(home, cluster);
+    writeOrdererFile(clusterDir, cluster, entry, prefix);
+    writeNatsConfiguration(clusterDir, cluster, prefix);
+    writeClusterFile(clusterDir, cluster);
   });
   // Without the NATS server of this home, the orderer is not started.
-  const isRunning = runningProcess(home, natsServerName) !== null;
+  const isRunning = runningProcess(clusterDir, natsServerName) !== null;
   if (isRunning) {
-    await reloadUsers(home, { name, seedFile: home.loginSeed(name) });
-    await startOrderer(home, name);
+    await reloadUsers(clusterDir, { name, seedFile: clusterDir.loginSeed(name) });
+    await startOrderer(clusterDir, name);
   }
-  const key = signingKeyOf(home, name)!;
-  return { name, key, configuration: home.ordererFile(name), usersFile: home.natsUsers, isRunning };
+  const key = signingKeyOf(clusterDir, name)!;
+  return {
+    name,
+    key,
+    configuration: clusterDir.ordererFile(name),
+    usersFile: clusterDir.natsUsers,
+    isRunning,
+  };
 }
 
-function requireOrdererName(home: Home, name: string): void {
+function requireOrdererName(clusterDir: ClusterDirectory, name: string): void {
   if (!isName(name)) {
     throw usageError(`${JSON.stringify(name)} is not a valid name of an orderer: ${nameRule}.`);
   }
-  const others = [administratorName, clientName, ...listUsers(home).map((user) => user.name)];
+  const others = [administratorName, clientName, ...listUsers(clusterDir).map((user) => user.name)];
   if (others.includes(name))
     throw usageError(`The name ${name} belongs to a user: choose another.`);
 }
 
 /** The data is moved first, because only that can fail, and `cluster.json` is changed last. */
 export async function removeOrderer(name: string, connection: Connection, observer: Observer) {
-  const { home, client, subjects } = connection;
-  for (const { channel } of await everyChannel(connection)) {
+  const { clusterDir, client, subjects } = connection;
+  for (const { channel } of await describeAllChannels(connection)) {
     const { config } = await client.channel(channel).configuration();
     if (![...config.members, ...config.nodes].some((each) => each.name === name)) continue;
     const remedy = `"cairn member remove ${name} -c ${channel}" removes it there`;
     throw refused(`${name} is a member of ${channel}: ${remedy}. Then repeat this command.`);
   }
   const running = await discoverOrderers(connection);
-  if (runningProcess(home, name) === null && running.includes(name)) {
+  if (runningProcess(clusterDir, name) === null && running.includes(name)) {
     throw refused(`${name} still runs, though not as a process of this cluster: stop it first.`);
   }
-  await endProcess(home, name);
-  const seed = home.signingSeed(name);
+  await stopProcess(clusterDir, name);
+  const seed = clusterDir.signingSeed(name);
   // An interrupted removal has destroyed it, or set it aside.
   const why = existsSync(seed) ? await destroyOldKey(publicKeyOf(seed), connection) : null;
-  const kept = await changeFiles(home, () => {
-    const present = requireClusterFile(home);
-    const kept = setFilesAside(home, name);
-    rmSync(home.signingKey(name), { force: true });
+  const kept = await withFileLock(clusterDir, () => {
+    const present = requireClusterFile(clusterDir);
+    const kept = setFilesAside(clusterDir, name);
+    rmSync(clusterDir.signingKey(name), { force: true });
     const orderers = present.orderers.filter((each) => each.name !== name);
-    writeNatsConfiguration(home, { ...present, orderers }, subjects.prefix);
-    tellServer(home);
-    writeClusterFile(home, { ...present, orderers });
+    writeNatsConfiguration(clusterDir, { ...present, orderers }, subjects.prefix);
+    tellServer(clusterDir);
+    writeClusterFile(clusterDir, { ...present, orderers });
     return kept;
   });
   if (why !== null) noteKept(observer, join(kept, basename(seed)), why);
@@ -105,17 +116,17 @@ function placeFor(directory: string, files: readonly string[]): string {
   }
 }
 
-function setFilesAside(home: Home, name: string): string {
-  const data = dataDirectoryOf(home, name);
+function setFilesAside(clusterDir: ClusterDirectory, name: string): string {
+  const data = dataDirectoryOf(clusterDir, name);
   const files = [
-    home.loginSeed(name),
-    home.signingSeed(name),
-    home.ordererFile(name),
-    home.log(name),
+    clusterDir.loginSeed(name),
+    clusterDir.signingSeed(name),
+    clusterDir.ordererFile(name),
+    clusterDir.log(name),
   ].filter((path) => existsSync(path));
   const hasData = existsSync(data);
   const names = [...files.map((path) => basename(path)), ...(hasData ? ['data'] : [])];
-  const directory = placeFor(home.removedOrderer(name), names);
+  const directory = placeFor(clusterDir.removedOrderer(name), names);
   if (hasData) moveData(data, join(directory, 'data'));
   for (const path of files) renameSync(path, join(directory, basename(path)));
   return directory;

@@ -20,7 +20,7 @@ export interface Readiness extends z.output<typeof readinessSchema> {
 }
 
 /** Null if nothing answers at this address of operations. */
-export async function readinessAt(operations: string): Promise<Readiness | null> {
+export async function fetchReadiness(operations: string): Promise<Readiness | null> {
   try {
     const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
     const response = await fetch(`${operations}/readyz`, { signal });
@@ -36,7 +36,7 @@ export const isOpen = ({ code, channels }: Readiness): boolean =>
   [code, ...channels.map((channel) => channel.code)].every((each) => each !== 'NOT_OPEN');
 
 /** The first problem, as a sentence. */
-export function problemIn({ problem, channels }: Readiness): string | null {
+export function firstProblem({ problem, channels }: Readiness): string | null {
   const first = channels.find((each) => each.problem !== null);
   return first === undefined ? (problem ?? null) : `${first.channel}: ${first.problem}`;
 }

@@ -9,7 +9,7 @@ import { parseEditedJson } from '@cairn/ledger';
 import { readTextOrFail, writeSecret } from '@cairn/toolkit';
 import { z } from 'zod';
 import { readClusterFile, requireClusterFile } from '../directory/cluster-file.ts';
-import type { Home } from '../directory/paths.ts';
+import type { ClusterDirectory } from '../directory/paths.ts';
 
 const roundSchema = z.object({
   /** The orderer whose key was stolen. Null: nobody knows which one it was, so each key is replaced twice. */
@@ -23,13 +23,14 @@ type Round = z.output<typeof roundSchema>;
 /** As long as a step may take that has to be done on another machine. */
 const RECENT_MS = 24 * 60 * 60 * 1000;
 
-const pathOf = (home: Home): string => join(home.keysDirectory, 'rotations.json');
+const pathOf = (clusterDir: ClusterDirectory): string =>
+  join(clusterDir.keysDirectory, 'rotations.json');
 
 /** Null if nothing is left, and for a file that cannot be read: a new round replaces more keys, never fewer. */
-function keptRound(home: Home, names: readonly string[]): Round | null {
-  if (!existsSync(pathOf(home))) return null;
+function keptRound(clusterDir: ClusterDirectory, names: readonly string[]): Round | null {
+  if (!existsSync(pathOf(clusterDir))) return null;
   try {
-    const round = roundSchema.parse(parseEditedJson(readTextOrFail(pathOf(home))));
+    const round = roundSchema.parse(parseEditedJson(readTextOrFail(pathOf(clusterDir))));
     const left = round.left.filter((name) => names.includes(name));
     return left.length === 0 ? null : { ...round, left };
   } catch {
@@ -37,12 +38,13 @@ function keptRound(home: Home, names: readonly string[]): Round | null {
   }
 }
 
-const isHalfDone = (home: Home, name: string): boolean => existsSync(home.rotation(name));
+const isHalfDone = (clusterDir: ClusterDirectory, name: string): boolean =>
+  existsSync(clusterDir.rotation(name));
 
-export function unfinishedRotations(home: Home) {
-  const names = readClusterFile(home)?.orderers.map(({ name }) => name) ?? [];
-  const halfDone = names.filter((name) => isHalfDone(home, name));
-  const round = keptRound(home, names);
+export function unfinishedRotations(clusterDir: ClusterDirectory) {
+  const names = readClusterFile(clusterDir)?.orderers.map(({ name }) => name) ?? [];
+  const halfDone = names.filter((name) => isHalfDone(clusterDir, name));
+  const round = keptRound(clusterDir, names);
   const command = 'cairn orderer rotate-key';
   if (round === null)
     return halfDone.map((name) => ({ names: [name], command: `${command} ${name}` }));
@@ -67,13 +69,13 @@ export interface RoundSteps {
 
 /** `first`: as in the saved round. */
 export async function rotateAll(
-  home: Home,
+  clusterDir: ClusterDirectory,
   first: string | null,
   { ask, rotate, note }: RoundSteps,
 ): Promise<void> {
-  const names = requireClusterFile(home).orderers.map(({ name }) => name);
-  const halfDone = names.filter((name) => isHalfDone(home, name));
-  const kept = keptRound(home, names);
+  const names = requireClusterFile(clusterDir).orderers.map(({ name }) => name);
+  const halfDone = names.filter((name) => isHalfDone(clusterDir, name));
+  const kept = keptRound(clusterDir, names);
   let left: readonly string[];
   if (kept?.first === first && Math.abs(Date.now() - kept.savedAtMs) < RECENT_MS) {
     note(
@@ -94,8 +96,8 @@ export async function rotateAll(
   }
   for (const [at, name] of left.entries()) {
     const round: Round = { first, left: left.slice(at), savedAtMs: Date.now() };
-    writeSecret(pathOf(home), `${JSON.stringify(round)}\n`);
+    writeSecret(pathOf(clusterDir), `${JSON.stringify(round)}\n`);
     if (!(await rotate(name, left.length - at))) return;
   }
-  rmSync(pathOf(home), { force: true });
+  rmSync(pathOf(clusterDir), { force: true });
 }

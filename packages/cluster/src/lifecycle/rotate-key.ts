@@ -21,7 +21,7 @@ import { askOrderer, channelStatus, hasVote, surveyChannel } from '@cairn/client
 import type { ChannelSettings } from '@cairn/ledger';
 import {
   type CommandError,
-  jsonFileIn,
+  parseJsonFile,
   readTextOrFail,
   refused,
   writeFileAtomically,
@@ -29,15 +29,15 @@ import {
 } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
-import { everyChannel, inEach } from '../channels/administration.ts';
-import { followNodes, sendChange } from '../channels/change.ts';
-import { memberNamed, sortedMembers } from '../channels/members.ts';
+import { describeAllChannels, forEachConcurrently } from '../channels/administration.ts';
+import { sendChange, waitForMembership } from '../channels/change.ts';
+import { resolveMember, sortedMembers } from '../channels/members.ts';
 import { deleteCopy } from '../channels/stale-copies.ts';
 import type { Connection } from '../connection.ts';
 import { makeSeed, publicKeyOf } from '../directory/keys.ts';
 import { dataDirectoryOf } from '../directory/orderer-file.ts';
-import type { Home } from '../directory/paths.ts';
-import { endProcess, runningProcess } from '../directory/processes.ts';
+import type { ClusterDirectory } from '../directory/paths.ts';
+import { runningProcess, stopProcess } from '../directory/processes.ts';
 import type { Observer } from '../observer.ts';
 import { destroyOldKey, noteKept } from './old-keys.ts';
 import { replaceSeed } from './replace-key.ts';
@@ -63,13 +63,13 @@ export interface Rotating {
 /** The new key is null if the orderer has left its channels, and has to get one on its machine. */
 export async function rotateKey(rotating: Rotating) {
   const { name, connection, input, observer } = rotating;
-  const { home } = connection;
+  const { clusterDir } = connection;
   const { key: oldKey, channels, ended } = (await resumed(rotating)) ?? (await begun(rotating));
   const names = channels.map(({ channel }) => channel);
-  const isHere = hasData(home, name);
-  const keyNow = () => (isHere ? publicKeyOf(home.signingSeed(name)) : keyOf(rotating));
+  const isHere = hasData(clusterDir, name);
+  const keyNow = () => (isHere ? publicKeyOf(clusterDir.signingSeed(name)) : keyOf(rotating));
   if ((await keyNow()) === oldKey) await leaveAll(rotating, oldKey, channels);
-  if (isHere) await restartWithNextKey(home, name, oldKey);
+  if (isHere) await restartWithNextKey(clusterDir, name, oldKey);
   for (const { channel } of ended) {
     const holder = await askOrderer(name, channel, connection);
     if (holder?.state === 'active') await deleteCopy(holder, input, connection);
@@ -77,18 +77,18 @@ export async function rotateKey(rotating: Rotating) {
   const key = await keyNow();
   if (key === oldKey) return { name, key: null, channels: names };
   observer.onProgress(`${name} joins ${names.join(', ') || 'no channel'} with its new key`);
-  throwFirst(await inEach(channels, (place) => join(rotating, key, place)));
+  throwFirst(await forEachConcurrently(channels, (place) => join(rotating, key, place)));
   // Without this record, `cairn init` would make a seed for an orderer that has one on its machine.
-  if (!isHere) writeFileAtomically(home.signingKey(name), `${key}\n`);
+  if (!isHere) writeFileAtomically(clusterDir.signingKey(name), `${key}\n`);
   const why = await destroyOldKey(oldKey, connection);
-  const kept = isHere ? home.removedSigningSeed(oldKey) : home.signingSeed(name);
+  const kept = isHere ? clusterDir.removedSigningSeed(oldKey) : clusterDir.signingSeed(name);
   if (why !== null) noteKept(observer, kept, why);
-  rmSync(home.rotation(name));
+  rmSync(clusterDir.rotation(name));
   return { name, key, channels: names };
 }
 
-const hasData = (home: Home, name: string): boolean =>
-  existsSync(`${dataDirectoryOf(home, name)}/data.mdb`);
+const hasData = (clusterDir: ClusterDirectory, name: string): boolean =>
+  existsSync(`${dataDirectoryOf(clusterDir, name)}/data.mdb`);
 
 function throwFirst([failure]: readonly unknown[]): void {
   if (failure !== undefined) throw failure;
@@ -104,8 +104,9 @@ async function leaveAll(
   channels: readonly Place[],
 ): Promise<void> {
   const { name, connection } = rotating;
-  const { home } = connection;
-  const leaveEach = () => inEach(channels, ({ channel }) => leave(rotating, channel, key));
+  const { clusterDir } = connection;
+  const leaveEach = () =>
+    forEachConcurrently(channels, ({ channel }) => leave(rotating, channel, key));
   const isRefused = (error: unknown) =>
     error instanceof CairnError && error.code === 'QUORUM_AT_RISK';
   let failures = await leaveEach();
@@ -117,20 +118,28 @@ async function leaveAll(
   }
   // An orderer has stopped since the channels were asked: nothing has begun.
   if (!isPartly && failures.some(isRefused)) {
-    rmSync(home.rotation(name), { force: true });
-    rmSync(home.nextSigningSeed(name), { force: true });
+    rmSync(clusterDir.rotation(name), { force: true });
+    rmSync(clusterDir.nextSigningSeed(name), { force: true });
   }
   throwFirst(failures);
 }
 
-async function restartWithNextKey(home: Home, name: string, oldKey: string): Promise<void> {
-  const next = home.nextSigningSeed(name);
+async function restartWithNextKey(
+  clusterDir: ClusterDirectory,
+  name: string,
+  oldKey: string,
+): Promise<void> {
+  const next = clusterDir.nextSigningSeed(name);
   if (existsSync(next)) {
-    await endProcess(home, name);
-    const files = { seed: home.signingSeed(name), next, old: home.removedSigningSeed(oldKey) };
-    await replaceSeed(dataDirectoryOf(home, name), files);
+    await stopProcess(clusterDir, name);
+    const files = {
+      seed: clusterDir.signingSeed(name),
+      next,
+      old: clusterDir.removedSigningSeed(oldKey),
+    };
+    await replaceSeed(dataDirectoryOf(clusterDir, name), files);
   }
-  await startOrderer(home, name);
+  await startOrderer(clusterDir, name);
 }
 
 async function keyOf({ name, connection }: Rotating): Promise<string> {
@@ -147,27 +156,28 @@ interface Begun extends Rotation {
 
 /** What an interrupted rotation has left to do; null: none was interrupted. */
 async function resumed({ name, connection }: Rotating): Promise<Begun | null> {
-  const { home } = connection;
-  const path = home.rotation(name);
+  const { clusterDir } = connection;
+  const path = clusterDir.rotation(name);
   if (!existsSync(path)) return null;
-  const { key, channels } = jsonFileIn(path, readTextOrFail(path), rotationSchema, refused);
-  const infos = await everyChannel(connection);
+  const { key, channels } = parseJsonFile(path, readTextOrFail(path), rotationSchema, refused);
+  const infos = await describeAllChannels(connection);
   const half = infos.find(
     (info) => info.removed && channels.some((each) => each.channel === info.channel),
   );
   if (half !== undefined) throw unfinishedRemoval(half.channel);
   const isOver = ({ channel }: Place): boolean =>
-    !infos.some((info) => info.channel === channel) && existsSync(home.removedGenesis(channel));
+    !infos.some((info) => info.channel === channel) &&
+    existsSync(clusterDir.removedGenesis(channel));
   const ended = channels.filter(isOver);
   return { key, channels: channels.filter((place) => !ended.includes(place)), ended };
 }
 
 async function begun(rotating: Rotating): Promise<Begun> {
   const { name, connection } = rotating;
-  const { home } = connection;
-  const rotation = await requireSpared(rotating);
-  if (hasData(home, name)) makeSeed(home.nextSigningSeed(name));
-  writeSecret(home.rotation(name), `${JSON.stringify(rotation)}\n`);
+  const { clusterDir } = connection;
+  const rotation = await checkRotation(rotating);
+  if (hasData(clusterDir, name)) makeSeed(clusterDir.nextSigningSeed(name));
+  writeSecret(clusterDir.rotation(name), `${JSON.stringify(rotation)}\n`);
   return { ...rotation, ended: [] };
 }
 
@@ -178,14 +188,14 @@ const unfinishedRemoval = (channel: string): CommandError =>
   );
 
 /** The key and the channels of the orderer. Throws if one of them cannot spare it for that time; changes nothing. */
-export async function requireSpared(rotating: Rotating): Promise<Rotation> {
+export async function checkRotation(rotating: Rotating): Promise<Rotation> {
   const { name, connection } = rotating;
-  const { home } = connection;
+  const { clusterDir } = connection;
   const key = await keyOf(rotating);
-  if (hasData(home, name) && runningProcess(home, name) === null) {
+  if (hasData(clusterDir, name) && runningProcess(clusterDir, name) === null) {
     throw refused(`${name} was not started by "cairn up" or "cairn orderer start": do that first.`);
   }
-  const asked = (await everyChannel(connection)).map(async (info): Promise<Place[]> => {
+  const asked = (await describeAllChannels(connection)).map(async (info): Promise<Place[]> => {
     const { channel, members, removed } = info;
     const member = members.find((each) => each.name === name);
     if (member === undefined) return [];
@@ -201,7 +211,7 @@ export async function requireSpared(rotating: Rotating): Promise<Rotation> {
 async function requireVoters({ name, connection }: Rotating, channel: string): Promise<void> {
   const asked = await surveyChannel(connection, channel, []);
   const { voters, members } = channelStatus(asked);
-  if (voters % 2 === 0) throw refused(evenVoters(name, channel, voters, connection.home));
+  if (voters % 2 === 0) throw refused(evenVoters(name, channel, voters, connection.clusterDir));
   if (voters === 1) {
     throw refused(
       `${name} is the only voter of ${channel}. First add two others with "cairn member add ORDERER,ORDERER -c ${channel}", repeat this command, then remove them.`,
@@ -216,9 +226,14 @@ async function requireVoters({ name, connection }: Rotating, channel: string): P
   );
 }
 
-function evenVoters(name: string, channel: string, voters: number, home: Home): string {
-  const halfDone = unfinishedRotations(home).find(({ names }) =>
-    names.some((name) => existsSync(home.rotation(name))),
+function evenVoters(
+  name: string,
+  channel: string,
+  voters: number,
+  clusterDir: ClusterDirectory,
+): string {
+  const halfDone = unfinishedRotations(clusterDir).find(({ names }) =>
+    names.some((name) => existsSync(clusterDir.rotation(name))),
   );
   const remedy =
     halfDone === undefined
@@ -234,17 +249,17 @@ async function change(
   next: (members: ChannelSettings['members']) => ChannelSettings['members'],
   dryRun = false,
 ): Promise<void> {
-  const { client, home } = connection;
+  const { client, clusterDir } = connection;
   const channel = client.channel(channelName);
   const { receipt, before } = await sendChange(
     channel,
     (settings) => ({ ...settings, members: next(settings.members) }),
     { ...input, out: null, dryRun },
-    home,
+    clusterDir,
   );
   if (dryRun) return;
   const block = receipt?.block ?? before.block;
-  await followNodes(channel, observer, block, [name]);
+  await waitForMembership(channel, observer, block, [name]);
 }
 
 const leave = (rotating: Rotating, channel: string, key: string, dryRun = false): Promise<void> =>
@@ -258,7 +273,7 @@ const leave = (rotating: Rotating, channel: string, key: string, dryRun = false)
 async function join(rotating: Rotating, key: string, { channel, role }: Place): Promise<void> {
   const { name, connection } = rotating;
   // It has just started: a busy machine may let the first request wait for too long.
-  const ask = () => memberNamed(name, role, connection.client.channel(channel), connection);
+  const ask = () => resolveMember(name, role, connection.client.channel(channel), connection);
   // A thief of its login could report another key.
   const added = { ...(await ask().catch(ask)), key };
   await change(rotating, channel, (members) =>

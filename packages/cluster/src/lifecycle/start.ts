@@ -4,22 +4,22 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type ChannelAnswers, channelStatus } from '@cairn/client';
 import { CommandError, unavailable } from '@cairn/toolkit';
 import { lookAtNats } from '@cairn/transport';
-import { copiesOf } from '../channels/stale-copies.ts';
-import { asUser } from '../connection.ts';
+import { findChannelCopies } from '../channels/stale-copies.ts';
+import { withClusterUser } from '../connection.ts';
 import { requireClusterFile, requireOrderer } from '../directory/cluster-file.ts';
-import { initialisedSeed } from '../directory/keys.ts';
-import { changeFiles } from '../directory/lock.ts';
+import { existingLoginSeed } from '../directory/keys.ts';
+import { withFileLock } from '../directory/lock.ts';
 import {
   administratorName,
+  type ClusterDirectory,
   clientName,
   consoleName,
-  type Home,
   natsServerName,
 } from '../directory/paths.ts';
 import { isRunning, launch, runningProcess, type StartedProcess } from '../directory/processes.ts';
-import { cairnProgram, environmentWithoutSettings } from '../directory/program.ts';
+import { cairnExecutable, environmentWithoutSettings } from '../directory/program.ts';
 import { natsServerEnvironment } from './nats-server.ts';
-import { isOpen, problemIn, readinessAt } from './readiness.ts';
+import { fetchReadiness, firstProblem, isOpen } from './readiness.ts';
 import { refreshPids } from './stop.ts';
 import { askOrderers, shareOf } from './survey.ts';
 
@@ -29,20 +29,20 @@ const ORDERER_READY_TIMEOUT_MS = 60_000;
 const POLL_MS = 50;
 
 /** The last line that it wrote says why it ended, unless it is a JSON log line. */
-function lastSentence(home: Home, name: string): string {
-  const path = home.log(name);
+function lastSentence(clusterDir: ClusterDirectory, name: string): string {
+  const path = clusterDir.log(name);
   const text = existsSync(path) ? readFileSync(path, 'utf8').trimEnd() : '';
   const line = text.split('\n').at(-1) ?? '';
   return line === '' || line.startsWith('{') ? `see ${path}.` : line.replace(/^cairn: /, '');
 }
 
-async function startFailure(home: Home, name: string, { ended }: StartedProcess) {
-  await refreshPids(home);
+async function startFailure(clusterDir: ClusterDirectory, name: string, { ended }: StartedProcess) {
+  await refreshPids(clusterDir);
   const exitCode = (await Promise.race([ended ?? null, sleep(500, null)])) || 1;
   return new CommandError(
     'START_FAILED',
     exitCode,
-    `${name} did not start: ${lastSentence(home, name)}`,
+    `${name} did not start: ${lastSentence(clusterDir, name)}`,
   );
 }
 
@@ -63,13 +63,13 @@ interface Wait<Result> {
 
 /** If the process ends, throws its own sentence and exit code. */
 export async function waitFor<Result>(
-  home: Home,
+  clusterDir: ClusterDirectory,
   { name, started, timeoutMs, look }: Wait<Result>,
 ): Promise<Result> {
   let deadlineMs = performance.now() + timeoutMs;
   let most = 0;
   for (;;) {
-    if (!isRunning(started)) throw await startFailure(home, name, started);
+    if (!isRunning(started)) throw await startFailure(clusterDir, name, started);
     const { result, problem, held = 0 } = await look();
     if (result !== undefined) return result;
     if (held > most) deadlineMs = performance.now() + timeoutMs;
@@ -78,7 +78,7 @@ export async function waitFor<Result>(
       const why = problem ? ` It waits for this: ${problem}` : '';
       throw unavailable(
         'START_FAILED',
-        `${name} runs but is not ready after ${Math.round(timeoutMs / 1000)} s; see ${home.log(name)}.${why}`,
+        `${name} runs but is not ready after ${Math.round(timeoutMs / 1000)} s; see ${clusterDir.log(name)}.${why}`,
       );
     }
     await sleep(POLL_MS);
@@ -88,78 +88,97 @@ export async function waitFor<Result>(
 const answers = async (isReady: Promise<boolean>): Promise<Look<true>> =>
   (await isReady.catch(() => false)) ? { result: true } : {};
 
-const natsAnswers = (home: Home): Promise<boolean> =>
-  lookAtNats(requireClusterFile(home).nats).then(
+const natsAnswers = (clusterDir: ClusterDirectory): Promise<boolean> =>
+  lookAtNats(requireClusterFile(clusterDir).nats).then(
     ({ greeting }) => greeting.startsWith('INFO '),
     () => false,
   );
 
 /** Whether the cluster has its NATS server, also one that was started by hand. */
-export const natsRuns = async (home: Home): Promise<boolean> =>
-  runningProcess(home, natsServerName) !== null || (await natsAnswers(home));
+export const isNatsRunning = async (clusterDir: ClusterDirectory): Promise<boolean> =>
+  runningProcess(clusterDir, natsServerName) !== null || (await natsAnswers(clusterDir));
 
-export async function startNatsServer(home: Home, program: string): Promise<void> {
-  const started = launch(home, {
+export async function startNatsServer(
+  clusterDir: ClusterDirectory,
+  program: string,
+): Promise<void> {
+  const started = launch(clusterDir, {
     name: natsServerName,
     command: program,
-    parameters: ['--config', home.natsConfiguration],
+    parameters: ['--config', clusterDir.natsConfiguration],
     environment: natsServerEnvironment(environmentWithoutSettings(process.env)),
   });
-  const look = () => answers(natsAnswers(home));
-  await waitFor(home, { name: natsServerName, started, timeoutMs: NATS_READY_TIMEOUT_MS, look });
+  const look = () => answers(natsAnswers(clusterDir));
+  await waitFor(clusterDir, {
+    name: natsServerName,
+    started,
+    timeoutMs: NATS_READY_TIMEOUT_MS,
+    look,
+  });
 }
 
 /** Starts the gateway with the web console, whose buttons control this cluster. */
-export async function startConsole(home: Home, url: string): Promise<void> {
-  const started = launch(home, {
+export async function startConsole(clusterDir: ClusterDirectory, url: string): Promise<void> {
+  const started = launch(clusterDir, {
     name: consoleName,
     command: process.execPath,
     parameters: [
-      cairnProgram,
+      cairnExecutable,
       'gateway',
       '--controls',
       '--dir',
-      home.directory,
+      clusterDir.directory,
       '--port',
       new URL(url).port,
     ],
     environment: environmentWithoutSettings(process.env),
   });
   const look = () => answers(fetch(url).then(({ ok }) => ok));
-  await waitFor(home, { name: consoleName, started, timeoutMs: CONSOLE_READY_TIMEOUT_MS, look });
+  await waitFor(clusterDir, {
+    name: consoleName,
+    started,
+    timeoutMs: CONSOLE_READY_TIMEOUT_MS,
+    look,
+  });
 }
 
-export function ordererVariables(home: Home): Readonly<Record<string, string>> {
+export function ordererVariables(clusterDir: ClusterDirectory): Readonly<Record<string, string>> {
   // Not in the orderer's file, because on another machine there would be no such list.
-  return { CAIRN_HTTP_USERS_FILE: home.httpUsers };
+  return { CAIRN_HTTP_USERS_FILE: clusterDir.httpUsers };
 }
 
 /** Starts the orderer unless it runs: of two commands at once, one starts it. */
-export async function launchOrderer(home: Home, name: string): Promise<StartedProcess> {
+export async function launchOrderer(
+  clusterDir: ClusterDirectory,
+  name: string,
+): Promise<StartedProcess> {
   const orderer = {
     name,
     command: process.execPath,
-    parameters: [cairnProgram, 'orderer', '--config', home.ordererFile(name)],
-    environment: { ...environmentWithoutSettings(process.env), ...ordererVariables(home) },
+    parameters: [cairnExecutable, 'orderer', '--config', clusterDir.ordererFile(name)],
+    environment: { ...environmentWithoutSettings(process.env), ...ordererVariables(clusterDir) },
   };
-  const started = await changeFiles(
-    home,
-    (): StartedProcess => runningProcess(home, name) ?? launch(home, orderer),
+  const started = await withFileLock(
+    clusterDir,
+    (): StartedProcess => runningProcess(clusterDir, name) ?? launch(clusterDir, orderer),
   );
-  await refreshPids(home);
+  await refreshPids(clusterDir);
   return started;
 }
 
 /** Returns when the channels of the orderer are open, so that it answers administrators. */
-export async function startOrderer(home: Home, name: string): Promise<StartedProcess> {
-  const { operations } = requireOrderer(home, name);
-  const started = await launchOrderer(home, name);
+export async function startOrderer(
+  clusterDir: ClusterDirectory,
+  name: string,
+): Promise<StartedProcess> {
+  const { operations } = requireOrderer(clusterDir, name);
+  const started = await launchOrderer(clusterDir, name);
   const look = async (): Promise<Look<StartedProcess>> => {
-    const readiness = await readinessAt(operations);
+    const readiness = await fetchReadiness(operations);
     if (readiness !== null && isOpen(readiness)) return { result: started };
-    return { problem: readiness && problemIn(readiness) };
+    return { problem: readiness && firstProblem(readiness) };
   };
-  return await waitFor(home, { name, started, timeoutMs: ORDERER_READY_TIMEOUT_MS, look });
+  return await waitFor(clusterDir, { name, started, timeoutMs: ORDERER_READY_TIMEOUT_MS, look });
 }
 
 export interface Arrival {
@@ -182,14 +201,14 @@ export const ELECTION_MS = 4_000;
 const SAY_EVERY_MS = 2_000;
 
 /** Returns when the orderer has all blocks and votes, or never will without help. */
-export const waitForArrival = (
-  home: Home,
+export const waitForCatchUp = (
+  clusterDir: ClusterDirectory,
   name: string,
   { started, timeoutMs, progress }: ArrivalWait,
 ): Promise<Arrival> =>
-  asUser(home, clientName, async (connection) => {
-    const { orderers } = requireClusterFile(home);
-    const running = orderers.filter((each) => runningProcess(home, each.name) !== null);
+  withClusterUser(clusterDir, clientName, async (connection) => {
+    const { orderers } = requireClusterFile(clusterDir);
+    const running = orderers.filter((each) => runningProcess(clusterDir, each.name) !== null);
     const isMinority = 2 * running.length <= orderers.length;
     const hopelessAtMs = performance.now() + (isMinority ? 0 : ELECTION_MS);
     let sayAtMs = 0;
@@ -202,7 +221,7 @@ export const waitForArrival = (
           answers.some((answer) => answer.orderer === name),
         );
         const isHopeless = hasAnswered && performance.now() > hopelessAtMs;
-        const why = isHopeless ? await whyLeaderless(home, name, waiting) : null;
+        const why = isHopeless ? await whyLeaderless(clusterDir, name, waiting) : null;
         const names = waiting.map(({ channel }) => channel).join(', ');
         return why === null ? { problem: `a leader of ${names}` } : { result: why };
       }
@@ -222,7 +241,7 @@ export const waitForArrival = (
       }
       return { problem: lacking, held: share.held };
     };
-    return await waitFor(home, { name, started, timeoutMs, look });
+    return await waitFor(clusterDir, { name, started, timeoutMs, look });
   });
 
 /** Whether the orderer does not answer, or knows no leader, in a channel that has it as a member by its own blocks. */
@@ -237,11 +256,11 @@ export function waitsIn(asked: ChannelAnswers, name: string): boolean {
 
 /** Null: these channels can get a leader by themselves. */
 export async function whyLeaderless(
-  home: Home,
+  clusterDir: ClusterDirectory,
   orderer: string,
   channels: readonly ChannelAnswers[],
 ): Promise<Arrival | null> {
-  const stale = await staleOf(home, orderer, channels);
+  const stale = await staleOf(clusterDir, orderer, channels);
   if (stale.length > 0) {
     const sentences = stale.map((channel) => {
       const remedy = `"cairn member leave ${orderer} -c ${channel}" deletes them`;
@@ -258,14 +277,14 @@ export async function whyLeaderless(
 
 /** Only the administrator can ask which copies are stale. */
 async function staleOf(
-  home: Home,
+  clusterDir: ClusterDirectory,
   orderer: string,
   channels: readonly ChannelAnswers[],
 ): Promise<string[]> {
-  if (initialisedSeed(home, administratorName) === null) return [];
-  return await asUser(home, administratorName, async (connection) => {
+  if (existingLoginSeed(clusterDir, administratorName) === null) return [];
+  return await withClusterUser(clusterDir, administratorName, async (connection) => {
     const judged = channels.map(async ({ channel }) => {
-      const { stale } = await copiesOf(channel, connection, [orderer]);
+      const { stale } = await findChannelCopies(channel, connection, [orderer]);
       return stale.length === 0 ? [] : [channel];
     });
     return (await Promise.all(judged)).flat();

@@ -1,39 +1,43 @@
 /** Stops a local cluster: NATS last, because orderers need it to hand over their leaderships. */
 import { spawn } from 'node:child_process';
 import { changeClusterFile } from '../directory/cluster-file.ts';
-import { type Home, natsServerName } from '../directory/paths.ts';
+import { type ClusterDirectory, natsServerName } from '../directory/paths.ts';
 import {
-  type EndKind,
-  endProcess,
   type ProcessIdentity,
   runningNames,
   runningProcess,
+  type StopResult,
+  stopProcess,
 } from '../directory/processes.ts';
-import { cairnProgram } from '../directory/program.ts';
+import { cairnExecutable } from '../directory/program.ts';
 
-export const refreshPids = (home: Home): Promise<void> =>
-  changeClusterFile(home, (cluster) => ({
+export const refreshPids = (clusterDir: ClusterDirectory): Promise<void> =>
+  changeClusterFile(clusterDir, (cluster) => ({
     ...cluster,
     orderers: cluster.orderers.map((entry) => ({
       ...entry,
-      pid: runningProcess(home, entry.name)?.pid ?? null,
+      pid: runningProcess(clusterDir, entry.name)?.pid ?? null,
     })),
   }));
 
-export async function stopOrderer(home: Home, name: string, isKilled = false): Promise<EndKind> {
-  const kind = await endProcess(home, name, { isKilled });
-  await refreshPids(home);
+export async function stopOrderer(
+  clusterDir: ClusterDirectory,
+  name: string,
+  isKilled = false,
+): Promise<StopResult> {
+  const kind = await stopProcess(clusterDir, name, { isKilled });
+  await refreshPids(clusterDir);
   return kind;
 }
 
-export async function stopCluster(home: Home) {
-  const server = runningProcess(home, natsServerName);
-  const others = runningNames(home).filter((name) => name !== natsServerName);
+export async function stopCluster(clusterDir: ClusterDirectory) {
+  const server = runningProcess(clusterDir, natsServerName);
+  const others = runningNames(clusterDir).filter((name) => name !== natsServerName);
   const reports = await Promise.all(
-    others.sort().map(async (name) => ({ name, kind: await endProcess(home, name) })),
+    others.sort().map(async (name) => ({ name, kind: await stopProcess(clusterDir, name) })),
   );
-  const nats = await endProcess(home, natsServerName, { identity: server });
-  await refreshPids(home);
+  const nats = await stopProcess(clusterDir, natsServerName, { identity: server });
+  await refreshPids(clusterDir);
   return [...reports, { name: natsServerName, kind: nats }].filter(
     ({ kind }) => kind !== 'notRunning',
   );
@@ -43,8 +47,8 @@ export async function stopCluster(home: Home) {
  * Whatever ends this process, nothing of the cluster stays behind: the kernel closes the pipe to
  * `cairn guard` in its own session, which then stops it, unless the returned function was called.
  */
-export function guardCluster(home: Home): () => Promise<void> {
-  const child = spawn(process.execPath, [cairnProgram, 'guard', '--dir', home.directory], {
+export function guardCluster(clusterDir: ClusterDirectory): () => Promise<void> {
+  const child = spawn(process.execPath, [cairnExecutable, 'guard', '--dir', clusterDir.directory], {
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
   });
@@ -62,11 +66,14 @@ export function guardCluster(home: Home): () => Promise<void> {
 const LOOK_EVERY_MS = 250;
 
 /** Remembers the processes, because the state directory may be removed together with their command. */
-export async function keepGuard(home: Home, input: AsyncIterable<Buffer>): Promise<void> {
+export async function runGuard(
+  clusterDir: ClusterDirectory,
+  input: AsyncIterable<Buffer>,
+): Promise<void> {
   const seen = new Map<string, ProcessIdentity>();
   const looking = setInterval(() => {
-    for (const name of runningNames(home)) {
-      const identity = runningProcess(home, name);
+    for (const name of runningNames(clusterDir)) {
+      const identity = runningProcess(clusterDir, name);
       if (identity !== null) seen.set(name, identity);
     }
   }, LOOK_EVERY_MS);
@@ -74,6 +81,8 @@ export async function keepGuard(home: Home, input: AsyncIterable<Buffer>): Promi
   for await (const _ of input) isReleased = true;
   clearInterval(looking);
   if (isReleased) return;
-  await stopCluster(home);
-  await Promise.all([...seen].map(([name, identity]) => endProcess(home, name, { identity })));
+  await stopCluster(clusterDir);
+  await Promise.all(
+    [...seen].map(([name, identity]) => stopProcess(clusterDir, name, { identity })),
+  );
 }

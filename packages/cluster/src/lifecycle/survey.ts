@@ -8,8 +8,8 @@ import {
   surveyChannel,
 } from '@cairn/client';
 import { BEHIND_MAX } from '@cairn/transport';
-import { asUser, type Connection } from '../connection.ts';
-import { clientName, type Home } from '../directory/paths.ts';
+import { type Connection, withClusterUser } from '../connection.ts';
+import { type ClusterDirectory, clientName } from '../directory/paths.ts';
 
 export async function askOrderers(connection: Connection): Promise<ChannelAnswers[]> {
   const { channels = [], orderers = [] } = connection.cluster ?? {};
@@ -22,8 +22,11 @@ export async function askOrderers(connection: Connection): Promise<ChannelAnswer
  * Null if the orderer can be spared. One whose data directory was replaced has no vote at first: if
  * another one is stopped too early, the channel loses its majority.
  */
-export async function whyNeeded(home: Home, orderer: string): Promise<string | null> {
-  const answers = await asUser(home, clientName, askOrderers);
+export async function describeQuorumRisk(
+  clusterDir: ClusterDirectory,
+  orderer: string,
+): Promise<string | null> {
+  const answers = await withClusterUser(clusterDir, clientName, askOrderers);
   const needing = answers.filter((asked) => isNeeded(asked, orderer));
   if (needing.length === 0) return null;
   const channels = needing.map(({ channel }) => channel).join(', ');

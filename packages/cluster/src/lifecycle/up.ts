@@ -5,24 +5,34 @@ import { join } from 'node:path';
 import { channelStatus } from '@cairn/client';
 import { version } from '@cairn/orderer/settings';
 import { unlessInterrupted, until } from '@cairn/toolkit';
-import { inEach } from '../channels/administration.ts';
-import { asUser, type Connection } from '../connection.ts';
+import { forEachConcurrently } from '../channels/administration.ts';
+import { type Connection, withClusterUser } from '../connection.ts';
 import {
   type ClusterFile,
   readClusterFile,
   requireClusterFile,
 } from '../directory/cluster-file.ts';
 import { knownChannels } from '../directory/genesis.ts';
-import { changeProcesses } from '../directory/lock.ts';
+import { withProcessLock } from '../directory/lock.ts';
 import { dataDirectoryOf } from '../directory/orderer-file.ts';
-import { clientName, consoleName, type Home, natsServerName } from '../directory/paths.ts';
-import { endProcess, resumeProcess, runningNames, runningProcess } from '../directory/processes.ts';
+import {
+  type ClusterDirectory,
+  clientName,
+  consoleName,
+  natsServerName,
+} from '../directory/paths.ts';
+import {
+  resumeProcess,
+  runningNames,
+  runningProcess,
+  stopProcess,
+} from '../directory/processes.ts';
 import { createChannels } from './create-channels.ts';
-import { type ClusterWish, channelsDirectory, prepare } from './init.ts';
+import { type ClusterWish, channelsDirectory, prepareCluster } from './init.ts';
 import { ensureNatsServer } from './nats-server.ts';
 import {
   ELECTION_MS,
-  natsRuns,
+  isNatsRunning,
   startConsole,
   startNatsServer,
   startOrderer,
@@ -46,11 +56,11 @@ const ASK_TIMEOUT_MS = 2_000;
 const LEADER_TIMEOUT_MS = 30_000;
 
 /** The cluster of this home and the names of its processes that do not run; null if none runs. */
-export async function runningCluster(home: Home) {
-  const running = runningNames(home);
+export async function runningCluster(clusterDir: ClusterDirectory) {
+  const running = runningNames(clusterDir);
   if (running.length === 0) return null;
-  await refreshPids(home);
-  const cluster = requireClusterFile(home);
+  await refreshPids(clusterDir);
+  const cluster = requireClusterFile(clusterDir);
   const console = cluster.console === null ? [] : [consoleName];
   const names = [natsServerName, ...cluster.orderers.map(({ name }) => name), ...console];
   return { cluster, missing: names.filter((name) => !running.includes(name)) };
@@ -58,18 +68,18 @@ export async function runningCluster(home: Home) {
 
 /** Starts the orderers that do not run. Returns why others could not be started. */
 async function startOrderers(
-  home: Home,
+  clusterDir: ClusterDirectory,
   cluster: ClusterFile,
   progress: Progress,
 ): Promise<readonly Error[]> {
   const names = cluster.orderers
     .map(({ name }) => name)
-    .filter((name) => runningProcess(home, name) === null);
+    .filter((name) => runningProcess(clusterDir, name) === null);
   if (names.length > 0) progress(`starting ${names.length} orderers`);
-  for (const { name } of cluster.orderers) resumeProcess(home, name);
+  for (const { name } of cluster.orderers) resumeProcess(clusterDir, name);
   let count = 0;
-  const failures = await inEach(names, async (name) => {
-    await startOrderer(home, name);
+  const failures = await forEachConcurrently(names, async (name) => {
+    await startOrderer(clusterDir, name);
     progress(`${name} runs (${++count} of ${names.length})`);
   });
   return failures as readonly Error[];
@@ -79,9 +89,9 @@ async function startOrderers(
  * Returns when every running orderer knows the leaders, so that each can answer any request. One
  * for which that never comes gives a sentence, because the channels are led without it.
  */
-async function waitForLeaders(home: Home, channels: readonly string[]) {
-  const { orderers } = requireClusterFile(home);
-  const running = orderers.filter(({ name }) => runningProcess(home, name) !== null);
+async function waitForLeaders(clusterDir: ClusterDirectory, channels: readonly string[]) {
+  const { orderers } = requireClusterFile(clusterDir);
+  const running = orderers.filter(({ name }) => runningProcess(clusterDir, name) !== null);
   const hopelessAtMs = performance.now() + ELECTION_MS;
   let leaders = new Map<string, string>();
   let problems: string[] = [];
@@ -96,12 +106,14 @@ async function waitForLeaders(home: Home, channels: readonly string[]) {
     });
     if (late.length === 0) return true;
     if (performance.now() < hopelessAtMs) return null;
-    const judged = late.map(({ name, waiting }) => whyLeaderless(home, name, waiting));
+    const judged = late.map(({ name, waiting }) => whyLeaderless(clusterDir, name, waiting));
     const reasons = await Promise.all(judged);
     problems = late.flatMap(({ name }, at) => reasons[at]?.stale ?? `${name} knows no leader yet.`);
     return reasons.every((reason) => reason !== null) ? true : null;
   };
-  await asUser(home, clientName, (connection) => until(LEADER_TIMEOUT_MS, () => look(connection)));
+  await withClusterUser(clusterDir, clientName, (connection) =>
+    until(LEADER_TIMEOUT_MS, () => look(connection)),
+  );
   return { leaders, problems };
 }
 
@@ -115,41 +127,51 @@ async function isOfThisRelease(url: string): Promise<boolean> {
 }
 
 /** Returns why the console does not run. The cluster works without it. */
-async function startConsoleIfNeeded(home: Home, { console }: ClusterFile): Promise<string[]> {
+async function startConsoleIfNeeded(
+  clusterDir: ClusterDirectory,
+  { console }: ClusterFile,
+): Promise<string[]> {
   if (console === null) return [];
-  if (runningProcess(home, consoleName) !== null) {
+  if (runningProcess(clusterDir, consoleName) !== null) {
     if (await isOfThisRelease(console)) return [];
-    await endProcess(home, consoleName);
+    await stopProcess(clusterDir, consoleName);
   }
-  return startConsole(home, console).then(
+  return startConsole(clusterDir, console).then(
     () => [],
     (error: Error) => [error.message],
   );
 }
 
-async function startAll(home: Home, cluster: ClusterFile, wish: UpWish, progress: Progress) {
-  if (!(await natsRuns(home))) {
+async function startAll(
+  clusterDir: ClusterDirectory,
+  cluster: ClusterFile,
+  wish: UpWish,
+  progress: Progress,
+) {
+  if (!(await isNatsRunning(clusterDir))) {
     const download = { url: wish.natsDownloadUrl, sha256: wish.natsDownloadSha256 };
-    const program = await ensureNatsServer(home, process.env, download, progress);
+    const program = await ensureNatsServer(clusterDir, process.env, download, progress);
     progress(`starting ${program} on ${cluster.nats}`);
-    await startNatsServer(home, program);
+    await startNatsServer(clusterDir, program);
   }
-  const console = startConsoleIfNeeded(home, cluster);
+  const console = startConsoleIfNeeded(clusterDir, cluster);
   const names = cluster.orderers.map(({ name }) => name);
-  const empty = names.filter((name) => !existsSync(join(dataDirectoryOf(home, name), 'data.mdb')));
-  const failures = await startOrderers(home, cluster, progress);
-  const isNew = knownChannels(home).length === 0;
+  const empty = names.filter(
+    (name) => !existsSync(join(dataDirectoryOf(clusterDir, name), 'data.mdb')),
+  );
+  const failures = await startOrderers(clusterDir, cluster, progress);
+  const isNew = knownChannels(clusterDir).length === 0;
   if (failures.length > 0 && (isNew || failures.length === names.length)) throw failures[0];
   const created = await createChannels(
-    home,
+    clusterDir,
     cluster,
-    channelsDirectory(home, wish),
+    channelsDirectory(clusterDir, wish),
     empty,
     progress,
   );
   if (created.able.length > 0) progress(`waiting for leaders of ${created.able.join(', ')}`);
-  const { leaders, ...led } = await waitForLeaders(home, created.able);
-  const now = requireClusterFile(home);
+  const { leaders, ...led } = await waitForLeaders(clusterDir, created.able);
+  const now = requireClusterFile(clusterDir);
   const leaderless = now.channels.filter((channel) => !leaders.has(channel));
   const problems = [
     ...failures.map(({ message }) => message),
@@ -157,7 +179,7 @@ async function startAll(home: Home, cluster: ClusterFile, wish: UpWish, progress
     ...led.problems,
     ...(await console),
   ];
-  if (runningProcess(home, natsServerName) === null) {
+  if (runningProcess(clusterDir, natsServerName) === null) {
     problems.push(
       `The NATS server at ${cluster.nats} was started by hand: "cairn down" leaves it running, and it has to be reloaded for new users.`,
     );
@@ -175,28 +197,35 @@ export interface UpOptions {
  * An orderer that cannot start is reported and does not stop the others. If the start fails and
  * nothing ran before, the started processes are stopped again.
  */
-export const bringUp = (home: Home, wish: UpWish, { foreground, signal, progress }: UpOptions) =>
-  changeProcesses(home, async () => {
-    const running = await runningCluster(home);
+export const bringUp = (
+  clusterDir: ClusterDirectory,
+  wish: UpWish,
+  { foreground, signal, progress }: UpOptions,
+) =>
+  withProcessLock(clusterDir, async () => {
+    const running = await runningCluster(clusterDir);
     // The first release had no console.
-    if (running === null && readClusterFile(home)?.console === null) {
+    if (running === null && readClusterFile(clusterDir)?.console === null) {
       progress(
         'this cluster was made by an earlier release: its data, NATS users and orderer files are brought up to date; blocks, keys and your settings stay',
       );
     }
     const { cluster, channelsEdited } =
       running === null
-        ? await prepare(home, wish, { mustBeFree: true })
+        ? await prepareCluster(clusterDir, wish, { mustBeFree: true })
         : { cluster: running.cluster, channelsEdited: [] };
     // A cluster that another command started does not end with this process.
-    const releaseGuard = foreground && running === null ? guardCluster(home) : null;
+    const releaseGuard = foreground && running === null ? guardCluster(clusterDir) : null;
     try {
-      const started = await unlessInterrupted(signal, startAll(home, cluster, wish, progress));
+      const started = await unlessInterrupted(
+        signal,
+        startAll(clusterDir, cluster, wish, progress),
+      );
       return { ...started, channelsEdited, releaseGuard };
     } catch (error) {
       if (running === null) {
         progress('stopping the started processes');
-        await stopCluster(home);
+        await stopCluster(clusterDir);
       }
       await releaseGuard?.();
       throw error;

@@ -10,9 +10,9 @@ import {
   readClusterFile,
   requireClusterFile,
 } from '../directory/cluster-file.ts';
-import { makeKeys, publicKeyOf } from '../directory/keys.ts';
-import { changeFiles } from '../directory/lock.ts';
-import { clientName, type Home, natsServerName } from '../directory/paths.ts';
+import { generateMissingKeys, publicKeyOf } from '../directory/keys.ts';
+import { withFileLock } from '../directory/lock.ts';
+import { type ClusterDirectory, clientName, natsServerName } from '../directory/paths.ts';
 import { runningProcess } from '../directory/processes.ts';
 import {
   listUsers,
@@ -23,21 +23,21 @@ import {
   writeUsers,
 } from '../directory/user-lists.ts';
 
-export interface UserWish {
+export interface UserSpec {
   readonly name: string;
   readonly prefix: string;
   readonly access: UserAccess;
 }
 
 /** The NATS configuration is changed only if this home has a cluster. */
-export function addUser(home: Home, { name, prefix, access }: UserWish) {
+export function addUser(clusterDir: ClusterDirectory, { name, prefix, access }: UserSpec) {
   requireUserName(name);
-  return changeFiles(home, () => {
-    const cluster = readClusterFile(home);
-    requireUser(home, cluster, { name, kind: 'nats', access });
-    const before = readUsers(home);
-    makeKeys(home, [name]);
-    const [seedFile, signingSeedFile] = [home.loginSeed(name), home.signingSeed(name)];
+  return withFileLock(clusterDir, () => {
+    const cluster = readClusterFile(clusterDir);
+    requireUser(clusterDir, cluster, { name, kind: 'nats', access });
+    const before = readUsers(clusterDir);
+    generateMissingKeys(clusterDir, [name]);
+    const [seedFile, signingSeedFile] = [clusterDir.loginSeed(name), clusterDir.signingSeed(name)];
     const { maySubmit, channels } = access;
     const user = {
       name,
@@ -46,23 +46,33 @@ export function addUser(home: Home, { name, prefix, access }: UserWish) {
     };
     const isNew = !before.some(({ nkey }) => nkey === user.nkey);
     const users = isNew ? [...before.filter((other) => other.name !== name), user] : before;
-    if (isNew) writeUsers(home, users);
-    if (cluster !== null) writeNatsConfiguration(home, cluster, prefix, users);
+    if (isNew) writeUsers(clusterDir, users);
+    if (cluster !== null) writeNatsConfiguration(clusterDir, cluster, prefix, users);
     const signingKey = publicKeyOf(signingSeedFile);
-    return { ...user, seedFile, signingSeedFile, usersFile: home.natsUsers, signingKey, isNew };
+    return {
+      ...user,
+      seedFile,
+      signingSeedFile,
+      usersFile: clusterDir.natsUsers,
+      signingKey,
+      isNew,
+    };
   });
 }
 
 const TOKEN_BYTES = 32;
 
 /** Makes the user's token. Orderers and gateways that have the file accept it at once. */
-export function addHttpUser(home: Home, { name, access }: Omit<UserWish, 'prefix'>) {
+export function addHttpUser(
+  clusterDir: ClusterDirectory,
+  { name, access }: Omit<UserSpec, 'prefix'>,
+) {
   requireUserName(name);
-  return changeFiles(home, () => {
-    requireUser(home, readClusterFile(home), { name, kind: 'http', access });
-    const { tokensRequired, users } = readHttpUsers(home);
+  return withFileLock(clusterDir, () => {
+    requireUser(clusterDir, readClusterFile(clusterDir), { name, kind: 'http', access });
+    const { tokensRequired, users } = readHttpUsers(clusterDir);
     const present = users.find((user) => user.name === name);
-    const tokenFile = home.token(name);
+    const tokenFile = clusterDir.token(name);
     const isNew = present === undefined || !existsSync(tokenFile);
     if (isNew) {
       const token = randomBytes(TOKEN_BYTES).toString('base64url');
@@ -71,11 +81,11 @@ export function addHttpUser(home: Home, { name, access }: Omit<UserWish, 'prefix
       const { maySubmit, channels } = access;
       const others = users.filter((user) => user.name !== name);
       const added = { name, tokenSha256, maySubmit, channels: channels && [...channels] };
-      writeHttpUsers(home, { tokensRequired: true, users: [...others, added] });
+      writeHttpUsers(clusterDir, { tokensRequired: true, users: [...others, added] });
     }
     // Until now callers needed no token.
     const isFirst = !tokensRequired;
-    return { name, access, tokenFile, usersFile: home.httpUsers, isNew, isFirst };
+    return { name, access, tokenFile, usersFile: clusterDir.httpUsers, isNew, isFirst };
   });
 }
 
@@ -83,43 +93,47 @@ export function addHttpUser(home: Home, { name, access }: Omit<UserWish, 'prefix
  * The signing seed is set aside, because a channel may take nothing but its signature. The list is changed last, so that an
  * interrupted removal can be repeated.
  */
-export async function removeUser(home: Home, { name, prefix }: Omit<UserWish, 'access'>) {
-  if (!existsSync(home.directory)) throw noSuchUser(home, name);
-  const { seed, ...removed } = await changeFiles(home, () => {
-    const { tokensRequired, users } = readHttpUsers(home);
+export async function removeUser(
+  clusterDir: ClusterDirectory,
+  { name, prefix }: Omit<UserSpec, 'access'>,
+) {
+  if (!existsSync(clusterDir.directory)) throw noSuchUser(clusterDir, name);
+  const { seed, ...removed } = await withFileLock(clusterDir, () => {
+    const { tokensRequired, users } = readHttpUsers(clusterDir);
     const others = users.filter((user) => user.name !== name);
-    if (others.length === users.length) return removeNatsUser(home, name, prefix);
-    rmSync(home.token(name), { force: true });
-    writeHttpUsers(home, { tokensRequired, users: others });
+    if (others.length === users.length) return removeNatsUser(clusterDir, name, prefix);
+    rmSync(clusterDir.token(name), { force: true });
+    writeHttpUsers(clusterDir, { tokensRequired, users: others });
     return { kind: 'http' as const, seed: null, signingKey: undefined };
   });
   if (removed.kind === 'http') return { ...removed, isCutOff: true };
-  const isRunning = runningProcess(home, natsServerName) !== null;
-  if (isRunning && seed !== null) await untilServerAgrees(home, { name, seed, isWanted: false });
+  const isRunning = runningProcess(clusterDir, natsServerName) !== null;
+  if (isRunning && seed !== null)
+    await untilServerAgrees(clusterDir, { name, seed, isWanted: false });
   return { ...removed, isCutOff: isRunning };
 }
 
-function removeNatsUser(home: Home, name: string, prefix: string) {
-  const users = readUsers(home);
+function removeNatsUser(clusterDir: ClusterDirectory, name: string, prefix: string) {
+  const users = readUsers(clusterDir);
   const others = users.filter((user) => user.name !== name);
-  if (others.length === users.length) throw noSuchUser(home, name);
-  const cluster = readClusterFile(home);
-  if (cluster !== null) writeNatsConfiguration(home, cluster, prefix, others);
-  tellServer(home);
-  const seedFile = home.loginSeed(name);
+  if (others.length === users.length) throw noSuchUser(clusterDir, name);
+  const cluster = readClusterFile(clusterDir);
+  if (cluster !== null) writeNatsConfiguration(clusterDir, cluster, prefix, others);
+  tellServer(clusterDir);
+  const seedFile = clusterDir.loginSeed(name);
   const seed = existsSync(seedFile) ? readSeedFile(seedFile) : null;
-  const signingSeed = home.signingSeed(name);
+  const signingSeed = clusterDir.signingSeed(name);
   const signingKey = existsSync(signingSeed) ? publicKeyOf(signingSeed) : undefined;
-  if (signingKey !== undefined) renameSync(signingSeed, home.removedSigningSeed(signingKey));
+  if (signingKey !== undefined) renameSync(signingSeed, clusterDir.removedSigningSeed(signingKey));
   rmSync(seedFile, { force: true });
-  writeUsers(home, others);
+  writeUsers(clusterDir, others);
   return { kind: 'nats' as const, seed, signingKey };
 }
 
-const noSuchUser = ({ directory }: Home, name: string) =>
+const noSuchUser = ({ directory }: ClusterDirectory, name: string) =>
   notFound(`There is no user "${name}" in ${directory}; "cairn user list" lists the users.`);
 
-export function accessText({ maySubmit, channels }: UserAccess): string {
+export function describeAccess({ maySubmit, channels }: UserAccess): string {
   const verb = maySubmit ? 'submit and read' : 'read';
   return `${verb} ${channels === null ? 'all channels' : channels.join(', ')}`;
 }
@@ -138,9 +152,9 @@ function requireUserName(name: string): void {
 
 /** Throws if the name belongs to another one. */
 function requireUser(
-  home: Home,
+  clusterDir: ClusterDirectory,
   cluster: ClusterFile | null,
-  { name, kind, access }: Omit<UserWish, 'prefix'> & { readonly kind: 'nats' | 'http' },
+  { name, kind, access }: Omit<UserSpec, 'prefix'> & { readonly kind: 'nats' | 'http' },
 ): void {
   const isOrderer =
     ORDERER_NAME.test(name) || cluster?.orderers.some((orderer) => orderer.name === name);
@@ -148,29 +162,29 @@ function requireUser(
     const whose = isOrderer ? 'an orderer' : "the cluster's own client";
     throw usageError(`The name ${name} belongs to ${whose}: choose another one.`);
   }
-  const present = listUsers(home).find((user) => user.name === name);
+  const present = listUsers(clusterDir).find((user) => user.name === name);
   if (present === undefined) return;
-  if (present.kind === kind && accessText(present.access) === accessText(access)) return;
+  if (present.kind === kind && describeAccess(present.access) === describeAccess(access)) return;
   const where = present.kind === 'nats' ? 'NATS' : 'the REST API';
   throw refused(
-    `${name} exists as a user of ${where}, and may ${accessText(present.access)}: choose another name, or "cairn user remove ${name}" first.`,
+    `${name} exists as a user of ${where}, and may ${describeAccess(present.access)}: choose another name, or "cairn user remove ${name}" first.`,
   );
 }
 
 /** Makes the NATS server of this home read its users again. False if none runs. */
-export function tellServer(home: Home): boolean {
-  const server = runningProcess(home, natsServerName);
+export function tellServer(clusterDir: ClusterDirectory): boolean {
+  const server = runningProcess(clusterDir, natsServerName);
   if (server !== null) process.kill(server.pid, 'SIGHUP');
   return server !== null;
 }
 
 /** Returns true once the running NATS server accepts the user, and false if no server runs. */
 export async function reloadUsers(
-  home: Home,
+  clusterDir: ClusterDirectory,
   { name, seedFile }: { readonly name: string; readonly seedFile: string },
 ): Promise<boolean> {
-  if (!tellServer(home)) return false;
-  await untilServerAgrees(home, { name, seed: readSeedFile(seedFile), isWanted: true });
+  if (!tellServer(clusterDir)) return false;
+  await untilServerAgrees(clusterDir, { name, seed: readSeedFile(seedFile), isWanted: true });
   return true;
 }
 
@@ -182,12 +196,15 @@ interface Login {
 
 const RELOAD_TIMEOUT_MS = 30_000;
 
-async function untilServerAgrees(home: Home, { name, seed, isWanted }: Login): Promise<void> {
-  const { nats } = requireClusterFile(home);
+async function untilServerAgrees(
+  clusterDir: ClusterDirectory,
+  { name, seed, isWanted }: Login,
+): Promise<void> {
+  const { nats } = requireClusterFile(clusterDir);
   const agrees = async () => ((await mayLogIn(nats, seed)) === isWanted ? true : null);
   if (await until(RELOAD_TIMEOUT_MS, agrees, { everyMs: 50 })) return;
   const fault = isWanted ? 'does not know' : 'still knows';
-  const log = home.log(natsServerName);
+  const log = clusterDir.log(natsServerName);
   throw unavailable('START_FAILED', `The NATS server ${fault} ${name}; see ${log}.`);
 }
 

@@ -1,6 +1,6 @@
 import type { ChannelClient, Configuration } from '@cairn/client';
 import { expect, test, vi } from 'vitest';
-import { followNodes } from '../../src/channels/change.ts';
+import { waitForMembership } from '../../src/channels/change.ts';
 
 test('a change that is not followed for long names the command that says why', async () => {
   const looks = [[1], [1], [1], []];
@@ -15,7 +15,7 @@ test('a change that is not followed for long names the command that says why', a
   let nowMs = 0;
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 15_000));
   const { signal } = new AbortController();
-  await followNodes(channel, { signal, onProgress: keep, onWarning: keep }, 7);
+  await waitForMembership(channel, { signal, onProgress: keep, onWarning: keep }, 7);
   clock.mockRestore();
   expect(notes).toEqual(['audit: this takes long: "cairn status -c audit" says why']);
 });

@@ -17,7 +17,7 @@ import { describe, expect, test } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { cairn } from '../../../../test/support/session.ts';
 import { publicKeyOf, signingKeyOf } from '../../src/directory/keys.ts';
-import { type Home, homeAt } from '../../src/directory/paths.ts';
+import { type ClusterDirectory, clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { type InitOptions, initialise } from '../../src/lifecycle/init.ts';
 import { findNatsServer } from '../../src/lifecycle/nats-server.ts';
 
@@ -34,29 +34,29 @@ function setUp(ordererCount = 3) {
   const channelsDirectory = join(folder, 'channels');
   mkdirSync(channelsDirectory);
   writeFileSync(join(channelsDirectory, 'mychannel.yaml'), 'channel: mychannel\n');
-  const home = homeAt(join(folder, '.cairn'));
+  const clusterDir = clusterDirectoryAt(join(folder, '.cairn'));
   const ports = portsFrom(30_000, ordererCount);
   const options = { channelsDirectory, ports };
-  return { home, options, channelsDirectory };
+  return { clusterDir, options, channelsDirectory };
 }
 
 /** Block 0 of `mychannel` as founding keeps it. */
-function foundHere(home: Home): Buffer {
+function foundHere(clusterDir: ClusterDirectory): Buffer {
   const members = ['orderer1', 'orderer2', 'orderer3'].map((name) => ({
     name: parseOrdererName(name),
-    key: publicKeyOf(home.signingSeed(name)),
+    key: publicKeyOf(clusterDir.signingSeed(name)),
     role: 'voter' as const,
   }));
   const channel = parseChannelName('mychannel');
   const definition = { channel, createdMs: 1_795_000_000_000, members };
   const { bytes } = genesisBlock(initialConfig(definition, (name) => Number(name.at(-1))));
-  writeFileAtomically(home.genesis('mychannel'), bytes);
+  writeFileAtomically(clusterDir.genesis('mychannel'), bytes);
   return Buffer.from(bytes);
 }
 
 /** Every file of a home with its content, to see what a second run changes. */
-function snapshot(home: Home): Record<string, string> {
-  const files = readdirSync(home.directory, { recursive: true, withFileTypes: true });
+function snapshot(clusterDir: ClusterDirectory): Record<string, string> {
+  const files = readdirSync(clusterDir.directory, { recursive: true, withFileTypes: true });
   const contents = files
     .filter((file) => file.isFile())
     .map((file) => join(file.parentPath, file.name))
@@ -66,23 +66,26 @@ function snapshot(home: Home): Record<string, string> {
 
 describe('init', () => {
   test('makes two keys for each orderer, the client and the administrator, readable by their owner only', () => {
-    const { home, options } = setUp();
-    expect(initialise(home, options).keysMade).toBe(10);
+    const { clusterDir, options } = setUp();
+    expect(initialise(clusterDir, options).keysMade).toBe(10);
     const names = ['admin', 'client', 'orderer1', 'orderer2', 'orderer3'];
-    const keys = names.flatMap((name) => [home.loginSeed(name), home.signingSeed(name)]);
+    const keys = names.flatMap((name) => [
+      clusterDir.loginSeed(name),
+      clusterDir.signingSeed(name),
+    ]);
     for (const path of keys) expect(statSync(path).mode & 0o777).toBe(0o600);
-    expect(statSync(home.keysDirectory).mode & 0o077).toBe(0);
+    expect(statSync(clusterDir.keysDirectory).mode & 0o077).toBe(0);
     expect(new Set(keys.map(publicKeyOf)).size).toBe(10);
   });
 
   test('makes orderer files that load, and founds no channel', () => {
-    const { home, options } = setUp();
-    const { cluster } = initialise(home, options);
+    const { clusterDir, options } = setUp();
+    const { cluster } = initialise(clusterDir, options);
     expect(cluster.channels).toEqual(['mychannel']);
-    expect(existsSync(home.genesis('mychannel'))).toBe(false);
-    expect(loadOrdererConfig(home.ordererFile('orderer2'), {})).toMatchObject({
+    expect(existsSync(clusterDir.genesis('mychannel'))).toBe(false);
+    expect(loadOrdererConfig(clusterDir.ordererFile('orderer2'), {})).toMatchObject({
       name: 'orderer2',
-      directory: home.data('orderer2'),
+      directory: clusterDir.data('orderer2'),
       nats: { servers: ['nats://127.0.0.1:30000'] },
       http: { host: '127.0.0.1', port: 30_011 },
       operations: { port: 30_021 },
@@ -91,42 +94,42 @@ describe('init', () => {
   });
 
   test('changes nothing when it is run again', () => {
-    const { home, options } = setUp();
-    initialise(home, options);
-    const before = snapshot(home);
-    const report = initialise(home, options);
+    const { clusterDir, options } = setUp();
+    initialise(clusterDir, options);
+    const before = snapshot(clusterDir);
+    const report = initialise(clusterDir, options);
     expect(report).toMatchObject({ keysMade: 0, channelsEdited: [] });
-    expect(snapshot(home)).toEqual(before);
+    expect(snapshot(clusterDir)).toEqual(before);
   });
 
   test('keeps block 0 of an edited definition and reports the edit', () => {
-    const { home, options, channelsDirectory } = setUp();
-    initialise(home, options);
-    const before = foundHere(home);
+    const { clusterDir, options, channelsDirectory } = setUp();
+    initialise(clusterDir, options);
+    const before = foundHere(clusterDir);
     const path = join(channelsDirectory, 'mychannel.yaml');
     appendFileSync(path, 'description: only for people\n');
-    expect(initialise(home, options).channelsEdited).toEqual([]);
+    expect(initialise(clusterDir, options).channelsEdited).toEqual([]);
     appendFileSync(path, 'batch: { timeoutMs: 5 }\n');
-    expect(initialise(home, options).channelsEdited).toEqual(['mychannel']);
-    expect(readFileSync(home.genesis('mychannel')).equals(before)).toBe(true);
+    expect(initialise(clusterDir, options).channelsEdited).toEqual(['mychannel']);
+    expect(readFileSync(clusterDir.genesis('mychannel')).equals(before)).toBe(true);
   });
 
   test('names channels that are defined and those that were founded', () => {
-    const { home, options, channelsDirectory } = setUp();
-    initialise(home, options);
-    foundHere(home);
+    const { clusterDir, options, channelsDirectory } = setUp();
+    initialise(clusterDir, options);
+    foundHere(clusterDir);
     const two = 'channel: two\nmembers: [orderer1, { name: orderer3, role: learner }]\n';
     writeFileSync(join(channelsDirectory, 'two.yaml'), two);
     rmSync(join(channelsDirectory, 'mychannel.yaml'));
-    expect(initialise(home, options).cluster.channels).toEqual(['mychannel', 'two']);
+    expect(initialise(clusterDir, options).cluster.channels).toEqual(['mychannel', 'two']);
   });
 
   test("keeps what an orderer file's owner wrote, comments included, when the ports change", () => {
-    const { home, options } = setUp();
-    initialise(home, options);
-    const path = home.ordererFile('orderer1');
+    const { clusterDir, options } = setUp();
+    initialise(clusterDir, options);
+    const path = clusterDir.ordererFile('orderer1');
     appendFileSync(path, '# mine\nlimits:\n  deliverStreamsMax: 7 # a few\n');
-    initialise(home, { ...options, ports: portsFrom(40_000, 3) });
+    initialise(clusterDir, { ...options, ports: portsFrom(40_000, 3) });
     const text = readFileSync(path, 'utf8');
     expect(text).toContain('# mine');
     expect(text).toContain('deliverStreamsMax: 7 # a few');
@@ -134,52 +137,52 @@ describe('init', () => {
   });
 
   test('says which orderer file is no YAML any more, and where', () => {
-    const { home, options } = setUp();
-    initialise(home, options);
-    const path = home.ordererFile('orderer1');
+    const { clusterDir, options } = setUp();
+    initialise(clusterDir, options);
+    const path = clusterDir.ordererFile('orderer1');
     appendFileSync(path, 'name: twice\n');
-    expect(() => initialise(home, options)).toThrow(
+    expect(() => initialise(clusterDir, options)).toThrow(
       /orderer1\.yaml is not YAML: line \d+, column \d+: .*unique/,
     );
   });
 
   test('refuses another number of orderers', () => {
-    const { home, options } = setUp();
-    initialise(home, options);
+    const { clusterDir, options } = setUp();
+    initialise(clusterDir, options);
     const five = { ...options, ports: portsFrom(30_000, 5) };
-    expect(() => initialise(home, five)).toThrow(/was made for 3 orderers, not 5/);
+    expect(() => initialise(clusterDir, five)).toThrow(/was made for 3 orderers, not 5/);
   });
 
   test('refuses to replace a lost signing key whose data is there', () => {
-    const { home, options } = setUp();
-    initialise(home, options);
-    rmSync(home.signingSeed('orderer2'));
-    mkdirSync(home.data('orderer2'), { recursive: true });
-    writeFileSync(join(home.data('orderer2'), 'data.mdb'), '');
-    expect(() => initialise(home, options)).toThrow(/belongs to that key/);
-    expect(existsSync(home.signingSeed('orderer2'))).toBe(false);
+    const { clusterDir, options } = setUp();
+    initialise(clusterDir, options);
+    rmSync(clusterDir.signingSeed('orderer2'));
+    mkdirSync(clusterDir.data('orderer2'), { recursive: true });
+    writeFileSync(join(clusterDir.data('orderer2'), 'data.mdb'), '');
+    expect(() => initialise(clusterDir, options)).toThrow(/belongs to that key/);
+    expect(existsSync(clusterDir.signingSeed('orderer2'))).toBe(false);
   });
 
   test('makes no signing seed for a member whose seed is only on its own machine', () => {
-    const { home, options } = setUp();
-    initialise(home, options);
-    foundHere(home);
-    const key = publicKeyOf(home.signingSeed('orderer2'));
-    rmSync(home.signingSeed('orderer2'));
-    expect(initialise(home, options)).toMatchObject({ keysMade: 0, channelsEdited: [] });
-    expect(existsSync(home.signingSeed('orderer2'))).toBe(false);
-    expect(signingKeyOf(home, 'orderer2')).toBe(key);
+    const { clusterDir, options } = setUp();
+    initialise(clusterDir, options);
+    foundHere(clusterDir);
+    const key = publicKeyOf(clusterDir.signingSeed('orderer2'));
+    rmSync(clusterDir.signingSeed('orderer2'));
+    expect(initialise(clusterDir, options)).toMatchObject({ keysMade: 0, channelsEdited: [] });
+    expect(existsSync(clusterDir.signingSeed('orderer2'))).toBe(false);
+    expect(signingKeyOf(clusterDir, 'orderer2')).toBe(key);
   });
 
   test('keeps the key that an orderer got there since', () => {
-    const { home, options } = setUp();
-    initialise(home, options);
-    foundHere(home);
-    const key = publicKeyOf(home.signingSeed('orderer3'));
-    rmSync(home.signingSeed('orderer2'));
-    writeFileAtomically(home.signingKey('orderer2'), `${key}\n`);
-    expect(initialise(home, options)).toMatchObject({ keysMade: 0, channelsEdited: [] });
-    expect(signingKeyOf(home, 'orderer2')).toBe(key);
+    const { clusterDir, options } = setUp();
+    initialise(clusterDir, options);
+    foundHere(clusterDir);
+    const key = publicKeyOf(clusterDir.signingSeed('orderer3'));
+    rmSync(clusterDir.signingSeed('orderer2'));
+    writeFileAtomically(clusterDir.signingKey('orderer2'), `${key}\n`);
+    expect(initialise(clusterDir, options)).toMatchObject({ keysMade: 0, channelsEdited: [] });
+    expect(signingKeyOf(clusterDir, 'orderer2')).toBe(key);
   });
 
   test.each([
@@ -187,26 +190,26 @@ describe('init', () => {
     ['batch: { preferredBytes: 655360 }', /largest block/],
     ['raft: { electionTicks: 1, heartbeatTicks: 2 }', /cannot be used/],
   ])('refuses a definition that cannot be used: %s', (line, sentence) => {
-    const { home, options, channelsDirectory } = setUp();
+    const { clusterDir, options, channelsDirectory } = setUp();
     appendFileSync(join(channelsDirectory, 'mychannel.yaml'), `${line}\n`);
-    expect(() => initialise(home, options)).toThrow(sentence);
-    expect(existsSync(home.genesis('mychannel'))).toBe(false);
+    expect(() => initialise(clusterDir, options)).toThrow(sentence);
+    expect(existsSync(clusterDir.genesis('mychannel'))).toBe(false);
   });
 
   test('refuses a genesis file that is none, by name', () => {
-    const { home, options } = setUp();
-    initialise(home, options);
-    foundHere(home);
-    writeFileSync(home.genesis('mychannel'), 'nonsense');
-    expect(() => initialise(home, options)).toThrow(/mychannel\.genesis is not the block 0/);
+    const { clusterDir, options } = setUp();
+    initialise(clusterDir, options);
+    foundHere(clusterDir);
+    writeFileSync(clusterDir.genesis('mychannel'), 'nonsense');
+    expect(() => initialise(clusterDir, options)).toThrow(/mychannel\.genesis is not the block 0/);
   });
 
   test('writes a NATS configuration that the server accepts', () => {
-    const { home, options } = setUp();
-    initialise(home, options);
+    const { clusterDir, options } = setUp();
+    initialise(clusterDir, options);
     const server = findNatsServer(process.env);
     if (server === null) throw new Error('nats-server is needed: npm test installs it');
-    execFileSync(server, ['-t', '-c', home.natsConfiguration], {
+    execFileSync(server, ['-t', '-c', clusterDir.natsConfiguration], {
       stdio: 'ignore',
       timeout: 30_000,
     });
@@ -215,8 +218,8 @@ describe('init', () => {
 
 describe('the command init', () => {
   test('says what it did and what comes next, or JSON', async () => {
-    const { home, channelsDirectory } = setUp();
-    const words = ['init', '--dir', home.directory, '--channels-dir', channelsDirectory];
+    const { clusterDir, channelsDirectory } = setUp();
+    const words = ['init', '--dir', clusterDir.directory, '--channels-dir', channelsDirectory];
     const first = await cairn([...words, '--orderers', '3']);
     expect(first).toMatchObject({ exitCode: 0, notes: '' });
     expect(first.out).toMatch(/3 orderers, 10 keys made\.\nNext, on this machine: cairn up/);
@@ -225,15 +228,15 @@ describe('the command init', () => {
       keysMade: 0,
       cluster: {
         nats: 'nats://127.0.0.1:4222',
-        creds: home.loginSeed('client'),
+        creds: clusterDir.loginSeed('client'),
         channels: ['mychannel'],
       },
     });
   });
 
   test('keeps to the given channels when it is repeated beside a directory "channels" with others', async () => {
-    const { home, channelsDirectory } = setUp();
-    const words = ['init', '--dir', home.directory, '--json'];
+    const { clusterDir, channelsDirectory } = setUp();
+    const words = ['init', '--dir', clusterDir.directory, '--json'];
     await cairn([...words, '--channels-dir', channelsDirectory]);
     expect(existsSync('channels/audit.yaml')).toBe(true);
     expect(JSON.parse((await cairn(words)).out).cluster.channels).toEqual(['mychannel']);

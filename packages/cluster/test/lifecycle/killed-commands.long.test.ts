@@ -8,14 +8,14 @@ import { cairn } from '../../../../test/support/session.ts';
 import { killedAt } from '../support/killed.ts';
 
 /** Names and modes of all files, and the users that are listed. Keys differ from home to home. */
-function contentOf(home: string) {
-  const names = readdirSync(home, { recursive: true, encoding: 'utf8' }).sort();
+function contentOf(clusterDir: string) {
+  const names = readdirSync(clusterDir, { recursive: true, encoding: 'utf8' }).sort();
   const files = names.map((name) => {
-    const mode = (statSync(join(home, name)).mode & 0o777).toString(8);
+    const mode = (statSync(join(clusterDir, name)).mode & 0o777).toString(8);
     return `${name.replace(/U[A-Z2-7]{55}/, 'KEY')} ${mode}`;
   });
   const usersIn = (file: string) =>
-    readFileSync(join(home, file), 'utf8').match(/"name": .*|# .*/g);
+    readFileSync(join(clusterDir, file), 'utf8').match(/"name": .*|# .*/g);
   return { files: files.sort(), users: ['http-users.json', 'nats/users.conf'].map(usersIn) };
 }
 
@@ -30,12 +30,13 @@ const commands: readonly (readonly string[])[] = [
   ['user', 'remove', 'shop'],
 ];
 
-const run = (home: string, words: readonly string[]) => cairn([...words, '--dir', home]);
+const run = (clusterDir: string, words: readonly string[]) =>
+  cairn([...words, '--dir', clusterDir]);
 
 async function homeBefore(command: number): Promise<string> {
-  const home = join(temporaryFolder(), 'home');
-  for (const words of commands.slice(0, command)) await run(home, words);
-  return home;
+  const clusterDir = join(temporaryFolder(), 'home');
+  for (const words of commands.slice(0, command)) await run(clusterDir, words);
+  return clusterDir;
 }
 
 test.each(commands.map((words, at) => [words.slice(0, 3).join(' '), at] as const))(
@@ -46,13 +47,13 @@ test.each(commands.map((words, at) => [words.slice(0, 3).join(' '), at] as const
     expect(await run(whole, words)).toMatchObject({ exitCode: exitCodes.done });
     const wanted = contentOf(whole);
     for (let at = 1; ; at++) {
-      const home = await homeBefore(command);
-      if (!(await killedAt(at, () => run(home, words)))) break;
-      const { exitCode, notes } = await run(home, words);
+      const clusterDir = await homeBefore(command);
+      if (!(await killedAt(at, () => run(clusterDir, words)))) break;
+      const { exitCode, notes } = await run(clusterDir, words);
       // Killed behind its last change, a removal finds nothing to remove.
       const isOver = words.includes('remove') && exitCode === exitCodes.notFound;
       expect({ at, notes, exitCode: isOver ? 0 : exitCode }).toMatchObject({ at, exitCode: 0 });
-      expect({ at, ...contentOf(home) }).toEqual({ at, ...wanted });
+      expect({ at, ...contentOf(clusterDir) }).toEqual({ at, ...wanted });
     }
   },
 );

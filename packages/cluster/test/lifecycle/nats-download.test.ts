@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { homeAt } from '../../src/directory/paths.ts';
+import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { archiveFor, downloadNatsServer } from '../../src/lifecycle/nats-download.ts';
 
 /** By path, as the server sends them. */
@@ -55,10 +55,10 @@ function serve(path: string, files: Readonly<Record<string, string>>) {
 const program = '#!/bin/sh\necho nats-server: v2.12.15\n';
 
 function download(source: { url: string; sha256: string }) {
-  const home = homeAt(temporaryFolder());
+  const clusterDir = clusterDirectoryAt(temporaryFolder());
   const steps: string[] = [];
-  const done = downloadNatsServer(home.natsProgram, source, (step) => void steps.push(step));
-  return { home, steps, done };
+  const done = downloadNatsServer(clusterDir.natsProgram, source, (step) => void steps.push(step));
+  return { clusterDir, steps, done };
 }
 
 test('the program of the expected archive is taken out, and nothing else', async () => {
@@ -68,13 +68,13 @@ test('the program of the expected archive is taken out, and nothing else', async
     [`${release}/nats-server`]: program,
     [`${release}/zzz`]: 'something else',
   });
-  const { home, steps, done } = download(source);
+  const { clusterDir, steps, done } = download(source);
   await done;
-  expect(readFileSync(home.natsProgram, 'utf8')).toBe(program);
-  expect(execFileSync('ls', [dirname(home.natsProgram)], { encoding: 'utf8' })).toBe(
+  expect(readFileSync(clusterDir.natsProgram, 'utf8')).toBe(program);
+  expect(execFileSync('ls', [dirname(clusterDir.natsProgram)], { encoding: 'utf8' })).toBe(
     'nats-server\n',
   );
-  expect(steps[0]).toBe(`downloading nats-server from ${source.url} to ${home.natsProgram}`);
+  expect(steps[0]).toBe(`downloading nats-server from ${source.url} to ${clusterDir.natsProgram}`);
 });
 
 test.each([
@@ -88,9 +88,9 @@ test.each([
   ],
 ])('%s is refused and leaves no file', async (name, files, sha256, sentence) => {
   const source = serve(`/${encodeURIComponent(name)}`, files);
-  const { home, done } = download({ ...source, sha256: sha256 ?? source.sha256 });
+  const { clusterDir, done } = download({ ...source, sha256: sha256 ?? source.sha256 });
   await expect(done).rejects.toThrow(sentence);
-  expect(existsSync(home.natsProgram)).toBe(false);
+  expect(existsSync(clusterDir.natsProgram)).toBe(false);
 });
 
 test('an answer without an end, none, and a missing one are refused', async () => {

@@ -3,16 +3,16 @@ import { type AddressInfo, createServer } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { homeAt } from '../../src/directory/paths.ts';
-import { prepare } from '../../src/lifecycle/init.ts';
+import { clusterDirectoryAt } from '../../src/directory/paths.ts';
+import { prepareCluster } from '../../src/lifecycle/init.ts';
 
 test('a port that is taken is not recorded: the next up would want it again', async () => {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo;
-  const home = homeAt(temporaryFolder());
-  const prepared = prepare(
-    home,
+  const clusterDir = clusterDirectoryAt(temporaryFolder());
+  const prepared = prepareCluster(
+    clusterDir,
     {
       ...{ orderers: 1, natsPort: port, httpPort: 0, operationsPort: 0 },
       channelsDir: fileURLToPath(new URL('../../../../channels', import.meta.url)),
@@ -20,6 +20,6 @@ test('a port that is taken is not recorded: the next up would want it again', as
     { mustBeFree: true },
   );
   await expect(prepared).rejects.toThrow(`Port ${port} on 127.0.0.1, wanted for NATS`);
-  expect(existsSync(home.clusterFile)).toBe(false);
+  expect(existsSync(clusterDir.clusterFile)).toBe(false);
   await new Promise((resolve) => server.close(resolve));
 });

@@ -1,6 +1,6 @@
 import { createServer, type Server } from 'node:http';
 import { afterEach, describe, expect, test } from 'vitest';
-import { isOpen, problemIn, readinessAt } from '../../src/lifecycle/readiness.ts';
+import { fetchReadiness, firstProblem, isOpen } from '../../src/lifecycle/readiness.ts';
 
 let server: Server | null = null;
 afterEach(() => {
@@ -22,7 +22,7 @@ describe('an orderer', () => {
     const fine = { channel: 'audit', problem: null };
     const late = { channel: 'mychannel', code: 'NO_LEADER', problem: 'It knows no leader.' };
     const url = await answering(503, withChannels(fine, late));
-    expect(problemIn((await readinessAt(url))!)).toBe('mychannel: It knows no leader.');
+    expect(firstProblem((await fetchReadiness(url))!)).toBe('mychannel: It knows no leader.');
   });
 
   test.each([
@@ -30,10 +30,10 @@ describe('an orderer', () => {
     [true, 'a channel without a leader', withChannels({ code: 'NO_LEADER', problem: 'No.' })],
     [true, 'no channel', '{"ready":false,"code":"NOT_FOUNDED","channels":[]}'],
   ])('is open: %s, with %s', async (expected, _what, body) => {
-    expect(isOpen((await readinessAt(await answering(503, body)))!)).toBe(expected);
+    expect(isOpen((await fetchReadiness(await answering(503, body)))!)).toBe(expected);
   });
 
   test('says nothing when it does not answer', async () => {
-    expect(await readinessAt('http://127.0.0.1:9')).toBeNull();
+    expect(await fetchReadiness('http://127.0.0.1:9')).toBeNull();
   });
 });

@@ -5,21 +5,21 @@ import { exitCodes } from '@cairn/transport';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { cairn, recordingTerminal, run } from '../../../../test/support/session.ts';
-import { changeProcesses } from '../../src/directory/lock.ts';
-import { type Home, homeAt } from '../../src/directory/paths.ts';
+import { withProcessLock } from '../../src/directory/lock.ts';
+import { type ClusterDirectory, clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { rotateAll, unfinishedRotations } from '../../src/lifecycle/rotate-all.ts';
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 const all = ['orderer1', 'orderer2', 'orderer3'];
-let home: Home;
+let clusterDir: ClusterDirectory;
 
 beforeEach(() => {
-  home = homeAt(temporaryFolder());
+  clusterDir = clusterDirectoryAt(temporaryFolder());
   const orderers = all.map((name) => ({
-    ...{ name, pid: null, http: '', operations: '', data: home.data(name), log: '' },
+    ...{ name, pid: null, http: '', operations: '', data: clusterDir.data(name), log: '' },
   }));
   const cluster = { nats: 'nats://127.0.0.1:1', creds: '', orderers, channels: [] };
-  writeFileSync(home.clusterFile, JSON.stringify(cluster));
+  writeFileSync(clusterDir.clusterFile, JSON.stringify(cluster));
 });
 
 /** The orderers that get new keys, until the command is interrupted while it works on the last one. */
@@ -30,13 +30,13 @@ async function round(first: string | null, interruptedAt = Number.POSITIVE_INFIN
     rotate: async (name: string) => {
       rotated.push(name);
       const isInterrupted = rotated.length === interruptedAt;
-      if (isInterrupted) writeFileSync(home.rotation(name), '');
-      else rmSync(home.rotation(name), { force: true });
+      if (isInterrupted) writeFileSync(clusterDir.rotation(name), '');
+      else rmSync(clusterDir.rotation(name), { force: true });
       return !isInterrupted;
     },
     note: (sentence: string) => void notes.push(sentence),
   };
-  await rotateAll(home, first, steps);
+  await rotateAll(clusterDir, first, steps);
   return { rotated, notes: notes.join('\n') };
 }
 
@@ -45,7 +45,7 @@ test('the same command goes on with an interrupted round, and says so', async ()
   const { rotated, notes } = await round('orderer2');
   expect(rotated).toEqual(['orderer1', 'orderer3']);
   expect(notes).toMatch(/goes on .* give the same command again/);
-  expect(unfinishedRotations(home)).toEqual([]);
+  expect(unfinishedRotations(clusterDir)).toEqual([]);
   expect(await round('orderer2')).toEqual({
     rotated: ['orderer2', 'orderer1', 'orderer3'],
     notes: '',
@@ -67,10 +67,10 @@ test.each([
 });
 
 test('a list that is damaged, or has no time, begins a new round', async () => {
-  const path = join(home.keysDirectory, 'rotations.json');
+  const path = join(clusterDir.keysDirectory, 'rotations.json');
   await round('orderer1', 3);
   for (const text of ['{"first"', '{"first":"orderer1","left":["orderer3"]}']) {
-    rmSync(home.rotation('orderer3'), { force: true });
+    rmSync(clusterDir.rotation('orderer3'), { force: true });
     writeFileSync(path, text);
     expect((await round('orderer1')).rotated, text).toEqual(all);
   }
@@ -79,21 +79,21 @@ test('a list that is damaged, or has no time, begins a new round', async () => {
 test('the advice is the whole command until all keys are replaced', async () => {
   await round('orderer1', 2);
   const command = 'cairn orderer rotate-key orderer1 --all';
-  expect(unfinishedRotations(home)).toEqual([{ names: ['orderer2', 'orderer3'], command }]);
-  rmSync(home.rotation('orderer2'));
-  expect(unfinishedRotations(home)).toEqual([{ names: ['orderer2', 'orderer3'], command }]);
+  expect(unfinishedRotations(clusterDir)).toEqual([{ names: ['orderer2', 'orderer3'], command }]);
+  rmSync(clusterDir.rotation('orderer2'));
+  expect(unfinishedRotations(clusterDir)).toEqual([{ names: ['orderer2', 'orderer3'], command }]);
   await round('orderer1');
-  writeFileSync(home.rotation('orderer3'), '');
-  expect(unfinishedRotations(home)).toEqual([
+  writeFileSync(clusterDir.rotation('orderer3'), '');
+  expect(unfinishedRotations(clusterDir)).toEqual([
     { names: ['orderer3'], command: 'cairn orderer rotate-key orderer3' },
   ]);
 });
 
 test('Ctrl-C says which command finishes the round', async () => {
   await round('orderer1', 2);
-  const words = ['orderer', 'rotate-key', 'orderer1', '--all', '--dir', home.directory];
+  const words = ['orderer', 'rotate-key', 'orderer1', '--all', '--dir', clusterDir.directory];
   // The lock keeps the command from a cluster that does not run.
-  await changeProcesses(home, async () => {
+  await withProcessLock(clusterDir, async () => {
     const { terminal, notes } = recordingTerminal();
     const exitCode = await run(words, { terminal, signal: AbortSignal.abort() });
     expect(exitCode).toBe(exitCodes.interrupted);
@@ -102,5 +102,5 @@ test('Ctrl-C says which command finishes the round', async () => {
     );
     expect((await cairn(words)).notes).toContain('changing the orderers');
   });
-  expect(existsSync(home.rotation('orderer2'))).toBe(true);
+  expect(existsSync(clusterDir.rotation('orderer2'))).toBe(true);
 });

@@ -1,26 +1,26 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { homeAt } from '../../src/directory/paths.ts';
-import { endProcess, launch } from '../../src/directory/processes.ts';
+import { clusterDirectoryAt } from '../../src/directory/paths.ts';
+import { launch, stopProcess } from '../../src/directory/processes.ts';
 import { waitFor } from '../../src/lifecycle/start.ts';
 
 function launched(script: string) {
-  const home = homeAt(temporaryFolder());
+  const clusterDir = clusterDirectoryAt(temporaryFolder());
   const parameters = ['-e', script];
   const name = 'orderer1';
-  const started = launch(home, {
+  const started = launch(clusterDir, {
     ...{ name, command: process.execPath, parameters, environment: process.env },
   });
-  onTestFinished(() => void endProcess(home, name, { isKilled: true }));
-  return { home, name, started };
+  onTestFinished(() => void stopProcess(clusterDir, name, { isKilled: true }));
+  return { clusterDir, name, started };
 }
 
 const STAYS = 'setInterval(() => {}, 1000)';
 
 test('a process that never becomes ready is named, with what it waits for', async () => {
-  const { home, ...one } = launched(STAYS);
+  const { clusterDir, ...one } = launched(STAYS);
   const look = async () => ({ problem: 'audit: It knows no leader.' });
-  await expect(waitFor(home, { ...one, timeoutMs: 100, look })).rejects.toMatchObject({
+  await expect(waitFor(clusterDir, { ...one, timeoutMs: 100, look })).rejects.toMatchObject({
     code: 'START_FAILED',
     exitCode: 4,
     message: expect.stringMatching(/^orderer1 runs but is not ready.*audit: It knows no leader\.$/),
@@ -28,23 +28,25 @@ test('a process that never becomes ready is named, with what it waits for', asyn
 });
 
 test('a process that ends instead gives its own sentence and exit code', async () => {
-  const { home, ...one } = launched(
+  const { clusterDir, ...one } = launched(
     'console.log("{}\\ncairn: The disk is full."); process.exit(3)',
   );
   const look = async () => ({});
-  await expect(waitFor(home, { ...one, timeoutMs: 10_000, look })).rejects.toMatchObject({
+  await expect(waitFor(clusterDir, { ...one, timeoutMs: 10_000, look })).rejects.toMatchObject({
     exitCode: 3,
     message: 'orderer1 did not start: The disk is full.',
   });
 });
 
 test('a wait ends after its limit without a new block, whatever others order meanwhile', async () => {
-  const { home, ...one } = launched(STAYS);
+  const { clusterDir, ...one } = launched(STAYS);
   const startMs = performance.now();
   // It does not answer for a moment, and then has what it had.
   const heldAt = (ms: number): number => (ms < 300 ? 1 : ms < 600 ? 4_478 : ms < 700 ? 0 : 4_478);
   const look = async () => ({ held: heldAt(performance.now() - startMs) });
-  await expect(waitFor(home, { ...one, timeoutMs: 500, look })).rejects.toThrow('is not ready');
+  await expect(waitFor(clusterDir, { ...one, timeoutMs: 500, look })).rejects.toThrow(
+    'is not ready',
+  );
   const lastedMs = performance.now() - startMs;
   expect(lastedMs).toBeGreaterThan(750);
   expect(lastedMs).toBeLessThan(1_500);

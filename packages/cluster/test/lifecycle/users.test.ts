@@ -13,7 +13,7 @@ import { Readable } from 'node:stream';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { cairn, recordingTerminal, run } from '../../../../test/support/session.ts';
-import { homeAt } from '../../src/directory/paths.ts';
+import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { readHttpUsers } from '../../src/directory/user-lists.ts';
 import { initialise } from '../../src/lifecycle/init.ts';
 
@@ -24,11 +24,11 @@ function clusterThatIsDown() {
   const channelsDirectory = join(folder, 'channels');
   mkdirSync(channelsDirectory);
   writeFileSync(join(channelsDirectory, 'mychannel.yaml'), 'channel: mychannel\n');
-  const home = homeAt(join(folder, '.cairn'));
+  const clusterDir = clusterDirectoryAt(join(folder, '.cairn'));
   const options = { channelsDirectory, ports };
-  const init = () => initialise(home, options);
+  const init = () => initialise(clusterDir, options);
   init();
-  return { home, init };
+  return { clusterDir, init };
 }
 
 describe('cairn user add', () => {
@@ -38,38 +38,44 @@ describe('cairn user add', () => {
   ])(
     'asks a person before the first token closes the REST API: %s',
     async (answer, exitCode, isClosed) => {
-      const { home } = clusterThatIsDown();
+      const { clusterDir } = clusterThatIsDown();
       const keyboard = Object.assign(Readable.from([`${answer}\n`]), { isTTY: true });
       const stdin = vi
         .spyOn(process, 'stdin', 'get')
         .mockReturnValue(keyboard as typeof process.stdin);
       onTestFinished(() => stdin.mockRestore());
       const { terminal, notes } = recordingTerminal({}, true);
-      const words = ['user', 'add', 'web', '--http', '--dir', home.directory];
+      const words = ['user', 'add', 'web', '--http', '--dir', clusterDir.directory];
       expect(await run(words, { terminal, signal: new AbortController().signal })).toBe(exitCode);
       expect(notes[0]).toContain('they refuse everybody who has none');
-      expect(readHttpUsers(home).tokensRequired).toBe(isClosed);
+      expect(readHttpUsers(clusterDir).tokensRequired).toBe(isClosed);
     },
   );
 
   test('writes the user into the configuration of a cluster that is down, and init keeps it', async () => {
-    const { home, init } = clusterThatIsDown();
-    const { exitCode, out } = await cairn(['user', 'add', 'billing', '--dir', home.directory]);
+    const { clusterDir, init } = clusterThatIsDown();
+    const { exitCode, out } = await cairn([
+      'user',
+      'add',
+      'billing',
+      '--dir',
+      clusterDir.directory,
+    ]);
     expect(exitCode).toBe(0);
-    expect(out).toContain(home.loginSeed('billing'));
+    expect(out).toContain(clusterDir.loginSeed('billing'));
     expect(out).toContain('--user billing');
-    expect(statSync(home.loginSeed('billing')).mode & 0o777).toBe(0o600);
+    expect(statSync(clusterDir.loginSeed('billing')).mode & 0o777).toBe(0o600);
     init();
-    for (const file of [home.natsConfiguration, home.natsUsers]) {
+    for (const file of [clusterDir.natsConfiguration, clusterDir.natsUsers]) {
       expect(readFileSync(file, 'utf8')).toContain('cairn.*.submit.*.billing');
     }
   });
 
   test('changes nothing for a user that exists, and says so', async () => {
-    const { home } = clusterThatIsDown();
-    const words = ['user', 'add', 'billing', '--dir', home.directory];
+    const { clusterDir } = clusterThatIsDown();
+    const words = ['user', 'add', 'billing', '--dir', clusterDir.directory];
     await cairn(words);
-    const files = [home.users, home.natsUsers, home.loginSeed('billing')];
+    const files = [clusterDir.users, clusterDir.natsUsers, clusterDir.loginSeed('billing')];
     const before = files.map((file) => readFileSync(file, 'utf8'));
     const again = await cairn(words);
     expect(again).toMatchObject({ exitCode: 0 });
@@ -78,28 +84,34 @@ describe('cairn user add', () => {
   });
 
   test('prints the entry for the NATS server where there is no cluster', async () => {
-    const home = homeAt(join(temporaryFolder(), 'keys-only'));
-    const { exitCode, out } = await cairn(['user', 'add', 'billing', '--dir', home.directory]);
+    const clusterDir = clusterDirectoryAt(join(temporaryFolder(), 'keys-only'));
+    const { exitCode, out } = await cairn([
+      'user',
+      'add',
+      'billing',
+      '--dir',
+      clusterDir.directory,
+    ]);
     expect(exitCode).toBe(0);
     expect(out).toContain('authorization.users');
     expect(out).toMatch(/nkey: U[A-Z2-7]{55}/);
-    expect(existsSync(home.loginSeed('billing'))).toBe(true);
+    expect(existsSync(clusterDir.loginSeed('billing'))).toBe(true);
   });
 
   test.each(['client', 'orderer1', 'orderer7', 'any', 'members', 'submit', 'Big', 'a.b', '*'])(
     'refuses the name %s',
     async (name) => {
-      const { home } = clusterThatIsDown();
-      const { exitCode } = await cairn(['user', 'add', name, '--dir', home.directory]);
+      const { clusterDir } = clusterThatIsDown();
+      const { exitCode } = await cairn(['user', 'add', name, '--dir', clusterDir.directory]);
       expect(exitCode).toBe(2);
-      expect(existsSync(home.users)).toBe(false);
+      expect(existsSync(clusterDir.users)).toBe(false);
     },
   );
 });
 
 test('a user is listed with its rights, which only a removal changes', async () => {
-  const { home } = clusterThatIsDown();
-  const user = (...words: string[]) => cairn(['user', ...words, '--dir', home.directory]);
+  const { clusterDir } = clusterThatIsDown();
+  const user = (...words: string[]) => cairn(['user', ...words, '--dir', clusterDir.directory]);
   await user('add', 'reader', '--read-only', '--channels', 'mychannel');
   await user('add', 'web', '--http');
   const list = async () => (await user('list')).out.split('\n').map((line) => line.split(/ {2,}/));
@@ -110,24 +122,26 @@ test('a user is listed with its rights, which only a removal changes', async () 
     expect(await user('add', ...words)).toMatchObject({ exitCode: 1, out: '' });
   expect(await list()).toEqual([reader, web]);
   expect((await user('remove', 'reader')).exitCode).toBe(0);
-  expect(existsSync(home.loginSeed('reader'))).toBe(false);
-  expect(readFileSync(home.natsConfiguration, 'utf8')).not.toContain('reader');
+  expect(existsSync(clusterDir.loginSeed('reader'))).toBe(false);
+  expect(readFileSync(clusterDir.natsConfiguration, 'utf8')).not.toContain('reader');
   expect(await list()).toEqual([web]);
 });
 
 test('config print names the place of each value, and no password', async () => {
-  const { home } = clusterThatIsDown();
+  const { clusterDir } = clusterThatIsDown();
   const values = async (words: readonly string[], environment: Record<string, string> = {}) => {
     const { out } = await cairn(['config', 'print', ...words, '--json'], environment);
     const list = JSON.parse(out) as { key: string; value: unknown; from: string }[];
     return new Map(list.map(({ key, value, from }) => [key, [value, from]]));
   };
-  const named = await values(['orderer1', '--dir', home.directory], { CAIRN_HTTP_PORT: '1' });
+  const named = await values(['orderer1', '--dir', clusterDir.directory], { CAIRN_HTTP_PORT: '1' });
   expect(named.get('http.port')).toEqual([30_010, 'file']);
   expect(named.get('http.host')).toEqual(['127.0.0.1', 'default']);
-  const file = await values(['--config', home.ordererFile('orderer1')], { CAIRN_HTTP_PORT: '1' });
+  const file = await values(['--config', clusterDir.ordererFile('orderer1')], {
+    CAIRN_HTTP_PORT: '1',
+  });
   expect(file.get('http.port')).toEqual([1, 'CAIRN_HTTP_PORT']);
-  const words = ['--dir', home.directory, '--timeout-ms', '5'];
+  const words = ['--dir', clusterDir.directory, '--timeout-ms', '5'];
   const own = await values(words, { NATS_URL: 'nats://me:secret@far:1' });
   expect(own.get('server')).toEqual([['nats://far:1'], 'NATS_URL']);
   expect(own.get('login')).toEqual(['password', 'NATS_URL']);
@@ -136,15 +150,17 @@ test('config print names the place of each value, and no password', async () => 
 });
 
 test('the configuration denies nothing: nats-server does not apply that to overlapping wildcards', () => {
-  const { home } = clusterThatIsDown();
-  expect(readFileSync(home.natsConfiguration, 'utf8')).not.toContain('deny');
+  const { clusterDir } = clusterThatIsDown();
+  expect(readFileSync(clusterDir.natsConfiguration, 'utf8')).not.toContain('deny');
 });
 
 test('a file of users that is mounted alone has what the commands change', async () => {
-  const { home } = clusterThatIsDown();
-  const user = (...words: string[]) => cairn(['user', ...words, '--dir', home.directory]);
+  const { clusterDir } = clusterThatIsDown();
+  const user = (...words: string[]) => cairn(['user', ...words, '--dir', clusterDir.directory]);
   // An open file leads to the same place as such a mount.
-  const [http, nats] = [home.httpUsers, home.natsUsers].map((path) => openSync(path, 'r'));
+  const [http, nats] = [clusterDir.httpUsers, clusterDir.natsUsers].map((path) =>
+    openSync(path, 'r'),
+  );
   const mounted = (file: number) => {
     const bytes = Buffer.alloc(1_000_000);
     return bytes.toString('utf8', 0, readSync(file, bytes, 0, bytes.length, 0));

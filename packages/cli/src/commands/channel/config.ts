@@ -2,26 +2,26 @@
 
 import type { ChannelClient, Configuration } from '@cairn/client';
 import {
-  approvalsBy,
-  approversIn,
   byKey,
   type ChangeFile,
   type ChangeInput,
   changeFileOf,
-  changeText,
-  configureOrKeep,
-  followNodes,
+  configureIfChanged,
+  findOutdatedApprovals,
+  formatChangeFile,
   howToSign,
   keyOf,
-  outdatedIn,
+  loadApprovers,
+  loadSigners,
   parseChange,
   readChangeFile,
   type SentChange,
   sendChange,
-  signersOf,
+  signApprovals,
+  waitForMembership,
 } from '@cairn/cluster';
 import { type Approval, approversOf, type ChannelSettings } from '@cairn/ledger';
-import { counted, refused, usageError, writeFileAtomically } from '@cairn/toolkit';
+import { formatCount, refused, usageError, writeFileAtomically } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { keptResult } from '../../channel-changes/change-command.ts';
 import { differencesOf } from '../../channel-changes/differences.ts';
@@ -60,8 +60,8 @@ const read = (input: ChannelInput, session: CommandSession) =>
   onChannel(input, channelIn(input), session, async (channel) => {
     const configuration = await channel.configuration();
     // A policy needs the key of the administrator who writes it.
-    const [ownKey] = signersOf(input, session.home).map(keyOf);
-    const text = changeText(changeFileOf(configuration, channel.channelId!), ownKey);
+    const [ownKey] = loadSigners(input, session.clusterDir).map(keyOf);
+    const text = formatChangeFile(changeFileOf(configuration, channel.channelId!), ownKey);
     return { configuration, text };
   });
 
@@ -95,7 +95,7 @@ function allApprovals(
   session: CommandSession,
 ): readonly Approval[] {
   const { approvals, settings } = change;
-  const [outdated] = outdatedIn(approvals, change, settings);
+  const [outdated] = findOutdatedApprovals(approvals, change, settings);
   if (outdated !== undefined) {
     throw refused(
       `The change was edited after ${outdated.key} signed it. Let it be signed again with "cairn channel config sign".`,
@@ -103,8 +103,8 @@ function allApprovals(
   }
   // A channel without a policy refuses every signature, and its change needs none.
   if (approversOf(before.config, settings).length === 0) return [];
-  const signers = approversIn(input, session.home, before, settings);
-  return merged(approvalsBy(signers, change, settings), approvals);
+  const signers = loadApprovers(input, session.clusterDir, before, settings);
+  return merged(signApprovals(signers, change, settings), approvals);
 }
 
 /** Refused if the settings it was based on are no longer in force. */
@@ -119,9 +119,9 @@ async function apply(
   const { settledBy, settings } = change;
   const approvals = allApprovals(change, before, input, session);
   const options = { settledBy, approvals, dryRun, force };
-  const sent = await configureOrKeep(channel, settings, options);
+  const sent = await configureIfChanged(channel, settings, options);
   if (sent.receipt !== null && !input.detach) {
-    await followNodes(channel, observerOf(session), sent.receipt.block);
+    await waitForMembership(channel, observerOf(session), sent.receipt.block);
   }
   return changeResult(input, before.config, settings, sent);
 }
@@ -185,14 +185,14 @@ async function signedDifferences(
 export async function signConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
   const file = fileIn(input);
   const change = readChangeFile(file);
-  const signers = signersOf(input, session.home);
+  const signers = loadSigners(input, session.clusterDir);
   if (signers.length === 0)
     throw usageError('--sign-with is missing: the seed of an administrator.');
   const differences = await signedDifferences(change, input, session);
-  const outdated = outdatedIn(change.approvals, change, change.settings);
+  const outdated = findOutdatedApprovals(change.approvals, change, change.settings);
   const given = change.approvals.filter((approval) => !outdated.includes(approval));
-  const approvals = merged(given, approvalsBy(signers, change, change.settings));
-  writeFileAtomically(file, changeText({ ...change, approvals }));
+  const approvals = merged(given, signApprovals(signers, change, change.settings));
+  writeFileAtomically(file, formatChangeFile({ ...change, approvals }));
   const dropped = outdated.filter((old) => !approvals.some(({ key }) => key === old.key));
   const unknown = `No orderer answers, so the differences are not known: read ${file}.`;
   const keys = signers.map(keyOf).join(', ');
@@ -200,7 +200,7 @@ export async function signConfig(input: ChannelInput, session: CommandSession): 
     json: { file, approvals, differences },
     text: [
       ...(differences ?? []).map((line) => `  ${line}`),
-      `${tick} Signed as ${keys}: ${file} has ${counted(approvals.length, 'signature')}.`,
+      `${tick} Signed as ${keys}: ${file} has ${formatCount(approvals.length, 'signature')}.`,
     ],
     notes: [
       ...(differences === null ? [unknown] : []),
@@ -229,7 +229,7 @@ export async function editConfig(input: ChannelInput, session: CommandSession): 
         if (!isNotApproved(error)) throw error;
         const kept = `${name}.change.yaml`;
         const approvals = allApprovals(change, before, input, session);
-        writeFileAtomically(kept, changeText({ ...change, approvals }));
+        writeFileAtomically(kept, formatChangeFile({ ...change, approvals }));
         const message = `${error.message} The change is kept in ${kept}: let others sign it with "cairn channel config sign", then apply it.`;
         // A result, because the person has nothing to correct.
         return { failure: refused(message) };
@@ -255,7 +255,7 @@ async function changeAtOnce(
   change: (settings: ChannelSettings) => ChannelSettings,
 ): Promise<Result> {
   return await onChannel(input, channelIn(input), session, async (channel) => {
-    const sent = await sendChange(channel, change, input, session.home);
+    const sent = await sendChange(channel, change, input, session.clusterDir);
     if (sent.keptIn !== undefined) return keptResult(session, sent.keptIn);
     return changeResult(input, sent.before.config, sent.settings, sent);
   });

@@ -10,18 +10,18 @@ import {
   surveyChannel,
 } from '@cairn/client';
 import {
+  assessChannel,
   type ChannelFile,
   type Connection,
   createChannel,
-  inEach,
-  listChannel,
-  outcomeText,
+  describeCreation,
+  forEachConcurrently,
   readChannelFile,
   readChannelFiles,
   readClusterFile,
   readGenesisConfig,
-  standingOf,
-  wishOf,
+  resolveDefinition,
+  setChannelListed,
 } from '@cairn/cluster';
 import {
   type ChannelConfig,
@@ -60,18 +60,18 @@ async function wishesOf(
   { file: path, replicas, members }: CreateInput,
   connection: Connection,
 ): Promise<Wish[]> {
-  const { home } = connection;
+  const { clusterDir } = connection;
   const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
   const files = isDirectory ? readChannelFiles(path) : [readChannelFile(path)];
-  const own = readClusterFile(home)?.orderers.map(({ name }) => name) ?? [];
+  const own = readClusterFile(clusterDir)?.orderers.map(({ name }) => name) ?? [];
   if (replicas !== undefined) {
     if (members !== undefined) throw usageError('--members names them all: leave --replicas out.');
     const orderers = new Set([...own, ...(await discoverOrderers(connection))]);
     const places = await placed(files, [...orderers], replicas, connection);
-    return places.map((file) => ({ ...wishOf(home, file, []), isForAny: true }));
+    return places.map((file) => ({ ...resolveDefinition(clusterDir, file, []), isForAny: true }));
   }
   return files.map((file) => {
-    const wish = wishOf(home, file, members ?? own);
+    const wish = resolveDefinition(clusterDir, file, members ?? own);
     const isForAny = file.members === 'all' && members === undefined;
     if (wish.members.length > 0) return { ...wish, isForAny };
     const how = 'name them in its definition or with --members, or say how many with --replicas';
@@ -99,7 +99,7 @@ async function placed(
   const names = [...held.keys()];
   /** Null for a channel that does not exist. */
   const presentMembers = async (channel: string) => {
-    const kept = connection.home.genesis(channel);
+    const kept = connection.clusterDir.genesis(channel);
     if (existsSync(kept)) return readGenesisConfig(kept).members;
     const found = (await answersFor(channel, names)).find(({ genesis }) => genesis !== null);
     if (found === undefined) return null;
@@ -163,7 +163,7 @@ function resultOf(report: FoundingReport): Result {
   }
   return {
     json: { channel, channelId, outcome, members: members.map(({ name }) => name), silent },
-    text: `${tick} ${outcomeText(report)} (${channelId})`,
+    text: `${tick} ${describeCreation(report)} (${channelId})`,
     notes,
   };
 }
@@ -178,7 +178,7 @@ async function noteState(
   { terminal }: Session,
 ): Promise<void> {
   const { channel } = wish;
-  const { isAble, losses } = await standingOf(report, connection);
+  const { isAble, losses } = await assessChannel(report, connection);
   if (losses.length > 0 && !isAble) {
     throw cairnError('DATA_LOST', { channel, message: losses.join(' ') });
   }
@@ -213,12 +213,12 @@ export const createChannels = (input: CreateInput, session: Session): Promise<Re
         throw error;
       }
     };
-    const [failure] = await inEach(wishes, create, AT_ONCE).finally(() => bar?.stop());
+    const [failure] = await forEachConcurrently(wishes, create, AT_ONCE).finally(() => bar?.stop());
     for (const wish of wishes) {
       const report = reports.get(wish);
       if (report === undefined) continue;
       show(terminal, resultOf(report), input.json);
-      await listChannel(connection.home, wish.channel, true);
+      await setChannelListed(connection.clusterDir, wish.channel, true);
       await noteState(report, wish, connection, session);
     }
     if (failure !== undefined) throw failure;

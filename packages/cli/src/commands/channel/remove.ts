@@ -6,15 +6,15 @@
 import { askOrderer, leaveChannel } from '@cairn/client';
 import {
   type Connection,
-  copiesOf,
   deleteCopy,
+  findChannelCopies,
   isRemovedHere,
-  listChannel,
+  markChannelRemoved,
   removedId,
   sendChange,
-  setAside,
+  setChannelListed,
 } from '@cairn/cluster';
-import { counted, until } from '@cairn/toolkit';
+import { formatCount, until } from '@cairn/toolkit';
 import { CairnError, cairnError, type JoinReply } from '@cairn/transport';
 import { keptResult } from '../../channel-changes/change-command.ts';
 import type { Result, Session } from '../../command.ts';
@@ -44,11 +44,11 @@ export async function removeChannel(input: RemoveInput, session: Session): Promi
 async function remove(removal: Removal): Promise<Result> {
   const { channel, input, session, connection } = removal;
   const { dryRun, yes } = input;
-  const { home, client } = connection;
-  const { holders, stale } = await copiesOf(channel, connection);
+  const { clusterDir, client } = connection;
+  const { holders, stale } = await findChannelCopies(channel, connection);
   if (holders.length === 0) {
     // An earlier run has removed the channel.
-    if (isRemovedHere(home, channel)) return resultOf(removal, 'is removed');
+    if (isRemovedHere(clusterDir, channel)) return resultOf(removal, 'is removed');
     throw cairnError('CHANNEL_NOT_FOUND', {
       message: `No orderer that answers has a channel named ${channel}; "cairn channel list" names those there are.`,
     });
@@ -57,7 +57,7 @@ async function remove(removal: Removal): Promise<Result> {
   // The members have deleted the channel: only orderers that missed the removal still have it.
   if (stale.length === holders.length) {
     if (dryRun) return resultOf(removal, 'would be removed');
-    if (!stale.every(({ channelId }) => channelId === removedId(home, channel))) {
+    if (!stale.every(({ channelId }) => channelId === removedId(clusterDir, channel))) {
       const loss = `${channel} was removed, and blocks of it are left on ${names.join(', ')}, which will be deleted.`;
       await confirm(session, { loss, word: channel, yes });
     }
@@ -70,7 +70,7 @@ async function remove(removal: Removal): Promise<Result> {
       const { height, archivedHeight } = await client.channel(channel).info();
       const rest = `"cairn archive -c ${channel} --to DIRECTORY --once" copies the newest ones to the archive first.`;
       const loss =
-        `${counted(height, 'block')} of ${channel} will be deleted on ${members.join(', ')}. This cannot be undone.` +
+        `${formatCount(height, 'block')} of ${channel} will be deleted on ${members.join(', ')}. This cannot be undone.` +
         (archivedHeight === undefined ? '' : ` ${rest}`);
       await confirm(session, { loss, word: channel, yes });
     }
@@ -78,13 +78,13 @@ async function remove(removal: Removal): Promise<Result> {
       client.channel(channel),
       (settings) => ({ ...settings, removed: true }),
       input,
-      home,
+      clusterDir,
     );
     if (keptIn !== undefined) return keptResult(session, keptIn);
     if (dryRun) return resultOf(removal, 'would be removed');
   }
-  setAside(home, channel);
-  await listChannel(home, channel, false);
+  markChannelRemoved(clusterDir, channel);
+  await setChannelListed(clusterDir, channel, false);
   if (input.detach) return resultOf(removal, 'takes no more transactions; its blocks are kept');
   await waitUntilKnown(removal, members);
   return await deleteAll(removal, [...new Set([...members, ...names])], stale);

@@ -3,7 +3,7 @@
 import type { ChannelStatus } from '@cairn/client';
 import { type ChannelConfig, formatPolicy, type Node, nodeOf } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { counted } from '@cairn/toolkit';
+import { formatCount } from '@cairn/toolkit';
 import type { Result, Session } from '../../command.ts';
 import { withConnection } from '../../connection.ts';
 import { columns, noChannels } from '../../present.ts';
@@ -48,7 +48,7 @@ export async function showChannel(input: ChannelInput, session: Session): Promis
     const channelId = channel.channelId!;
     const { height: certified, problem } = await certificateOf(await channel.light());
     const rows = factsOf(config).map(([what, value]) => [paint('dim', what), value]);
-    const blocks = counted(certified, 'block');
+    const blocks = formatCount(certified, 'block');
     const certificate =
       problem === null
         ? `${blocks}, by a majority of the voters`

@@ -4,9 +4,14 @@
  */
 import { existsSync } from 'node:fs';
 import type { FoundState } from '@cairn/client';
-import { type Home, publicKeyOf } from '@cairn/cluster';
+import { type ClusterDirectory, publicKeyOf } from '@cairn/cluster';
 import { parseEditedJson } from '@cairn/ledger';
-import { numbered, readTextOrFail, verificationFailed, writeFileAtomically } from '@cairn/toolkit';
+import {
+  formatRange,
+  readTextOrFail,
+  verificationFailed,
+  writeFileAtomically,
+} from '@cairn/toolkit';
 import type { Result, Session } from '../../command.ts';
 import { withConnection } from '../../connection.ts';
 import { columns } from '../../present.ts';
@@ -15,20 +20,20 @@ import { type ChannelInput, channelIn } from './config.ts';
 
 export async function showState(input: ChannelInput, session: Session): Promise<Result> {
   const name = channelIn(input);
-  return await withConnection(input, session, async ({ client, cluster, home }) => {
-    const genesisFile = home.genesis(name);
+  return await withConnection(input, session, async ({ client, cluster, clusterDir }) => {
+    const genesisFile = clusterDir.genesis(name);
     const known = existsSync(genesisFile) ? readGenesis(genesisFile) : null;
     // Another cluster may have a channel with this name.
     const isOwn =
       known !== null &&
       (cluster !== null || (await client.channel(name).info()).channelId === known.channelId);
     const channel = client.channel(name, isOwn ? { genesis: known.bytes } : {});
-    const before = isOwn ? stateBefore(home, name, known.channelId) : null;
+    const before = isOwn ? stateBefore(clusterDir, name, known.channelId) : null;
     const found = await channel.findState(before);
-    const isProved = found.isProved || areOwnKeys(home, found);
-    if (isOwn && isProved) writeFileAtomically(home.state(name), `${found.state}\n`);
+    const isProved = found.isProved || areOwnKeys(clusterDir, found);
+    if (isOwn && isProved) writeFileAtomically(clusterDir.state(name), `${found.state}\n`);
     const notes = found.lost === null ? [] : [lossText(found.lost)];
-    if (!isProved) notes.push(...comparison(found, isOwn ? home.state(name) : null));
+    if (!isProved) notes.push(...comparison(found, isOwn ? clusterDir.state(name) : null));
     // Also with --json: it is JSON.
     for (const note of notes) session.terminal.note(note);
     session.terminal.print(found.state);
@@ -37,8 +42,8 @@ export async function showState(input: ChannelInput, session: Session): Promise<
 }
 
 /** Null for a file that the shell has just emptied, and for a ledger that had the name before. */
-function stateBefore(home: Home, name: string, channelId: string): string | null {
-  const file = home.state(name);
+function stateBefore(clusterDir: ClusterDirectory, name: string, channelId: string): string | null {
+  const file = clusterDir.state(name);
   const text = existsSync(file) ? readTextOrFail(file).trim() : '';
   if (!text.includes(channelId)) return null;
   try {
@@ -51,15 +56,15 @@ function stateBefore(home: Home, name: string, channelId: string): string | null
 }
 
 /** In a local cluster, the keys of the orderers are at hand. */
-function areOwnKeys(home: Home, { voters }: FoundState): boolean {
+function areOwnKeys(clusterDir: ClusterDirectory, { voters }: FoundState): boolean {
   return voters.every(({ name, key }) => {
-    const seed = home.signingSeed(name);
+    const seed = clusterDir.signingSeed(name);
     return existsSync(seed) && publicKeyOf(seed) === key;
   });
 }
 
 const lossText = ([first, last]: readonly [first: number, last: number]): string =>
-  `A recovery has lost ${numbered('block', first, last)} of the state before. The new state refuses proofs of what was lost.`;
+  `A recovery has lost ${formatRange('block', first, last)} of the state before. The new state refuses proofs of what was lost.`;
 
 /** `file`: where the state belongs once the keys were compared; null if it is not kept here. */
 function comparison({ voters }: FoundState, file: string | null): string[] {
