@@ -35,14 +35,17 @@ function largestGapIn(maps: string): number {
   return largest;
 }
 
+/** The address space assumed on systems that do not report it. 64-bit systems have 128 TiB. */
+const ASSUMED_BYTES = 32 * 1024 ** 4;
+
 function mappableHere(): number {
-  if (process.platform !== 'linux') return Number.POSITIVE_INFINITY;
+  if (process.platform !== 'linux') return ASSUMED_BYTES;
   const read = (name: string): string => readFileSync(`/proc/self/${name}`, 'utf8');
   try {
     return mappableBytes({ limits: read('limits'), status: read('status'), maps: read('maps') });
   } catch {
     // A container may hide them.
-    return Number.POSITIVE_INFINITY;
+    return ASSUMED_BYTES;
   }
 }
 

@@ -4,18 +4,21 @@ import type { Disk, DiskOperation } from './disk.ts';
 import { REST_AT, slotRange, TABLES, tableRange } from './keys.ts';
 
 const NUMBERS = 256;
+/** Deleting a large value reads it from disk and delays other writes, so fewer go in one batch. */
+const BATCH_BYTES = 4 * 1024 * 1024;
 const RECORDS = 64;
 
 /** The next removals; empty once nothing of the channel is left on the disk. */
 export function removalsIn(disk: Disk, slot: number): DiskOperation[] {
   const [first] = disk.range({ ...slotRange(slot), limit: 1 });
   if (first === undefined) return [];
-  const { key: from } = first;
+  const { key: from, value } = first;
+  const count = Math.min(NUMBERS, Math.ceil(BATCH_BYTES / Math.max(1, value.length)));
   const table = from[REST_AT - 1]!;
   const isNumbered = table !== TABLES.transaction && from.length > REST_AT;
   // By their numbers, because blocks would have to be read to find their keys.
   const keys = isNumbered
-    ? Array.from({ length: NUMBERS }, (_, at) => keyBehind(from, at))
+    ? Array.from({ length: count }, (_, at) => keyBehind(from, at))
     : disk.range({ from, to: tableRange(slot, table).to, limit: RECORDS }).map(({ key }) => key);
   return keys.map((key) => ({ type: 'remove', key }));
 }

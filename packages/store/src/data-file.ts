@@ -48,13 +48,22 @@ export interface TreeMeta {
   readonly root: number | null;
 }
 
-/** Returns how many bytes its trees take; 0 for a missing or empty file, which is new. */
-export function checkDataFile(path: string): number {
+export interface DataSizes {
+  /** The size of all branch and leaf pages. */
+  readonly treeBytes: number;
+  /** The size of all overflow pages, which hold large values. */
+  readonly valueBytes: number;
+}
+
+const NO_DATA: DataSizes = { treeBytes: 0, valueBytes: 0 };
+
+/** Checks I1 to I4. A missing or empty file is a new file, and passes. */
+export function checkDataFile(path: string): DataSizes {
   const file = openIfExists(path);
-  if (file === null) return 0;
+  if (file === null) return NO_DATA;
   try {
     const fileBytes = fstatSync(file).size;
-    return fileBytes > 0 ? checkContent(path, file, fileBytes) : 0;
+    return fileBytes > 0 ? checkContent(path, file, fileBytes) : NO_DATA;
   } finally {
     closeSync(file);
   }
@@ -69,12 +78,16 @@ function openIfExists(path: string): number | null {
   }
 }
 
-function checkContent(path: string, file: number, fileBytes: number): number {
+function checkContent(path: string, file: number, fileBytes: number): DataSizes {
   const newest = newestMeta(path, file);
   checkLength(path, fileBytes, newest);
   for (const { root } of newest.trees) if (root !== null) checkRoot(path, file, newest, root);
-  const pages = newest.trees.reduce((sum, tree) => sum + tree.branchPages + tree.leafPages, 0);
-  return pages * newest.pageBytes;
+  const bytesOf = (pagesOf: (tree: TreeMeta) => number): number =>
+    newest.trees.reduce((sum, tree) => sum + pagesOf(tree), 0) * newest.pageBytes;
+  return {
+    treeBytes: bytesOf((tree) => tree.branchPages + tree.leafPages),
+    valueBytes: bytesOf((tree) => tree.overflowPages),
+  };
 }
 
 /** I1, I2. */

@@ -1,20 +1,20 @@
 /**
- * Walks the trees of an LMDB data file without LMDB.
+ * Checks the structure of the B-trees in an LMDB data file, without using LMDB.
  *
- * LMDB trusts its pages: a damaged one can end the process with SIGSEGV or SIGBUS, hide records, or
- * give a page that is in use to the next write. Records have checksums, pages have none. But a
- * damaged page breaks one of these rules:
+ * LMDB trusts its pages. A damaged page can crash the process with SIGSEGV or SIGBUS, hide records,
+ * or let the next write reuse a live page. Records have checksums but pages do not, so this module
+ * detects damage by checking these invariants:
  *
- * I1  Every page says its own number, and is not newer than the header that leads to it.
- * I2  Keys ascend, within a page and from page to page.
- * I3  Every page is in one tree once, and none of them is in the list of free pages.
- * I4  Depth, pages and entries are as many as the header says.
+ * I1  Every page contains its own page number and is not newer than the meta page.
+ * I2  Keys ascend, both within a page and from one page to the next.
+ * I3  Every page is referenced at most once, by either a tree or the free list.
+ * I4  The depth, page counts and entry count of each tree match the meta page.
  *
- * Only the values of the free list are read, so the cost depends on the size of the trees and not
- * of the blocks. The walk runs at every start, so a leaf is read in place, without an object for
- * each record.
+ * The check is optimized for a cold page cache. Pages are read in batches, in file order, with
+ * several reads in flight, and nearby pages share one read. The event loop only parses the result
+ * of one read at a time, so the process stays responsive.
  */
-import { closeSync, openSync, readSync } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
 import {
   PAGE_HEADER_BYTES as HEADER_BYTES,
   LITTLE_ENDIAN,
@@ -30,39 +30,80 @@ const NODE_BYTES = 8;
 const BRANCH = 0x01;
 const LEAF = 0x02;
 const OVERFLOW = 0x04;
-/** Flag of a node whose value is on pages of its own. */
+/** The flag of a node whose value is stored in overflow pages. */
 const BIG = 0x01;
 const OVERFLOW_REFERENCE_BYTES = 24;
 const FIRST_PAGE = 2;
 
-/** The first fault in a few words, or null. The header must have passed `checkDataFile`. */
-export function faultInPages(path: string): string | null {
-  const file = openSync(path, 'r');
+/** The batch sizes bound memory use, because a batch keeps a reference to each of its children. */
+const BRANCHES_PER_BATCH = 128;
+const LEAVES_PER_BATCH = 1_024;
+/** This is the default size of libuv's thread pool, which performs the reads. */
+const CONCURRENT_READS = 4;
+const READ_BYTES_MAX = 1024 * 1024;
+/** Pages that are at most this far apart share one read. */
+const GAP_BYTES_MAX = 32 * 1024;
+
+export type ByteProgress = (doneBytes: number, totalBytes: number) => void;
+
+export interface PageCheckOptions {
+  /**
+   * Whether to check the page header of every large value too, which costs one read per value.
+   * LMDB uses that header only when it deletes or overwrites the value.
+   */
+  readonly includeValues: boolean;
+  readonly onProgress?: ByteProgress | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Returns a description of the first damaged page, or null if there is none. The file must have
+ * passed `checkDataFile`.
+ */
+export async function findDamagedPage(
+  path: string,
+  options: PageCheckOptions,
+): Promise<string | null> {
+  const file = await open(path, 'r');
   try {
-    new Walk(file, newestMeta(path, file)).run();
+    await new PageChecker(file, newestMeta(path, file.fd), options).run();
     return null;
   } catch (error) {
-    if (error instanceof PageFault) return error.message;
+    if (error instanceof PageDamage) return error.message;
     throw error;
   } finally {
-    closeSync(file);
+    await file.close();
   }
 }
 
-class PageFault extends Error {}
+class PageDamage extends Error {}
 
-function must(condition: boolean, page: number, what: string): void {
-  if (!condition) throw new PageFault(`page ${page} ${what}`);
+function check(condition: boolean, page: number, problem: string): void {
+  if (!condition) throw new PageDamage(`page ${page} ${problem}`);
 }
 
-/** The bytes [start, end) of a page. */
+/** A key, given as the byte range [start, end) of a page. */
 interface Key {
   readonly page: Buffer;
   readonly start: number;
   readonly end: number;
 }
 
-/** A tree, and the numbers of pages and records that the walk has met in it. */
+/** A tree page whose keys must be in [from, to). A null bound is open. */
+interface PageReference {
+  readonly number: number;
+  readonly from: Key | null;
+  readonly to: Key | null;
+}
+
+/** A value that occupies `pages` overflow pages, starting at page `number`. */
+interface ValueReference {
+  readonly number: number;
+  readonly pages: number;
+  readonly valueBytes: number;
+}
+
+/** A tree, with the pages and entries counted in it so far. */
 interface Tree {
   readonly meta: TreeMeta;
   branches: number;
@@ -71,184 +112,272 @@ interface Tree {
   entries: number;
 }
 
-class Walk {
-  readonly #file: number;
-  readonly #meta: Meta;
-  /** One bit for each page, set when the walk has met it. */
-  readonly #met: Uint8Array;
-  /** One buffer for each level, because a branch page is needed while its children are walked. */
-  readonly #levels: Buffer[] = [];
-  readonly #freeLists: Buffer[] = [];
+const byNumber = (a: { number: number }, b: { number: number }): number => a.number - b.number;
 
-  constructor(file: number, meta: Meta) {
+class PageChecker {
+  readonly #file: FileHandle;
+  readonly #meta: Meta;
+  readonly #options: PageCheckOptions;
+  /** A bitmap of the pages that are known to be referenced. */
+  readonly #referenced: Uint8Array;
+  readonly #buffers = Array.from({ length: CONCURRENT_READS }, () =>
+    Buffer.allocUnsafeSlow(READ_BYTES_MAX),
+  );
+  readonly #totalPages: number;
+  #checkedPages = 0;
+
+  constructor(file: FileHandle, meta: Meta, options: PageCheckOptions) {
     this.#file = file;
     this.#meta = meta;
-    this.#met = new Uint8Array((meta.lastPage >> 3) + 1);
+    this.#options = options;
+    this.#referenced = new Uint8Array(Math.floor(meta.lastPage / 8) + 1);
+    this.#totalPages = meta.trees.reduce((sum, tree) => {
+      const valuePages = this.#readsValuesOf(tree) ? tree.overflowPages : 0;
+      return sum + tree.branchPages + tree.leafPages + valuePages;
+    }, 0);
   }
 
-  run(): void {
-    const [free, data] = this.#meta.trees;
-    this.#walkTree(data!);
-    this.#walkTree(free!);
-    for (const list of this.#freeLists) this.#checkFree(list);
-  }
-
-  /** I4. */
-  #walkTree(meta: TreeMeta): void {
-    const tree: Tree = { meta, branches: 0, leaves: 0, overflow: 0, entries: 0 };
-    if (meta.root !== null) this.#walkPage(tree, meta.root, meta.depth, null, null);
-    const isSame =
-      tree.branches === meta.branchPages &&
-      tree.leaves === meta.leafPages &&
-      tree.overflow === meta.overflowPages &&
-      tree.entries === meta.entries;
-    const what = 'leads to another number of pages or records than the header says';
-    must(isSame, meta.root ?? 0, what);
-  }
-
-  /** Walks a page and all pages below it, whose keys must be in [from, to); null: no bound. */
-  #walkPage(tree: Tree, number: number, depth: number, from: Key | null, to: Key | null): void {
-    this.#meet(number, 1);
-    this.#levels[depth] ??= Buffer.allocUnsafeSlow(this.#meta.pageBytes);
-    const page = this.#levels[depth]!;
-    this.#read(page, number);
-    const kind = this.#checkHeader(page, number);
-    must(kind === (depth > 1 ? BRANCH : LEAF), number, 'is of another kind than its place needs');
-    const count = this.#checkNodes(tree, page, number, from, to);
-    if (kind === LEAF) {
-      tree.leaves += 1;
-      tree.entries += count;
-      return;
-    }
-    tree.branches += 1;
-    let low = from;
-    for (let at = 0; at < count; at += 1) {
-      const high = at + 1 < count ? keyAt(page, at + 1) : to;
-      const node = nodeAt(page, at);
-      const child = u32(page, node) + u16(page, node + 4) * 2 ** 32;
-      this.#walkPage(tree, child, depth - 1, low, high);
-      low = high;
+  /** Checks both trees, including I4. */
+  async run(): Promise<void> {
+    for (const meta of this.#meta.trees) {
+      const tree: Tree = { meta, branches: 0, leaves: 0, overflow: 0, entries: 0 };
+      if (meta.root !== null) {
+        await this.#checkLevel(tree, [{ number: meta.root, from: null, to: null }], meta.depth);
+      }
+      const countsMatch =
+        tree.branches === meta.branchPages &&
+        tree.leaves === meta.leafPages &&
+        tree.overflow === meta.overflowPages &&
+        tree.entries === meta.entries;
+      const problem = 'is the root of a tree whose page or record count differs from the header';
+      check(countsMatch, meta.root ?? 0, problem);
     }
   }
 
-  /** Checks I2, and that every record is within its page. Returns the number of records. */
-  #checkNodes(tree: Tree, page: Buffer, number: number, from: Key | null, to: Key | null): number {
-    const isLeaf = (page[18]! & LEAF) !== 0;
-    const [lower, upper] = [u16(page, 20), u16(page, 22)];
-    const room = page.length - HEADER_BYTES;
-    must(lower > 0 && lower % 2 === 0 && lower <= upper && upper <= room, number, 'has no room');
-    let before = from?.page ?? null;
-    let [beforeStart, beforeEnd] = [from?.start ?? 0, from?.end ?? 0];
+  #readsValuesOf({ isFreeList }: TreeMeta): boolean {
+    return isFreeList || this.#options.includeValues;
+  }
+
+  /** Checks pages of one level, and everything below them. Leaves have depth 1. */
+  async #checkLevel(tree: Tree, pages: PageReference[], depth: number): Promise<void> {
+    for (const { number } of pages) this.#markReferenced(number, 1);
+    pages.sort(byNumber);
+    const batchSize = depth > 1 ? BRANCHES_PER_BATCH : LEAVES_PER_BATCH;
+    for (let at = 0; at < pages.length; at += batchSize) {
+      const children: PageReference[] = [];
+      const values: ValueReference[] = [];
+      await this.#readEach(pages.slice(at, at + batchSize), (reference, page) => {
+        const { number } = reference;
+        const type = this.#checkHeader(page, number);
+        check(type === (depth > 1 ? BRANCH : LEAF), number, 'has the wrong page type');
+        const count = this.#checkNodes(tree, page, reference, values);
+        this.#checkedPages += 1;
+        if (type === BRANCH) {
+          tree.branches += 1;
+          // The children's key bounds outlive the read buffer, so the page is copied.
+          children.push(...childrenOf(Buffer.from(page), count, reference));
+        } else {
+          tree.leaves += 1;
+          tree.entries += count;
+        }
+      });
+      if (depth > 1) await this.#checkLevel(tree, children, depth - 1);
+      else await this.#checkLargeValues(tree, values);
+    }
+  }
+
+  /** Checks I2 and that every record lies within the page. Returns the number of records. */
+  #checkNodes(
+    tree: Tree,
+    page: Buffer,
+    { number, from, to }: PageReference,
+    values: ValueReference[],
+  ): number {
+    const isLeaf = (u16(page, 18) & LEAF) !== 0;
+    const lower = u16(page, 20);
+    const upper = u16(page, 22);
+    const hasValidBounds =
+      lower > 0 && lower % 2 === 0 && lower <= upper && HEADER_BYTES + upper <= page.length;
+    check(hasValidBounds, number, 'has invalid free-space bounds');
+    let previous = from;
     for (let at = 0; at < lower / 2; at += 1) {
       const node = nodeAt(page, at);
       const isWithin = node >= HEADER_BYTES + upper && node + NODE_BYTES <= page.length;
-      if (!isWithin) must(false, number, 'has a lost record');
-      const start = node + NODE_BYTES;
-      const end = start + u16(page, node + 6);
-      if (end > page.length) must(false, number, 'has a key that goes beyond it');
-      // The first key of a branch may be left out: its child has all keys below the second one.
+      check(isWithin, number, 'has an invalid record offset');
+      const key = keyOf(page, node);
+      check(key.end <= page.length, number, 'has a key that extends past its end');
+      // LMDB ignores the first key of a branch: that child holds all keys below the second key.
       if (isLeaf || at > 0) {
-        const order =
-          before === null
-            ? 1
-            : compare(tree.meta, page, start, end, before, beforeStart, beforeEnd);
-        const isFirst = isLeaf && at === 0;
-        if (order < 0 || (order === 0 && !isFirst)) must(false, number, 'has keys out of order');
-        before = page;
-        beforeStart = start;
-        beforeEnd = end;
+        const order = previous === null ? 1 : compareKeys(tree.meta, key, previous);
+        check(order > 0 || (order === 0 && at === 0), number, 'has keys out of order');
+        previous = key;
       }
-      if (isLeaf) this.#checkValue(tree, page, number, node, end);
+      if (isLeaf) this.#checkValue(tree, key, number, node, values);
     }
-    const isBelow =
-      to === null ||
-      before !== page ||
-      compare(tree.meta, page, beforeStart, beforeEnd, to.page, to.start, to.end) < 0;
-    must(isBelow, number, 'has keys of another page');
+    const isBelow = to === null || previous === from || compareKeys(tree.meta, previous!, to) < 0;
+    check(isBelow, number, 'has keys that belong to another page');
     return lower / 2;
   }
 
-  #checkValue(tree: Tree, page: Buffer, number: number, node: number, valueAt: number): void {
+  /** Checks the value after `key`. A large value that needs to be read is added to `values`. */
+  #checkValue(tree: Tree, key: Key, number: number, node: number, values: ValueReference[]): void {
+    const { page, end: start } = key;
     const flags = u16(page, node + 4);
     const valueBytes = u32(page, node);
+    check(flags === 0 || flags === BIG, number, 'has a record of an unknown type');
+    const end = start + (flags === BIG ? OVERFLOW_REFERENCE_BYTES : valueBytes);
+    check(end <= page.length, number, 'has a record that extends past its end');
     if (flags === 0) {
-      const end = valueAt + valueBytes;
-      if (end > page.length) must(false, number, 'has a record that goes beyond it');
-      if (tree.meta.isFreeList) this.#freeLists.push(Buffer.from(page.subarray(valueAt, end)));
+      if (tree.meta.isFreeList) this.#checkFreeList(page.subarray(start, end), number);
       return;
     }
-    must(flags === BIG, number, 'has a record of another kind');
-    const isWithin = valueAt + OVERFLOW_REFERENCE_BYTES <= page.length;
-    must(isWithin, number, 'has a record that goes beyond it');
-    const [first, pages] = [u64(page, valueAt), u64(page, valueAt + 16)];
-    const needed = Math.ceil((HEADER_BYTES + valueBytes) / this.#meta.pageBytes);
-    must(pages >= needed, number, 'has a record that is longer than its pages');
-    this.#meet(first, pages);
+    const first = u64(page, start);
+    const pages = u64(page, start + 16);
+    const fits = pages * this.#meta.pageBytes >= HEADER_BYTES + valueBytes;
+    check(fits, number, 'has a record that is longer than its overflow pages');
+    this.#markReferenced(first, pages);
     tree.overflow += pages;
-    const bytes = HEADER_BYTES + (tree.meta.isFreeList ? valueBytes : 0);
-    const value = Buffer.allocUnsafe(bytes);
-    this.#read(value, first);
-    must(this.#checkHeader(value, first) === OVERFLOW, first, 'is not the value that it should be');
-    if (tree.meta.isFreeList) this.#freeLists.push(value.subarray(HEADER_BYTES));
+    if (this.#readsValuesOf(tree.meta)) values.push({ number: first, pages, valueBytes });
   }
 
-  /** I1, I3. */
-  #meet(number: number, pages: number): void {
-    const isWithin =
-      number >= FIRST_PAGE && pages >= 1 && number + pages - 1 <= this.#meta.lastPage;
-    must(isWithin, number, 'is outside the file');
-    for (let at = number; at < number + pages; at += 1) {
-      must((this.#met[at >> 3]! & (1 << (at & 7))) === 0, at, 'is in use twice');
-      this.#met[at >> 3]! |= 1 << (at & 7);
+  async #checkLargeValues(tree: Tree, values: ValueReference[]): Promise<void> {
+    await this.#readEach(values.sort(byNumber), ({ number, pages }, page) => {
+      const isExpected = this.#checkHeader(page, number) === OVERFLOW && u32(page, 20) === pages;
+      check(isExpected, number, 'is not the overflow page that its record refers to');
+      this.#checkedPages += pages;
+    });
+    if (!tree.meta.isFreeList) return;
+    for (const { number, valueBytes } of values) {
+      const value = Buffer.allocUnsafe(HEADER_BYTES + valueBytes);
+      await this.#read(value, number);
+      this.#checkFreeList(value.subarray(HEADER_BYTES), number);
     }
   }
 
+  /** Checks I3 for a run of pages. Page numbers can exceed 32 bits, so they are never shifted. */
+  #markReferenced(number: number, pages: number): void {
+    const end = number + pages;
+    const isWithin = number >= FIRST_PAGE && pages >= 1 && end - 1 <= this.#meta.lastPage;
+    check(isWithin, number, 'is outside the file');
+    for (let at = number; at < end; ) {
+      const byte = Math.floor(at / 8);
+      const bit = at - byte * 8;
+      const bits = Math.min(8 - bit, end - at);
+      const mask = ((1 << bits) - 1) << bit;
+      check((this.#referenced[byte]! & mask) === 0, at, 'or one next to it is in use twice');
+      this.#referenced[byte]! |= mask;
+      at += bits;
+    }
+  }
+
+  /** Checks I1 and returns the page type. */
   #checkHeader(page: Buffer, number: number): number {
-    must(u64(page, 0) === number, number, 'says that it is another one');
-    must(u64(page, 8) <= this.#meta.transactionId, number, 'is newer than the header');
+    check(u64(page, 0) === number, number, 'has the wrong page number');
+    check(u64(page, 8) <= this.#meta.transactionId, number, 'is newer than the header');
     return u16(page, 18) & (BRANCH | LEAF | OVERFLOW);
   }
 
-  /** Length, then page numbers. `-n` before one: n pages begin there. 0 is skipped. */
-  #checkFree(list: Buffer): void {
+  /**
+   * A free list is a count followed by page numbers. An entry `-n` means that the next entry starts
+   * a run of n pages, and an entry 0 is unused.
+   */
+  #checkFreeList(list: Buffer, number: number): void {
     const count = list.length < 8 ? -1 : i64(list, 0);
-    must(count >= 0 && (count + 1) * 8 <= list.length, 0, 'leads to a damaged list of free pages');
+    check(count >= 0 && (count + 1) * 8 <= list.length, number, 'has a damaged free list');
     let pages = 1;
     for (let at = 1; at <= count; at += 1) {
       const entry = i64(list, at * 8);
-      if (entry > 0) this.#meet(entry, pages);
+      if (entry > 0) this.#markReferenced(entry, pages);
       pages = entry < 0 ? -entry : 1;
     }
   }
 
-  #read(target: Buffer, number: number): void {
-    const read = readSync(this.#file, target, 0, target.length, number * this.#meta.pageBytes);
-    must(read === target.length, number, 'is beyond the end of the file');
+  /** Reads the referenced pages, which must be sorted. A page is valid only during its visit. */
+  async #readEach<Reference extends { readonly number: number }>(
+    references: readonly Reference[],
+    visit: (reference: Reference, page: Buffer) => void,
+  ): Promise<void> {
+    const { pageBytes } = this.#meta;
+    const { signal, onProgress } = this.#options;
+    // The readers share one generator, so a reader that throws also stops the others.
+    const groups = groupNearby(references, pageBytes);
+    const readers = this.#buffers.map(async (buffer) => {
+      for (const group of groups) {
+        signal?.throwIfAborted();
+        const first = group[0]!.number;
+        await this.#read(buffer.subarray(0, (group.at(-1)!.number - first + 1) * pageBytes), first);
+        for (const reference of group) {
+          const start = (reference.number - first) * pageBytes;
+          visit(reference, buffer.subarray(start, start + pageBytes));
+        }
+        onProgress?.(this.#checkedPages * pageBytes, this.#totalPages * pageBytes);
+      }
+    });
+    await Promise.allSettled(readers);
+    await Promise.all(readers);
+  }
+
+  async #read(target: Buffer, number: number): Promise<void> {
+    const position = number * this.#meta.pageBytes;
+    for (let done = 0; done < target.length; ) {
+      const rest = target.length - done;
+      const { bytesRead } = await this.#file.read(target, done, rest, position + done);
+      check(bytesRead > 0, number, 'is beyond the end of the file');
+      done += bytesRead;
+    }
   }
 }
 
-/** Keys of the free list are compared as transaction numbers, all others as bytes. */
-function compare(
-  { isFreeList }: TreeMeta,
-  page: Buffer,
-  start: number,
-  end: number,
-  other: Buffer,
-  otherStart: number,
-  otherEnd: number,
-): number {
-  if (!isFreeList) return page.compare(other, otherStart, otherEnd, start, end);
-  return end - start === 8 && otherEnd - otherStart === 8
-    ? u64(page, start) - u64(other, otherStart)
-    : -1;
+/** Splits sorted references into groups that one read can cover. */
+function* groupNearby<Reference extends { readonly number: number }>(
+  references: readonly Reference[],
+  pageBytes: number,
+): Generator<Reference[], void> {
+  let group: Reference[] = [];
+  for (const reference of references) {
+    const spanBytes = (reference.number - (group[0] ?? reference).number + 1) * pageBytes;
+    const gapBytes = (reference.number - (group.at(-1) ?? reference).number - 1) * pageBytes;
+    if (spanBytes > READ_BYTES_MAX || gapBytes > GAP_BYTES_MAX) {
+      yield group;
+      group = [];
+    }
+    group.push(reference);
+  }
+  if (group.length > 0) yield group;
+}
+
+function childrenOf(branch: Buffer, count: number, { from, to }: PageReference): PageReference[] {
+  return Array.from({ length: count }, (_, at) => {
+    const node = nodeAt(branch, at);
+    return {
+      number: u32(branch, node) + u16(branch, node + 4) * 2 ** 32,
+      from: at === 0 ? from : keyOf(branch, node),
+      to: at + 1 === count ? to : keyOf(branch, nodeAt(branch, at + 1)),
+    };
+  });
+}
+
+/** The free list's keys are compared as transaction ids, and all other keys bytewise. */
+function compareKeys({ isFreeList }: TreeMeta, a: Key, b: Key): number {
+  const aBytes = a.end - a.start;
+  const bBytes = b.end - b.start;
+  if (isFreeList) {
+    return aBytes === 8 && bBytes === 8 ? u64(a.page, a.start) - u64(b.page, b.start) : -1;
+  }
+  // Keys are short, so this loop avoids the overhead of a native `Buffer.compare` call.
+  for (let at = 0; at < aBytes && at < bBytes; at += 1) {
+    const difference = a.page[a.start + at]! - b.page[b.start + at]!;
+    if (difference !== 0) return difference;
+  }
+  return aBytes - bBytes;
 }
 
 const nodeAt = (page: Buffer, at: number): number =>
   HEADER_BYTES + u16(page, HEADER_BYTES + 2 * at);
 
-function keyAt(page: Buffer, at: number): Key {
-  const start = nodeAt(page, at) + NODE_BYTES;
-  return { page, start, end: start + u16(page, start - 2) };
+function keyOf(page: Buffer, node: number): Key {
+  const start = node + NODE_BYTES;
+  return { page, start, end: start + u16(page, node + 6) };
 }
 
 const i64 = (page: Buffer, at: number): number =>

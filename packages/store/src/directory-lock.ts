@@ -19,7 +19,6 @@ import { StoreError } from './errors.ts';
 import { mayHaveFirstLock, takeFirstLock } from './first-release/lock.ts';
 import { type FolderLock, type Holder, lockFolder } from './folder-lock.ts';
 import { DATA_FILE, loadLmdb } from './lmdb-file.ts';
-import { removeUnfinished } from './unfinished.ts';
 import { giveToOwner } from './whole-file.ts';
 
 const LOCK_DIRECTORY = 'lock';
@@ -41,7 +40,6 @@ export async function lockDirectory(directory: string, readOnly = false): Promis
     if (mayHaveFirstLock(directory)) releases.push(await takeFirstLock(directory));
     releases.push(await claim(directory));
     giveToOwner(directory);
-    if (!readOnly) removeUnfinished(directory);
     return { release };
   } catch (error) {
     await release();

@@ -9,9 +9,8 @@
  *     again. LMDB is not used after a failure, because the result of a failed sync is unknown.
  * I4  The file is extended ahead of every transaction, so that it always reaches to the last page
  *     (see data-file.ts).
- * I5  Damaged pages can end the process inside LMDB, start after start. So the pages are checked
- *     before LMDB opens a file (data-pages.ts). Those of a very large file are checked only if it
- *     was not closed properly.
+ * I5  The file is checked before LMDB opens it, so that damage cannot cause a crash loop (see
+ *     startup-check.ts).
  *
  * Puts go to LMDB's writing thread as pointers to the caller's bytes: nothing is copied here, the
  * event loop never waits for the disk.
@@ -19,20 +18,17 @@
 
 import {
   closeSync,
-  existsSync,
   fstatSync,
   ftruncateSync,
   mkdirSync,
   openSync,
   renameSync,
-  rmSync,
   statSync,
 } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { fittingMapBytes } from './address-space.ts';
 import { prepareDirectory, syncDirectories, syncPath } from './data-directory.ts';
-import { checkDataFile, damagedFile } from './data-file.ts';
-import { faultInPages } from './data-pages.ts';
+import type { ByteProgress } from './data-pages.ts';
 import { lockDirectory } from './directory-lock.ts';
 import {
   checkedBytes,
@@ -44,6 +40,7 @@ import {
 import { assert, StoreError } from './errors.ts';
 import type { FolderLock } from './folder-lock.ts';
 import { freeBytesAt } from './free-space.ts';
+import { syncWhileCopying } from './large-copy.ts';
 import {
   copyDatabase,
   DATA_FILE,
@@ -53,7 +50,14 @@ import {
   openLmdbFile,
   pageBytesOf,
 } from './lmdb-file.ts';
-import { UNFINISHED } from './unfinished.ts';
+import { type SizeLimit, sizeLimitAt } from './size-limit.ts';
+import {
+  checkBeforeOpening,
+  createOpenMarker,
+  type OpenMarker,
+  type StartupCheckOptions,
+} from './startup-check.ts';
+import { removeUnfinished, UNFINISHED } from './unfinished.ts';
 import { giveToOwner } from './whole-file.ts';
 import { causeOf, rejected, stalled, watch } from './write-errors.ts';
 
@@ -61,28 +65,30 @@ const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024;
 const EXTENSION_BYTES = 16 * 1024 * 1024;
 const PAGES_PER_OPERATION = 4;
 const PAGES_PER_TRANSACTION = 1024;
-/** Trees up to this size are checked at every start, which takes a few seconds. */
-const TREE_BYTES_MAX = 1024 ** 3;
-/** Is in the data directory while an orderer has it open, and stays there after a crash. */
-const OPEN_MARK = 'open';
 /** V8 keeps typed arrays up to this size in its own heap. */
 const HEAP_BYTES_MAX = 64;
 
-export interface LmdbDiskOptions {
+export interface LmdbDiskOptions extends StartupCheckOptions {
   /** Created if missing, unless `readOnly`. */
   readonly directory: string;
-  /** Address space for the file, which is its largest size. Default 1 TiB, or what there is. */
+  /** Overrides the size of the memory map, which limits the file size (see size-limit.ts). */
   readonly mapBytes?: number;
   /** Called once, when a commit failed or stalled; the process has to end then. */
   readonly fatal: (error: StoreError) => void;
   readonly stallMs?: number;
   /** For inspection of a stopped orderer: takes the lock, changes nothing. */
   readonly readOnly?: boolean;
+  /** Runs once the directory is locked, before any work that can take long. */
+  readonly onLocked?: () => Promise<void>;
 }
 
 export interface FileDisk extends Disk {
   /** Writes a compact copy of everything that is on disk now into a new directory, and syncs it. */
-  copyTo(directory: string): Promise<void>;
+  copyTo(directory: string, onProgress?: ByteProgress): Promise<void>;
+  /** The size that the data file cannot exceed, however large the disk is. */
+  readonly limitBytes: number;
+  /** Explains the size limit if the file reaches it before the disk fills up; otherwise null. */
+  sizeLimitMessage(): string | null;
 }
 
 interface Outstanding {
@@ -93,17 +99,22 @@ interface Outstanding {
 
 /** Rejects with `DATA_DIRECTORY_IN_USE`, `DATA_FILE_UNUSABLE` or `DATA_FILE_DAMAGED`. */
 export async function openLmdbDisk(options: LmdbDiskOptions): Promise<FileDisk> {
-  const { directory, mapBytes: wantedBytes = 1024 ** 4, readOnly = false } = options;
+  const { directory, readOnly = false } = options;
   const created = prepareDirectory(directory, readOnly);
   const lock = await lockDirectory(directory, readOnly);
+  let marker: OpenMarker | null = null;
   try {
-    checkFile(directory, readOnly);
-    const mapBytes = fittingMapBytes(wantedBytes, fileBytesIn(directory));
-    const database = await openLmdbFile(directory, mapBytes, readOnly);
+    await options.onLocked?.();
+    if (!readOnly) await removeUnfinished(directory);
+    await checkBeforeOpening({ fullCheck: readOnly, ...options });
+    const limit = sizeLimitAt(directory, fileBytesIn(directory), options.mapBytes);
+    if (!readOnly) marker = createOpenMarker(directory);
+    const database = await openLmdbFile(directory, limit.mapBytes, readOnly);
     giveToOwner(directory);
     if (!readOnly) syncDirectories(directory, created);
-    return new LmdbDisk({ ...options, mapBytes }, database, lock);
+    return new LmdbDisk({ ...options, limit, marker }, database, lock);
   } catch (error) {
+    marker?.close(false);
     await lock.release();
     throw error;
   }
@@ -129,18 +140,10 @@ export function changeData(
 const fileBytesIn = (directory: string): number =>
   statSync(join(directory, DATA_FILE), { throwIfNoEntry: false })?.size ?? 0;
 
-function checkFile(directory: string, readOnly: boolean): void {
-  const path = join(directory, DATA_FILE);
-  const treeBytes = checkDataFile(path);
-  const mark = join(directory, OPEN_MARK);
-  if (treeBytes > 0 && (treeBytes < TREE_BYTES_MAX || readOnly || existsSync(mark))) {
-    const fault = faultInPages(path);
-    if (fault !== null) throw damagedFile(path, fault);
-  }
-  if (!readOnly) closeSync(openSync(mark, 'w', 0o600));
+interface OpenedOptions extends LmdbDiskOptions {
+  readonly limit: SizeLimit;
+  readonly marker: OpenMarker | null;
 }
-
-type OpenedOptions = LmdbDiskOptions & { readonly mapBytes: number };
 
 class LmdbDisk implements FileDisk {
   readonly #options: OpenedOptions;
@@ -206,7 +209,7 @@ class LmdbDisk implements FileDisk {
   freeBytes(): number {
     if (this.#state !== 'open') return 0;
     try {
-      const bytes = Math.min(freeBytesAt(this.#options.directory), this.#mapBytesLeft());
+      const bytes = Math.min(freeBytesAt(this.#options.directory), this.#bytesBelowLimit());
       if (fstatSync(this.#file).nlink > 0) return bytes;
       this.#fail(removed(this.#options.directory));
     } catch (error) {
@@ -219,27 +222,42 @@ class LmdbDisk implements FileDisk {
     return this.#state === 'open';
   }
 
-  /** The file cannot become larger than its map, however large the disk is. */
-  #mapBytesLeft(): number {
-    const usedBytes = (lastPageOf(this.#database) + 1) * this.#pageBytes;
-    return Math.max(0, this.#options.mapBytes - usedBytes);
+  get limitBytes(): number {
+    return this.#options.limit.limitBytes;
   }
 
-  /** The copy has another name until it is complete. */
-  async copyTo(directory: string): Promise<void> {
+  sizeLimitMessage(): string | null {
+    const isLimited = this.isOpen && this.#bytesBelowLimit() < freeBytesAt(this.#options.directory);
+    return isLimited ? this.#options.limit.message : null;
+  }
+
+  #usedBytes(): number {
+    return (lastPageOf(this.#database) + 1) * this.#pageBytes;
+  }
+
+  #bytesBelowLimit(): number {
+    return Math.max(0, this.limitBytes - this.#usedBytes());
+  }
+
+  /** The copy has a temporary name until it is complete. */
+  async copyTo(directory: string, onProgress?: ByteProgress): Promise<void> {
     this.#checkOpen();
     const unfinished = `${directory}${UNFINISHED}`;
-    rmSync(unfinished, { recursive: true, force: true });
+    const totalBytes = this.#usedBytes() - this.reusableBytes();
+    await rm(unfinished, { recursive: true, force: true });
+    this.#checkOpen();
     const created = mkdirSync(unfinished, { recursive: true, mode: 0o700 });
     try {
-      await copyDatabase(this.#database, unfinished);
+      const path = join(unfinished, DATA_FILE);
+      const copying = copyDatabase(this.#database, unfinished);
+      await syncWhileCopying(path, copying, (bytes) => onProgress?.(bytes, totalBytes));
       await this.#writeOnce(unfinished);
-      syncPath(join(unfinished, DATA_FILE), 'r+');
+      syncPath(path, 'r+');
       syncDirectories(unfinished, created);
       renameSync(unfinished, directory);
       syncDirectories(dirname(directory), undefined);
     } catch (error) {
-      rmSync(unfinished, { recursive: true, force: true });
+      await rm(unfinished, { recursive: true, force: true });
       throw error;
     }
   }
@@ -249,7 +267,7 @@ class LmdbDisk implements FileDisk {
     const mapBytes = fileBytesIn(directory) + 2 * EXTENSION_BYTES;
     const database = await openLmdbFile(directory, mapBytes, false);
     await new Promise<void>((done, fatal) => {
-      const options = { ...this.#options, mapBytes, directory, fatal };
+      const options = { ...this.#options, marker: null, directory, fatal };
       const copy = new LmdbDisk(options, database, { release: async () => {} });
       const [first] = copy.range({ from: Uint8Array.of(0), to: Uint8Array.of(0xff), limit: 1 });
       const end = (): void => void copy.close().then(done, fatal);
@@ -267,9 +285,7 @@ class LmdbDisk implements FileDisk {
     this.#state = 'closed';
     await this.#database.close();
     closeSync(this.#file);
-    if (!this.#options.readOnly && !this.#isSuspect) {
-      rmSync(join(this.#options.directory, OPEN_MARK), { force: true });
-    }
+    this.#options.marker?.close(!this.#isSuspect);
     await this.#lock.release();
   }
 

@@ -5,15 +5,17 @@
  * put in place it gets a directory number that no configuration contains. It keeps its blocks, and
  * votes only after the other members have given it a node again.
  */
-import { chmodSync, constants, copyFileSync, existsSync, renameSync, rmSync } from 'node:fs';
+import { chmodSync, constants, existsSync, renameSync, rmSync, statSync } from 'node:fs';
+import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { prepareDirectory, syncDirectories, syncPath } from './data-directory.ts';
 import { lockDirectory } from './directory-lock.ts';
 import { StoreError } from './errors.ts';
+import { syncWhileCopying } from './large-copy.ts';
 import { changeData, openLmdbDisk } from './lmdb-disk.ts';
 import { DATA_FILE } from './lmdb-file.ts';
 import { readStoreRecord, renumberedStore, todaysView } from './store.ts';
-import { UNFINISHED } from './unfinished.ts';
+import { removeUnfinished, UNFINISHED } from './unfinished.ts';
 import { giveToOwner } from './whole-file.ts';
 
 export interface RestoreOptions {
@@ -23,6 +25,8 @@ export interface RestoreOptions {
   readonly number: number;
   /** Existing data is kept under this name; null: the restore is refused if there is any. */
   readonly replacedName: string | null;
+  /** Reports progress as a fraction from 0 to 1. Checking and copying count as one half each. */
+  readonly onProgress?: (fraction: number) => void;
 }
 
 /** Rejects with a `StoreError`: the copy is damaged, or the directory is in use or holds data. */
@@ -31,19 +35,21 @@ export async function restoreData({
   to,
   number,
   replacedName,
+  onProgress = () => {},
 }: RestoreOptions): Promise<void> {
   prepareDirectory(from, true);
   const created = prepareDirectory(to, false);
   const lock = await lockDirectory(to);
   const unfinished = join(to, `restored${UNFINISHED}`);
   try {
+    await removeUnfinished(to);
     const target = join(to, DATA_FILE);
     if (replacedName === null && existsSync(target)) {
       const message = `The data directory ${to} holds data already.`;
       throw new StoreError('DATA_FILE_EXISTS', message, { path: to });
     }
     prepareDirectory(unfinished, false);
-    await copyChecked(from, join(unfinished, DATA_FILE));
+    await copyChecked(from, join(unfinished, DATA_FILE), onProgress);
     await renumber(unfinished, number);
     if (replacedName !== null && existsSync(target)) renameSync(target, join(to, replacedName));
     renameSync(join(unfinished, DATA_FILE), target);
@@ -58,16 +64,24 @@ export async function restoreData({
 /** For an orderer that does not run: its blocks stay, and it becomes a new node. */
 export const renumberData = renumber;
 
-async function copyChecked(directory: string, target: string): Promise<void> {
+async function copyChecked(
+  directory: string,
+  target: string,
+  onProgress: (fraction: number) => void,
+): Promise<void> {
   const fatal = (error: StoreError): never => {
     throw error;
   };
-  const disk = await openLmdbDisk({ directory, fatal, readOnly: true });
+  const onCheckProgress = (done: number, total: number): void => onProgress(done / total / 2);
+  const disk = await openLmdbDisk({ directory, fatal, readOnly: true, onCheckProgress });
   try {
     if (readStoreRecord(todaysView(disk)) === null) {
       throw new StoreError('STORE_MISSING', `${directory} holds no store.`, { path: directory });
     }
-    copyFileSync(join(directory, DATA_FILE), target, constants.COPYFILE_FICLONE);
+    const source = join(directory, DATA_FILE);
+    const { size } = statSync(source);
+    const copying = copyFile(source, target, constants.COPYFILE_FICLONE);
+    await syncWhileCopying(target, copying, (bytes) => onProgress((1 + bytes / size) / 2));
     // A file on a read-only medium has no right to write, and the copy has the same rights.
     chmodSync(target, 0o600);
   } finally {

@@ -2,7 +2,7 @@
  * What a process was copying into or out of a data directory when it was killed. Only the holder of the
  * directory's lock makes such copies, so whoever gets the lock finds nothing but leftovers.
  */
-import { rmSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { namesIn } from './whole-file.ts';
 
@@ -11,10 +11,10 @@ export const UNFINISHED = '.part';
 /** Folder of the copies that a running orderer makes. */
 export const BACKUPS = 'backups';
 
-export function removeUnfinished(directory: string): void {
+export async function removeUnfinished(directory: string): Promise<void> {
   for (const folder of [directory, join(directory, BACKUPS)]) {
     for (const name of namesIn(folder).filter((each) => each.endsWith(UNFINISHED))) {
-      rmSync(join(folder, name), { recursive: true, force: true });
+      await rm(join(folder, name), { recursive: true, force: true });
     }
   }
 }

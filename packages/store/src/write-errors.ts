@@ -15,7 +15,11 @@ export async function causeOf(error: unknown): Promise<unknown> {
 
 export function rejected(cause: unknown): StoreError {
   const why = cause instanceof Error ? cause.message : String(cause);
-  const hint = why.startsWith('Input/output') ? '; this often means a full disk' : '';
+  const hint = why.startsWith('Input/output')
+    ? '; this often means a full disk'
+    : /file too large/i.test(why)
+      ? '; the data file has reached the largest size that its file system or ulimit -f allows'
+      : '';
   return new StoreError(
     'WRITE_FAILED',
     `A disk write failed (${why}${hint}). ` +

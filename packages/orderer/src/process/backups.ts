@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { BACKUPS, type FileDisk } from '@cairn/store';
 import type { BackupOutcome } from '../endpoints/orderer-endpoints.ts';
 import type { OrdererOptions } from '../orderer.ts';
+import { type Logger, silentLogger } from '../telemetry.ts';
+import { Progress } from './progress.ts';
 
 type CopiedDisk = Pick<FileDisk, 'copyTo' | 'freeBytes' | 'diskBytes' | 'reusableBytes'>;
 
@@ -13,6 +15,7 @@ export function backupsOf(
   directory: string,
   reserveBytes: number,
   disk: CopiedDisk,
+  log: Logger = silentLogger,
 ): NonNullable<OrdererOptions['backUp']> {
   let running: Promise<BackupOutcome> | null = null;
   const copy = async (): Promise<BackupOutcome> => {
@@ -23,7 +26,9 @@ export function backupsOf(
       return { fault: `There is no room for a copy in ${directory}: move older ones away first.` };
     }
     try {
-      await disk.copyTo(path);
+      const progress = new Progress('Writing the backup', log);
+      await disk.copyTo(path, progress.update);
+      progress.finish();
       return { path };
     } catch (error) {
       return { fault: `The copy to ${path} failed: ${(error as Error).message}.` };

@@ -4,6 +4,7 @@
 
 import { permittedUser } from '@cairn/client';
 import { AllowedHosts, Gateway, startServer } from '@cairn/gateway';
+import type { FileDisk } from '@cairn/store';
 import { type Bus, subjectsOf } from '@cairn/transport';
 import type { Metrics } from '../metrics/metrics.ts';
 import type { Orderer } from '../orderer.ts';
@@ -11,7 +12,7 @@ import { version } from '../version.ts';
 import type { OrdererConfig } from './config.ts';
 import type { ProcessLog } from './log.ts';
 import type { NatsProblem } from './nats-problem.ts';
-import { operationsApp } from './operations.ts';
+import { operationsApp, type ProcessState } from './operations.ts';
 import { channelFacts, Health, type ReadinessFacts } from './readiness.ts';
 
 /** What the parts of the process share. */
@@ -20,21 +21,34 @@ export interface ProcessRecord {
   readonly metrics: Metrics;
   readonly log: ProcessLog;
   readonly nats: NatsProblem;
+  readonly state: ProcessState;
 }
 
-export type Listeners = Awaited<ReturnType<typeof startListeners>>;
+export interface Listener {
+  readonly port: number;
+  close(): Promise<void>;
+}
 
-/** Throws `PORT_IN_USE`; then neither listens. */
-export async function startListeners(own: ProcessRecord, orderer: Orderer, bus: Bus) {
-  const { config, metrics, log } = own;
-  const facts = (): ReadinessFacts => factsOf(own, orderer);
+/** Starts the operations listener, which needs neither the data nor NATS. Throws `PORT_IN_USE`. */
+export function startOperations({ config, state, metrics, log }: ProcessRecord): Promise<Listener> {
+  return startServer(operationsApp({ ordererName: config.name, state, metrics, log }), {
+    ...config.operations,
+    setting: 'operations.',
+    hosts: new AllowedHosts(hostsOf(config)),
+    isStopping: () => state.running?.isStopping() ?? false,
+  });
+}
+
+/** Starts the REST API, and makes the probes report on `orderer`. Throws `PORT_IN_USE`. */
+export async function startGateway(
+  own: ProcessRecord,
+  orderer: Orderer,
+  bus: Bus,
+  disk: FileDisk,
+): Promise<Listener> {
+  const { config, log } = own;
+  const facts = (): ReadinessFacts => factsOf(own, orderer, disk);
   const health = new Health(facts);
-  const hosts = new AllowedHosts(hostsOf(config));
-  const isStopping = () => orderer.stopping;
-  const operations = await startServer(
-    operationsApp({ ordererName: orderer.name, facts, health, metrics, log }),
-    { ...config.operations, setting: 'operations.', hosts, isStopping },
-  );
   const user = await permittedUser(bus, config.prefix, config.name);
   const gateway = new Gateway({
     bus,
@@ -52,21 +66,20 @@ export async function startListeners(own: ProcessRecord, orderer: Orderer, bus: 
     usersFile: config.http.usersFile ?? null,
     log: log.channelLog(null),
   });
-  try {
-    const listen = { ...config.http, setting: 'http.', hosts, isStopping };
-    const http = await startServer(gateway.app, listen);
-    return {
-      httpPort: http.port,
-      operationsPort: operations.port,
-      close: async (): Promise<void> => {
-        gateway.close();
-        await Promise.all([http.close(), operations.close()]);
-      },
-    };
-  } catch (error) {
-    await operations.close();
-    throw error;
-  }
+  const http = await startServer(gateway.app, {
+    ...config.http,
+    setting: 'http.',
+    hosts: new AllowedHosts(hostsOf(config)),
+    isStopping: () => orderer.stopping,
+  });
+  own.state.running = { facts, health, isStopping: () => orderer.stopping };
+  return {
+    port: http.port,
+    close: () => {
+      gateway.close();
+      return http.close();
+    },
+  };
 }
 
 /** Also its own names, by which other machines reach it, as in a network of containers. */
@@ -74,7 +87,11 @@ function hostsOf({ hosts, name, http, operations }: OrdererConfig): readonly str
   return [...hosts, name, http.host, operations.host];
 }
 
-function factsOf({ config, nats }: ProcessRecord, orderer: Orderer): ReadinessFacts {
+function factsOf(
+  { config, nats }: ProcessRecord,
+  orderer: Orderer,
+  disk: FileDisk,
+): ReadinessFacts {
   const { store, founding } = orderer;
   // A channel that this orderer has left does not count as missing.
   const left = store.left().map(({ name }) => name);
@@ -87,6 +104,7 @@ function factsOf({ config, nats }: ProcessRecord, orderer: Orderer): ReadinessFa
     whyDisconnected: nats.sentence,
     stopping: orderer.stopping,
     diskFull: orderer.isDiskFull,
+    sizeLimitMessage: orderer.isDiskFull ? disk.sizeLimitMessage() : null,
     channel: (name) => {
       const channel = orderer.channel(name);
       return channel && channelFacts(channel, orderer.blocksBehind(channel));

@@ -21,12 +21,30 @@ import { SharedPage } from '../metrics/shared-page.ts';
 import { commit, version } from '../version.ts';
 import { logLevels } from './config-schema.ts';
 import type { LogLevel, ProcessLog } from './log.ts';
-import { type Health, type ReadinessFacts, readinessOf } from './readiness.ts';
+import type { Progress } from './progress.ts';
+import {
+  type Health,
+  type Readiness,
+  type ReadinessFacts,
+  readinessOf,
+  STARTING,
+} from './readiness.ts';
+
+/** The state behind the probes. It changes as the process starts. */
+export interface ProcessState {
+  /** The data file check, while it runs. */
+  check: Progress | null;
+  /** Null until the data directory is open and NATS is connected. */
+  running: {
+    readonly facts: () => ReadinessFacts;
+    readonly health: Health;
+    isStopping(): boolean;
+  } | null;
+}
 
 export interface OperationsNeeds {
   readonly ordererName: string;
-  readonly facts: () => ReadinessFacts;
-  readonly health: Health;
+  readonly state: Readonly<ProcessState>;
   readonly metrics: Metrics;
   readonly log: ProcessLog;
 }
@@ -37,16 +55,30 @@ const LEVEL_SENTENCE = `Send JSON {"level": one of ${logLevels.join(', ')}}.`;
 const INDEX = 'Cairn operations: /livez /readyz /healthz /metrics /version /loglevel\n';
 
 export function operationsApp(needs: OperationsNeeds): Hono<ServerEnvironment> {
-  const { ordererName, facts, health, metrics, log } = needs;
+  const { ordererName, state, metrics, log } = needs;
+  const startupMessage = (): string => state.check?.message ?? STARTING;
   const app = new Hono<ServerEnvironment>();
   const metricsPage = new SharedPage(() => metrics.text());
   app.get('/livez', () => json(200, { live: true }));
   app.get('/readyz', () => {
-    const readiness = readinessOf(facts());
+    const { running, check } = state;
+    const readiness: Readiness = running
+      ? readinessOf(running.facts())
+      : {
+          ready: false,
+          code: 'NOT_OPEN',
+          problem: startupMessage(),
+          channels: [],
+          ...(check && { check: { doneBytes: check.doneBytes, totalBytes: check.totalBytes } }),
+        };
     return json(readiness.ready ? 200 : 503, readiness);
   });
-  app.get('/healthz', () => healthResponse(health.problem));
+  app.get('/healthz', () =>
+    healthResponse(state.running ? state.running.health.problem : startupMessage()),
+  );
   app.get('/metrics', async () => {
+    // A failed scrape keeps the "orderer down" alert firing until the orderer serves its channels.
+    if (state.running === null) return healthResponse(startupMessage());
     const text = await metricsPage.text();
     return new Response(text, { headers: { 'Content-Type': metrics.contentType } });
   });

@@ -39,6 +39,8 @@ export type ChannelReadiness = {
 export interface Readiness extends Partial<Reason> {
   readonly ready: boolean;
   readonly channels: readonly ChannelReadiness[];
+  /** The progress of the data file check. Present only while the check runs. */
+  readonly check?: { readonly doneBytes: number; readonly totalBytes: number };
 }
 
 export interface ReadinessFacts {
@@ -51,6 +53,8 @@ export interface ReadinessFacts {
   readonly whyDisconnected?: string | null;
   readonly stopping: boolean;
   readonly diskFull?: boolean;
+  /** Set if the disk counts as full because the data file has reached its size limit. */
+  readonly sizeLimitMessage?: string | null;
   channel(name: string): ChannelFacts | undefined;
   /** Why its data cannot be used, if there is any. */
   whyUnopened(name: string): ChannelProblem | undefined;
@@ -119,6 +123,7 @@ function isWaitingToBegin(channel: ChannelFacts | undefined): boolean {
   return channel.state === 'active' && channel.leaderName === null;
 }
 
+export const STARTING = 'This orderer is still starting.';
 const STOPPING = 'This orderer is stopping.';
 const disconnected = ({ whyDisconnected }: ReadinessFacts): string =>
   ['There is no connection to NATS.', whyDisconnected ?? ''].join(' ').trimEnd();
@@ -132,12 +137,13 @@ const NOT_FOUNDED =
 function reasonOf(name: string | null, facts: ReadinessFacts): Reason | null {
   if (facts.stopping) return { code: 'STOPPING', problem: STOPPING };
   if (!facts.connected) return { code: 'DISCONNECTED', problem: disconnected(facts) };
-  if (facts.diskFull === true) return { code: 'DISK_FULL', problem: DISK_FULL };
+  if (facts.diskFull === true)
+    return { code: 'DISK_FULL', problem: facts.sizeLimitMessage ?? DISK_FULL };
   const channel = name === null ? undefined : facts.channel(name);
   if (channel !== undefined) return reasonIn(channel);
   const problem = name === null ? undefined : facts.whyUnopened(name);
   if (problem !== undefined) return stoppedBy(problem);
-  if (!facts.open) return { code: 'NOT_OPEN', problem: 'This orderer is still starting.' };
+  if (!facts.open) return { code: 'NOT_OPEN', problem: STARTING };
   return { code: 'NOT_FOUNDED', problem: name === null ? EMPTY : NOT_FOUNDED };
 }
 

@@ -46,14 +46,13 @@ import { keepMsOf } from './config-schema.ts';
 import { tuneEngine } from './engine.ts';
 import { handlerFailures } from './handler-failures.ts';
 import { HttpArchive } from './http-archive.ts';
-import { type Listeners, type ProcessRecord, startListeners } from './listeners.ts';
+import { type Listener, type ProcessRecord, startGateway, startOperations } from './listeners.ts';
 import { createLog, type ProcessLog } from './log.ts';
 import { NatsProblem } from './nats-problem.ts';
+import { Progress } from './progress.ts';
 import { SignatureThreads } from './signature-threads.ts';
 import { killSoon } from './stuck-process.ts';
 
-/** Address space, and so the largest size of the data file. Takes neither memory nor disk. */
-const MAP_BYTES = 1024 ** 4;
 const CONNECT_TIMEOUT_MS = 10_000;
 
 export interface RunningOrderer {
@@ -68,6 +67,8 @@ export interface RunningOrderer {
 export interface RunOptions {
   /** Ends the process. After `WRITE_STALLED` only SIGKILL can: `process.exit` waits for it. */
   readonly fatal: (error: Error) => void;
+  /** Cancels the data file check at startup. `runOrderer` then rejects with the signal's reason. */
+  readonly signal?: AbortSignal;
   /** In tests, old blocks leave after seconds instead of hours. */
   readonly cuts?: Pick<ArchiveSettings, 'keepMs' | 'durableAfterMs'>;
 }
@@ -92,7 +93,7 @@ export async function runOrderer(
     }
     // Close the connections first: the process may hang in its exit, and keep them open, until the
     // disk answers.
-    const left = [listeners?.close(), memberBus?.close(), bus?.close()];
+    const left = [closeListeners(), memberBus?.close(), bus?.close()];
     void Promise.allSettled(left).then(() => {
       log.flush();
       options.fatal(error);
@@ -101,40 +102,52 @@ export async function runOrderer(
   let bus: Bus | null = null;
   let memberBus: Bus | null = null;
   let orderer: Orderer | null = null;
-  let listeners: Listeners | null = null;
+  let disk: FileDisk | null = null;
+  let operations: Listener | null = null;
+  let gateway: Listener | null = null;
   const signatures = new SignatureThreads();
-  const metrics = new Metrics();
   const seed = orThrow(decodeSeed(readSeedFile(config.keys.signingSeedFile)));
   const signer = nodeCrypto.createSigner(seed);
-  const disk = await openDisk(config.directory, signer, fatal, ownLog);
+  const own: ProcessRecord = {
+    config,
+    metrics: new Metrics(),
+    log,
+    nats: new NatsProblem(ownLog),
+    state: { check: null, running: null },
+  };
+  const closeListeners = () => Promise.all([gateway?.close(), operations?.close()]);
   const close = async (): Promise<void> => {
     // Channels that are already open may have something to write.
     await new Promise<void>((resolve) => (orderer === null ? resolve() : orderer.stop(resolve)));
     await signatures.close();
-    await listeners?.close();
+    await closeListeners();
     await memberBus?.close();
     await bus?.close();
-    await disk.close();
+    await disk?.close();
   };
   try {
-    const nats = new NatsProblem(ownLog);
+    // Listening after the lock is taken lets a second process report the lock, not a busy port.
+    const onLocked = async (): Promise<void> => {
+      operations ??= await startOperations(own);
+    };
+    disk = await openDisk(own, signer, { fatal, onLocked, signal: options.signal });
     const onFailure = handlerFailures({ log: ownLog, fatal, clock: realClock });
-    const own = { config, metrics, log, nats };
     bus = await connect(own, 'doors', onFailure);
     memberBus = await connect(own, 'members', onFailure);
     orderer = createOrderer(own, { disk, bus, memberBus, signatures, signer, cuts: options.cuts });
-    listeners = await startListeners(own, orderer, bus);
+    gateway = await startGateway(own, orderer, bus, disk);
     openChannels(config, orderer, ownLog);
   } catch (error) {
     await close();
     throw error;
   }
-  return running(listeners, log, close);
+  return running(gateway, operations!, log, close);
 }
 
-/** `close`: everything, in good order. */
+/** `close` shuts every component down gracefully. */
 function running(
-  { httpPort, operationsPort }: Listeners,
+  gateway: Listener,
+  operations: Listener,
   log: ProcessLog,
   close: () => Promise<void>,
 ): RunningOrderer {
@@ -146,7 +159,8 @@ function running(
     log.flush();
   };
   return {
-    ...{ httpPort, operationsPort },
+    httpPort: gateway.port,
+    operationsPort: operations.port,
     reopenLog: () => log.reopen(),
     stop: () => {
       stopped ??= stop();
@@ -156,14 +170,19 @@ function running(
 }
 
 async function openDisk(
-  directory: string,
+  { config: { directory }, state, log: processLog }: ProcessRecord,
   signer: Signer,
-  fatal: (error: Error) => void,
-  log: Logger,
+  options: Pick<Parameters<typeof openDataDirectory>[0], 'fatal' | 'onLocked' | 'signal'>,
 ): Promise<FileDisk> {
+  const log = processLog.channelLog(null);
+  const check = new Progress('Checking the data file', log);
+  const onCheckProgress = (doneBytes: number, totalBytes: number): void => {
+    state.check = check;
+    check.update(doneBytes, totalBytes);
+  };
   try {
-    return await openDataDirectory(
-      { directory, mapBytes: MAP_BYTES, fatal },
+    const disk = await openDataDirectory(
+      { ...options, directory, onCheckProgress },
       {
         setAside: ({ error, path }) =>
           log.error(
@@ -178,6 +197,9 @@ async function openDisk(
         }),
       },
     );
+    state.check = null;
+    check.finish();
+    return disk;
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
     const inUse = error.code === 'DATA_DIRECTORY_IN_USE';
@@ -233,7 +255,8 @@ function createOrderer({ config, metrics, log }: ProcessRecord, needs: StartNeed
       crypto: nodeCrypto,
       signer,
       dataLostMs: dataSetAsideMs(config.directory),
-      backUp: backupsOf(config.directory, limits.diskReserveBytes, disk),
+      backUp: backupsOf(config.directory, limits.diskReserveBytes, disk, log.channelLog(null)),
+      sizeLimitMessage: () => disk.sizeLimitMessage(),
       archive: {
         addresses: config.archive,
         keepMs: config.keep === undefined ? null : keepMsOf(config.keep),
@@ -259,7 +282,12 @@ function createOrderer({ config, metrics, log }: ProcessRecord, needs: StartNeed
         keepEvidence(config, `${channel}-contradiction`, 'txt', utf8(evidence)),
     },
   );
-  const surroundings = surroundingsOf(config.directory, natsLoginOf(config), config.nats);
+  const surroundings = surroundingsOf(
+    config.directory,
+    natsLoginOf(config),
+    config.nats,
+    disk.limitBytes,
+  );
   metrics.watch(orderer, ports.bus, surroundings);
   warnOfEndings(
     () => endingsOf(surroundings),
