@@ -137,6 +137,50 @@ const sections: readonly Section[] = [
       },
     ],
   },
+  {
+    title: 'Data file',
+    introduction:
+      'The disk normally limits the data file. The file also cannot outgrow its memory map or the largest file that its file system supports. `cairn_store_file_limit_bytes` reports the smaller of these two limits, and `CairnDataFileNearLimit` fires at 80% of it.',
+    sources: [
+      {
+        file: ['store', 'size-limit'],
+        limits: [
+          [
+            'MAP_SIZE_FACTOR',
+            'Size of the memory map, as a multiple of the size of the file system at startup. The map is smaller if it would take more than half of the free address space (see `ulimit -v`).',
+          ],
+          ['MAP_BYTES_MIN', 'Size of the memory map on a small file system.'],
+          ['EXT4_FILE_BYTES_MAX', 'Largest data file on ext4 with 4 KiB blocks.'],
+        ],
+      },
+      {
+        file: ['store', 'startup-check'],
+        limits: [
+          [
+            'ALWAYS_CHECKED_TREE_BYTES',
+            'B-trees up to this size are checked on every start, and larger ones only after a crash.',
+          ],
+          [
+            'ALWAYS_CHECKED_VALUE_BYTES',
+            'Large records up to this total size have their page headers checked with the B-trees. Above it, the headers are checked only after a repeated crash.',
+          ],
+          [
+            'REPEATED_CRASH_MS',
+            'A crash within this time after a crash recovery counts as repeated.',
+          ],
+        ],
+      },
+      {
+        file: ['orderer', 'peers/repairs'],
+        limits: [
+          [
+            'SCRUB_BYTES_PER_TICK_MAX',
+            'Bytes that the scrub reads per 100 ms. If that rate is too low for the data file, one pass takes longer than a day.',
+          ],
+        ],
+      },
+    ],
+  },
 ];
 
 const introduction = `# Limits
@@ -148,6 +192,7 @@ A request that exceeds a limit is refused with an error code, never truncated.
 function readable(name: string, value: number): string {
   if (name.includes('_MS')) return value % 1000 === 0 ? `${value / 1000} s` : `${value} ms`;
   if (!name.includes('BYTES')) return `${value}`;
+  if (value % 1024 ** 4 === 0) return `${value / 1024 ** 4} TiB`;
   if (value % 1_048_576 === 0) return `${value / 1_048_576} MiB`;
   return value % 1024 === 0 ? `${value / 1024} KiB` : `${value} bytes`;
 }

@@ -173,6 +173,8 @@ tests:
       - eval_time: 50m
         alertname: CairnDiskAlmostFull
       - eval_time: 50m
+        alertname: CairnDataFileNearLimit
+      - eval_time: 50m
         alertname: CairnArchiveFaulty
       - eval_time: 50m
         alertname: CairnOldBlocksStay
@@ -1003,6 +1005,27 @@ tests:
               summary: "The disk of orderer1 is almost full"
               runbook_url: docs/operations/alerts.md#cairndiskalmostfull
               description: "1GiB are free. Below limits.diskReserveBytes (64 MiB by default) the orderer leads no channel; below half of it, it takes part in nothing until space is free."
+  - name: "a data file near its size limit"
+    interval: 1m
+    input_series:
+      - series: 'cairn_store_disk_bytes{job="cairn",instance="orderer1"}'
+        values: "700x19 900x20"
+      - series: 'cairn_store_file_limit_bytes{job="cairn",instance="orderer1"}'
+        values: "1000x40"
+    alert_rule_test:
+      - eval_time: 19m
+        alertname: CairnDataFileNearLimit
+      - eval_time: 35m
+        alertname: CairnDataFileNearLimit
+        exp_alerts:
+          - exp_labels:
+              job: cairn
+              instance: orderer1
+              severity: warning
+            exp_annotations:
+              summary: "The data file of orderer1 is approaching its size limit"
+              runbook_url: docs/operations/alerts.md#cairndatafilenearlimit
+              description: "The data file has reached 90% of the size that its memory map or file system allows. At the limit the orderer stops writing, even if the disk has free space."
   - name: "an event loop that comes late"
     interval: 15s
     input_series:

@@ -70,6 +70,8 @@ export interface OrdererOptions {
   readonly dataLostMs?: number | null;
   /** Copies the data directory; `done` gets the path of the copy, or why there is none. Left out: it cannot be copied. */
   readonly backUp?: ((done: (outcome: BackupOutcome) => void) => void) | undefined;
+  /** Explains the data file's size limit if that, and not the disk, is what runs out. */
+  readonly sizeLimitMessage?: () => string | null;
   /** Left out: all blocks stay on this disk. */
   readonly archive?: ArchiveSettings;
   readonly limits: ChannelLimits & {
@@ -404,7 +406,7 @@ export class Orderer {
     if (state === 'free') return logger.info({}, `The disk has room again: ${free}`);
     const what = state === 'low' ? 'another orderer leads' : 'this orderer only serves its blocks';
     const text = `The disk is nearly full, ${free}: until there are more, ${what}`;
-    logger.error({ code: 'DISK_FULL' }, text);
+    logger.error({ code: 'DISK_FULL' }, this.#options.sizeLimitMessage?.() ?? text);
   }
 
   /** Whether so little of the disk is free that nothing is written. */

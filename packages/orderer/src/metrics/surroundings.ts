@@ -14,6 +14,8 @@ import {
 
 export interface Surroundings {
   diskFreeBytes(): number;
+  /** The size that the data file cannot exceed, however large the disk is. */
+  readonly fileLimitBytes?: number;
   /** Unix time; `Infinity` for credentials that do not expire. */
   readonly credentialsExpireSeconds: number;
   /** Unix time by kind; a kind is absent if there is no such certificate, or none is known yet. */
@@ -32,10 +34,12 @@ export function surroundingsOf(
   directory: string,
   credentials: NatsCredentials,
   nats: NatsPlace,
+  fileLimitBytes = Number.POSITIVE_INFINITY,
 ): Surroundings {
   const served = servedCertificates(nats);
   return {
     diskFreeBytes: () => freeBytesAt(directory),
+    fileLimitBytes,
     credentialsExpireSeconds: credentialsExpireMs(credentials) / 1000,
     get certificatesExpireSeconds() {
       const server = served();

@@ -291,6 +291,10 @@ export const metricTable = {
     'Free bytes above limits.diskReserveBytes. At 0 the orderer hands its leaderships over.',
     ({ orderer }) => orderer.diskOutlook.roomBytes,
   ),
+  cairn_store_file_limit_bytes: once(
+    'Size that the data file cannot exceed on any disk: the smaller of its memory map and the largest file that the file system supports.',
+    ({ surroundings }) => surroundings.fileLimitBytes ?? Number.POSITIVE_INFINITY,
+  ),
   cairn_store_daily_growth_bytes: once(
     'Bytes a day by which the data grows, averaged over the last seven days; NaN while not known.',
     ({ orderer }) => orderer.diskOutlook.bytesPerDay ?? Number.NaN,

@@ -13,6 +13,12 @@ import type { OrdererRecord } from './orderer-record.ts';
 const DAY_TICKS = 24 * 60 * 60 * 10;
 /** Small stores are read more often than once a day. */
 const RECORDS_PER_TICK_MIN = 2;
+const BYTES_PER_TICK_MIN = 128 * 1024;
+/** These bound how long one tick blocks the event loop. A larger store takes more than a day. */
+const RECORDS_PER_TICK_MAX = 2_000;
+export const SCRUB_BYTES_PER_TICK_MAX = 2 * 1024 * 1024;
+/** A record counts as at least this many bytes, which is about what a small one takes on disk. */
+const RECORD_BYTES_MIN = 32;
 /** Length of the pause after no member could provide the remaining blocks. */
 const PAUSE_TICKS = 100;
 /** Length of the pause after no channel had damage: looking at a thousand of them takes its time. */
@@ -21,13 +27,20 @@ const LOOK_AGAIN_TICKS = 10;
 interface Scrub {
   readonly channel: Channel;
   readonly steps: Generator<ScrubStep, void>;
+  /** The rate at which all channels together are read once a day. */
+  readonly bytesPerTick: number;
 }
+
+const clamp = (value: number, min: number, max: number): number =>
+  Math.min(max, Math.max(min, value));
 
 export class Repairs {
   readonly #orderer: OrdererRecord;
   readonly #fetchBlock: FetchBlock;
   #scrub: Scrub | null = null;
   #scrubbed = 0;
+  /** The bytes that the scrub may still read. It is negative after a large block. */
+  #budgetBytes = 0;
   #isAsking = false;
   /** Number of members that did not provide the block requested now. */
   #refusals = 0;
@@ -51,18 +64,19 @@ export class Repairs {
     if (this.#scrub !== null && !this.#isOpen(this.#scrub.channel)) this.#scrub = null;
     this.#scrub ??= this.#next();
     if (this.#scrub === null) return;
-    const { channel, steps } = this.#scrub;
-    const { commit } = channel.standing;
-    // Each log entry has three records: the entry, its block, and its part of the transaction
-    // index.
-    const count = Math.max(RECORDS_PER_TICK_MIN, Math.ceil((3 * commit) / DAY_TICKS));
+    const { channel, steps, bytesPerTick } = this.#scrub;
+    const records = Math.ceil(bytesPerTick / RECORD_BYTES_MIN);
+    const count = clamp(records, RECORDS_PER_TICK_MIN, RECORDS_PER_TICK_MAX);
+    const bytes = clamp(bytesPerTick, BYTES_PER_TICK_MIN, SCRUB_BYTES_PER_TICK_MAX);
+    this.#budgetBytes = Math.min(0, this.#budgetBytes) + bytes;
     this.#orderer.turns.guard(channel, () => {
-      for (let at = 0; at < count; at += 1) {
+      for (let at = 0; at < count && this.#budgetBytes > 0; at += 1) {
         const step = steps.next();
         if (step.done === true) {
           this.#scrub = null;
           return;
         }
+        this.#budgetBytes -= Math.max(RECORD_BYTES_MIN, step.value.bytes);
         if (step.value.damage !== null) channel.damage.note(step.value.damage);
       }
     });
@@ -76,7 +90,9 @@ export class Repairs {
   #next(): Scrub | null {
     const channels = this.#orderer.channels();
     const channel = channels[this.#scrubbed++ % Math.max(1, channels.length)];
-    return channel === undefined ? null : { channel, steps: channel.scrub() };
+    if (channel === undefined) return null;
+    const bytesPerTick = this.#orderer.store.diskBytes() / DAY_TICKS;
+    return { channel, steps: channel.scrub(), bytesPerTick };
   }
 
   #repairNext(): void {
