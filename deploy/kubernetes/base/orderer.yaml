@@ -91,8 +91,8 @@ spec:
           ports:
             - { name: http, containerPort: 8080 }
             - { name: operations, containerPort: 9100 }
-          # Opening a large directory takes a while; after that an orderer that does not answer is restarted. One that
-          # waits for the others is alive.
+          # /livez answers while the orderer checks its data file or waits for other members, so these probes do not
+          # depend on the size of the data. An orderer that stops answering is restarted.
           startupProbe:
             httpGet: { path: /livez, port: operations }
             periodSeconds: 2

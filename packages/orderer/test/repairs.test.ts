@@ -19,9 +19,15 @@ function damagedChannel(name: string, members: readonly string[]): Channel {
   return channel as Channel;
 }
 
-const ordererWith = (channels: () => readonly Channel[]): OrdererRecord => {
+const ordererWith = (channels: () => readonly Channel[], diskBytes = 0): OrdererRecord => {
   const turns: Partial<OrdererRecord['turns']> = { guard: (_, work) => work() === undefined };
-  return { ordererName: 'orderer1', channels, turns } as Partial<OrdererRecord> as OrdererRecord;
+  const store = { diskBytes: () => diskBytes } as OrdererRecord['store'];
+  return {
+    ordererName: 'orderer1',
+    channels,
+    turns,
+    store,
+  } as Partial<OrdererRecord> as OrdererRecord;
 };
 
 test('a channel that was left is not read any further, and gets no block back', () => {
@@ -29,7 +35,7 @@ test('a channel that was left is not read any further, and gets no block back', 
   const left = {
     ...damagedChannel('left', ['orderer1', 'orderer2']),
     scrub: function* () {
-      for (;;) yield { damage: null, step: ++steps };
+      for (;;) yield { damage: null, bytes: ++steps };
     },
   } as unknown as Channel;
   left.repair.accept = vi.fn();
@@ -62,4 +68,25 @@ test('a block that no member has does not keep others from being repaired', () =
   for (let tick = 0; tick < 5; tick++) repairs.tick();
   const wanted = { orderer: 'orderer2', channel: 'shared', number: 7 };
   expect(fetchBlock).toHaveBeenCalledExactlyOnceWith(wanted, expect.any(Function));
+});
+
+test.each([
+  ['a small file of large blocks is read slowly', 1e9, 1024 ** 2, 100 * 128 * 1024],
+  ['a large file is read once a day', 864e9, 4_000, 100 * 1e6],
+  ['a huge file is read at a bounded rate', 1e14, 4_096, 100 * 2 * 1024 ** 2],
+])('the scrub is paced by bytes: %s', (_, diskBytes, bytes, expectedBytes) => {
+  let readBytes = 0;
+  const channel = damagedChannel('large', ['orderer1']);
+  channel.scrub = function* () {
+    for (;;) {
+      readBytes += bytes;
+      yield { damage: null, bytes };
+    }
+  };
+  const repairs = new Repairs(
+    ordererWith(() => [channel], diskBytes),
+    vi.fn(),
+  );
+  for (let tick = 0; tick < 100; tick += 1) repairs.tick();
+  expect(Math.abs(readBytes - expectedBytes)).toBeLessThanOrEqual(bytes);
 });
