@@ -141,12 +141,16 @@ const disk: Section = {
     graph({
       title: 'Free',
       description:
-        'Free bytes on the file system of the data files, and how many lie above the reserve.',
+        'Free bytes on the file system of the data file, free bytes above the reserve, and how much the file can grow before it reaches its size limit.',
       width: 6,
       unit: 'bytes',
       queries: [
         [perOrderer(ofOrderer('cairn_store_disk_free_bytes')), each],
         [perOrderer(ofOrderer('cairn_store_disk_room_bytes')), '{{instance}} above the reserve'],
+        [
+          `${perOrderer(ofOrderer('cairn_store_file_limit_bytes'))} - ${perOrderer(ofOrderer('cairn_store_disk_bytes'))}`,
+          '{{instance}} below the file size limit',
+        ],
       ],
     }),
     graph({

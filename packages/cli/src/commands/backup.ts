@@ -26,6 +26,7 @@ import {
   toggle,
 } from '../options.ts';
 import { tick } from '../present.ts';
+import { withProgress } from '../progress.ts';
 import { withTypedCommands } from '../typed-commands.ts';
 
 export const backupCommand = defineCommand({
@@ -53,7 +54,7 @@ export const backupCommand = defineCommand({
     const { orderer, to } = input;
     return await withAdministration(input, session, async (connection) => {
       session.terminal.note(
-        `Asking ${orderer} for a copy of its data, which can take hours. Ordering goes on.`,
+        `Asking ${orderer} for a copy of its data, which can take hours. Ordering goes on. The orderer logs its progress.`,
       );
       const { path: written } = (await requestLong(orderer, 'backup', connection)) as BackupReply;
       if (to !== undefined && !existsSync(written)) {
@@ -119,7 +120,10 @@ export const restoreCommand = defineCommand({
     const replacedName = force ? `replaced-${Date.now()}.mdb` : null;
     try {
       const number = drawDirectory(realRandom.bytes(8));
-      await restoreData({ from, to, number, replacedName });
+      await withProgress(terminal, 'restoring (percent)', 100, (progress) => {
+        const onProgress = (fraction: number): void => progress(Math.floor(100 * fraction));
+        return restoreData({ from, to, number, replacedName, onProgress });
+      });
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       const isTaken = error.code === 'DATA_FILE_EXISTS';

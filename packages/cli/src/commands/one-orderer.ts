@@ -96,10 +96,10 @@ async function start(
     const message = `The cluster in ${clusterDir.directory} is down; "cairn up" starts it.`;
     throw unavailable('NOT_RUNNING', message);
   }
-  const started = await startOrderer(clusterDir, orderer);
   const progress = (step: string): void => {
     if (!json) terminal.note(`  ${step}`);
   };
+  const started = await startOrderer(clusterDir, orderer, progress);
   const wait = { started, timeoutMs, progress };
   const { standing, stale } = await waitForCatchUp(clusterDir, orderer, wait);
   for (const sentence of stale) terminal.note(sentence);

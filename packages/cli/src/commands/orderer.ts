@@ -170,7 +170,13 @@ async function runHere({ config: path }: Input, { terminal, signal }: Session): 
   const { runOrderer } = await import('@cairn/orderer');
   const config = loadOrdererConfig(path, terminal.environment);
   requireAccess(config.directory);
-  const running = await runOrderer(config, { fatal: (error) => endAtOnce(terminal, error) });
+  const fatal = (error: Error): void => endAtOnce(terminal, error);
+  const running = await runOrderer(config, { fatal, signal }).catch((error: unknown) => {
+    // A stop request during the data file check is a normal shutdown.
+    if (signal.aborted && error === signal.reason) return null;
+    throw error;
+  });
+  if (running === null) return exitCodes.done;
   reopenLog = running.reopenLog;
   await untilInterrupted(signal);
   await running.stop();

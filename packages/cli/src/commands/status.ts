@@ -128,25 +128,28 @@ async function archiveNotes({ clusterDir, cluster }: Connection, { channels }: C
   return (await unsaidOfArchives(configs, channels)).map(({ message }) => `! ${message}`);
 }
 
-/** What the status itself cannot show, because no channel misses these orderers or hears them. */
-async function localNotes(connection: Connection, status: ClusterStatus): Promise<string[]> {
-  const { clusterDir } = connection;
+/** Asks local orderers that do not answer over NATS for the reason, such as a data file check. */
+async function silentOrdererNotes({ clusterDir }: Connection, status: ClusterStatus) {
   const isSilent = (name: string) => status.orderers.some((each) => each.name === name && !each.up);
   const silent = readClusterFile(clusterDir)?.orderers.filter(({ name }) => isSilent(name)) ?? [];
-  // Such an orderer may say itself why, such as an expired certificate.
   const problems = silent.map(async ({ name, operations }) => {
     const readiness = await fetchReadiness(operations);
     const problem = readiness && firstProblem(readiness);
-    return problem === null ? [] : [`! ${name}, ${problem}`];
+    return problem === null ? [] : [paint('yellow', `! ${name}, ${problem}`)];
   });
+  return (await Promise.all(problems)).flat();
+}
+
+/** What the status itself cannot show, because no channel misses these orderers or hears them. */
+async function localNotes(connection: Connection, status: ClusterStatus): Promise<string[]> {
+  const { clusterDir } = connection;
   const rotations = unfinishedRotations(clusterDir).map(
     ({ names, command }) =>
       `! New signing keys are not in force yet (${names.join(', ')}): repeat "${command}" if that was interrupted.`,
   );
-  const notes = [...(await Promise.all(problems)).flat(), ...rotations];
-  return [...notes, ...(await archiveNotes(connection, status))].map((line) =>
-    paint('yellow', line),
-  );
+  const notes = [...rotations, ...(await archiveNotes(connection, status))];
+  const silent = await silentOrdererNotes(connection, status);
+  return [...silent, ...notes.map((line) => paint('yellow', line))];
 }
 
 function exitCodeFor({ channels }: ClusterStatus): number {
@@ -159,6 +162,7 @@ async function watch(
   { terminal, signal }: Session,
   json: boolean,
   look: () => Promise<ClusterStatus>,
+  notesFor: (status: ClusterStatus) => Promise<string[]>,
 ): Promise<number> {
   terminal.endWithReader(exitCodes.done);
   const catchingUp = new CatchingUp();
@@ -166,7 +170,9 @@ async function watch(
     for (;;) {
       const status = await unlessInterrupted(signal, look());
       catchingUp.add(status, performance.now());
-      const view = withTypedCommands(terminal, statusView(status, catchingUp));
+      const notes = json ? [] : await unlessInterrupted(signal, notesFor(status));
+      const lines = [statusView(status, catchingUp), ...notes];
+      const view = withTypedCommands(terminal, lines.join('\n'));
       if (json) terminal.print(JSON.stringify(status));
       else if (terminal.liveOutput) terminal.redraw(`${view}\n\nCtrl-C ends.`);
       else terminal.print(`${new Date().toISOString()}  ${view}\n`);
@@ -198,7 +204,9 @@ export const statusCommand = defineCommand({
         const channels = status.channels.filter(({ channel }) => channel === (only ?? channel));
         return { ...status, channels };
       };
-      if (input.watch) return await watch(session, json, look);
+      if (input.watch) {
+        return await watch(session, json, look, (status) => silentOrdererNotes(connection, status));
+      }
       let status = await look();
       const isAnyUp = status.orderers.some(({ up }) => up);
       if (only !== undefined && isAnyUp && status.channels[0]?.channelId === null) {

@@ -208,8 +208,13 @@ async function certifiedBlock(
 async function verifyData(directory: string, { terminal }: Session): Promise<Result> {
   // Loaded only here: no other command should wait for the database.
   const { auditData } = await import('../verify/data.ts');
+  let noteAtMs = performance.now() + 10_000;
   const { channels, findings } = await withProgress(terminal, 'verifying', 0, (progress) =>
-    auditData(directory, progress),
+    auditData(directory, progress, (done, total) => {
+      if (performance.now() < noteAtMs) return;
+      noteAtMs = performance.now() + 10_000;
+      terminal.note(`  checking pages: ${Math.floor((100 * done) / total)}%`);
+    }),
   );
   const json = { directory, channels, findings };
   if (findings.length > 0) {

@@ -161,16 +161,21 @@ function judge(walks: Walks, finding: StoreFinding): DataFinding | null {
 export const auditData = (
   directory: string,
   progress: (verified: number, height: number) => void,
+  onCheckProgress: (doneBytes: number, totalBytes: number) => void = () => {},
 ): Promise<DataAudit> =>
-  readDisk(directory, (disk) => {
-    const walks: Walks = new Map();
-    const findings: DataFinding[] = [];
-    for (const finding of verifyStore(disk)) {
-      const fault = judge(walks, finding);
-      if (fault !== null) findings.push(fault);
-      if (finding.type !== 'block') continue;
-      const { verified, height } = walks.get(finding.channel.name)!;
-      progress(verified, height);
-    }
-    return { channels: [...walks.values()].map(({ audit }) => audit), findings };
-  });
+  readDisk(
+    directory,
+    (disk) => {
+      const walks: Walks = new Map();
+      const findings: DataFinding[] = [];
+      for (const finding of verifyStore(disk)) {
+        const fault = judge(walks, finding);
+        if (fault !== null) findings.push(fault);
+        if (finding.type !== 'block') continue;
+        const { verified, height } = walks.get(finding.channel.name)!;
+        progress(verified, height);
+      }
+      return { channels: [...walks.values()].map(({ audit }) => audit), findings };
+    },
+    { onCheckProgress },
+  );

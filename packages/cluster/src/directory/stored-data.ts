@@ -3,9 +3,6 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Disk, Store } from '@cairn/store';
 
-/** Reserves only address space, not memory. */
-const MAP_BYTES = 1024 ** 4;
-
 /** Null if there is no data. */
 export async function readStore<Result>(
   directory: string,
@@ -13,20 +10,23 @@ export async function readStore<Result>(
 ): Promise<Result | null> {
   if (!existsSync(join(directory, 'data.mdb'))) return null;
   const { Store } = await import('@cairn/store');
-  return await readDisk(directory, (disk) => read(Store.open(disk, { directory: null })));
+  // Only a few records are read, so the file is checked as it would be when an orderer starts.
+  const options = { fullCheck: false };
+  return await readDisk(directory, (disk) => read(Store.open(disk, { directory: null })), options);
 }
 
 /** Nothing in the directory is changed. Throws a `StoreError`, for example because an orderer uses it. */
 export async function readDisk<Result>(
   directory: string,
   read: (disk: Disk) => Result,
+  options: { fullCheck?: boolean; onCheckProgress?: (done: number, total: number) => void } = {},
 ): Promise<Result> {
   // Loaded only here: most commands do not need the database.
   const { openLmdbDisk } = await import('@cairn/store');
   const fatal = (error: Error): never => {
     throw error;
   };
-  const disk = await openLmdbDisk({ directory, mapBytes: MAP_BYTES, readOnly: true, fatal });
+  const disk = await openLmdbDisk({ ...options, directory, readOnly: true, fatal });
   try {
     return read(disk);
   } finally {

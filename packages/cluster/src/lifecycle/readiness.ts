@@ -6,6 +6,7 @@ const REQUEST_TIMEOUT_MS = 2_000;
 const readinessSchema = z.object({
   code: z.string().optional(),
   problem: z.string().optional(),
+  check: z.object({ doneBytes: z.number(), totalBytes: z.number() }).optional(),
   channels: z.array(
     z.object({
       channel: z.string().default(''),

@@ -26,6 +26,7 @@ import { askOrderers, shareOf } from './survey.ts';
 const NATS_READY_TIMEOUT_MS = 15_000;
 const CONSOLE_READY_TIMEOUT_MS = 30_000;
 const ORDERER_READY_TIMEOUT_MS = 60_000;
+const CHECK_REPORT_MS = 5_000;
 const POLL_MS = 50;
 
 /** The last line that it wrote says why it ended, unless it is a JSON log line. */
@@ -170,13 +171,23 @@ export async function launchOrderer(
 export async function startOrderer(
   clusterDir: ClusterDirectory,
   name: string,
+  progress: (step: string) => void = () => {},
 ): Promise<StartedProcess> {
   const { operations } = requireOrderer(clusterDir, name);
   const started = await launchOrderer(clusterDir, name);
+  let reportAtMs = performance.now() + CHECK_REPORT_MS;
   const look = async (): Promise<Look<StartedProcess>> => {
     const readiness = await fetchReadiness(operations);
     if (readiness !== null && isOpen(readiness)) return { result: started };
-    return { problem: readiness && firstProblem(readiness) };
+    if (readiness?.check !== undefined && performance.now() > reportAtMs) {
+      progress(`${name}: ${readiness.problem}`);
+      reportAtMs = performance.now() + CHECK_REPORT_MS;
+    }
+    // The timeout restarts whenever the data file check has advanced.
+    return {
+      problem: readiness && firstProblem(readiness),
+      held: readiness?.check?.doneBytes ?? 0,
+    };
   };
   return await waitFor(clusterDir, { name, started, timeoutMs: ORDERER_READY_TIMEOUT_MS, look });
 }

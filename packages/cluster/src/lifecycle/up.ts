@@ -79,7 +79,7 @@ async function startOrderers(
   for (const { name } of cluster.orderers) resumeProcess(clusterDir, name);
   let count = 0;
   const failures = await forEachConcurrently(names, async (name) => {
-    await startOrderer(clusterDir, name);
+    await startOrderer(clusterDir, name, progress);
     progress(`${name} runs (${++count} of ${names.length})`);
   });
   return failures as readonly Error[];

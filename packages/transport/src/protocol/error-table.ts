@@ -270,7 +270,7 @@ const errorTable = {
     meaning:
       'A majority of the orderers is out of disk space. Blocks can be read, but no transactions are ordered.',
     whatToDo:
-      'Submit again under the same id when space is free. Operators: enlarge the disks that `cairn status` names.',
+      'Submit again under the same id when space is free. Operators: enlarge the disks that `cairn status` lists, unless the orderer logs that its data file has reached a size limit.',
   },
   FROZEN: {
     status: 503,
