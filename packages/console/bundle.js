@@ -1,8 +1,9 @@
 /**
- * Joins the compiled console into one script and writes it, with its page and style, as a module
- * that the gateway imports: so it is there wherever the gateway is, also inside the bundled command.
+ * Bundles the compiled console into one script, and writes it with its HTML and CSS as a module
+ * that the gateway imports. The console is then available wherever the gateway is, including the
+ * bundled CLI.
  *
- * Plain JavaScript, because nothing is built before it.
+ * This file is plain JavaScript so that it can run without being compiled.
  */
 import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -17,7 +18,7 @@ const bundle = await rolldown({
   input: pathOf('dist/main.js'),
   platform: 'browser',
   tsconfig: false,
-  // The client library brings a NATS client, of which the browser needs nothing.
+  // The client library imports a NATS client, which the browser does not need.
   treeshake: { moduleSideEffects: (id) => id.includes('/console/') },
   logLevel: 'silent',
 });

@@ -1,15 +1,15 @@
-/** The built console: what `bundle.js` writes. */
+/** Types for the built console, which `bundle.js` generates. */
 export interface ConsoleFile {
   readonly type: string;
-  /** Compressed with gzip, in base64. */
+  /** The content, gzip-compressed and base64-encoded. */
   readonly gzip: string;
 }
 
 /**
- * The page that every address of the console gets. `ROOT/` stands for the path from there to the
- * root of the gateway, and `<!-- first -->` for what the gateway adds.
+ * The HTML served for every console URL. The gateway replaces `ROOT/` with the path to its root,
+ * and `<!-- first -->` with any script that it injects.
  */
 export const page: string;
 
-/** What the page loads from `/console/NAME`. A name stands for its content for ever. */
+/** The assets under `/console/NAME`. Names are content hashes, so each asset is immutable. */
 export const parts: Readonly<Record<string, ConsoleFile>>;

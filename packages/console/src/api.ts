@@ -1,11 +1,11 @@
-/** Requests of the console to the gateway. */
+/** The console's requests to the gateway. */
 import type { ClusterStatus } from '@cairn/client';
 import type { InfoReply, TransactionReply } from '@cairn/transport';
-import { forget, keep, kept } from './memory.ts';
 import { root } from './places.ts';
+import { forget, keep, kept } from './tab-storage.ts';
 import { byName } from './text.ts';
 
-/** A refusal of the gateway; with the code `UNREACHABLE` the gateway does not answer. */
+/** An error from the gateway. The code is `UNREACHABLE` if the gateway did not respond. */
 export class ApiError extends Error {
   override readonly name = 'ApiError';
   readonly code: string;
@@ -17,9 +17,9 @@ export class ApiError extends Error {
 }
 
 export const unreachable = (): ApiError =>
-  new ApiError('UNREACHABLE', 'The gateway does not answer.');
+  new ApiError('UNREACHABLE', 'The gateway is not responding.');
 
-/** A read without an answer looks alike on a busy machine and on a dead connection. */
+/** A timeout does not distinguish a busy gateway from a dead connection. */
 export const unanswered = (): ApiError =>
   new ApiError('UNREACHABLE', 'Waiting for the gateway, which is slow or cannot be reached.');
 
@@ -30,11 +30,11 @@ export type ChannelSummary = Pick<
   'channel' | 'channelId' | 'height' | 'leader' | 'term'
 >;
 
-/** How a channel is, as all its orderers together say. */
+/** A channel's status, combined from the reports of all its orderers. */
 export type ChannelStatus = ChannelSummary &
   Pick<ClusterStatus['channels'][number], 'voters' | 'up' | 'frozen' | 'problems'>;
 
-/** A local cluster, whose processes the page may stop and start. */
+/** A local cluster whose processes the console can stop and start. */
 export interface LocalCluster {
   readonly orderers: readonly { readonly name: string; readonly state: ProcessState }[];
   readonly load: { readonly channel: string; readonly perSecond: number } | null;
@@ -45,37 +45,38 @@ export type ProcessAction = 'start' | 'stop' | 'kill' | 'pause' | 'resume';
 
 const TOKEN = 'cairn-token';
 
-/** Stores the token of a user that `cairn user add --http` made. */
+/** Stores a token created by `cairn user add --http`. */
 export const setToken = (token: string): void => keep(TOKEN, token);
 
 export const hasToken = (): boolean => kept(TOKEN) !== null;
 
 /**
- * Longer than the gateway takes for a read. A connection can die without a word, as when a laptop changes its
- * network, and browsers open only a few to one host: a request that waits for ever keeps others from a new one.
+ * Longer than the gateway's own read timeout. A connection can die silently, for example when a
+ * laptop switches networks. Browsers allow only a few connections per host, so a request that hangs
+ * forever would block others.
  */
 const READ_TIMEOUT_MS = 7_000;
 const ACTION_TIMEOUT_MS = 60_000;
 
-/** Twice as long after each read without an answer: a busy gateway would otherwise begin each one anew, for ever. */
-let readPatienceMs = READ_TIMEOUT_MS;
+/** Doubles after each timeout. Otherwise, reads from a slow gateway could be restarted forever. */
+let readTimeoutMs = READ_TIMEOUT_MS;
 
-/** Any answer of the gateway, also a refusal. */
+/** Sends a request and returns the response, whatever its status. */
 export async function request(path: string, init: RequestInit = {}): Promise<Response> {
   const token = kept(TOKEN);
   const headers = new Headers(init.headers);
   if (token !== null) headers.set('Authorization', `Bearer ${token}`);
   const late = new AbortController();
-  const patienceMs = init.method === 'POST' ? ACTION_TIMEOUT_MS : readPatienceMs;
+  const timeoutMs = init.method === 'POST' ? ACTION_TIMEOUT_MS : readTimeoutMs;
   const timer = setTimeout(() => {
-    readPatienceMs = Math.min(2 * patienceMs, ACTION_TIMEOUT_MS);
+    readTimeoutMs = Math.min(2 * timeoutMs, ACTION_TIMEOUT_MS);
     late.abort();
-  }, patienceMs);
+  }, timeoutMs);
   const signal = AbortSignal.any([late.signal, ...(init.signal ? [init.signal] : [])]);
   const startedMs = performance.now();
   try {
     const response = await fetch(path, { ...init, headers, signal });
-    if (performance.now() - startedMs < READ_TIMEOUT_MS) readPatienceMs = READ_TIMEOUT_MS;
+    if (performance.now() - startedMs < READ_TIMEOUT_MS) readTimeoutMs = READ_TIMEOUT_MS;
     return response;
   } catch {
     throw signal.aborted ? unanswered() : unreachable();
@@ -90,7 +91,7 @@ export async function ask(path: string, init: RequestInit = {}): Promise<Respons
   const { error } = await response.json().catch(() => ({ error: undefined }));
   throw new ApiError(
     error?.code ?? 'UNREACHABLE',
-    error?.message ?? `The gateway answers with status ${response.status}.`,
+    error?.message ?? `The gateway returned status ${response.status}.`,
   );
 }
 
@@ -105,13 +106,15 @@ export const listChannels = async (): Promise<readonly ChannelSummary[]> =>
     byName(one.channel, other.channel),
   );
 
-/** Of every channel. Refused with `NOT_ALLOWED` if this user may see only some. */
+/**
+ * Returns the status of every channel. Fails with `NOT_ALLOWED` for a user with restricted access.
+ */
 export const channelStatuses = async (): Promise<readonly ChannelStatus[]> =>
   (await json<{ channels: ChannelStatus[] }>(`${root}v1/cluster`)).channels;
 
 export const channelInfo = (channel: string): Promise<ChannelInfo> => json(channelPath(channel));
 
-/** The canonical bytes of a block. */
+/** Fetches the canonical bytes of a block. */
 export async function blockBytes(
   { channel, channelId }: Pick<ChannelInfo, 'channel' | 'channelId'>,
   block: number,
@@ -124,17 +127,17 @@ export async function blockBytes(
 export const transactionPlace = (channel: string, id: string): Promise<TransactionReply> =>
   json(`${channelPath(channel)}/transactions?id=${encodeURIComponent(id)}`);
 
-/** The file that proves a transaction, to keep or to send. */
+/** Fetches the proof file for a transaction. */
 export const transactionProof = async (channel: string, id: string): Promise<Blob> =>
   (await ask(`${channelPath(channel)}/proof?id=${encodeURIComponent(id)}`)).blob();
 
 const CONTROLS = 'cairn-controls';
 
 /**
- * The address that `cairn up` prints ends in the key of the buttons. Stores the key, and removes it
- * from the address bar.
+ * The URL that `cairn up` prints carries the key for the process controls in its fragment. Stores
+ * the key and removes it from the address bar.
  */
-export function keepControlsKey(): void {
+export function storeControlsKey(): void {
   const key = location.hash.slice(1);
   if (key === '') return;
   keep(CONTROLS, key);
@@ -146,13 +149,13 @@ const withKey = (init: RequestInit = {}): RequestInit => ({
   headers: { 'Cairn-Controls': kept(CONTROLS) ?? '' },
 });
 
-/** Null if this page may not change a local cluster. */
+/** Returns null if this page is not allowed to control a local cluster. */
 export async function localCluster(): Promise<LocalCluster | null> {
   if (kept(CONTROLS) === null) return null;
   try {
     return await json<LocalCluster>(`${root}v1/local`, withKey());
   } catch (error) {
-    // The key belongs to another cluster, or to none.
+    // The key is invalid or belongs to another cluster.
     const isRefused = error instanceof ApiError && error.code !== 'UNREACHABLE';
     if (isRefused) forget(CONTROLS);
     return null;
@@ -161,7 +164,10 @@ export async function localCluster(): Promise<LocalCluster | null> {
 
 let acting: Promise<unknown> = Promise.resolve();
 
-/** One after the other: a graceful stop takes seconds, and several would take all connections of the browser. */
+/**
+ * Runs actions sequentially. A graceful stop takes seconds, so concurrent actions could use up all
+ * of the browser's connections.
+ */
 export function actOnOrderer(orderer: string, action: ProcessAction): Promise<LocalCluster> {
   const act = () =>
     json<LocalCluster>(
@@ -173,7 +179,7 @@ export function actOnOrderer(orderer: string, action: ProcessAction): Promise<Lo
   return acted;
 }
 
-/** Submits this many transactions a second from now on; 0 ends it. */
+/** Sets the generated load in transactions per second. 0 stops it. */
 export const sendLoad = (channel: string, perSecond: number): Promise<LocalCluster> =>
   json(
     `${root}v1/local/load?channel=${encodeURIComponent(channel)}&perSecond=${perSecond}`,

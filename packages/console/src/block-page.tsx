@@ -1,9 +1,9 @@
-/** One block: its header explained, its verification step by step, its transactions. */
+/** The block page: verification results, the annotated header and the transactions. */
 import { useState } from 'preact/hooks';
 import { channelPath, hasToken } from './api.ts';
 import { ConfigSection } from './config-section.tsx';
 import { type Field, Fields } from './fields.tsx';
-import { Shown, useLoaded } from './loading.tsx';
+import { useLoaded, WhenLoaded } from './loading.tsx';
 import { Payload } from './payload.tsx';
 import { blockHref, transactionHref } from './places.ts';
 import { agoText, bytesText, countText, numberText } from './text.ts';
@@ -28,7 +28,7 @@ export function BlockPage({ watch, number }: WatchProps & { readonly number: num
         </a>
       </nav>
       <h1>Block {numberText(number)}</h1>
-      <Shown loaded={loaded}>
+      <WhenLoaded loaded={loaded}>
         {(checked) => (
           <>
             <Verification checked={checked} />
@@ -36,21 +36,21 @@ export function BlockPage({ watch, number }: WatchProps & { readonly number: num
             <Transactions watch={watch} checked={checked} />
           </>
         )}
-      </Shown>
+      </WhenLoaded>
     </article>
   );
 }
 
 const passedText: Readonly<Record<Check['name'], string>> = {
-  bytes: 'The bytes are a block of this channel with this number.',
+  bytes: 'The data is a valid block with this number in this channel.',
   transactions: 'The transactions hash to the transactions root in the header.',
   signature:
-    'The signature is that of an orderer that the settings in force name. They follow from block 0, whose hash is the channel id.',
-  link: 'The previous block has the hash that this one contains.',
+    'Signed by a member of the channel. Membership is traced back to the genesis block, whose hash is the channel id.',
+  link: 'The previous hash in the header matches the previous block.',
   certified: 'A majority of the voters has certified this block.',
 };
 
-/** Nothing comes before block 0, and nobody signs it. */
+/** The genesis block has no predecessor and no signature. */
 const passedTextOfFirst: Readonly<Record<Check['name'], string>> = {
   ...passedText,
   signature: 'Its hash is the channel id, so it needs no signature.',
@@ -63,7 +63,7 @@ function Verification({ checked }: { readonly checked: CheckedBlock }) {
   return (
     <section class="verification">
       <h2 class={isGood ? 'good' : 'bad'}>
-        {isGood ? '✓ Verified by this browser' : '✗ This block does not verify'}
+        {isGood ? '✓ Verified by this browser' : '✗ This block failed verification'}
       </h2>
       <ol>
         {checked.checks.map(({ name, fault }) => (
@@ -73,7 +73,7 @@ function Verification({ checked }: { readonly checked: CheckedBlock }) {
           </li>
         ))}
         {isGood && !checked.checks.some(({ name }) => name === 'certified') && (
-          <li class="quiet">No majority of the voters has certified this block yet.</li>
+          <li class="quiet">This block is not yet certified by a majority of the voters.</li>
         )}
       </ol>
     </section>
@@ -92,7 +92,7 @@ function Header({ watch, checked: { header, byteCount } }: CheckedProps) {
     [
       'previous hash',
       isFirst ? previousHash : <a href={blockHref(channel, number - 1)}>{previousHash}</a>,
-      'links this block to the one before',
+      'links this block to the previous one',
     ],
     [
       'transactions root',
@@ -102,18 +102,18 @@ function Header({ watch, checked: { header, byteCount } }: CheckedProps) {
     ['ordered', <time dateTime={header.timestamp}>{ordered}</time>, "by the leader's clock"],
     [
       'leader',
-      header.proposer ?? 'none: the first block',
-      isFirst ? 'it was made with the channel' : `who signed it, in term ${header.term}`,
+      header.proposer ?? 'none (genesis block)',
+      isFirst ? 'created with the channel' : `signed this block in term ${header.term}`,
     ],
     [
       'settings',
       <a href={blockHref(channel, configNumber)}>block {numberText(configNumber)}</a>,
-      'the block with the settings in force, and with the keys of the orderers',
+      "the config block in effect, which includes the orderers' keys",
     ],
     [
       'signature',
       <code>{header.signature}</code>,
-      isFirst ? 'zeros: the first block is not signed' : 'Ed25519, over the hash',
+      isFirst ? 'all zeros: the genesis block is not signed' : 'Ed25519, over the hash',
     ],
     [
       'size',
@@ -128,8 +128,8 @@ function Header({ watch, checked: { header, byteCount } }: CheckedProps) {
       <Fields fields={fields} />
       <p>
         {!hasToken() && <a href={path}>JSON</a>}{' '}
-        <code>curl -H 'Accept: application/octet-stream' {`${location.origin}${path}`}</code> gives
-        the bytes
+        <code>curl -H 'Accept: application/octet-stream' {`${location.origin}${path}`}</code>{' '}
+        returns the raw bytes
       </p>
     </section>
   );

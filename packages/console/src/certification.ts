@@ -1,6 +1,6 @@
 /**
- * What a majority of the voters has certified, verified in this browser. A false, old or contradictory answer
- * of an orderer changes nothing here except `fault`.
+ * Tracks the height that a majority of the voters has certified, verified in the browser. An
+ * invalid, stale or conflicting response from an orderer only sets `fault`.
  */
 import { ForkError, fetchFromLog, fromSeveral, LightClient } from '@cairn/client/verification';
 import {
@@ -15,27 +15,27 @@ import {
 import { blockBytes, type ChannelInfo, channelPath, request } from './api.ts';
 
 export interface Certified {
-  /** Number of certified blocks; null as long as none was verified. */
+  /** The number of certified blocks, or null until a checkpoint has been verified. */
   readonly height: number | null;
-  /** Why the newest answer is not believed; null if it is, and if there is none. */
+  /** Why the latest response was rejected. Null if it was accepted or there has been none. */
   readonly fault: string | null;
-  /** A text for `cairn verify --evidence`, once a majority has signed two histories. */
+  /** Input for `cairn verify --evidence`, set if a majority has signed conflicting histories. */
   readonly evidence: string | null;
 }
 
-/** Null: not certified yet, or nothing says so. */
+/** Null if the block is not known to be certified. */
 export type BlockCertificate = { readonly fault: string | null } | null;
 
 const ANSWERS_MAX = 3;
 
-/** Other failures say nothing about what is certified: there is nothing yet, or no answer. */
+/** Errors to display. Other errors only mean that there is no checkpoint yet, or no response. */
 const faults: Readonly<Record<string, string>> = {
-  FORKED: 'A majority of the voters has signed two histories of this channel. Do not rely on it.',
-  STALE:
-    'The orderers serve an old certified height: no majority has signed it in the last minutes.',
+  FORKED:
+    'A majority of the voters has signed two conflicting histories of this channel. Do not rely on it.',
+  STALE: 'The certified height is stale: no majority has signed it in the last few minutes.',
   PIN_NEEDED:
-    'The certified height cannot be verified here: the voters changed without a handover, as after a recovery.',
-  VERIFICATION_FAILED: 'An orderer serves a certified height that does not verify.',
+    'The certified height cannot be verified here: the voters changed without a handover, for example in a recovery.',
+  VERIFICATION_FAILED: 'An orderer returned a certified height that failed verification.',
 };
 
 export class Certification {
@@ -49,7 +49,7 @@ export class Certification {
     this.#channel = channel;
   }
 
-  /** Block 0, fetched once. From then on, proofs can be verified without a connection. */
+  /** Fetches and caches the genesis block. After that, proofs can be verified offline. */
   genesis(): Promise<Uint8Array> {
     this.#genesis ??= this.#fetchGenesis().catch((error) => {
       this.#genesis = null;
@@ -63,15 +63,15 @@ export class Certification {
     const { channel, channelId } = this.#channel;
     const found = toHex(channelIdOf(orThrow(decodeBlock(nobleCrypto, bytes))));
     if (found === channelId) return bytes;
-    throw new Error(`An orderer serves a block 0 that is not that of ${channel}.`);
+    throw new Error(`An orderer returned a genesis block that does not belong to ${channel}.`);
   }
 
-  /** What to keep of the voters for `verifyProof`; undefined before the first update. */
+  /** The trusted state to pass to `verifyProof`. Undefined before the first update. */
   get state(): string | undefined {
     return this.#known.height === null ? undefined : this.#light?.state;
   }
 
-  /** Asks for the newest checkpoint. Never rejects. */
+  /** Fetches the latest checkpoint. Never rejects. */
   update(): Promise<Certified> {
     this.#updating ??= this.#update().finally(() => {
       this.#updating = null;
@@ -80,7 +80,7 @@ export class Certification {
   }
 
   async #update(): Promise<Certified> {
-    // Nothing continues two histories.
+    // A fork is permanent, so there is nothing to update.
     if (this.#known.evidence !== null) return this.#known;
     let fault: string | null = null;
     let evidence: string | null = null;
@@ -116,7 +116,9 @@ export class Certification {
       const certified = await fromSeveral(ask, { answersMax: ANSWERS_MAX, isBadAnswer });
       if (equalBytes(certified.hash, hash)) return { fault: null };
       const other = toHex(certified.hash);
-      return { fault: `A majority has certified another block ${number}, with the hash ${other}.` };
+      return {
+        fault: `A majority has certified a different block ${number}, with the hash ${other}.`,
+      };
     } catch (error) {
       return isBadAnswer(error) ? { fault: (error as Error).message } : null;
     }

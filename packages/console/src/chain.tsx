@@ -1,4 +1,4 @@
-/** The newest blocks as a ribbon, the next one filling at its end. */
+/** A strip of the latest blocks, ending with the block that is being filled. */
 import type { HeaderJson } from '@cairn/ledger';
 import { blockHref } from './places.ts';
 import { saveFile } from './save-file.ts';
@@ -16,12 +16,12 @@ export function Chain({ watch }: WatchProps) {
           {numberText(watch.height)} so far
           {certified.height !== null &&
             `, ${numberText(Math.min(certified.height, watch.height))} certified by a majority`}
-          {rate >= 1 && `, ${rate.toFixed(0)} a second`}
-          {rate < 1 && ageMs !== null && `, the newest ${agoText(ageMs)}`}
+          {rate >= 1 && `, ${rate.toFixed(0)} per second`}
+          {rate < 1 && ageMs !== null && `, latest ${agoText(ageMs)}`}
         </span>
       </h2>
       <CertifiedFault watch={watch} />
-      <ol class={watch.isCalm ? 'ribbon calm' : 'ribbon'}>
+      <ol class={watch.isLowRate ? 'ribbon calm' : 'ribbon'}>
         {watch.blocks.map((block) => (
           <BlockCard key={block.number} watch={watch} block={block} />
         ))}
@@ -71,10 +71,10 @@ function BlockCard({ watch, block }: WatchProps & { readonly block: HeaderJson }
 const proofStates = {
   waiting: { text: 'checking …', tone: 'quiet' },
   verified: { text: '✓ verified', tone: 'good' },
-  broken: { text: '✗ does not verify', tone: 'bad' },
+  broken: { text: '✗ verification failed', tone: 'bad' },
 };
 
-/** The next block, with the three limits at which it is cut. */
+/** Shows the pending block and its progress toward the three limits that trigger a cut. */
 function NextBlock({ watch }: WatchProps) {
   const { height, fill, leader, outage } = watch;
   const hasLeader = leader !== null || outage !== null;
@@ -88,7 +88,7 @@ function NextBlock({ watch }: WatchProps) {
     <li class="block next">
       <strong>{numberText(height)}</strong>
       <span>{isEmpty ? 'next block' : countText(fill.transactions, 'transaction')}</span>
-      <span class="quiet">{hasLeader ? (isEmpty ? 'waits' : 'fills') : 'needs a leader'}</span>
+      <span class="quiet">{hasLeader ? (isEmpty ? 'waiting' : 'filling') : 'needs a leader'}</span>
       {bars?.map(({ name, ...share }) => (
         <span key={name} class="fill">
           <span>{name}</span>

@@ -1,4 +1,4 @@
-/** How the channels of the cluster are, in a few words each. Pure. */
+/** Short health summaries for channels. */
 import type { ChannelStatus, ChannelSummary } from './api.ts';
 import { countText } from './text.ts';
 
@@ -11,7 +11,7 @@ export interface ChannelHealth {
 
 type Code = ChannelStatus['problems'][number]['code'] | 'FROZEN';
 
-/** Bad is what stops ordering, or says that data differs. */
+/** A problem is `bad` if it stops ordering or indicates diverging data. */
 const tones: Readonly<Record<Code, Exclude<Tone, 'good'>>> = {
   NO_ANSWER: 'bad',
   NO_LEADER: 'bad',
@@ -41,9 +41,9 @@ const tones: Readonly<Record<Code, Exclude<Tone, 'good'>>> = {
 };
 
 const texts: Readonly<Record<string, string>> = {
-  NO_ANSWER: 'no orderer answers',
+  NO_ANSWER: 'no orderer responding',
   NO_QUORUM: 'no majority',
-  NO_SPARE: 'no other may fail',
+  NO_SPARE: 'cannot tolerate another failure',
   NOT_FOUNDED: 'no data',
 };
 
@@ -54,7 +54,7 @@ export function channelHealth(status: Omit<ChannelStatus, keyof ChannelSummary>)
   const { voters, up, frozen } = status;
   const found = status.problems.map(({ code }): Code => code);
   const codes: readonly Code[] = frozen ? [...found, 'FROZEN'] : found;
-  // `3 of 5 up` says already that a member is down.
+  // "3 of 5 up" already shows that a member is down.
   const said = new Set(codes.filter((code) => code !== 'MEMBER_DOWN').map(problemText));
   const isBad = codes.some((code) => tones[code] === 'bad');
   return {
@@ -65,14 +65,14 @@ export function channelHealth(status: Omit<ChannelStatus, keyof ChannelSummary>)
 
 const order: readonly Tone[] = ['bad', 'warning', 'good'];
 
-/** Channels with problems first. */
+/** Sorts channels with problems first. */
 export const byTone = (one: ChannelHealth, other: ChannelHealth): number =>
   order.indexOf(one.tone) - order.indexOf(other.tone);
 
 export function summaryOf(healths: readonly ChannelHealth[]): ChannelHealth {
   const count = (tone: Tone): number => healths.filter((health) => health.tone === tone).length;
   const [bad, warning] = [count('bad'), count('warning')];
-  if (bad + warning === 0) return { tone: 'good', text: 'All channels are well' };
+  if (bad + warning === 0) return { tone: 'good', text: 'All channels are healthy' };
   const warned = `${countText(warning, 'channel')} with a problem`;
   if (bad === 0) return { tone: 'warning', text: warned };
   const severely = `${countText(bad, 'channel')} with a severe problem`;

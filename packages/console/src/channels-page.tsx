@@ -1,8 +1,8 @@
-/** All channels of the cluster, those with problems first, with how fast each one grows. */
+/** Lists all channels with their block rates. Channels with problems come first. */
 import { useState } from 'preact/hooks';
 import { ApiError, type ChannelSummary, channelStatuses, listChannels } from './api.ts';
 import { byTone, type ChannelHealth, channelHealth, summaryOf } from './channel-health.ts';
-import { useRegularly } from './loading.tsx';
+import { usePolling } from './loading.tsx';
 import { channelHref } from './places.ts';
 import { byName, countText, numberText } from './text.ts';
 
@@ -13,13 +13,13 @@ interface Height {
   readonly height: number;
 }
 
-/** Of a user who may not see the cluster. */
+/** The placeholder for a user who cannot read the cluster status. */
 const NOT_KNOWN: ChannelHealth = { tone: 'good', text: '' };
 
 interface Row {
   readonly channel: ChannelSummary;
   readonly health: ChannelHealth;
-  /** The newest last. */
+  /** Ordered from oldest to newest. */
   readonly heights: readonly Height[];
 }
 
@@ -27,7 +27,7 @@ async function survey(): Promise<readonly (readonly [ChannelSummary, ChannelHeal
   try {
     return (await channelStatuses()).map((channel) => [channel, channelHealth(channel)]);
   } catch (error) {
-    // Users of some channels may list these, and not see the cluster.
+    // A user with restricted access can list their channels but cannot read the cluster status.
     if (!(error instanceof ApiError) || error.code !== 'NOT_ALLOWED') throw error;
     return (await listChannels()).map((channel) => [channel, NOT_KNOWN]);
   }
@@ -36,7 +36,7 @@ async function survey(): Promise<readonly (readonly [ChannelSummary, ChannelHeal
 export function ChannelsPage({ first }: { readonly first: readonly ChannelSummary[] }) {
   const [rows, setRows] = useState(first.map((channel) => rowOf(channel, NOT_KNOWN, [])));
   const [problem, setProblem] = useState<string | null>(null);
-  useRegularly(async () => {
+  usePolling(async () => {
     try {
       const found = await survey();
       setRows((before) => found.map(([channel, health]) => rowOf(channel, health, before)));
@@ -69,7 +69,7 @@ export function ChannelsPage({ first }: { readonly first: readonly ChannelSummar
             <th scope="col" class="number">
               blocks
             </th>
-            <th scope="col">blocks a second, in the last minute</th>
+            <th scope="col">blocks per second (last minute)</th>
           </tr>
         </thead>
         <tbody>
@@ -104,7 +104,9 @@ function rowOf(channel: ChannelSummary, health: ChannelHealth, before: readonly 
 const WIDTH = 120;
 const HEIGHT = 22;
 
-/** Blocks a second between two times; a channel that was created again may be lower. */
+/**
+ * Returns blocks per second between two samples. The height can drop if a channel is re-created.
+ */
 const rateBetween = (one: Height, other: Height): number =>
   (1000 * Math.max(0, other.height - one.height)) / Math.max(1, other.atMs - one.atMs);
 

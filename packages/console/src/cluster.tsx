@@ -1,4 +1,4 @@
-/** The orderers of a channel: a ring for the eye, and a table that says the same in words. */
+/** Shows a channel's orderers as a ring diagram and as an equivalent table. */
 import { useState } from 'preact/hooks';
 import {
   actOnOrderer,
@@ -18,9 +18,7 @@ const CENTRE = SIZE / 2;
 const RING_RADIUS = 148;
 const NODE_RADIUS = 34;
 const LAG_RADIUS = NODE_RADIUS + 7;
-/**
- * A member that is only this many blocks behind has no lag, because blocks are always on their way.
- */
+/** A lag of up to this many blocks is not shown, because some blocks are always in flight. */
 const LAG_SHOWN = 3;
 const LAG_LENGTH = 2 * Math.PI * LAG_RADIUS;
 
@@ -54,7 +52,7 @@ export function Ring({ watch }: WatchProps) {
       )}
       {leader !== shown && leader !== null && (
         <text class="quiet" x={CENTRE} y={CENTRE + 56}>
-          {`${leader} leads by now`}
+          {`${leader} is now the leader`}
         </text>
       )}
       {names.map((name) => (
@@ -125,9 +123,9 @@ const actionsIn: Readonly<Record<ProcessState, readonly ProcessAction[]>> = {
 
 export interface ClusterControls {
   readonly cluster: LocalCluster;
-  /** Why the last change was not made; empty if it was. */
+  /** Why the last action failed, or an empty string if it succeeded. */
   readonly fault: string;
-  /** Shows the cluster after a change, or why there is none. */
+  /** Shows the cluster state after an action, or the error if the action fails. */
   settle(change: Promise<LocalCluster>): void;
 }
 
@@ -165,7 +163,7 @@ export function MemberTable({
               <td>
                 <span class={`dot ${role}`} aria-hidden="true" />
                 {role}
-                {memberRole === 'learner' && ', without a vote'}
+                {memberRole === 'learner' && ', non-voting'}
               </td>
               <td class="number">{height === undefined ? '' : numberText(height)}</td>
               {controls !== null && (
@@ -185,8 +183,9 @@ function ProcessButtons({ name, watch, controls }: ControlProps & { readonly nam
   const { cluster, settle } = controls;
   const [asked, setAsked] = useState<ProcessAction | null>(null);
   const found = cluster.orderers.find((orderer) => orderer.name === name);
-  const isNeeded = watch.voters.includes(name) && watch.isUp(name) && spareOf(watch) === 0;
-  // Browsers let their users silence the dialogs of a page, and then answer no by themselves.
+  const isNeeded = watch.voters.includes(name) && watch.isUp(name) && faultTolerance(watch) === 0;
+  // Confirm with a second click, because users can suppress dialogs, which then always return
+  // false.
   const act = (action: ProcessAction): void => {
     const isEnd = action !== 'start' && action !== 'resume';
     const isSure = !isEnd || !isNeeded || asked === action;
@@ -197,7 +196,8 @@ function ProcessButtons({ name, watch, controls }: ControlProps & { readonly nam
     <span class="buttons">
       {asked !== null && isNeeded && (
         <span class="bad" role="alert">
-          Without {name} there is no majority, and ordering stops. Click again to {asked} it anyway.
+          Without {name} there is no majority and ordering will stop. Click again to {asked} it
+          anyway.
         </span>
       )}
       {actionsIn[found?.state ?? 'stopped'].map((action) => (
@@ -233,7 +233,7 @@ export function LoadButtons({ watch, controls }: ControlProps) {
             aria-pressed={now === perSecond}
             onClick={() => send(perSecond)}
           >
-            {numberText(perSecond)} a second
+            {numberText(perSecond)} per second
           </button>
         ))}
       </span>
@@ -244,10 +244,10 @@ export function LoadButtons({ watch, controls }: ControlProps) {
   );
 }
 
-export function Happenings({ watch }: WatchProps) {
+export function RecentEvents({ watch }: WatchProps) {
   return (
     <section class="happenings">
-      <h2>What happened</h2>
+      <h2>Recent events</h2>
       <ol aria-live="polite" aria-relevant="additions">
         {watch.happenings.length === 0 && (
           <li class="quiet">
@@ -265,8 +265,8 @@ export function Happenings({ watch }: WatchProps) {
   );
 }
 
-/** How many more orderers may fail before ordering stops. */
-function spareOf(watch: ChannelWatch): number {
+/** Returns how many more voters can fail before ordering stops. */
+function faultTolerance(watch: ChannelWatch): number {
   const { voters } = watch;
   const up = voters.filter((name) => watch.isUp(name)).length;
   return up - (Math.floor(voters.length / 2) + 1);
@@ -275,18 +275,18 @@ function spareOf(watch: ChannelWatch): number {
 export function healthOf(watch: ChannelWatch): ChannelHealth {
   const { voters } = watch;
   if (watch.outage !== null) return { tone: 'bad', text: watch.outage };
-  if (!watch.hasBegun) return { tone: 'warning', text: 'Connecting …' };
+  if (!watch.hasResponded) return { tone: 'warning', text: 'Connecting …' };
   const up = voters.filter((name) => watch.isUp(name)).length;
-  const spare = spareOf(watch);
+  const spare = faultTolerance(watch);
   const start = `${up} of ${voters.length} up`;
   if (spare < 0) return { tone: 'bad', text: `${start}: no majority, ordering has stopped` };
   if (watch.info.removed) return { tone: 'warning', text: `${start}; the channel was removed` };
   if (watch.info.frozen) {
-    return { tone: 'warning', text: `${start}; frozen: it takes no transactions` };
+    return { tone: 'warning', text: `${start}; frozen, not accepting transactions` };
   }
-  if (spare === 0) return { tone: 'warning', text: `${start}; no other may fail` };
+  if (spare === 0) return { tone: 'warning', text: `${start}; cannot tolerate another failure` };
   return {
     tone: up === voters.length ? 'good' : 'warning',
-    text: `${start}; ${spare} can be spared`,
+    text: `${start}; can tolerate ${spare} ${spare === 1 ? 'failure' : 'failures'}`,
   };
 }

@@ -1,41 +1,41 @@
-/** What a config block changes, as rows that people can read. Pure. */
+/** Computes a readable diff for a config block. */
 import { type ChannelConfig, type ConfigDocument, settingsOf } from '@cairn/ledger';
 import { byName } from './text.ts';
 
 export interface Change {
   readonly setting: string;
-  /** Null: it was not there before. */
+  /** Null if the setting was added. */
   readonly before: string | null;
-  /** Null: it is there no longer. */
+  /** Null if the setting was removed. */
   readonly after: string | null;
 }
 
-/** Every value under a name of its own, such as `members.orderer4.role`. */
-function valuesIn(value: unknown, path = ''): readonly (readonly [string, string])[] {
+/** Flattens a value into pairs of path and text, with paths such as `members.orderer4.role`. */
+function flatten(value: unknown, path = ''): readonly (readonly [string, string])[] {
   if (typeof value !== 'object' || value === null) return [[path, String(value)]];
   const entries = Array.isArray(value)
     ? value.map((item) => (typeof item === 'object' ? [item.name, item] : [item, 'yes']))
     : Object.entries(value);
   return entries.flatMap(([key, item]) =>
-    key === 'name' ? [] : valuesIn(item, path === '' ? key : `${path}.${key}`),
+    key === 'name' ? [] : flatten(item, path === '' ? key : `${path}.${key}`),
   );
 }
 
-/** The settings, and what each node does; the other fields of nodes are internal. */
-function shownOf(config: ChannelConfig): ReadonlyMap<string, string> {
+/** Returns the settings and each node's voting status. Other node fields are internal. */
+function displayedSettings(config: ChannelConfig): ReadonlyMap<string, string> {
   const { version: _, ...settings } = settingsOf(config);
   const nodes = config.nodes.map(({ name, id, votes }) => [
     `${name} (${id})`,
     votes ? 'votes' : 'no vote',
   ]);
-  return new Map(valuesIn({ ...settings, nodes: Object.fromEntries(nodes) }));
+  return new Map(flatten({ ...settings, nodes: Object.fromEntries(nodes) }));
 }
 
-/** `before`: null for the first block. */
+/** `before` is null for the genesis block. */
 export function changesBetween(before: ChannelConfig | null, after: ChannelConfig): Change[] {
   const [old, now] = [
-    before === null ? new Map<string, string>() : shownOf(before),
-    shownOf(after),
+    before === null ? new Map<string, string>() : displayedSettings(before),
+    displayedSettings(after),
   ];
   return [...new Set([...old.keys(), ...now.keys()])]
     .filter((setting) => old.get(setting) !== now.get(setting))
@@ -47,7 +47,7 @@ export function changesBetween(before: ChannelConfig | null, after: ChannelConfi
     }));
 }
 
-/** Those who approved the change: orderers by their names, administrators by their keys. */
+/** Lists the approvers of a change: orderers by name and administrators by key. */
 export function signersOf({ approvals, config }: ConfigDocument): readonly string[] {
   const names = new Map(config.nodes.map(({ key, name }) => [key, name as string]));
   return approvals.map(({ key }) => names.get(key) ?? key);

@@ -1,7 +1,7 @@
-/** The content of a config block: what it changes, and who approved it. */
+/** Shows what a config block changes and who approved it. */
 import { type ConfigDocument, documentOf, orThrow } from '@cairn/ledger';
 import { changesBetween, signersOf } from './config-changes.ts';
-import { Shown, useLoaded } from './loading.tsx';
+import { useLoaded, WhenLoaded } from './loading.tsx';
 import { settingsHref } from './places.ts';
 import { namesText } from './text.ts';
 import type { CheckedBlock } from './verification.ts';
@@ -20,8 +20,8 @@ export function ConfigSection({ watch, checked }: CheckedProps) {
   });
   return (
     <section>
-      <h2>{number === 0 ? 'The first settings' : 'Changed settings'}</h2>
-      <Shown loaded={loaded}>
+      <h2>{number === 0 ? 'Initial settings' : 'Changed settings'}</h2>
+      <WhenLoaded loaded={loaded}>
         {({ document, changes }) => (
           <>
             <table class="changes" hidden={changes.length === 0}>
@@ -43,14 +43,14 @@ export function ConfigSection({ watch, checked }: CheckedProps) {
               </tbody>
             </table>
             {changes.length === 0 && (
-              <p>The settings are the same: an exchange of voters has ended.</p>
+              <p>No settings changed. This block completes a membership change.</p>
             )}
             {number > 0 && <p>{approvalText(document)}</p>}
           </>
         )}
-      </Shown>
+      </WhenLoaded>
       <p>
-        <a href={settingsHref(channel)}>The settings in force</a>
+        <a href={settingsHref(channel)}>Current settings</a>
       </p>
     </section>
   );
@@ -60,8 +60,8 @@ const documentIn = ({ block }: CheckedBlock): ConfigDocument => orThrow(document
 
 function approvalText(document: ConfigDocument): string {
   const signers = signersOf(document);
-  const how = document.recovered ? 'The channel went on after it had lost its majority. ' : '';
+  const how = document.recovered ? 'The channel was recovered after losing its majority. ' : '';
   return signers.length === 0
-    ? `${how}No signature was needed besides that of the leader.`
+    ? `${how}Only the leader's signature was required.`
     : `${how}Signed by ${namesText(signers)}.`;
 }

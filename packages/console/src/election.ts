@@ -1,9 +1,8 @@
 /**
- * Shows an election as scenes that people can follow, one step after another, because the real
- * steps take milliseconds. Pure.
+ * Replays an election as a sequence of scenes, because the real steps take only milliseconds.
  *
- * Steps come from all orderers, each with its own clock. A scene contains steps that belong
- * together: all requests of one candidate, or the answers to them.
+ * Steps come from all orderers, each with its own clock. A scene groups related steps, such as all
+ * vote requests from one candidate or the responses to them.
  */
 import type { LiveStep } from '@cairn/transport';
 import { namesText } from './text.ts';
@@ -26,17 +25,17 @@ export interface Scene {
   readonly text: string;
 }
 
-type Seen = LiveStep & { readonly orderer: string };
+type ObservedStep = LiveStep & { readonly orderer: string };
 
-/** Older steps are dropped, so that endless elections are not shown from their beginning. */
+/** Older steps are dropped, so that the replay does not fall behind during endless elections. */
 const STEPS_MAX = 300;
-/** Steps of one kind that follow one another within this time are one scene. */
-const TOGETHER_MS = 80;
+/** Steps of the same kind within this interval form one scene. */
+const SCENE_WINDOW_MS = 80;
 
 export class Replay {
-  #steps: Seen[] = [];
+  #steps: ObservedStep[] = [];
   /**
-   * The leader whose loss was shown last. Orderers notice it one after the other, but it is shown
+   * The last leader shown as lost. Each orderer reports the loss separately, but it is shown only
    * once.
    */
   #lost: string | null = null;
@@ -56,7 +55,7 @@ export class Replay {
     this.#steps = [];
   }
 
-  /** The next scene with steps up to `untilMs`; null if there is none yet. */
+  /** Returns the next scene with steps up to `untilMs`, or null if there is none yet. */
   next(untilMs: number): Scene | null {
     const roles = new Map<string, Role>();
     for (;;) {
@@ -81,17 +80,17 @@ export class Replay {
     }
   }
 
-  #take(first: Seen): readonly Seen[] {
+  #take(first: ObservedStep): readonly ObservedStep[] {
     const key = keyOf(first);
-    const isTogether = (step: Seen): boolean =>
-      keyOf(step) === key && step.atMs - first.atMs <= TOGETHER_MS;
+    const isTogether = (step: ObservedStep): boolean =>
+      keyOf(step) === key && step.atMs - first.atMs <= SCENE_WINDOW_MS;
     const together = this.#steps.filter(isTogether);
     this.#steps = this.#steps.filter((step) => !isTogether(step));
     return together;
   }
 }
 
-function keyOf(step: Seen): string {
+function keyOf(step: ObservedStep): string {
   switch (step.what) {
     case 'asked':
       return `asked ${step.orderer} ${step.isPreVote}`;
@@ -105,28 +104,28 @@ function keyOf(step: Seen): string {
   }
 }
 
-function arrowOf(step: Seen): Arrow[] {
+function arrowOf(step: ObservedStep): Arrow[] {
   if (step.what === 'role' || step.what === 'leaderLost') return [];
   return [{ from: step.orderer, to: step.to, kind: step.what }];
 }
 
-function textOf(steps: readonly Seen[]): string {
-  const [first] = steps as readonly [Seen, ...Seen[]];
+function textOf(steps: readonly ObservedStep[]): string {
+  const [first] = steps as readonly [ObservedStep, ...ObservedStep[]];
   const names = namesText([...new Set(steps.map(({ orderer }) => orderer))].sort());
   const verb = (one: string, many: string): string => (names.includes(' ') ? many : one);
   switch (first.what) {
     case 'leaderLost':
-      return first.name === null ? '' : `${first.name} no longer leads`;
+      return first.name === null ? '' : `${first.name} is no longer the leader`;
     case 'asked':
       return first.isPreVote
-        ? `${first.orderer} asks who would vote for it`
-        : `${first.orderer} asks for votes in term ${first.term}`;
+        ? `${first.orderer} requests pre-votes`
+        : `${first.orderer} requests votes in term ${first.term}`;
     case 'granted':
       return first.isPreVote
         ? `${names} would vote for ${first.to}`
         : `${names} ${verb('votes', 'vote')} for ${first.to}`;
     case 'refused':
-      return `${names} ${verb('refuses', 'refuse')} ${first.to}`;
+      return `${names} ${verb('rejects', 'reject')} ${first.to}`;
     default:
       return `${first.orderer} leads in term ${first.term}`;
   }

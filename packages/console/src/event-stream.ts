@@ -1,35 +1,36 @@
 /**
- * Server-Sent Events read with `fetch`, because `EventSource` cannot send a token.
+ * Reads Server-Sent Events with `fetch`, because `EventSource` cannot send a token.
  *
- * Browsers open six connections to a host, for all its pages together. So what happens in a channel is asked for
- * again and again, in answers that end at once, and no page keeps a connection. A stream is read only for what
- * it has already.
+ * Browsers allow six connections per host, shared by all tabs. The console therefore polls for live
+ * events instead of holding a connection open. It opens a stream only to read existing blocks.
  */
 import type { HeaderJson } from '@cairn/ledger';
 import { ApiError, ask, type ChannelInfo, channelPath, unreachable } from './api.ts';
-import { startOver } from './going.ts';
+import { resetApp } from './navigation.ts';
 
 export interface LiveHandlers {
   event(name: string, data: string): void;
-  /** Every answer; the first one, and the first after an interruption, is new. */
+  /** Called for each response. `isNew` is true for the first one and after an interruption. */
   answered(isNew: boolean): void;
-  /** It is asked again. */
+  /** Called when a poll fails. Polling continues. */
   interrupted(error: ApiError): void;
 }
 
-/** Orderers show their states twice a second. */
-const ASK_EVERY_MS = 500;
-const ASK_AGAIN_AFTER_MS = 1_000;
+/** Orderers publish their state twice a second. */
+const POLL_INTERVAL_MS = 500;
+const RETRY_DELAY_MS = 1_000;
 const LIVE_TIMEOUT_MS = 4_000;
 const LIVE_TIMEOUT_MAX_MS = 16_000;
 /** The gateway sends a comment every 5 s while there is no event. */
 const SILENT_MS = 8_000;
 
-const eventIn = (text: string): Readonly<Record<string, string>> =>
+const parseEvent = (text: string): Readonly<Record<string, string>> =>
   Object.fromEntries(text.split('\n').map((line) => line.split(/: (.*)/, 2)));
 
-/** Each event of one response, which ends when nothing has arrived for a while: the connection may be dead. */
-async function* eventsIn(response: Response): AsyncGenerator<Readonly<Record<string, string>>> {
+/**
+ * Yields the events of a response. Stops after a period of silence, as the connection may be dead.
+ */
+async function* readEvents(response: Response): AsyncGenerator<Readonly<Record<string, string>>> {
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';
   for (;;) {
@@ -38,58 +39,58 @@ async function* eventsIn(response: Response): AsyncGenerator<Readonly<Record<str
     if (done) return;
     const texts = (rest + value).split('\n\n');
     rest = texts.pop() ?? '';
-    yield* texts.map(eventIn);
+    yield* texts.map(parseEvent);
   }
 }
 
-/** Follows a channel from its present height on. Returns a function that ends this. */
+/** Follows a channel from its current height. Returns a function that stops following. */
 export function followLive(info: ChannelInfo, handlers: LiveHandlers): () => void {
   const ended = new AbortController();
   const path = `${channelPath(info.channel)}/live?once=true&channelId=${info.channelId}`;
   let lastId = `${info.height - 1}`;
   let isNew = true;
-  const look = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     const headers = { 'Last-Event-ID': lastId };
-    const signal = AbortSignal.any([ended.signal, AbortSignal.timeout(patienceMs)]);
+    const signal = AbortSignal.any([ended.signal, AbortSignal.timeout(timeoutMs)]);
     const text = await (await ask(path, { headers, signal })).text();
     if (ended.signal.aborted) return;
     handlers.answered(isNew);
     isNew = false;
-    for (const { id, event, data } of text.split('\n\n').map(eventIn)) {
+    for (const { id, event, data } of text.split('\n\n').map(parseEvent)) {
       if (id !== undefined) lastId = id;
       if (event !== undefined && data !== undefined) handlers.event(event, data);
     }
   };
-  // A busy gateway gets longer each time.
-  let patienceMs = LIVE_TIMEOUT_MS;
-  const lookOn = async (): Promise<void> => {
-    const error = await look().then(
+  // The timeout doubles after each failure, in case the gateway is busy.
+  let timeoutMs = LIVE_TIMEOUT_MS;
+  const pollLoop = async (): Promise<void> => {
+    const error = await poll().then(
       () => null,
       (reason) => (reason instanceof ApiError ? reason : unreachable()),
     );
     if (ended.signal.aborted) return;
-    patienceMs = error === null ? LIVE_TIMEOUT_MS : Math.min(2 * patienceMs, LIVE_TIMEOUT_MAX_MS);
-    // Another user, or another ledger under this name.
-    if (error !== null && changes.has(error.code)) return startOver();
+    timeoutMs = error === null ? LIVE_TIMEOUT_MS : Math.min(2 * timeoutMs, LIVE_TIMEOUT_MAX_MS);
+    // The user has changed, or the name now belongs to a different ledger.
+    if (error !== null && resetCodes.has(error.code)) return resetApp();
     if (error !== null) {
       isNew = true;
       handlers.interrupted(error);
     }
-    setTimeout(lookOn, error === null ? ASK_EVERY_MS : ASK_AGAIN_AFTER_MS);
+    setTimeout(pollLoop, error === null ? POLL_INTERVAL_MS : RETRY_DELAY_MS);
   };
-  void lookOn();
+  void pollLoop();
   return () => ended.abort();
 }
 
-const changes: ReadonlySet<string> = new Set(['NOT_AUTHENTICATED', 'CHANNEL_MISMATCH']);
+const resetCodes: ReadonlySet<string> = new Set(['NOT_AUTHENTICATED', 'CHANNEL_MISMATCH']);
 
-/** The headers of this block and the next ones, without their transactions. Block 0 has no event. */
+/** Yields block headers starting at `number`. The genesis block is not available as an event. */
 export async function* headersFrom(channel: string, number: number): AsyncGenerator<HeaderJson> {
   const ended = new AbortController();
   const headers = { 'Last-Event-ID': String(number - 1) };
   const response = await ask(`${channelPath(channel)}/events`, { headers, signal: ended.signal });
   try {
-    for await (const { data } of eventsIn(response)) {
+    for await (const { data } of readEvents(response)) {
       if (data !== undefined) yield (JSON.parse(data) as { block: HeaderJson }).block;
     }
   } finally {
@@ -97,8 +98,8 @@ export async function* headersFrom(channel: string, number: number): AsyncGenera
   }
 }
 
-/** A whole block may take half a megabyte. */
+/** Fetches only the header, because a full block can be half a megabyte. */
 export async function headerAt(channel: string, number: number): Promise<HeaderJson> {
   for await (const header of headersFrom(channel, number)) return header;
-  throw new ApiError('UNREACHABLE', `The gateway does not send block ${number}.`);
+  throw new ApiError('UNREACHABLE', `The gateway did not return block ${number}.`);
 }

@@ -1,4 +1,4 @@
-/** A table with the name of each value, the value, and what it means. */
+/** A table of fields, each with a name, a value and an optional explanation. */
 import type { ComponentChildren } from 'preact';
 
 export type Field = readonly [name: string, value: ComponentChildren, meaning?: ComponentChildren];

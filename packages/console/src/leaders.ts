@@ -1,7 +1,6 @@
 /**
- * Earlier leaders of a channel, from its blocks: a header names the term and the orderer that
- * proposed the block. Terms never decrease along the chain, so the first block of each is found by
- * bisection.
+ * Finds a channel's earlier leaders from its block headers, which record the term and the proposer.
+ * Terms never decrease along the chain, so a binary search finds the first block of each term.
  */
 import type { HeaderJson } from '@cairn/ledger';
 
@@ -9,7 +8,7 @@ export type HeaderAt = (number: number) => Promise<HeaderJson>;
 
 export const LEADERS_MAX = 8;
 
-/** First blocks of the newest terms in which blocks were ordered, the newest term first. */
+/** Returns the first block of each recent term that has blocks, newest term first. */
 export async function firstBlocksOfTerms(
   height: number,
   headerAt: HeaderAt,
@@ -24,7 +23,7 @@ export async function firstBlocksOfTerms(
   return found;
 }
 
-/** Looks in steps of doubled length first, because most terms are short or reach far back. */
+/** Starts with an exponential search, because most terms are either very short or very long. */
 async function firstOfTerm(newest: HeaderJson, headerAt: HeaderAt): Promise<HeaderJson> {
   let first = newest;
   let before = 0;

@@ -1,4 +1,4 @@
-/** A value that is fetched, or the reason why it is not there. */
+/** Hooks and components for data that is loaded asynchronously. */
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { ApiError } from './api.ts';
@@ -8,13 +8,13 @@ export type Loaded<T> =
   | { readonly state: 'failed'; readonly code: string; readonly message: string }
   | { readonly state: 'loaded'; readonly value: T };
 
-const AGAIN_AFTER_MS = 2_000;
-/** Failures that only the user can end. */
-const lasting: ReadonlySet<string> = new Set(['NOT_AUTHENTICATED', 'NOT_ALLOWED']);
+const RETRY_DELAY_MS = 2_000;
+/** Errors that need user action, so retrying is pointless. */
+const permanentCodes: ReadonlySet<string> = new Set(['NOT_AUTHENTICATED', 'NOT_ALLOWED']);
 
 /**
- * Fetches again when `key` changes, after a failure until it succeeds, and while the value `mayChange`.
- * A result that comes too late is dropped.
+ * Loads a value, and reloads it when `key` changes, after a failure, and for as long as `mayChange`
+ * returns true. Outdated results are dropped.
  */
 export function useLoaded<T>(
   key: string,
@@ -30,13 +30,13 @@ export function useLoaded<T>(
         (value) => {
           if (!isWanted) return;
           setLoaded({ state: 'loaded', value, key });
-          if (mayChange(value)) timer = setTimeout(attempt, AGAIN_AFTER_MS);
+          if (mayChange(value)) timer = setTimeout(attempt, RETRY_DELAY_MS);
         },
         (error: Error) => {
           if (!isWanted) return;
           const code = error instanceof ApiError ? error.code : error.name;
           setLoaded({ state: 'failed', code, message: error.message, key });
-          if (!lasting.has(code)) timer = setTimeout(attempt, AGAIN_AFTER_MS);
+          if (!permanentCodes.has(code)) timer = setTimeout(attempt, RETRY_DELAY_MS);
         },
       );
     };
@@ -49,20 +49,20 @@ export function useLoaded<T>(
   return loaded.key === key ? loaded : { state: 'loading' };
 }
 
-const LOOK_EVERY_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 
-/** Looks now, and again while the page is seen. A look takes at most a fifth of the time. */
-export function useRegularly(look: () => Promise<void>): void {
+/** Polls immediately and then while the page is visible, using at most a fifth of the time. */
+export function usePolling(poll: () => Promise<void>): void {
   useEffect(() => {
     let timer: ReturnType<typeof setTimeout>;
     let isOver = false;
-    const lookOn = async (): Promise<void> => {
+    const pollLoop = async (): Promise<void> => {
       const startedMs = performance.now();
-      if (!document.hidden) await look();
+      if (!document.hidden) await poll();
       const tookMs = performance.now() - startedMs;
-      if (!isOver) timer = setTimeout(lookOn, Math.max(LOOK_EVERY_MS, 5 * tookMs));
+      if (!isOver) timer = setTimeout(pollLoop, Math.max(POLL_INTERVAL_MS, 5 * tookMs));
     };
-    void lookOn();
+    void pollLoop();
     return () => {
       isOver = true;
       clearTimeout(timer);
@@ -70,7 +70,7 @@ export function useRegularly(look: () => Promise<void>): void {
   }, []);
 }
 
-export function Shown<T>(props: {
+export function WhenLoaded<T>(props: {
   readonly loaded: Loaded<T>;
   readonly children: (value: T) => ComponentChildren;
 }) {
@@ -79,7 +79,7 @@ export function Shown<T>(props: {
   if (loaded.state === 'failed') {
     return (
       <p class="bad" role="alert">
-        {loaded.message} {!lasting.has(loaded.code) && 'This page keeps trying.'}
+        {loaded.message} {!permanentCodes.has(loaded.code) && 'Retrying …'}
       </p>
     );
   }

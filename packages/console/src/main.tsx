@@ -1,4 +1,4 @@
-/** The console: routes, the bar at the top, and the page below it. */
+/** The console's entry point: routing, the top bar and the current page. */
 import { type ComponentChildren, render } from 'preact';
 import {
   useEffect,
@@ -13,26 +13,26 @@ import {
   type ChannelInfo,
   type ChannelSummary,
   channelInfo,
-  keepControlsKey,
   type LocalCluster,
   listChannels,
   localCluster,
+  storeControlsKey,
 } from './api.ts';
 import { BlockPage } from './block-page.tsx';
 import { Chain } from './chain.tsx';
 import { ChannelsPage } from './channels-page.tsx';
 import {
   type ClusterControls,
-  Happenings,
   healthOf,
   LoadButtons,
   MemberTable,
+  RecentEvents,
   Ring,
 } from './cluster.tsx';
-import { go, startOver, useAddress } from './going.ts';
-import { type Loaded, Shown, useLoaded, useRegularly } from './loading.tsx';
+import { type Loaded, useLoaded, usePolling, WhenLoaded } from './loading.tsx';
 import { Login } from './login.tsx';
-import { bearOtherHands } from './other-hands.ts';
+import { go, resetApp, useAddress } from './navigation.ts';
+import { supportPageTranslation } from './page-translation.ts';
 import {
   channelHref,
   channelsHref,
@@ -49,19 +49,19 @@ import { TransactionPage } from './transaction-page.tsx';
 import { ChannelWatch, type WatchProps } from './watch.ts';
 
 const NO_CHANNEL =
-  'No orderer serves a channel yet: they are starting, or "cairn channel create" has to create one.';
+  'No channels are available yet. Wait for the orderers to start, or create one with "cairn channel create".';
 
-const AGAIN_AFTER_MS = 1_000;
+const RETRY_DELAY_MS = 1_000;
 
 function Root() {
   const { path, starts } = useAddress();
   const [fault, forget] = useErrorBoundary((error) => {
-    // Such as a page that an extension has taken apart: it is made anew.
+    // Rendering can fail if a browser extension has modified the DOM, so rebuild the page.
     reportError(error);
     setTimeout(() => {
       forget();
-      startOver();
-    }, AGAIN_AFTER_MS);
+      resetApp();
+    }, RETRY_DELAY_MS);
   });
   if (fault !== undefined) return null;
   return <Console key={starts} place={placeOf(path)} />;
@@ -70,22 +70,22 @@ function Root() {
 function Console({ place }: { readonly place: Place }) {
   const channels = useLoaded('channels', async () => {
     const found = await listChannels();
-    // Not an answer to keep: the orderers may just be starting.
+    // Treat an empty list as an error so that it is retried: the orderers may still be starting.
     if (found.length === 0) throw new ApiError('CHANNEL_NOT_FOUND', NO_CHANNEL);
     return found;
   });
   if (channels.state === 'failed' && channels.code === 'NOT_AUTHENTICATED') {
     return <Login message={channels.message} />;
   }
-  if (channels.state !== 'loaded') return <Framed>{waitingFor(channels)}</Framed>;
+  if (channels.state !== 'loaded') return <Layout>{waitingFor(channels)}</Layout>;
   const found = channels.value;
   if (place.page === 'channels') return <AllChannels channels={found} />;
   const name = 'channel' in place ? place.channel : longestOf(found);
   return <WithChannel key={name} name={name} channels={found} place={place} />;
 }
 
-/** A page below the bar, which has `bar` behind the name of the console. */
-const Framed = (props: {
+/** The page layout. `bar` is shown in the header, after the console's name. */
+const Layout = (props: {
   readonly bar?: ComponentChildren;
   readonly children: ComponentChildren;
 }) => (
@@ -105,7 +105,7 @@ const Framed = (props: {
 
 const waitingFor = (loaded: Loaded<unknown>) => (
   <div class="page">
-    <Shown loaded={loaded}>{() => null}</Shown>
+    <WhenLoaded loaded={loaded}>{() => null}</WhenLoaded>
   </div>
 );
 
@@ -118,13 +118,13 @@ function useTitle(title: string): void {
 function AllChannels({ channels }: { readonly channels: readonly ChannelSummary[] }) {
   useTitle('Channels');
   return (
-    <Framed bar={<ChannelChoice name={null} channels={channels} />}>
+    <Layout bar={<ChannelSelector name={null} channels={channels} />}>
       <ChannelsPage first={channels} />
-    </Framed>
+    </Layout>
   );
 }
 
-/** The page without a name shows the channel with the most blocks. */
+/** Returns the channel with the most blocks, which is the default when the URL names none. */
 function longestOf(channels: readonly ChannelSummary[]): string {
   return channels.toSorted((one, other) => other.height - one.height)[0]!.channel;
 }
@@ -137,12 +137,12 @@ interface ChannelProps {
 function WithChannel({ name, ...props }: ChannelProps & { readonly name: string }) {
   const info = useLoaded(name, () => channelInfo(name));
   if (info.state === 'loaded') return <ChannelPages {...props} info={info.value} />;
-  const choice = <ChannelChoice name={name} channels={props.channels} />;
-  return <Framed bar={choice}>{waitingFor(info)}</Framed>;
+  const choice = <ChannelSelector name={name} channels={props.channels} />;
+  return <Layout bar={choice}>{waitingFor(info)}</Layout>;
 }
 
-function ChannelChoice(props: {
-  /** Null: none is chosen. */
+function ChannelSelector(props: {
+  /** Null if no channel is selected. */
   readonly name: string | null;
   readonly channels: readonly ChannelSummary[];
 }) {
@@ -176,7 +176,7 @@ function ChannelPages({ info, channels, place }: ChannelProps & { readonly info:
   const health = healthOf(watch);
   const bar = (
     <>
-      <ChannelChoice name={info.channel} channels={channels} />
+      <ChannelSelector name={info.channel} channels={channels} />
       <Search watch={watch} />
       <p class={`health ${health.tone}`} role="status">
         {health.text}
@@ -184,9 +184,9 @@ function ChannelPages({ info, channels, place }: ChannelProps & { readonly info:
     </>
   );
   return (
-    <Framed bar={bar}>
+    <Layout bar={bar}>
       <Page place={place} watch={watch} channels={channels} />
-    </Framed>
+    </Layout>
   );
 }
 
@@ -211,7 +211,7 @@ function Page({ place, watch, channels }: ChannelProps & WatchProps) {
     default:
       return (
         <p class="page">
-          There is no such page. <a href={root}>Back to the channel with most blocks</a>
+          Page not found. <a href={root}>Back to the home page</a>
         </p>
       );
   }
@@ -232,7 +232,7 @@ function ChannelPage({ watch }: WatchProps) {
       <section class="beside">
         <MemberTable watch={watch} controls={controls} />
         {controls !== null && <LoadButtons watch={watch} controls={controls} />}
-        <Happenings watch={watch} />
+        <RecentEvents watch={watch} />
         <p>
           <a href={settingsHref(channel)}>Settings and members</a> ·{' '}
           <a href={proofHref(channel)}>Verify a proof</a>
@@ -243,11 +243,11 @@ function ChannelPage({ watch }: WatchProps) {
   );
 }
 
-/** Null unless this page may stop and start the orderers. */
+/** Returns null unless this page is allowed to stop and start orderers. */
 function useControls(): ClusterControls | null {
   const [cluster, setCluster] = useState<LocalCluster | null>(null);
   const [fault, setFault] = useState('');
-  useRegularly(async () => setCluster(await localCluster()));
+  usePolling(async () => setCluster(await localCluster()));
   if (cluster === null) return null;
   const settle = async (change: Promise<LocalCluster>): Promise<void> => {
     try {
@@ -263,7 +263,7 @@ function useControls(): ClusterControls | null {
 function Search({ watch }: WatchProps) {
   const input = useRef<HTMLInputElement>(null);
   const [fault, setFault] = useState('');
-  // The first key may be pressed as soon as the box is seen.
+  // Attach the listener before the first paint, so that an immediate keypress is not missed.
   useLayoutEffect(() => {
     const focus = (event: KeyboardEvent): void => {
       const isTyping = event.target instanceof Element && event.target.closest('input, select');
@@ -280,7 +280,7 @@ function Search({ watch }: WatchProps) {
     if (text === '') return;
     setFault('');
     const found = await addressOf({ ...watch.info, height: watch.height }, text).catch(() => null);
-    if (found === null) return setFault(`There is no block or transaction “${text.slice(0, 20)}”.`);
+    if (found === null) return setFault(`No block or transaction matches “${text.slice(0, 20)}”.`);
     input.current!.value = '';
     go(found);
   };
@@ -305,6 +305,6 @@ function Search({ watch }: WatchProps) {
   );
 }
 
-bearOtherHands();
-keepControlsKey();
+supportPageTranslation();
+storeControlsKey();
 render(<Root />, document.getElementById('console')!);

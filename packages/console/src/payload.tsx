@@ -1,4 +1,4 @@
-/** The payload of a transaction in the form that the reader chooses. */
+/** Shows a transaction's payload in the format that the user selects. */
 import { useState } from 'preact/hooks';
 import { bytesText, payloadTexts } from './text.ts';
 

@@ -1,8 +1,9 @@
-/** The addresses of the console's pages. */
+/** The URLs of the console's pages. */
 
 /**
- * The path of the gateway as this browser sees it, with a slash at its end. A proxy may serve the
- * gateway below a path; this script is always at `console/NAME` in it. Tests run it from a file.
+ * The gateway's base path as the browser sees it, with a trailing slash. A proxy can add a prefix,
+ * but this script is always served at `console/NAME` under the base path. Tests load it from a
+ * file.
  */
 export const root: string = import.meta.url.startsWith('http')
   ? new URL('..', import.meta.url).pathname
@@ -15,7 +16,7 @@ export type Place =
   | { readonly page: 'proof'; readonly channel: string }
   | { readonly page: 'block'; readonly channel: string; readonly number: number }
   | { readonly page: 'transaction'; readonly channel: string; readonly id: string }
-  /** The channel with the most blocks. */
+  /** The home page shows the channel with the most blocks. */
   | { readonly page: 'home' }
   | { readonly page: 'nowhere' };
 
@@ -23,14 +24,14 @@ export const channelsHref = `${root}channels`;
 export const channelHref = (channel: string): string =>
   `${channelsHref}/${encodeURIComponent(channel)}`;
 export const settingsHref = (channel: string): string => `${channelHref(channel)}/settings`;
-/** Where proof files are verified. */
+/** The page that verifies proof files. */
 export const proofHref = (channel: string): string => `${channelHref(channel)}/proof`;
 export const blockHref = (channel: string, number: number): string =>
   `${channelHref(channel)}/blocks/${number}`;
 export const transactionHref = (channel: string, id: string): string =>
   `${channelHref(channel)}/transactions/${idInPath(id)}`;
 
-/** Browsers take the paths `.` and `..` for folders. The API also finds ids between quotes. */
+/** Browsers treat `.` and `..` as directories, so these ids are quoted, which the API accepts. */
 export const idInPath = (id: string): string =>
   encodeURIComponent(/^\.\.?$/.test(id) ? `"${id}"` : id);
 

@@ -1,4 +1,4 @@
-/** Proof files as people save them, verified without a connection. Pure. */
+/** Decodes and verifies saved proof files offline. */
 import { verifyProof } from '@cairn/client/verification';
 import {
   blockHash,
@@ -13,29 +13,29 @@ import {
 
 export type ProofVerdict =
   | { readonly kind: 'valid'; readonly proof: VerifiedProof }
-  /** Signed with keys that were replaced since: valid if the channel has this block. */
+  /** Signed with keys that have since been replaced. Valid only if the channel has this block. */
   | { readonly kind: 'old'; readonly proof: VerifiedProof }
-  /** The file may be a valid proof of that channel. */
+  /** The file refers to a different channel, where it may be valid. */
   | { readonly kind: 'elsewhere'; readonly channel: string; readonly channelId: string }
   | { readonly kind: 'false' | 'damaged' | 'no proof'; readonly why: string };
 
 export interface ProofChannel {
   readonly channelId: string;
   readonly genesis: Uint8Array;
-  /** Of a light client that follows the channel. */
+  /** The trusted state of a light client that follows the channel. */
   readonly state?: string | undefined;
 }
 
-/** More than any proof has. */
+/** Larger than any valid proof. */
 export const PROOF_BYTES_MAX = 32 * 1024 * 1024;
 
 const FIRST_LINE = 'tlog-proof@v1';
-/** DOS commands such as `copy a+b c` end a text with this character. */
+/** DOS commands such as `copy a+b c` append this end-of-file character. */
 const DOS_END = '\n\u001a';
 
 /**
- * The text in a file that an editor or mail program has saved anew. A wrong guess of the encoding does no
- * harm, because the signatures cover the text.
+ * Decodes a file that an editor or mail client may have re-encoded. Guessing the wrong encoding is
+ * harmless, because the signatures cover the text.
  */
 export function textIn(bytes: Uint8Array): string {
   const text = new TextDecoder(encodingOf(bytes)).decode(bytes);
@@ -44,7 +44,8 @@ export function textIn(bytes: Uint8Array): string {
 
 function encodingOf(bytes: Uint8Array): string {
   const [first, second] = bytes;
-  // A byte order mark, or a proof that begins with an ASCII letter.
+  // Detect UTF-16 from the byte order mark, or from the zero byte in the proof's first ASCII
+  // letter.
   if ((first === 0xff && second === 0xfe) || second === 0) return 'utf-16le';
   if ((first === 0xfe && second === 0xff) || first === 0) return 'utf-16be';
   try {
@@ -55,7 +56,7 @@ function encodingOf(bytes: Uint8Array): string {
   }
 }
 
-export function judgeProof(
+export function checkProofFile(
   text: string,
   { channelId, genesis, state }: ProofChannel,
 ): ProofVerdict {
@@ -66,7 +67,7 @@ export function judgeProof(
   }
   const { content, checkpoint } = parsed;
   if (content.kind !== 'transaction') {
-    return { kind: 'no proof', why: 'It is about a whole block, not about a transaction.' };
+    return { kind: 'no proof', why: 'It proves a block, not a transaction.' };
   }
   const origin = parseOrigin(checkpoint.origin);
   const found = channelIdIn(content.header);
@@ -84,7 +85,7 @@ export function judgeProof(
   }
 }
 
-/** Block 0 does not contain its own hash. */
+/** The genesis block does not contain the channel id, because the id is that block's hash. */
 function channelIdIn(bytes: Uint8Array): string | null {
   const header = decodeHeader(bytes);
   if (header instanceof LedgerError) return null;

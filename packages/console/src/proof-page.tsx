@@ -1,14 +1,14 @@
-/** Verifies files that prove a transaction: dropped on any page of a channel, or chosen here. */
+/** Verifies transaction proofs, which users can select here or drop on any page of a channel. */
 import { basisText, fromHex, type VerifiedProof } from '@cairn/ledger';
 import { useLayoutEffect, useMemo } from 'preact/hooks';
 import type { ChannelSummary } from './api.ts';
 import type { Certification } from './certification.ts';
 import { type Field, Fields } from './fields.tsx';
-import { Shown, useLoaded } from './loading.tsx';
+import { useLoaded, WhenLoaded } from './loading.tsx';
 import { Payload } from './payload.tsx';
 import { blockHref, proofHref } from './places.ts';
 import {
-  judgeProof,
+  checkProofFile,
   PROOF_BYTES_MAX,
   type ProofChannel,
   type ProofVerdict,
@@ -19,16 +19,19 @@ import type { WatchProps } from './watch.ts';
 
 interface OpenedFile {
   readonly name: string;
-  /** Null: too large to be a proof, or it cannot be read. */
+  /** Null if the file is unreadable or too large to be a proof. */
   readonly text: string | null;
   readonly byteCount: number;
 }
 
 const FILES_MAX = 20;
-/** As many characters of a channel id as `cairn` prints. */
+/** The number of channel id characters that `cairn` prints. */
 const SHORT_ID = 20;
 
-/** They stay while the visitor goes to the page of another channel. A page is drawn several times a second. */
+/**
+ * Module state, so that the files survive a switch to another channel. Updates need no
+ * notification, because the page re-renders several times a second.
+ */
 let opened: readonly OpenedFile[] = [];
 
 async function openFiles(files: Iterable<File>): Promise<void> {
@@ -41,7 +44,7 @@ async function openFiles(files: Iterable<File>): Promise<void> {
   opened = await Promise.all([...files].slice(0, FILES_MAX).map(read));
 }
 
-/** Otherwise the browser leaves the console, and shows the file. */
+/** Handles dropped files. By default, the browser would leave the console to display them. */
 export function useDroppedFiles(show: () => void): void {
   useLayoutEffect(() => {
     const hasFiles = ({ dataTransfer }: DragEvent): boolean =>
@@ -76,7 +79,7 @@ export function ProofPage({ watch, channels }: ProofPageProps) {
       <h1>Verify a proof</h1>
       <section class="drop">
         <label>
-          Drop a proof on this page, or choose the file:{' '}
+          Drop a proof on this page, or choose a file:{' '}
           <input
             type="file"
             multiple
@@ -84,11 +87,11 @@ export function ProofPage({ watch, channels }: ProofPageProps) {
           />
         </label>
         <p class="quiet">
-          <code>cairn prove</code> writes such a file (<code>.tlog-proof</code>). This browser
-          verifies it from block 0 of {channel}; the file is not sent anywhere.
+          <code>cairn prove</code> creates proof files (<code>.tlog-proof</code>). This browser
+          verifies them against the genesis block of {channel}. Files are never uploaded.
         </p>
       </section>
-      <Shown loaded={genesis}>
+      <WhenLoaded loaded={genesis}>
         {(bytes) => (
           <div aria-live="polite">
             {opened.map((file, at) => (
@@ -102,19 +105,21 @@ export function ProofPage({ watch, channels }: ProofPageProps) {
             ))}
           </div>
         )}
-      </Shown>
+      </WhenLoaded>
     </article>
   );
 }
 
 function verdictOn({ text, byteCount }: OpenedFile, known: ProofChannel): ProofVerdict {
-  if (text !== null) return judgeProof(text, known);
+  if (text !== null) return checkProofFile(text, known);
   const isLarge = byteCount > PROOF_BYTES_MAX;
-  const why = isLarge ? `It has ${bytesText(byteCount)}.` : 'This browser cannot read it.';
+  const why = isLarge
+    ? `It is too large: ${bytesText(byteCount)}.`
+    : 'This browser cannot read it.';
   return { kind: 'no proof', why };
 }
 
-const headlines = { false: 'proves nothing', damaged: 'is damaged', 'no proof': 'is no proof' };
+const headlines = { false: 'is invalid', damaged: 'is damaged', 'no proof': 'is not a proof' };
 
 interface VerdictProps extends ProofPageProps {
   readonly file: OpenedFile;
@@ -138,10 +143,10 @@ function Verdict({ file, genesis, watch, channels }: VerdictProps) {
       const there = channels.find(({ channelId }) => channelId === verdict.channelId);
       return (
         <section class="verification">
-          <h2 class="warning">{file.name} is about another channel</h2>
+          <h2 class="warning">{file.name} belongs to another channel</h2>
           <p>
-            That is {verdict.channel}, with the channel id{' '}
-            <code>{verdict.channelId.slice(0, SHORT_ID)}</code>, and not {channel}.{' '}
+            It is a proof for {verdict.channel} (channel id{' '}
+            <code>{verdict.channelId.slice(0, SHORT_ID)}</code>), not for {channel}.{' '}
             {there !== undefined && <a href={proofHref(there.channel)}>Verify it there</a>}
           </p>
         </section>
@@ -162,30 +167,32 @@ const BadProof = ({ headline, why }: { readonly headline: string; readonly why: 
 interface ProofProps {
   readonly proof: VerifiedProof;
   readonly file: string;
-  /** What it rests on; its own keys if this is left out. */
+  /** What the proof is trusted on. Defaults to the proof's own keys. */
   readonly basis?: string;
 }
 
-const PRESENT_TREE = 'the tree that the present voters have signed';
+const PRESENT_TREE = 'the tree signed by the current voters';
 
-/** Replaced keys may be stolen, so the block is compared with the one that the present voters have signed. */
+/**
+ * Replaced keys may have been stolen, so check the block against the current voters' checkpoint.
+ */
 function OldProof(props: ProofProps & { readonly certification: Certification }) {
   const { proof, file, certification } = props;
   const { block, blockHash } = proof;
   const found = useLoaded(blockHash, () => certification.certificateOf(block, fromHex(blockHash)));
   return (
-    <Shown loaded={found}>
+    <WhenLoaded loaded={found}>
       {(certificate) =>
         certificate?.fault === null ? (
           <ValidProof proof={proof} file={file} basis={PRESENT_TREE} />
         ) : (
           <BadProof
             headline={`${file} ${headlines.false}`}
-            why={`Its keys were replaced, and may have been stolen. ${certificate?.fault ?? 'No orderer shows that the present voters have signed this block.'}`}
+            why={`It was signed with keys that have since been replaced and may have been stolen. ${certificate?.fault ?? 'No orderer confirmed that the current voters have signed this block.'}`}
           />
         )
       }
-    </Shown>
+    </WhenLoaded>
   );
 }
 
@@ -198,7 +205,7 @@ function ValidProof({ proof, file, basis = basisText(proof) }: ProofProps) {
       <a href={blockHref(channel, block)}>block {numberText(block)}</a>
     </>
   );
-  const dated = `${new Date(timestampMs).toLocaleString()}, on the word of one orderer`;
+  const dated = `${new Date(timestampMs).toLocaleString()}, according to a single orderer`;
   const ordered: Field =
     existedAtMs === null
       ? ['ordered', dated]
@@ -208,9 +215,9 @@ function ValidProof({ proof, file, basis = basisText(proof) }: ProofProps) {
           timestampMs < existedAtMs && dated,
         ];
   const fields: readonly Field[] = [
-    ['place', place],
+    ['position', place],
     ordered,
-    ['certified by', namesText(names), `it rests on ${basis}`],
+    ['certified by', namesText(names), `based on ${basis}`],
     ['file', file],
     ...(author === null ? [] : [['author', <code>{author}</code>] as const]),
   ];

@@ -1,15 +1,15 @@
-/** Turns the text in the search box into the address of a page. */
+/** Resolves the text in the search box to a page URL. */
 import { type ChannelInfo, type ChannelSummary, transactionPlace } from './api.ts';
 import { headersFrom } from './event-stream.ts';
 import { blockHref, transactionHref } from './places.ts';
 
 const SEARCHED_BLOCKS = 2_000;
-/** Whole, or its beginning as this console and `cairn follow` show it. */
+/** Matches a full hash, or the prefixes that the console and `cairn follow` display. */
 const blockHash = /^([0-9a-f]{8}|[0-9a-f]{12}|[0-9a-f]{64})$/i;
 
 /**
- * Finds a block by its number or by its hash (only the newest 2,000 blocks), or a transaction by
- * its id; null for any other text.
+ * Finds a block by number or by hash (among the latest 2,000 blocks), or a transaction by id.
+ * Returns null for any other text.
  */
 export async function addressOf(info: ChannelInfo, text: string): Promise<string | null> {
   const { channel, height } = info;
@@ -29,7 +29,7 @@ export interface Found {
   readonly href: string;
 }
 
-/** The first of the other channels that has a block with this hash, or a transaction with this id. */
+/** Finds the first other channel that has a block with this hash or a transaction with this id. */
 export async function findElsewhere(
   others: readonly ChannelSummary[],
   text: string,

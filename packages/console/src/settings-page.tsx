@@ -1,9 +1,9 @@
-/** The settings of a channel as its newest config block has them, and who has led it. */
+/** Shows a channel's current settings and its recent leaders. */
 import { configOf, decodeBlock, nobleCrypto, orThrow, settingsOf } from '@cairn/ledger';
 import { blockBytes } from './api.ts';
 import { headerAt } from './event-stream.ts';
 import { firstBlocksOfTerms, LEADERS_MAX } from './leaders.ts';
-import { Shown, useLoaded } from './loading.tsx';
+import { useLoaded, WhenLoaded } from './loading.tsx';
 import { blockHref } from './places.ts';
 import { numberText, yamlText } from './text.ts';
 import type { WatchProps } from './watch.ts';
@@ -20,19 +20,19 @@ export function SettingsPage({ watch }: WatchProps) {
       <p>
         Channel id <code>{info.channelId}</code>
       </p>
-      <Shown loaded={loaded}>
+      <WhenLoaded loaded={loaded}>
         {({ number, settings }) => (
           <>
             <p>
-              In force since{' '}
-              <a href={blockHref(info.channel, number)}>block {numberText(number)}</a>.{' '}
-              <code>cairn channel config edit -c {info.channel}</code> changes them.
+              In effect since{' '}
+              <a href={blockHref(info.channel, number)}>block {numberText(number)}</a>. To change
+              them, run <code>cairn channel config edit -c {info.channel}</code>.
             </p>
             {/* biome-ignore lint/a11y/noNoninteractiveTabindex: long settings are scrolled with the keyboard */}
             <pre tabIndex={0}>{yamlText(settings)}</pre>
           </>
         )}
-      </Shown>
+      </WhenLoaded>
       <Leaders watch={watch} />
     </article>
   );
@@ -47,24 +47,25 @@ function Leaders({ watch }: WatchProps) {
   return (
     <>
       <h2>Leaders</h2>
-      <Shown loaded={firsts}>
+      <WhenLoaded loaded={firsts}>
         {(blocks) => (
           <ol>
             {leader !== null && (blocks[0]?.term ?? 0) < term && (
               <li>
-                <b>{leader}</b> leads in term {numberText(term)} and has ordered no block yet
+                <b>{leader}</b> leads in term {numberText(term)} and has not ordered a block yet
               </li>
             )}
             {blocks.map((first) => (
               <li key={first.term}>
                 <time class="quiet">{new Date(first.timestampMs).toLocaleString()}</time>{' '}
                 <b>{first.proposer ?? 'a former member'}</b> in term {numberText(first.term)}, from{' '}
-                <a href={blockHref(channel, first.number)}>block {numberText(first.number)}</a> on
+                <a href={blockHref(channel, first.number)}>block {numberText(first.number)}</a>{' '}
+                onward
               </li>
             ))}
           </ol>
         )}
-      </Shown>
+      </WhenLoaded>
       <p class="quiet">The last {LEADERS_MAX} terms in which blocks were ordered.</p>
     </>
   );

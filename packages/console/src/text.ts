@@ -1,4 +1,4 @@
-/** Numbers, times and bytes as people read them. Pure. */
+/** Formats numbers, times and bytes for display. */
 import { toHex, utf8Decode } from '@cairn/ledger';
 
 const numberFormat = new Intl.NumberFormat('en');
@@ -11,7 +11,7 @@ export function bytesText(bytes: number): string {
   return kib < 1024 ? `${kib.toFixed(kib < 10 ? 1 : 0)} KiB` : `${(kib / 1024).toFixed(1)} MiB`;
 }
 
-/** orderer2 before orderer10. */
+/** Natural sort order: orderer2 comes before orderer10. */
 export const byName = new Intl.Collator('en', { numeric: true }).compare;
 
 export const countText = (count: number, noun: string): string =>
@@ -52,7 +52,7 @@ const withHiddenShown = (text: string): string =>
     return `⟨U+${code}⟩`;
   });
 
-/** The most readable form first, and always hex. */
+/** Returns the available renderings, most readable first. Hex is always included. */
 export function payloadTexts(payload: Uint8Array): readonly PayloadText[] {
   const hex: PayloadText = { form: 'hex', text: toHex(payload).replaceAll(/(.{2})/g, '$1 ') };
   const text = utf8Decode(payload);
@@ -73,8 +73,8 @@ function isJson(text: string): boolean {
 }
 
 /**
- * Adds line breaks to JSON and keeps the rest as it was written. Parsing would change large numbers
- * and drop repeated names.
+ * Indents JSON without otherwise changing it. Parsing would round large numbers and drop duplicate
+ * keys.
  */
 function indented(json: string): string {
   let depth = 0;
@@ -96,7 +96,7 @@ function indented(json: string): string {
     .join('');
 }
 
-/** JSON values as YAML, for reading. */
+/** Formats a JSON value as YAML, for display only. */
 export function yamlText(value: unknown, indent = ''): string {
   if (typeof value !== 'object' || value === null) return scalarText(value);
   const isList = Array.isArray(value);

@@ -1,8 +1,8 @@
-/** One transaction: whether and where it is in the chain, and its payload from the verified block. */
+/** The transaction page: its state, its position, and its payload from the verified block. */
 import type { HeaderJson } from '@cairn/ledger';
 import { useState } from 'preact/hooks';
 import { type ChannelSummary, transactionPlace, transactionProof } from './api.ts';
-import { Shown, useLoaded } from './loading.tsx';
+import { useLoaded, WhenLoaded } from './loading.tsx';
 import { Payload } from './payload.tsx';
 import { blockHref, proofHref } from './places.ts';
 import { saveFile } from './save-file.ts';
@@ -31,16 +31,16 @@ export function TransactionPage({ watch, id, channels }: TransactionProps) {
       <h1>
         Transaction <code>{id}</code>
       </h1>
-      <Shown loaded={loaded}>
+      <WhenLoaded loaded={loaded}>
         {({ state, block, index, found }) => {
-          if (state === 'pending') return <p>It waits for its block.</p>;
+          if (state === 'pending') return <p>This transaction is pending.</p>;
           if (found === null) return <Elsewhere id={id} channel={channel} channels={channels} />;
           return (
             <>
               <p>
                 Transaction {numberText(index!)} of{' '}
                 <a href={blockHref(channel, block!)}>block {numberText(block!)}</a>
-                {found.header !== null && <Ordered header={found.header} />}, on the disks of a
+                {found.header !== null && <Ordered header={found.header} />}, stored on disk by a
                 majority.{' '}
                 {found.fault === null ? (
                   <span class="proof good">✓ verified by this browser</span>
@@ -53,7 +53,7 @@ export function TransactionPage({ watch, id, channels }: TransactionProps) {
             </>
           );
         }}
-      </Shown>
+      </WhenLoaded>
     </article>
   );
 }
@@ -67,28 +67,28 @@ function Ordered({ header: { timestamp, timestampMs } }: { readonly header: Head
   );
 }
 
-/** The console may have begun in another channel than the one that its visitor means. */
+/** Searches the other channels, in case the user has the wrong one selected. */
 function Elsewhere(props: Omit<TransactionProps, 'watch'> & { readonly channel: string }) {
   const { id, channel, channels } = props;
   const others = channels.filter((other) => other.channel !== channel);
   const loaded = useLoaded(`${channel}/${id}/elsewhere`, () => findElsewhere(others, id));
   return (
     <>
-      <p>No transaction of {channel} has this id, and none of its newest blocks this hash.</p>
-      <Shown loaded={loaded}>
+      <p>{channel} has no transaction with this id and no recent block with this hash.</p>
+      <WhenLoaded loaded={loaded}>
         {(found) =>
           found !== null && (
             <p>
-              <a href={found.href}>{found.channel} has it.</a>
+              <a href={found.href}>Found in {found.channel}.</a>
             </p>
           )
         }
-      </Shown>
+      </WhenLoaded>
     </>
   );
 }
 
-/** A file for others, who verify it without an account or a connection. */
+/** Downloads a proof file that others can verify without an account or a connection. */
 function SaveProof({ channel, id }: { readonly channel: string; readonly id: string }) {
   const [fault, setFault] = useState('');
   const save = async (): Promise<void> => {
@@ -104,7 +104,7 @@ function SaveProof({ channel, id }: { readonly channel: string; readonly id: str
       <button type="button" onClick={save}>
         Save the proof
       </button>{' '}
-      for others, who <a href={proofHref(channel)}>verify it</a> without trust in this cluster.{' '}
+      so that others can <a href={proofHref(channel)}>verify it</a> without trusting this cluster.{' '}
       <span class="bad" role="alert">
         {fault}
       </span>

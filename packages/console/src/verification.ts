@@ -1,9 +1,9 @@
 /**
- * Verifies blocks in this browser, without trust in what the gateway says about them.
+ * Verifies blocks in the browser instead of trusting the gateway's description of them.
  *
- * The gateway serves this page too, so a hostile gateway can change the checks. They detect a
- * member, or a disk, that serves wrong blocks. For protection against the gateway itself, use a
- * program that pins the channel id.
+ * These checks detect a member or a disk that serves incorrect blocks. They do not protect against
+ * a malicious gateway, which also serves this code. For that, use a client that pins the channel
+ * id.
  */
 import { BlockVerifier, ChannelPin } from '@cairn/client/verification';
 import {
@@ -33,11 +33,11 @@ export interface Check {
 }
 
 export interface CheckedBlock {
-  /** Null if the bytes are no block of this channel. */
+  /** Null if the bytes are not a block of this channel. */
   readonly header: HeaderJson | null;
   readonly block: Block | null;
   readonly byteCount: number;
-  /** The checks up to the first that fails. */
+  /** The checks that ran, up to and including the first failure. */
   readonly checks: readonly Check[];
 }
 
@@ -48,17 +48,17 @@ export function transactionsOf({ body }: Block, count: number): readonly Transac
   return Array.from({ length: Math.min(body.count, count) }, (_, at) => transactionAt(body, at));
 }
 
-/** A sound block says nothing of the id: a gateway could name the place of another transaction. */
+/** Also checks the id, because a gateway could point to another transaction in a valid block. */
 export function transactionIn(checked: CheckedBlock, index: number, id: string) {
   const fault = faultIn(checked);
   const body = checked.block?.body;
   const transaction = body && index < body.count ? transactionAt(body, index) : null;
   if (fault !== null || transaction?.id === id) return { fault, transaction };
-  const other = `Block ${checked.header?.number} has another transaction at this place, not ${id}.`;
+  const other = `Block ${checked.header?.number} has a different transaction at this position, not ${id}.`;
   return { fault: other, transaction: null };
 }
 
-const KEPT_MAX = 100;
+const CACHE_SIZE_MAX = 100;
 
 export class ChannelVerification {
   readonly certification: Certification;
@@ -86,13 +86,13 @@ export class ChannelVerification {
     this.#checked.set(number, checked);
     checked.catch(() => this.#checked.delete(number));
     const [oldest] = this.#checked.keys();
-    if (this.#checked.size > KEPT_MAX) this.#checked.delete(oldest!);
+    if (this.#checked.size > CACHE_SIZE_MAX) this.#checked.delete(oldest!);
     return checked;
   }
 
   /**
-   * Besides, compares the block with the one that a majority has certified: a single orderer could sign
-   * another one. Without the last check, the block is not certified yet.
+   * Runs `check`, then compares the block with the certified one, because a single orderer could
+   * sign a conflicting block. The `certified` check is omitted if the block is not certified yet.
    */
   async checkCertified(number: number): Promise<CheckedBlock> {
     const checked = await this.check(number);
@@ -129,7 +129,9 @@ export class ChannelVerification {
     const before = this.#verifier.read(await blockBytes(this.#channel, number), number);
     if (equalBytes(before.hash, header.previousHash)) return;
     const [found, wanted] = [toHex(before.hash), toHex(header.previousHash)];
-    throw new Error(`Block ${number} has the hash ${found}, and this block follows ${wanted}.`);
+    throw new Error(
+      `Block ${number} has the hash ${found}, but this block's previous hash is ${wanted}.`,
+    );
   }
 
   #headerOf(block: Block, state: ChainState | null): HeaderJson {
@@ -146,7 +148,7 @@ async function attempt(check: () => unknown): Promise<string | null> {
     await check();
     return null;
   } catch (error) {
-    // An `ApiError` says nothing about the block: the caller shows that it cannot be fetched.
+    // An `ApiError` is not a verification failure. The caller reports it as a fetch error.
     if (error instanceof Error && error.name === 'ApiError') throw error;
     return error instanceof Error ? error.message : String(error);
   }

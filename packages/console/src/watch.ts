@@ -1,8 +1,8 @@
 /**
- * The present state of one channel: its orderers, and its newest blocks, which are verified here.
+ * The live state of one channel: its orderers and its latest blocks, which are verified here.
  *
- * `changed` is called at most five times a second, and twice if blocks come fast. A hidden page asks
- * nothing and uses no processor time.
+ * `changed` is called at most five times a second, or twice a second at high block rates. A hidden
+ * page sends no requests and uses no CPU time.
  */
 import type { HeaderJson } from '@cairn/ledger';
 import type { BlockFill, LiveStep } from '@cairn/transport';
@@ -18,11 +18,11 @@ export interface OrdererState {
   readonly term: number;
   readonly leader: string | null;
   readonly height: number;
-  /** When the last message of the orderer arrived, on this page's clock. */
+  /** When the orderer's last message arrived, by this page's clock. */
   readonly heardAtMs: number;
 }
 
-/** The state of an orderer, with its own time, and how long ago the gateway has heard it. */
+/** An orderer's state, with its own timestamp and the time since the gateway received it. */
 type RoleEvent = Omit<OrdererState, 'heardAtMs'> & {
   readonly orderer: string;
   readonly atMs: number;
@@ -35,41 +35,41 @@ interface VoteEvent {
   readonly atMs: number;
 }
 
-/** Null: the block has been verified. */
+/** `fault` is null if the block passed verification. */
 type Proof = { readonly fault: string | null };
 
-export interface Happening {
+export interface RecentEvent {
   readonly atMs: number;
   readonly text: string;
 }
 
-/** As many as the screen has room for: each one is fetched and verified. */
+/** Only as many blocks as fit on the screen, because each one is fetched and verified. */
 const BLOCKS_MAX = Math.min(24, Math.max(12, Math.ceil(screen.width / 140)));
-/** The rate is that of the newest blocks, so that it follows changes. */
+/** The rate is computed over this many recent blocks, so that it adapts quickly. */
 const RATE_BLOCKS = 12;
-const HAPPENINGS_MAX = 40;
-/** Above this rate people cannot follow single blocks, so the page does less for each. */
-const CALM_RATE = 3;
-const LOOK_EVERY_MS = 200;
-const LOOK_IN_HASTE_EVERY_MS = 500;
-/** Above this rate not every block can be verified before it leaves the page. */
+const RECENT_EVENTS_MAX = 40;
+/** Above this rate, individual blocks are too fast to follow, so the page does less for each. */
+const LOW_RATE = 3;
+const REFRESH_INTERVAL_MS = 200;
+const BUSY_REFRESH_INTERVAL_MS = 500;
+/** Above this rate, not every block can be verified before it scrolls off the page. */
 const VERIFIED_RATE = 20;
-const VERIFY_IN_HASTE_EVERY_MS = 500;
+const BUSY_VERIFY_INTERVAL_MS = 500;
 const VERIFY_EVERY_MS = 20;
 const FETCH_AGAIN_AFTER_MS = 1_000;
 /**
- * An orderer without a message for this time counts as down, and a gateway without an answer as unanswered.
- * Orderers send two messages a second, and this page asks for them twice a second.
+ * After this much silence, an orderer is considered down, or the gateway unresponsive. Orderers
+ * publish twice a second, and this page polls twice a second.
  */
 const SILENT_MS = 2_000;
-/** Steps are shown after this time, because those of other orderers may still be on their way. */
+/** Election steps are delayed this long, because steps from other orderers may be in transit. */
 const GATHER_MS = 800;
 const SCENE_MS = 900;
 const ASK_CERTIFIED_EVERY_MS = 2_000;
-/** More than one answer contains. */
+/** Larger than the number of vote events in one response. */
 const KNOWN_VOTES_MAX = 1_000;
 
-/** Of what shows a channel. */
+/** Props for components that display a channel. */
 export interface WatchProps {
   readonly watch: ChannelWatch;
 }
@@ -82,37 +82,37 @@ export class ChannelWatch {
   info: ChannelInfo;
   readonly verification: ChannelVerification;
   readonly orderers = new Map<string, OrdererState>();
-  /** Roles in the replay of an election, which is slower than the election was. */
+  /** The roles in the slow-motion replay of an election. */
   readonly #replayedRoles = new Map<string, Role>();
   readonly proofs = new Map<number, Proof>();
   blocks: readonly HeaderJson[] = [];
   fill: BlockFill | null = null;
   certified: Certified = { height: null, fault: null, evidence: null };
   scene: Scene | null = null;
-  happenings: readonly Happening[] = [];
-  /** False before the first answer. */
-  hasBegun = false;
+  happenings: readonly RecentEvent[] = [];
+  /** False until the first response arrives. */
+  hasResponded = false;
   /**
-   * The reason why this page hears nothing of the orderers, which may be well: the gateway does not
-   * answer, or has no connection to NATS. Null if there is none.
+   * Why this page receives nothing from the orderers, which may themselves be healthy: the gateway
+   * is unresponsive or disconnected from NATS. Null if there is no outage.
    */
   outage: string | null = null;
   readonly #changed: () => void;
   readonly #replay = new Replay();
-  /** Orderer and time of the messages about elections that were seen: answers repeat them for some seconds. */
+  /** Vote events already seen, by orderer and time. Responses repeat them for a few seconds. */
   readonly #knownVotes = new Set<string>();
-  /** Ends the questions and what goes with them; null if there are none. */
+  /** Stops polling and the related timers. Null while not polling. */
   #end: (() => void) | null = null;
-  #looking: ReturnType<typeof setTimeout> | undefined;
+  #refreshTimer: ReturnType<typeof setTimeout> | undefined;
   #sceneUntilMs = 0;
   #isVerifying = false;
   #startedAtMs = 0;
   #answeredAtMs = 0;
-  /** False for the elections before this page was opened or seen again. */
+  /** False while receiving elections from before the page was opened or became visible again. */
   #showsVotes = false;
   #isCaughtUp = false;
   #isCatchingUp = false;
-  /** How far the clock of this browser is ahead of that of the orderers. */
+  /** How far the browser's clock is ahead of the orderers' clocks. */
   #aheadMs = 0;
 
   constructor(info: ChannelInfo, changed: () => void) {
@@ -121,7 +121,7 @@ export class ChannelWatch {
     this.#changed = changed;
   }
 
-  /** Follows the channel while the page is visible. Returns a function that ends this. */
+  /** Follows the channel while the page is visible. Returns a function that stops following. */
   start(): () => void {
     const follow = (): void => {
       if (document.hidden) this.#disconnect();
@@ -148,14 +148,14 @@ export class ChannelWatch {
     return performance.now() - heardAtMs < SILENT_MS;
   }
 
-  /** `unknown` until a role has been received, and while nothing can be. */
+  /** Returns `unknown` until a role has been received, and during an outage. */
   roleOf(name: string): Role | 'down' | 'unknown' {
     if (this.outage !== null) return 'unknown';
     if (!this.isUp(name)) return 'down';
     return this.orderers.get(name)?.role ?? 'unknown';
   }
 
-  /** Until all orderers were heard, the leader is the one that the gateway has named. */
+  /** Falls back to the leader that the gateway reported until that orderer's own state arrives. */
   get leader(): string | null {
     const found = this.voters.find((name) => this.roleOf(name) === 'leader');
     const named = this.info.leader;
@@ -163,7 +163,7 @@ export class ChannelWatch {
     return found ?? (isUnheard && this.outage === null ? named : null);
   }
 
-  /** As `roleOf` and `leader`, but in the election that is replayed, if there is one. */
+  /** Like `roleOf`, but reflects the election replay while one is running. */
   replayedRoleOf(name: string): Role | 'down' | 'unknown' {
     const role = this.roleOf(name);
     if (!this.isReplaying || role === 'down' || role === 'unknown') return role;
@@ -191,12 +191,12 @@ export class ChannelWatch {
     return newest === undefined ? null : Math.max(0, this.#nowMs - newest.timestampMs);
   }
 
-  /** By the clock of the orderers. */
+  /** The current time by the orderers' clocks. */
   get #nowMs(): number {
     return Date.now() - this.#aheadMs;
   }
 
-  /** Recent number of blocks a second. It falls while no block comes. */
+  /** The recent rate in blocks per second. It decays while no blocks arrive. */
   get rate(): number {
     const recent = this.blocks.slice(-RATE_BLOCKS);
     const spanMs = (recent.at(-1)?.timestampMs ?? 0) - (recent[0]?.timestampMs ?? 0);
@@ -206,28 +206,28 @@ export class ChannelWatch {
     return (1000 * (recent.length - 1)) / (spanMs + pauseMs);
   }
 
-  /** Otherwise new blocks do not slide in, because nothing could be followed and it costs time. */
-  get isCalm(): boolean {
-    return this.rate < CALM_RATE;
+  /** True if blocks arrive slowly enough for the slide-in animation to be worth its cost. */
+  get isLowRate(): boolean {
+    return this.rate < LOW_RATE;
   }
 
   #connect(): void {
     this.#startedAtMs = performance.now();
     this.#answeredAtMs = this.#startedAtMs;
     this.#showsVotes = false;
-    this.#look();
-    const certifying = setInterval(() => void this.#askCertified(), ASK_CERTIFIED_EVERY_MS);
-    const endQuestions = followLive(this.info, {
+    this.#refresh();
+    const certifying = setInterval(() => void this.#updateCertified(), ASK_CERTIFIED_EVERY_MS);
+    const stopPolling = followLive(this.info, {
       event: (name, data) => this.#receive(name, data),
       answered: (isNew) => this.#answered(isNew),
       interrupted: ({ message }) => {
-        this.hasBegun = true;
+        this.hasResponded = true;
         this.outage = message;
       },
     });
     this.#end = () => {
-      endQuestions();
-      clearTimeout(this.#looking);
+      stopPolling();
+      clearTimeout(this.#refreshTimer);
       clearInterval(certifying);
     };
   }
@@ -239,16 +239,16 @@ export class ChannelWatch {
       this.#startedAtMs = this.#answeredAtMs;
       this.#isCaughtUp = false;
     }
-    // The first answer also has elections from before.
-    this.#showsVotes = this.hasBegun && !isNew;
-    this.hasBegun = true;
+    // The first response also contains earlier elections.
+    this.#showsVotes = this.hasResponded && !isNew;
+    this.hasResponded = true;
     if (!this.#isCaughtUp) void this.#catchUp();
   }
 
   #receive(name: string, data: string): void {
     switch (name) {
       case 'block':
-        return this.#blockCame((JSON.parse(data) as { block: HeaderJson }).block);
+        return this.#onBlock((JSON.parse(data) as { block: HeaderJson }).block);
       case 'fill':
         this.fill = JSON.parse(data) as BlockFill;
         return;
@@ -276,8 +276,10 @@ export class ChannelWatch {
     this.scene = null;
   }
 
-  /** Compares one block with the certified ones. It suffices, because those before it are linked to it. */
-  async #askCertified(): Promise<void> {
+  /**
+   * Checks the latest certified block. One is enough, because earlier blocks are hash-linked to it.
+   */
+  async #updateCertified(): Promise<void> {
     if (this.outage !== null) return;
     const before = this.certified.height;
     this.certified = await this.verification.certification.update();
@@ -289,7 +291,7 @@ export class ChannelWatch {
     if (fault !== null) this.proofs.set(newest.number, { fault });
   }
 
-  /** Loads what has changed, and the blocks that came before the stream began or while it was interrupted. */
+  /** Reloads the channel info and the blocks missed before polling started or during an outage. */
   async #catchUp(): Promise<void> {
     if (this.#isCatchingUp) return;
     this.#isCatchingUp = true;
@@ -305,13 +307,13 @@ export class ChannelWatch {
       this.#isCaughtUp = true;
       void this.#verifyNext();
     } catch {
-      // The next answer repeats it.
+      // The next poll response triggers a retry.
     } finally {
       this.#isCatchingUp = false;
     }
   }
 
-  #blockCame(block: HeaderJson): void {
+  #onBlock(block: HeaderJson): void {
     this.#addBlock(block);
     if (block.kind === 'config') this.#isCaughtUp = false;
     void this.#verifyNext();
@@ -327,21 +329,23 @@ export class ChannelWatch {
     }
   }
 
-  /** The newest block first, because under load the older ones leave the page before their turn. */
+  /** Verifies the latest block first, because under load older ones scroll off before their turn. */
   async #verifyNext(): Promise<void> {
     if (this.#isVerifying || this.#end === null) return;
     const next = this.blocks.findLast(({ number }) => !this.proofs.has(number));
     if (next === undefined) return;
     this.#isVerifying = true;
     const { number, hash } = next;
-    let pauseMs = this.rate > VERIFIED_RATE ? VERIFY_IN_HASTE_EVERY_MS : VERIFY_EVERY_MS;
+    let pauseMs = this.rate > VERIFIED_RATE ? BUSY_VERIFY_INTERVAL_MS : VERIFY_EVERY_MS;
     try {
       const checked = await this.verification.check(number);
       const isOther = checked.header !== null && checked.header.hash !== hash;
-      const fault = isOther ? 'The announced block had another hash.' : faultIn(checked);
+      const fault = isOther
+        ? 'The hash differs from that of the announced block.'
+        : faultIn(checked);
       this.proofs.set(number, { fault });
     } catch {
-      // It could not be fetched.
+      // The block could not be fetched.
       pauseMs = FETCH_AGAIN_AFTER_MS;
     }
     setTimeout(() => {
@@ -350,8 +354,8 @@ export class ChannelWatch {
     }, pauseMs);
   }
 
-  /** Shows what has changed, also by time alone: the next scene of an election, and orderers that are silent. */
-  #look(): void {
+  /** Redraws on a timer, which also advances the election replay and reveals silent orderers. */
+  #refresh(): void {
     const nowMs = performance.now();
     if (nowMs - this.#answeredAtMs > SILENT_MS) this.outage ??= unanswered().message;
     if (nowMs >= this.#sceneUntilMs) {
@@ -359,25 +363,25 @@ export class ChannelWatch {
       const hasText = scene !== null && scene.text !== '';
       this.scene = scene;
       for (const [name, role] of scene?.roles ?? []) this.#replayedRoles.set(name, role);
-      // The roles from which the next election begins.
+      // Remember the current roles as the starting point of the next replay.
       if (!this.isReplaying) {
         for (const [name, { role }] of this.orderers) this.#replayedRoles.set(name, role);
       }
       if (hasText) {
         this.#sceneUntilMs = nowMs + SCENE_MS;
         const happening = { atMs: scene.atMs, text: scene.text };
-        this.happenings = [happening, ...this.happenings].slice(0, HAPPENINGS_MAX);
+        this.happenings = [happening, ...this.happenings].slice(0, RECENT_EVENTS_MAX);
       }
     }
     this.#changed();
-    const isClose = this.isCalm || this.isReplaying;
-    this.#looking = setTimeout(
-      () => this.#look(),
-      isClose ? LOOK_EVERY_MS : LOOK_IN_HASTE_EVERY_MS,
+    const isClose = this.isLowRate || this.isReplaying;
+    this.#refreshTimer = setTimeout(
+      () => this.#refresh(),
+      isClose ? REFRESH_INTERVAL_MS : BUSY_REFRESH_INTERVAL_MS,
     );
   }
 
-  /** Whether an election is shown or waits to be shown. */
+  /** True while an election is being replayed or is queued for replay. */
   get isReplaying(): boolean {
     return this.scene !== null || !this.#replay.isOver;
   }

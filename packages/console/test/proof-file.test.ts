@@ -3,7 +3,7 @@ import { LightClient } from '@cairn/client/verification';
 import { nobleCrypto as crypto, proveHeader, proveTransaction } from '@cairn/ledger';
 import { expect, test } from 'vitest';
 import { answersOf, firstVoters, ModelChannel } from '../../../test/support/model-channel.ts';
-import { judgeProof, textIn } from '../src/proof-file.ts';
+import { checkProofFile, textIn } from '../src/proof-file.ts';
 
 function proofIn(channel: ModelChannel): string {
   const source = { crypto, read: channel.read, checkpoint: channel.checkpoint() };
@@ -16,7 +16,7 @@ const [channel, other] = ['mychannel', 'payments'].map((name) => {
   return made;
 }) as [ModelChannel, ModelChannel];
 const proof = proofIn(channel);
-const judge = (bytes: Uint8Array) => judgeProof(textIn(bytes), channel);
+const judge = (bytes: Uint8Array) => checkProofFile(textIn(bytes), channel);
 
 const windows = proof.replaceAll('\n', '\r\n');
 const savedAs: Readonly<Record<string, Buffer>> = {
@@ -85,8 +85,8 @@ test('a proof that only former voters signed is old, once the present ones are k
   });
   await light.update();
   const { state } = light;
-  expect(judgeProof(former, { channelId, genesis })).toMatchObject({ kind: 'valid' });
-  expect(judgeProof(former, { channelId, genesis, state })).toMatchObject({
+  expect(checkProofFile(former, { channelId, genesis })).toMatchObject({ kind: 'valid' });
+  expect(checkProofFile(former, { channelId, genesis, state })).toMatchObject({
     kind: 'old',
     proof: { id: 'tx-2-b', block: 2 },
   });

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { decodeGenesis, fromHex, LedgerError, nobleCrypto, toHex } from '@cairn/ledger';
 import { expect, test } from 'vitest';
-import { judgeProof } from '../src/proof-file.ts';
+import { checkProofFile } from '../src/proof-file.ts';
 
 const file = new URL('../../../test/vectors/proofs.json', import.meta.url);
 const { geneses, states, proofs } = JSON.parse(readFileSync(file, 'utf8'));
@@ -13,6 +13,6 @@ test('the page for proofs gives the verdicts of all verifiers', () => {
     // The console follows only channels whose block 0 is valid.
     if (read instanceof LedgerError) continue;
     const channel = { channelId: toHex(read.block.hash), genesis, state: states[state] };
-    expect([name, judgeProof(proof, channel).kind === 'valid']).toEqual([name, isTrue]);
+    expect([name, checkProofFile(proof, channel).kind === 'valid']).toEqual([name, isTrue]);
   }
 });

@@ -1,8 +1,9 @@
 /**
- * Serves the archives below a directory as static files: what `cairn archive` writes there, and nothing else.
+ * Serves the archives in a directory as static files. Only the files that `cairn archive` writes
+ * are served.
  *
- * Each answer repeats the question of an orderer that reads a file back before it deletes its own copy. So an answer that a
- * cache has kept from an earlier question is recognised, however the cache is configured.
+ * Before an orderer prunes a block, it reads the archived file back with a nonce. Each response
+ * echoes that nonce, so the orderer detects a cached response however the cache is configured.
  */
 import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,16 +13,16 @@ import { allowMethods } from './methods.ts';
 import { refuseWith } from './replies.ts';
 import type { ServerEnvironment } from './server.ts';
 
-/** Not the files that are still being written, nor others that lie in the same directory. */
+/** Matches archive files only, which excludes temporary and unrelated files in the directory. */
 const ARCHIVED =
   /^\/(place|[0-9a-f]{64}\/(checkpoint|(handover|blocks|tile)(\/[0-9a-z]+)+(\.p\/\d+)?))$/;
 
-/** Those that C2SP defines as text; the others are bytes. */
+/** Matches the files that C2SP defines as text. All others are binary. */
 const TEXT = /\/(place|checkpoint|handover\/\d+)$/;
 
-/** Also the name of the header with which it is repeated. */
-const QUESTION = 'x-cairn-question';
-const IS_QUESTION = /^[0-9a-f]{1,64}$/;
+/** The query parameter that carries the nonce, and the response header that echoes it. */
+const NONCE_NAME = 'x-cairn-question';
+const NONCE_PATTERN = /^[0-9a-f]{1,64}$/;
 
 export function archiveFiles(directory: string): Hono<ServerEnvironment> {
   const app = new Hono<ServerEnvironment>();
@@ -29,14 +30,16 @@ export function archiveFiles(directory: string): Hono<ServerEnvironment> {
   app.get('*', async (context, next) => {
     const { path } = context.req;
     if (!ARCHIVED.test(path)) return await next();
-    const found = (await mayRead(directory, path)) ? await files(context, async () => {}) : null;
+    const found = (await isReadPermitted(directory, path))
+      ? await files(context, async () => {})
+      : null;
     const answer = found ?? refuseWith(found === null ? 'NOT_ALLOWED' : 'NOT_FOUND');
-    const question = context.req.query(QUESTION) ?? '';
+    const question = context.req.query(NONCE_NAME) ?? '';
     const { headers } = answer;
-    // The checkpoint is replaced, and a damaged file is written again.
+    // The checkpoint is replaced regularly, and a damaged file can be rewritten.
     headers.set('Cache-Control', 'no-cache');
-    headers.set(QUESTION, IS_QUESTION.test(question) ? question : 'none');
-    // Caches pass ranges on only if the whole answer names them.
+    headers.set(NONCE_NAME, NONCE_PATTERN.test(question) ? question : 'none');
+    // Caches forward range requests only if the full response advertises range support.
     headers.set('Accept-Ranges', 'bytes');
     if (found && TEXT.test(path)) headers.set('Content-Type', 'text/plain; charset=utf-8');
     return answer;
@@ -46,8 +49,8 @@ export function archiveFiles(directory: string): Hono<ServerEnvironment> {
   return app;
 }
 
-/** False only for what is there and belongs to another user: it is not lost. */
-const mayRead = (directory: string, path: string): Promise<boolean> =>
+/** Returns false only if permission is denied, so that such a file is not reported as missing. */
+const isReadPermitted = (directory: string, path: string): Promise<boolean> =>
   access(join(directory, path), constants.R_OK).then(
     () => true,
     ({ code }: NodeJS.ErrnoException) => code !== 'EACCES' && code !== 'EPERM',

@@ -1,6 +1,6 @@
 /**
- * The route that submits many transactions in one request, for programs without the client library. Each has its own outcome,
- * and its own id, so that the whole request can always be repeated.
+ * The batch submission route, for applications that do not use the client library. Each transaction
+ * has its own id and its own outcome, so the whole request is safe to retry.
  */
 import { type ChannelClient, isReceipt, type Outcome, type Submission } from '@cairn/client';
 import { isName } from '@cairn/ledger';
@@ -9,9 +9,9 @@ import { z } from 'zod';
 import { throttled } from './callers.ts';
 import {
   channelIdHeader,
-  channelIn,
   channelParameter,
-  timeoutMsIn,
+  parseChannel,
+  parseTimeoutMs,
   timeoutParameter,
 } from './parameters.ts';
 import { json } from './replies.ts';
@@ -19,18 +19,23 @@ import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { batchReplySchema } from './schemas.ts';
 
 const COUNT_MAX = 2_000;
-/** Room for the largest transaction in base64. The orderer in this process does nothing else while a body is parsed. */
+/**
+ * Large enough for the largest transaction in base64. The limit is low because parsing a body
+ * blocks the orderer that shares this process.
+ */
 const BODY_BYTES_MAX = 1024 * 1024;
-/** The body, its text, and what is made of it. */
+/** A request holds three copies in memory: the raw body, the decoded text and the parsed value. */
 const MEMORY_FACTOR = 3;
-/** The names of unknown fields are in the message, and may be long. */
+/** Error messages quote the names of unknown fields, which can be long. */
 const FAULT_LENGTH_MAX = 200;
 
 const transactionSchema = z
   .strictObject({
-    id: z.string({ error: 'is missing: with an id, the request can be repeated' }),
+    id: z.string({
+      error: 'is missing: each transaction needs an id so that the request can be retried',
+    }),
     text: z.string().optional(),
-    payload: z.base64('must be base64; plain text belongs into "text"').optional(),
+    payload: z.base64('must be base64; use "text" for plain text').optional(),
   })
   .refine(({ text, payload }) => (text === undefined) !== (payload === undefined), {
     error: 'needs "text", or "payload" in base64',
@@ -40,19 +45,19 @@ const bodySchema = z.strictObject({ transactions: z.array(transactionSchema).min
 
 function malformed(message: string): CairnError {
   return cairnError('MALFORMED_REQUEST', {
-    message: `${message} A body looks like {"transactions":[{"id":"order-17","text":"pay 5 to alice"}]}.`,
+    message: `${message} Example body: {"transactions":[{"id":"payment-17","text":"pay 5 to alice"}]}.`,
   });
 }
 
-function submissionsIn(body: Uint8Array): Submission[] {
+function parseSubmissions(body: Uint8Array): Submission[] {
   let value: unknown;
   try {
-    // It also takes away a byte order mark.
+    // TextDecoder also strips a byte order mark.
     value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body));
   } catch {
-    throw malformed('The body is no JSON in UTF-8.');
+    throw malformed('The body is not valid UTF-8 JSON.');
   }
-  // Before each of them is checked, which would take long for a million.
+  // Check the count first, because validating a million entries would take too long.
   const { length = 0 } = Object(Object(value).transactions) as { readonly length?: number };
   if (length > COUNT_MAX) {
     const message = `The request has ${length} transactions; at most ${COUNT_MAX} are allowed.`;
@@ -70,7 +75,7 @@ function submissionsIn(body: Uint8Array): Submission[] {
   }));
 }
 
-async function outcomesOf(
+async function submitAll(
   channel: ChannelClient,
   submissions: readonly Submission[],
   timeoutMs: number | undefined,
@@ -78,10 +83,10 @@ async function outcomesOf(
   const submitted = await channel.submitMany(submissions, { timeoutMs });
   const outcomes = submitted.map(({ outcome }) => outcome);
   const [first] = outcomes;
-  // Another ledger has the name by now: nothing was ordered.
-  const isOther = (outcome: Outcome) =>
+  // The name now belongs to a different ledger, so nothing was ordered.
+  const isMismatch = (outcome: Outcome) =>
     !isReceipt(outcome) && outcome.error.code === 'CHANNEL_MISMATCH';
-  if (first !== undefined && !isReceipt(first) && outcomes.every(isOther)) {
+  if (first !== undefined && !isReceipt(first) && outcomes.every(isMismatch)) {
     throw new CairnError(first);
   }
   return outcomes;
@@ -94,22 +99,22 @@ async function submitBatch({ channels }: RouteContext, request: RouteRequest): P
   }
   const body = await request.body(BODY_BYTES_MAX);
   if (body === null) {
-    const message = `The body has more than ${BODY_BYTES_MAX} bytes: split the batch.`;
+    const message = `The body is larger than ${BODY_BYTES_MAX} bytes: split the batch.`;
     throw cairnError('BATCH_TOO_LARGE', { message });
   }
-  const submissions = submissionsIn(body);
-  const wish = channelIn(request);
-  const timeoutMs = timeoutMsIn(request);
-  const work = (channel: ChannelClient) => outcomesOf(channel, submissions, timeoutMs);
+  const submissions = parseSubmissions(body);
+  const selector = parseChannel(request);
+  const timeoutMs = parseTimeoutMs(request);
+  const work = (channel: ChannelClient) => submitAll(channel, submissions, timeoutMs);
   try {
-    return json(200, { status: 200, outcomes: await channels.use(wish, work, timeoutMs) });
+    return json(200, { status: 200, outcomes: await channels.use(selector, work, timeoutMs) });
   } catch (error) {
     if (!(error instanceof CairnError)) throw error;
     const { refusal } = error;
-    const mayReturn = error.code === 'CHANNEL_NOT_FOUND' && isName(wish.name);
+    const mayReturn = error.code === 'CHANNEL_NOT_FOUND' && isName(selector.name);
     if (!error.retryable && !mayReturn) throw error;
     // An earlier request with these ids may have been ordered.
-    const outcomes = submissions.map(({ id = '' }) => unknownBecauseOf(refusal, wish.name, id));
+    const outcomes = submissions.map(({ id = '' }) => unknownBecauseOf(refusal, selector.name, id));
     return json(200, { status: 200, outcomes });
   }
 }
@@ -120,9 +125,9 @@ export const batchRoute: Route = {
   operationId: 'submitBatch',
   summary: `Submit up to ${COUNT_MAX} transactions, each with its own outcome.`,
   parameters: [channelParameter, channelIdHeader, timeoutParameter],
-  body: '`{"transactions":[{"id":"order-17","text":"pay 5 to alice"}]}`, with `payload` in base64 instead of `text` for other bytes; at most 1 MiB. Each needs an id: the same request can then always be repeated.',
+  body: '`{"transactions":[{"id":"payment-17","text":"pay 5 to alice"}]}`, at most 1 MiB. For binary data, send `payload` in base64 instead of `text`. Each transaction needs an id, which makes the request safe to retry.',
   answer:
-    'The outcomes in the order of the request: a receipt, or a refusal as another request would get it. A refusal of the whole request says nothing of an earlier one with the same ids.',
+    'One outcome per transaction, in request order: a receipt, or the error that a single submission would return. If the whole request is rejected, an earlier request with the same ids may still have been ordered.',
   content: { [contentTypes.json]: batchReplySchema },
   refusals: [400, 404, 409, 413, 429, 503],
   handle: submitBatch,

@@ -1,20 +1,20 @@
-/** The routes that read blocks: one, and a page. */
+/** Routes that read a single block or a page of blocks. */
 import type { BlockName, ChannelClient } from '@cairn/client';
 import { BLOCK_BYTES_MAX, parseBlockNumberText } from '@cairn/ledger';
 import { CairnError, cairnError, contentTypes } from '@cairn/transport';
 import { parseAccept } from 'hono/utils/accept';
 import { z } from 'zod';
-import { keptWithTag, unchanged } from './caching.ts';
+import { revalidationHeaders, unchanged } from './caching.ts';
 import { throttled } from './callers.ts';
 import {
   channelIdHeader,
   channelIdQuery,
-  channelIn,
   channelParameter,
   channelParameters,
-  notAtThisAddress,
+  mismatchAsNotFound,
   parameter,
-  waitMsIn,
+  parseChannel,
+  parseWaitMs,
   waitParameter,
 } from './parameters.ts';
 import { bytesResponse, jsonText } from './replies.ts';
@@ -32,20 +32,20 @@ export const blockRoutes: readonly Route[] = [
     method: 'GET',
     path: '/v1/channels/{channel}/blocks/{block}',
     operationId: 'getBlock',
-    summary: 'One block, as JSON or as canonical bytes.',
+    summary: 'Get one block, as JSON or as canonical bytes.',
     parameters: [
       channelParameter,
       waitParameter,
       parameter(
         'path',
         'block',
-        'A number, or newest, oldest or config (the newest config block).',
+        'A block number, `newest`, `oldest`, or `config` (the latest config block).',
         z.union([z.enum(['newest', 'oldest', 'config']), blockNumber]),
       ),
       {
         ...channelIdQuery,
         description:
-          'The hash of block 0. If another ledger has the same name, the response is 404.',
+          'The hash of the genesis block. If the name belongs to a different ledger, the response is 404.',
       },
       channelIdHeader,
     ],
@@ -58,13 +58,18 @@ export const blockRoutes: readonly Route[] = [
     method: 'GET',
     path: '/v1/channels/{channel}/blocks',
     operationId: 'getBlocks',
-    summary: `A run of blocks, at most ${PAGE_BLOCKS_MAX} or 8 MiB.`,
+    summary: `Get a range of blocks, up to ${PAGE_BLOCKS_MAX} blocks or 8 MiB.`,
     parameters: [
       ...channelParameters,
-      parameter('query', 'from', 'The first number; default 0.', blockNumber.optional()),
-      parameter('query', 'to', 'The last number; default the newest.', blockNumber.optional()),
+      parameter('query', 'from', 'The first block number. Defaults to 0.', blockNumber.optional()),
+      parameter(
+        'query',
+        'to',
+        'The last block number. Defaults to the latest block.',
+        blockNumber.optional(),
+      ),
     ],
-    answer: 'The blocks, and the start of the next page.',
+    answer: 'The blocks, and the number at which the next page starts.',
     content: { [contentTypes.json]: pageSchema },
     refusals: [400, 404, 409, 429, 503],
     handle: getBlocks,
@@ -72,59 +77,63 @@ export const blockRoutes: readonly Route[] = [
 ];
 
 async function getBlock({ channels }: RouteContext, request: RouteRequest): Promise<Response> {
-  const waitMs = waitMsIn(request);
-  const wish = channelIn(request);
-  const name = blockNameOf(request.path('block'));
+  const waitMs = parseWaitMs(request);
+  const selector = parseChannel(request);
+  const name = parseBlockName(request.path('block'));
   const { reading } = request;
   const options = { ...reading, waitMs, timeoutMs: reading.timeoutMs + waitMs };
-  const found = channels.use(wish, (channel) => channel.block(name, options));
+  const found = channels.use(selector, (channel) => channel.block(name, options));
   const isInAddress = request.query('channelId') !== undefined;
-  const block = await (isInAddress ? found.catch(notAtThisAddress) : found);
+  const block = await (isInAddress ? found.catch(mismatchAsNotFound) : found);
   const isBytes = prefersBytes(request.header('Accept'));
   const tag = isBytes ? `"${block.hash}"` : `"${block.hash}.json"`;
   const known = unchanged(request, tag);
   if (known !== null) return known;
-  const fields = keptWithTag(tag);
+  const fields = revalidationHeaders(tag);
   return isBytes
     ? bytesResponse(block.bytes, { 'Content-Type': contentTypes.bytes, ...fields })
     : jsonText(200, `{"status":200,"block":${JSON.stringify(block)}}`, fields);
 }
 
-function blockNameOf(text: string): BlockName {
+function parseBlockName(text: string): BlockName {
   if (text === 'newest' || text === 'oldest' || text === 'config') return text;
   const shown = JSON.stringify(text.slice(0, 64));
-  const message = `${shown} names no block. Ask for newest, oldest, config or a whole number from 0.`;
-  return numberOf(text, message);
+  const message = `${shown} is not a valid block. Use newest, oldest, config or a non-negative integer.`;
+  return parseNumber(text, message);
 }
 
-/** Whether the client prefers bytes to JSON: the first known type that it lists counts. */
+/** Returns true if the first supported type in the Accept header is the binary one. */
 function prefersBytes(accept: string | undefined): boolean {
   if (accept === undefined) return false;
-  const liked = parseAccept(accept).filter(({ q }) => q > 0);
-  const known = liked.find(({ type }) => type !== '*/*' && types.has(type.toLowerCase()));
+  const accepted = parseAccept(accept).filter(({ q }) => q > 0);
+  const known = accepted.find(({ type }) => type !== '*/*' && types.has(type.toLowerCase()));
   return known?.type.toLowerCase() === contentTypes.bytes;
 }
 
 const types: ReadonlySet<string> = new Set(Object.values(contentTypes));
 
 async function getBlocks({ channels }: RouteContext, request: RouteRequest): Promise<Response> {
-  const sentence = 'from and to are whole numbers from 0.';
-  const from = numberOf(request.query('from') ?? '0', sentence);
+  const sentence = 'from and to must be non-negative integers.';
+  const from = parseNumber(request.query('from') ?? '0', sentence);
   const toText = request.query('to');
-  const to = toText === undefined ? null : numberOf(toText, sentence);
+  const to = toText === undefined ? null : parseNumber(toText, sentence);
   if (to !== null && to < from) {
-    throw cairnError('MALFORMED_REQUEST', { message: 'to lies before from.' });
+    throw cairnError('MALFORMED_REQUEST', { message: 'to must not be less than from.' });
   }
-  const wish = channelIn(request);
-  return jsonText(200, await channels.use(wish, (channel) => readPage(channel, request, from, to)));
+  const selector = parseChannel(request);
+  return jsonText(
+    200,
+    await channels.use(selector, (channel) => readPage(channel, request, from, to)),
+  );
 }
 
 /**
- * The JSON of a page that begins at `from` and ends at `to` (null: the newest), or earlier if its caller has
- * little of its share left. Throws `BLOCK_NOT_FOUND` if the first block does not exist.
+ * Returns the JSON for a page of blocks from `from` to `to` (the latest block if `to` is null). The
+ * page ends early if the caller's memory quota runs out. Throws `BLOCK_NOT_FOUND` if the first
+ * block does not exist.
  *
- * Each block is serialized on its own, because serializing megabytes at once would block the event
- * loop of the orderer in the same process.
+ * Each block is serialized separately, because serializing megabytes in one call would block the
+ * event loop of the orderer in the same process.
  */
 async function readPage(
   channel: ChannelClient,
@@ -152,7 +161,7 @@ async function readPage(
   return `{"status":200,"blocks":[${texts.join(',')}],"next":${next() <= last ? next() : null}}`;
 }
 
-function numberOf(text: string, message: string): number {
+function parseNumber(text: string, message: string): number {
   try {
     return parseBlockNumberText(text);
   } catch (error) {

@@ -1,6 +1,6 @@
-/** Reads the body of a request, never more than the limit, whatever Content-Length says. */
+/** Reads a request body up to a size limit, without trusting Content-Length. */
 
-/** Null if the body is longer than `bytesMax`, or if the connection is lost before its end. */
+/** Returns null if the body exceeds `bytesMax` or the connection is lost before the body ends. */
 export async function readBody(request: Request, bytesMax: number): Promise<Uint8Array | null> {
   if (Number(request.headers.get('Content-Length') ?? 0) > bytesMax) return null;
   if (request.body === null) return new Uint8Array(0);

@@ -1,30 +1,33 @@
 /**
- * HTTP caching of what never changes in a ledger: blocks and tiles. Caches may keep them, and ask before each
- * use, because `cairn recover` can replace blocks at the end of a channel, and a channel can be made again under
- * its name.
+ * HTTP caching for blocks and tiles. Although they are normally immutable, caches must revalidate
+ * them on each use: `cairn recover` can replace the last blocks of a channel, and a channel can be
+ * re-created with the same name.
  */
 import type { HeaderFields } from './replies.ts';
 import type { RouteRequest } from './route.ts';
 
-/** For answers that a shared cache must not give to others (RFC 9111, 3.5). */
+/** Returns true if a shared cache must not serve the response to other users (RFC 9111, 3.5). */
 export function isPersonal({ header }: Pick<RouteRequest, 'header'>): boolean {
   return header('Authorization') !== undefined || header('Cookie') !== undefined;
 }
 
-/** Shared caches do not store answers to requests with a token unless they are `public`. */
-export const keptWithTag = (tag: string): HeaderFields => ({
+/** Shared caches do not store responses to authenticated requests unless they are `public`. */
+export const revalidationHeaders = (tag: string): HeaderFields => ({
   ETag: tag,
   'Cache-Control': 'no-cache',
   Vary: 'Accept',
 });
 
-/** Null unless the client names this tag, so that it has the response already. */
+/** Returns a 304 response if the client already has this ETag, and null otherwise. */
 export function unchanged({ header }: Pick<RouteRequest, 'header'>, tag: string): Response | null {
   if (!hasTag(header('If-None-Match'), tag)) return null;
-  return new Response(null, { status: 304, headers: keptWithTag(tag) });
+  return new Response(null, { status: 304, headers: revalidationHeaders(tag) });
 }
 
-/** Compares weakly (RFC 9110, 13.1.2), and without what Apache adds when it compresses. */
+/**
+ * Uses weak comparison (RFC 9110, 13.1.2) and ignores the suffix that Apache adds when it
+ * compresses a response.
+ */
 export function hasTag(ifNoneMatch: string | undefined, tag: string): boolean {
   if (ifNoneMatch === undefined) return false;
   const tags = ifNoneMatch

@@ -1,7 +1,8 @@
 /**
- * What callers may hold at once. It is divided among their addresses, so that one address cannot keep the
- * others out. Behind a proxy all callers have the same address, and so half of everything. Memory counts
- * if the caller decides how long it is held: for slow bodies and slowly read answers.
+ * Limits on the resources that callers can hold concurrently. Each limit is shared out by client
+ * address, so that one address cannot starve the others. Behind a proxy, all callers have the same
+ * address and together get half of each limit. Memory is counted when the caller controls how long
+ * it is held: for slowly sent request bodies and slowly read responses.
  */
 import { type Refusal, refusal } from '@cairn/transport';
 
@@ -19,13 +20,13 @@ export const limitsDefault: CallerLimits = {
   requests: REQUESTS_MAX,
   memoryBytes: MEMORY_BYTES_MAX,
 };
-/** Requests on one connection that may wait for answers. With more, the connection is ended. */
+/** The maximum number of pipelined requests on a connection. Exceeding it closes the connection. */
 export const PIPELINED_MAX = 32;
 
 export interface Caller {
-  /** Callers with the same name share what they may hold. */
+  /** Callers with the same name share one quota. */
   readonly name: string;
-  /** Reserves memory until the answer has been read. False if the caller has its share. */
+  /** Reserves memory until the response has been read. Returns false if the quota is exhausted. */
   reserve(bytes: number): boolean;
 }
 
@@ -35,7 +36,7 @@ export function throttled(): Refusal {
   return refusal('THROTTLED', { message });
 }
 
-/** An IPv4 address, or the network of an IPv6 address: one machine has all addresses of a /64. */
+/** Returns the IPv4 address, or the /64 prefix of an IPv6 address, since one host can own a /64. */
 export function callerName(address = ''): string {
   const mapped = /^::ffff:([0-9.]+)$/i.exec(address)?.[1];
   if (mapped !== undefined || !address.includes(':')) return mapped ?? address;

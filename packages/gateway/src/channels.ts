@@ -1,9 +1,10 @@
 /**
- * Maps the channel names in requests to channels of the client library.
+ * Resolves the channel names in requests to channel clients.
  *
- * HTTP clients may send names that do not exist, and a name may belong to another ledger later (`client/src/pin.ts` has
- * the rule). A channel is therefore stored only after an orderer has confirmed its id. A request without a
- * channel id is answered from the ledger that has the name now; one with an id only from that ledger.
+ * HTTP clients can send names that do not exist, and a name can later be reused for a different
+ * ledger (see `client/src/pin.ts`). A channel is therefore cached only after an orderer has
+ * confirmed its id. A request without a channel id is served by the ledger that currently has the
+ * name. A request with a channel id is served only by that ledger.
  */
 import type { ChannelClient, Client, ReadOptions } from '@cairn/client';
 import { isName } from '@cairn/ledger';
@@ -15,29 +16,29 @@ export const READ_TIMEOUT_MS = 5_000;
 export interface LocalOrderer {
   readonly name: string;
   channelNames(): readonly string[];
-  /** In hex; null for a channel of other orderers. */
+  /** Returns the channel id in hex, or null if this orderer does not serve the channel. */
   channelIdOf(channel: string): string | null;
 }
 
-export interface ChannelWish {
+export interface ChannelSelector {
   readonly name: string;
-  /** The id of the ledger that the caller means; null: the one that has the name now. */
+  /** The id of the requested ledger, or null for the ledger that currently has the name. */
   readonly channelId: string | null;
 }
 
-interface Known {
+interface CachedChannel {
   readonly channel: ChannelClient;
-  /** The id that the orderer in this process had for the name, and that turned out to be old. */
-  readonly insteadOf: string | null;
+  /** The id that the in-process orderer reported for this name and that proved to be stale. */
+  readonly staleLocalId: string | null;
 }
 
-/** Members may still disagree about the name while one of them has an old ledger. */
+/** Members can disagree about a name while one of them still has the old ledger. */
 const ATTEMPTS_MAX = 3;
 
 export class Channels {
   readonly #client: Client;
   readonly #orderer: LocalOrderer | null;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, CachedChannel>();
 
   constructor(client: Client, orderer: LocalOrderer | null) {
     this.#client = client;
@@ -45,59 +46,63 @@ export class Channels {
   }
 
   /**
-   * If the name belongs to another ledger by now, `work` runs again with that one, unless the
-   * caller means the old one. Rejects with `CHANNEL_NOT_FOUND` for a name that no orderer serves.
+   * Runs `work` on the selected channel. If the name turns out to belong to a different ledger,
+   * retries on that ledger, unless the caller specified another channel id. Rejects with
+   * `CHANNEL_NOT_FOUND` if no orderer serves the name.
    */
   async use<T>(
-    wish: ChannelWish,
+    selector: ChannelSelector,
     work: (channel: ChannelClient) => Promise<T>,
     timeoutMs: number = READ_TIMEOUT_MS,
   ): Promise<T> {
-    const { name, channelId } = wish;
+    const { name, channelId } = selector;
     for (let attempt = 1; ; attempt++) {
-      const channel = await this.#named(name, timeoutMs);
+      const channel = await this.#resolve(name, timeoutMs);
       try {
         if (channelId !== null && channel.channelId !== channelId)
-          await this.#confirm(channel, wish);
+          await this.#confirm(channel, selector);
         return await work(channel);
       } catch (error) {
         if (!(error instanceof CairnError) || error.code !== 'CHANNEL_MISMATCH') throw error;
         const present = error.refusal.channelId;
         if (present === undefined || present === channel.channelId) throw error;
-        this.#keep(name, present);
+        this.#cache(name, present);
         if (attempt === ATTEMPTS_MAX || (channelId !== null && channelId !== present)) throw error;
       }
     }
   }
 
-  async info(wish: ChannelWish, options: ReadOptions): Promise<InfoReply> {
-    return await this.use(wish, (channel) => channel.info(options));
+  async info(selector: ChannelSelector, options: ReadOptions): Promise<InfoReply> {
+    return await this.use(selector, (channel) => channel.info(options));
   }
 
-  async #named(name: string, timeoutMs: number): Promise<ChannelClient> {
+  async #resolve(name: string, timeoutMs: number): Promise<ChannelClient> {
     if (!isName(name)) {
       const shown = JSON.stringify(name.slice(0, 64));
-      throw cairnError('CHANNEL_NOT_FOUND', { message: `${shown} is not the name of a channel.` });
+      throw cairnError('CHANNEL_NOT_FOUND', { message: `${shown} is not a valid channel name.` });
     }
     const ownId = this.#orderer?.channelIdOf(name) ?? null;
     const known = this.#known.get(name);
-    if (ownId !== null && known?.insteadOf !== ownId) {
+    if (ownId !== null && known?.staleLocalId !== ownId) {
       return this.#client.channel(name, { channelId: ownId });
     }
     if (known !== undefined) return known.channel;
     const { channelId } = await this.#client.info(name, { timeoutMs });
-    return this.#keep(name, channelId);
+    return this.#cache(name, channelId);
   }
 
-  /** The caller means another ledger: rejects, unless that one has the name by now. */
-  async #confirm(known: ChannelClient, { name, channelId }: ChannelWish): Promise<never> {
+  /**
+   * Called when the requested channel id differs from the cached one. Always rejects with a
+   * mismatch, but asks an orderer first so that `use` can retry if the cached id is stale.
+   */
+  async #confirm(known: ChannelClient, { name, channelId }: ChannelSelector): Promise<never> {
     await known.info({ timeoutMs: READ_TIMEOUT_MS });
     throw new CairnError(channelMismatch(name, channelId!, known.channelId!));
   }
 
-  #keep(name: string, channelId: string): ChannelClient {
+  #cache(name: string, channelId: string): ChannelClient {
     const channel = this.#client.channel(name, { channelId });
-    this.#known.set(name, { channel, insteadOf: this.#orderer?.channelIdOf(name) ?? null });
+    this.#known.set(name, { channel, staleLocalId: this.#orderer?.channelIdOf(name) ?? null });
     return channel;
   }
 }

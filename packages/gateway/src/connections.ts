@@ -1,21 +1,21 @@
 /**
- * The open connections, and the requests in progress on them.
+ * Tracks open connections and their in-flight requests.
  *
- * Load balancers reuse connections, and lose a request that arrives while the server closes one. So
- * idle connections are kept for long, and for another moment when the server stops. Then each
- * answer tells its client to close the connection.
+ * Load balancers reuse connections, and lose any request that arrives while the server is closing
+ * one. Idle connections therefore have a long timeout and a short grace period at shutdown. During
+ * shutdown, every response tells the client to close the connection.
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { Server as NetServer, type Socket } from 'node:net';
 import { type Refusal, Shares } from '@cairn/transport';
 import { type Caller, type CallerLimits, callerName, PIPELINED_MAX, throttled } from './callers.ts';
 
-/** For requests in progress when the server stops; those of clients that never read must end. */
-const ANSWER_PATIENCE_MS = 5_000;
-/** For requests that are already on their way to an idle connection. */
-const IDLE_PATIENCE_MS = 250;
+/** The shutdown deadline for in-flight requests, needed for clients that never read. */
+const SHUTDOWN_TIMEOUT_MS = 5_000;
+/** The shutdown grace period for requests that are already in transit on an idle connection. */
+const IDLE_GRACE_MS = 250;
 
-/** An answer is given up if the client reads nothing of it for this time. */
+/** A response is abandoned if the client reads none of it for this long. */
 const UNREAD_TIMEOUT_MS = 30_000;
 
 export interface ConnectionOptions {
@@ -30,7 +30,9 @@ export class Connections {
   readonly #requests: Shares;
   readonly #memory: Shares;
   readonly #isStopping: () => boolean;
-  /** The requests in progress on each connection, with the functions that end them. */
+  /**
+   * The in-flight requests of each connection, each with a function that releases its resources.
+   */
   readonly #open = new Map<Socket, Map<ServerResponse, () => void>>();
   #isClosing = false;
 
@@ -44,7 +46,7 @@ export class Connections {
     server.on('clientError', (error: NodeJS.ErrnoException, socket: Socket) => {
       const isUnused = error.code === 'ERR_HTTP_REQUEST_TIMEOUT' && socket.bytesRead === 0;
       if (isUnused) closeUnlessUsed(socket, idleTimeoutMs);
-      else refuse(error, socket);
+      else rejectConnection(error, socket);
     });
   }
 
@@ -59,12 +61,12 @@ export class Connections {
     socket.once('close', () => {
       this.#open.delete(socket);
       this.#connections.giveBack(name);
-      // Pipelined requests that were not answered yet never get a `close` event of their own.
+      // Pipelined requests that are still unanswered never get their own `close` event.
       for (const end of requests.values()) end();
     });
   }
 
-  /** Null if the connection was ended instead. */
+  /** Admits a request. Returns null if the connection was closed instead. */
   begin({ socket }: IncomingMessage, response: ServerResponse): Caller | Refusal | null {
     const requests = this.#open.get(socket);
     if (requests === undefined || socket.destroyed) return null;
@@ -91,7 +93,7 @@ export class Connections {
     return { name, reserve };
   }
 
-  /** Called when the answer is written. Bytes that still wait here count as the caller's memory. */
+  /** Called after the response is written. Buffered bytes count against the caller's quota. */
   answered({ reserve }: Caller, { socket }: IncomingMessage, response: ServerResponse): void {
     const unreadBytes = response.writableLength;
     if (response.closed || unreadBytes === 0) return;
@@ -103,16 +105,16 @@ export class Connections {
     this.#isClosing = true;
     for (const requests of this.#open.values()) [...requests.keys()].forEach(endAfter);
     const server = this.#server;
-    // The method of the HTTP server would also close idle connections.
+    // Use the net.Server method, because http.Server.close() would also close idle connections.
     const closed = new Promise<void>((resolve) => {
       NetServer.prototype.close.call(server, () => resolve());
     });
-    const closingIdle = setInterval(() => this.#closeIdle(), IDLE_PATIENCE_MS);
-    const closingAll = setTimeout(() => server.closeAllConnections(), ANSWER_PATIENCE_MS);
+    const closingIdle = setInterval(() => this.#closeIdle(), IDLE_GRACE_MS);
+    const closingAll = setTimeout(() => server.closeAllConnections(), SHUTDOWN_TIMEOUT_MS);
     await closed;
     clearInterval(closingIdle);
     clearTimeout(closingAll);
-    // Ends the timer of the HTTP server, too.
+    // This also stops the HTTP server's internal timer.
     server.close();
   }
 
@@ -126,7 +128,10 @@ function endAfter(response: ServerResponse): void {
   if (!response.headersSent) response.setHeader('Connection', 'close');
 }
 
-/** Node.js takes a connection for a slow request from its first moment; clients may open some in advance. */
+/**
+ * Clients may open connections in advance, and Node.js times these out as slow requests. This
+ * applies the longer idle timeout instead.
+ */
 function closeUnlessUsed(socket: Socket, idleTimeoutMs: number): void {
   const timer = setTimeout(() => {
     if (socket.bytesRead === 0) socket.destroy();
@@ -140,8 +145,8 @@ const statusLines: Readonly<Record<string, string>> = {
   HPE_CHUNK_EXTENSIONS_OVERFLOW: '413 Payload Too Large',
 };
 
-/** As Node.js does without a listener: an answer, unless one is already on its way. */
-function refuse({ code = '' }: NodeJS.ErrnoException, socket: Socket): void {
+/** Mirrors the Node.js default handler: sends an error status unless a response has started. */
+function rejectConnection({ code = '' }: NodeJS.ErrnoException, socket: Socket): void {
   const isIdle = socket.writable && socket.bytesWritten === 0;
   if (isIdle) {
     const status = statusLines[code] ?? '400 Bad Request';

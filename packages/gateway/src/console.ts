@@ -1,4 +1,4 @@
-/** The web console. At `/`, clients that do not accept HTML get a list of the routes. */
+/** Serves the web console. At `/`, clients that do not accept HTML get a list of routes. */
 import { createHash } from 'node:crypto';
 import { gunzipSync } from 'node:zlib';
 import type { ConsoleFile } from '@cairn/console';
@@ -9,20 +9,26 @@ import { plainText, refuseWith } from './replies.ts';
 import type { ServerEnvironment } from './server.ts';
 
 /**
- * Behind `location /ledger { proxy_pass http://gateway/; }` a browser may show the front page at
- * `/ledger`, where relative links begin one level too high. Only the browser knows that address.
+ * Behind `location /ledger { proxy_pass http://gateway/; }`, a browser can load the front page at
+ * `/ledger`, where relative links resolve one level too high. Only the browser knows that URL, so
+ * this script adds the trailing slash.
  */
 const addSlash =
   'if(!location.pathname.endsWith("/"))location.replace(location.pathname+"/"+location.hash)';
 const addSlashHash = createHash('sha256').update(addSlash).digest('base64');
 
-/** Nothing from other origins, nothing inline, and no embedding in frames. */
+/** The Content Security Policy blocks other origins, inline code and framing. */
 const policy = [
   "default-src 'none'",
-  ...["script-src 'self'", "style-src 'self'", "connect-src 'self'", 'img-src data:'],
-  ...["base-uri 'none'", "form-action 'none'", "frame-ancestors 'none'"],
+  "script-src 'self'",
+  "style-src 'self'",
+  "connect-src 'self'",
+  'img-src data:',
+  "base-uri 'none'",
+  "form-action 'none'",
+  "frame-ancestors 'none'",
 ].join('; ');
-/** The front page may also run `addSlash`, and nothing else that is inline. */
+/** The front page allows `addSlash` as its only inline script. */
 const frontPolicy = `${policy}; script-src-elem 'self' 'sha256-${addSlashHash}'`;
 
 const pagePaths = ['/', '/channels', '/channels/*'];

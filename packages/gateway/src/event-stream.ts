@@ -1,16 +1,16 @@
 /**
- * Server-Sent Events. The body is pulled, so a slow client slows the sender. Comments are sent
- * while there is no event, to detect closed connections. The headers ask proxies not to hold events
- * back.
+ * Server-Sent Events. The body is pull-based, so a slow client applies backpressure. Keep-alive
+ * comments are sent between events to detect closed connections, and the response headers disable
+ * proxy buffering.
  */
 import { type HeaderJson, utf8 } from '@cairn/ledger';
 import { CairnError, type ErrorCode } from '@cairn/transport';
 
-/** Readers may take a connection that was silent for longer for dead. */
+/** Clients may assume that a connection is dead if it is silent for longer than this. */
 const COMMENT_EVERY_MS = 5_000;
 const RECONNECT_AFTER_MS = 1_000;
 
-/** `ended` is called at the end, at the first error, or when the client disconnects. */
+/** Streams `events`. Calls `ended` when they finish or fail, or when the client disconnects. */
 export function eventStreamResponse(events: AsyncIterator<string>, ended: () => void): Response {
   let coming: Promise<IteratorResult<string>> | null = null;
   const body = new ReadableStream<Uint8Array>(
@@ -49,28 +49,30 @@ const eventFields = {
   'Cache-Control': 'no-store, no-transform',
 };
 
-/** Events that are all there already. */
+/** Returns a complete, non-streaming response with events that are already available. */
 export const eventsResponse = (events: string): Response =>
   new Response(events, { headers: eventFields });
 
 const endOfEvents = { done: true, value: undefined } as const;
 
-/** Where a client goes on after an interruption: the value of `Last-Event-ID`. */
-export interface EventPlace {
+/** The position at which a client resumes after an interruption, from `Last-Event-ID`. */
+export interface EventPosition {
   readonly number: number;
-  /** The ledger that the number belongs to; null: the one that has the name now. */
+  /** The ledger that the block number refers to, or null for the current ledger of that name. */
   readonly channelId: string | null;
 }
 
 /**
- * Event `block`: id the number, data the JSON of the block without its transactions. After `before`.
+ * Yields a `block` event for each block after `before`. The event id is the block number, and the
+ * data is the block's JSON without transactions.
  *
- * At the end of the ledger comes the event `ended`, whose data is the refusal. Its id names the ledger, so
- * that a client which reconnects by itself is refused instead of going on in another one.
+ * If the channel is removed or replaced, the last event is `ended`, with the error as its data. Its
+ * id includes the channel id, so a client that reconnects automatically is rejected instead of
+ * resuming in a different ledger.
  */
 export async function* blockEvents(
   headers: AsyncIterable<HeaderJson>,
-  before: EventPlace,
+  before: EventPosition,
 ): AsyncGenerator<string> {
   let { number } = before;
   try {
@@ -90,14 +92,14 @@ export const blockEvent = (block: HeaderJson): string =>
 
 const endings: readonly ErrorCode[] = ['CHANNEL_MISMATCH', 'CHANNEL_REMOVED'];
 
-/** Null for text that no event has as its id. */
-export function eventPlaceIn(text: string): EventPlace | null {
+/** Parses an event id. Returns null if the text is not a valid event id. */
+export function parseEventId(text: string): EventPosition | null {
   const [, number, channelId = null] = /^(\d{1,16})(?:@([0-9a-f]{64}))?$/.exec(text) ?? [];
   const isNumber = number !== undefined && Number.isSafeInteger(Number(number));
   return isNumber ? { number: Number(number), channelId } : null;
 }
 
-/** The data is serialized here, because a line break in text from elsewhere would end the event. */
+/** Serializes `data` itself, because a line break in caller-supplied text would end the event. */
 export function eventText(name: string, data: object, id?: string): string {
   const idLine = id === undefined ? '' : `id: ${id}\n`;
   return `event: ${name}\n${idLine}data: ${JSON.stringify(data)}\n\n`;

@@ -1,20 +1,21 @@
 /**
- * Addresses behind a reverse proxy that serves this API below a path. Most proxies remove the path,
- * and some name it in `X-Forwarded-Prefix`. Links are relative unless the proxy names the path.
+ * URL handling behind a reverse proxy that serves this API under a path prefix. Most proxies strip
+ * the prefix, and some report it in `X-Forwarded-Prefix`. Links are relative unless the proxy
+ * reports the prefix.
  */
 
-/** Segments without characters that would need escaping in a page. */
+/** Matches path segments that need no escaping in HTML. */
 const prefixPattern = /^(\/[\w.~-]+)+$/;
 
-/** The path in front, without a slash at its end, or ''. Each of several proxies adds its own. */
+/** Returns the path prefix without a trailing slash, or ''. Each proxy in a chain adds a part. */
 export function forwardedPrefix(header: string | undefined): string {
   const parts = (header ?? '').split(',').map((part) => part.trim().replace(/\/+$/, ''));
   const prefix = parts.join('');
   return prefixPattern.test(prefix) ? prefix : '';
 }
 
-/** Without the prefix, if the proxy left it there, and with one slash: nginx may send two. */
-export function ownTarget(target: string, prefix: string): string {
+/** Strips the prefix if the proxy did not, and collapses leading slashes (nginx can send two). */
+export function stripPrefix(target: string, prefix: string): string {
   const isBelow =
     prefix !== '' && target.startsWith(prefix) && /^([/?]|$)/.test(target.slice(prefix.length));
   const own = isBelow ? target.slice(prefix.length) : target;

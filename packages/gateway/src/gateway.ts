@@ -1,8 +1,9 @@
 /**
- * The REST API: a NATS client with HTTP in front. It serves every channel of the cluster.
+ * The REST API: an HTTP front end to a NATS client. It serves every channel in the cluster.
  *
- * Routes come from one table, and so does /openapi.json. Every answer is JSON with the status that NATS clients see,
- * except bytes, event streams and the page at `/`. A page of another origin may read nothing and write nothing here.
+ * One route table drives both the router and /openapi.json. Except for binary data, event streams
+ * and the page at `/`, every response is JSON with the same status that NATS clients see.
+ * Cross-origin reads and writes are rejected.
  */
 import { createClient, discoverOrderers, listChannels, surveyCluster } from '@cairn/client';
 import { nodeCrypto, realClock, realRandom } from '@cairn/platform';
@@ -34,21 +35,21 @@ import { healthResponse, json, refuse, refuseWith } from './replies.ts';
 import type { Log, Route, RouteContext, RouteRequest } from './route.ts';
 import type { ServerEnvironment } from './server.ts';
 import { streamRoutes } from './stream-routes.ts';
-import { keyIn, submitRoute } from './submit-route.ts';
+import { idempotencyKeyOf, submitRoute } from './submit-route.ts';
 
 export interface GatewayOptions {
-  /** Stays open when the gateway is closed. */
+  /** Closing the gateway does not close the bus. */
   readonly bus: Bus;
   readonly subjects: Subjects;
   readonly name: string;
   readonly version: string;
   readonly natsServers: readonly string[];
   readonly orderer: LocalOrderer | null;
-  /** Controls of the local cluster for the console; left out for any other cluster. */
+  /** Lets the console control a local cluster. Omitted for all other clusters. */
   readonly local?: LocalControls;
   readonly streamsMax: number;
   readonly problem?: () => string | null;
-  /** The file of users with tokens. Null: every caller may do everything. */
+  /** The path of the users file, or null to give every caller full access. */
   readonly usersFile: string | null;
   readonly log: Log;
 }
@@ -56,7 +57,7 @@ export interface GatewayOptions {
 export const routes: readonly Route[] = [
   submitRoute,
   batchRoute,
-  // Before the state of a transaction, whose id may contain a slash.
+  // Must precede the transaction status route, whose id parameter can contain a slash.
   ...proofRoutes,
   ...infoRoutes,
   ...blockRoutes,
@@ -66,7 +67,7 @@ export const routes: readonly Route[] = [
 
 const SURVEY_TIMEOUT_MS = 1_000;
 
-/** How long a removed user still receives events. Its requests are refused at once. */
+/** The longest that a removed user keeps receiving events. New requests fail immediately. */
 const USERS_CHECKED_EVERY_MS = 500;
 
 export class Gateway {
@@ -78,12 +79,12 @@ export class Gateway {
   constructor(options: GatewayOptions) {
     const { bus, subjects, orderer, streamsMax, usersFile, log } = options;
     const users = new HttpUsers(usersFile, {
-      // Clients reconnect, if they still may.
+      // Clients that are still authorized will reconnect.
       changed: () => this.#endStreams(),
       unusable: (reason) =>
         log.error(
           { code: 'NOT_AUTHENTICATED', file: usersFile },
-          `REST API: every request is refused, because the file of users cannot be used: ${reason}`,
+          `REST API: rejecting all requests because the users file is unusable: ${reason}`,
         ),
     });
     this.#usersTimer = setInterval(() => users.refresh(), USERS_CHECKED_EVERY_MS).unref();
@@ -91,10 +92,10 @@ export class Gateway {
     const ports = { clock: realClock, random: realRandom, crypto: nodeCrypto };
     const client = createClient(bus, { ...ports, prefix, user: user ?? undefined });
     this.#liveStates = new LiveStates(bus, subjects, realClock);
-    this.app = appOf(options, {
+    this.app = createApp(options, {
       client,
       channels: new Channels(client, orderer),
-      ...surveysOf(options),
+      ...createSurveys(options),
       liveStates: this.#liveStates,
       streams: this.#streams,
       streamShares: new Shares(streamsMax),
@@ -114,33 +115,36 @@ export class Gateway {
   }
 }
 
-function surveysOf({ bus, subjects, orderer, natsServers }: GatewayOptions) {
+function createSurveys({ bus, subjects, orderer, natsServers }: GatewayOptions) {
   const ports = {
-    ...{ bus, clock: realClock, subjects },
-    ...{ timeoutMs: SURVEY_TIMEOUT_MS, isOrderer: orderer !== null },
+    bus,
+    clock: realClock,
+    subjects,
+    timeoutMs: SURVEY_TIMEOUT_MS,
+    isOrderer: orderer !== null,
   };
   const known = () => orderer?.channelNames() ?? [];
   return {
-    listChannels: oneAtATime(async () => {
+    listChannels: coalesce(async () => {
       const channels = await listChannels(ports, known());
       const isNoneUp = channels.length === 0 && (await discoverOrderers(ports)).length === 0;
       if (isNoneUp) throw cairnError('NO_ANSWER');
       return channels;
     }),
-    surveyCluster: oneAtATime(() =>
+    surveyCluster: coalesce(() =>
       surveyCluster(ports, natsServers, { channels: known(), orderers: [] }),
     ),
   };
 }
 
-function appOf(
+function createApp(
   { name, version, local, problem, log }: GatewayOptions,
   context: RouteContext,
 ): Hono<ServerEnvironment> {
   const app = new Hono<ServerEnvironment>();
-  app.use(withoutBody);
+  app.use(cancelHeadBody);
   const disconnected = () => (context.client.connected ? null : 'There is no connection to NATS.');
-  // Health checks need neither token nor NATS.
+  // Health checks work without a token or a NATS connection.
   app.get('/livez', () => json(200, { live: true }));
   app.get('/healthz', () => healthResponse((problem ?? disconnected)()));
   const served = local === undefined ? routes : [...routes, ...localRoutes(local)];
@@ -155,7 +159,7 @@ function appOf(
     const methods = served.filter((route) => route.path === path).map(({ method }) => method);
     allowMethods(app, routerPath(path), methods);
   }
-  app.notFound((context) => refuseWith('NOT_FOUND', { message: notFoundSentence(context) }));
+  app.notFound((context) => refuseWith('NOT_FOUND', { message: notFoundMessage(context) }));
   app.onError((error) => {
     log.error({ code: 'INTERNAL', stack: error.stack }, `REST API: ${error.message}`);
     return refuseWith('INTERNAL');
@@ -163,17 +167,20 @@ function appOf(
   return app;
 }
 
-/** HEAD runs as GET. Its body has no reader, and an event stream must not wait for one. */
-const withoutBody: MiddlewareHandler = async (context, next) => {
+/**
+ * HEAD requests run the GET handler. Cancel the body so that no event stream waits for a reader.
+ */
+const cancelHeadBody: MiddlewareHandler = async (context, next) => {
   await next();
   if (context.req.method === 'HEAD') await context.res.body?.cancel();
 };
 
 /**
- * Callers that ask at the same time share one survey, because it asks every orderer of every channel. A caller that comes
- * during a survey waits for the next one, because the present one may have begun before a receipt that this caller has.
+ * Lets concurrent callers share one survey, since a survey queries every orderer of every channel.
+ * A caller that arrives during a survey waits for the next one, because the current survey may
+ * predate a receipt that the caller already holds.
  */
-function oneAtATime<T>(make: () => Promise<T>): () => Promise<T> {
+function coalesce<T>(make: () => Promise<T>): () => Promise<T> {
   let running: Promise<T> | null = null;
   let next: Promise<T> | null = null;
   const begin = (): Promise<T> => {
@@ -190,7 +197,10 @@ function oneAtATime<T>(make: () => Promise<T>): () => Promise<T> {
   };
 }
 
-/** `:name` for `{name}`. An id, which some proxies decode, and a tile may contain slashes. */
+/**
+ * Converts `{name}` to the router's `:name` syntax. Tile paths can contain slashes, and so can ids,
+ * because some proxies decode them.
+ */
 function routerPath(path: string): string {
   return path
     .replaceAll(/\{([a-zA-Z]+)\}/g, ':$1')
@@ -204,16 +214,16 @@ function addRoute(app: Hono<ServerEnvironment>, route: Route, context: RouteCont
     if ('error' in access) return refuse(access, { 'WWW-Authenticate': 'Bearer' });
     const refusal = refusalFor(access, route.method, req.param('channel'));
     if (refusal !== null) return refuse(refusal);
-    return answerOf(route, context, routeRequest(req, env, access));
+    return handleRoute(route, context, routeRequest(req, env, access));
   });
 }
 
-async function answerOf(
+async function handleRoute(
   route: Route,
   context: RouteContext,
   request: RouteRequest,
 ): Promise<Response> {
-  // Refused at once: nothing was sent, so the caller can try another gateway.
+  // Fail fast. Nothing has been sent, so the caller can try another gateway.
   if (!context.client.connected) return refuse(disconnected(route, request));
   try {
     return await route.handle(context, request);
@@ -224,14 +234,14 @@ async function answerOf(
   }
 }
 
-/** An earlier submission under a chosen id may be in a block. */
+/** If the caller chose the id, the outcome is unknown: an earlier attempt may have committed. */
 function disconnected(route: Route, request: RouteRequest): Refusal {
   const refused = refusal('DISCONNECTED');
-  const key = route === submitRoute ? keyIn(request) : undefined;
+  const key = route === submitRoute ? idempotencyKeyOf(request) : undefined;
   return key === undefined ? refused : unknownBecauseOf(refused, request.path('channel'), key);
 }
 
-/** The status that nginx logs in this case; no client receives it. */
+/** The status that nginx logs when the client disconnects. No client ever receives it. */
 const CALLER_GONE = 499;
 
 function routeRequest(
@@ -252,7 +262,7 @@ function routeRequest(
   };
 }
 
-function notFoundSentence({ req }: Context): string {
+function notFoundMessage({ req }: Context): string {
   const shown = JSON.stringify(req.path.slice(0, 100));
   return `No route matches ${shown}. /openapi.json lists the routes.`;
 }

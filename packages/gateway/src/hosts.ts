@@ -1,20 +1,25 @@
 /**
- * The host names that the HTTP listeners answer to. A web page can make its own name resolve to the
- * address of this listener (DNS rebinding), and only the Host header shows it. So accepted names
- * are listed. IP addresses need no list, because such a page always sends its name.
+ * The allowlist of host names for the HTTP listeners. In a DNS rebinding attack, a web page makes
+ * its own name resolve to this listener, and only the Host header reveals it. IP addresses are
+ * always allowed, because such a page always sends its host name.
  */
 import { isIP } from 'node:net';
 
-/** Characters of names, addresses and ports, and none that a URL parser would cut off or decode. */
+/**
+ * Allows host name, address and port characters, but none that a URL parser would strip or decode.
+ */
 const hostPattern = /^[A-Za-z0-9._:[\]-]{1,300}$/;
 
 const loopbackNames: readonly string[] = ['localhost'];
 
-/** What a name must look like in the setting `hosts`; `*.` in front covers the names below it. */
+/** The format of an entry in the `hosts` setting. A leading `*.` matches subdomains. */
 export const hostNamePattern =
   /^(\*\.)?[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?(\.[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?)*$/;
 
-/** As browsers write it: lower case, IPv6 in brackets, no port, no last dot. Null if it is none. */
+/**
+ * Normalizes a Host header as browsers do: lowercase, IPv6 in brackets, no port and no trailing
+ * dot. Returns null if the header is invalid.
+ */
 export function hostNameOf(header: string): string | null {
   if (!hostPattern.test(header)) return null;
   const url = `http://${header}/`;
@@ -25,7 +30,7 @@ export function hostNameOf(header: string): string | null {
 
 export class AllowedHosts {
   readonly #names: ReadonlySet<string>;
-  /** The ends of names that `*.` covers, with the dot in front. */
+  /** The suffixes of the wildcard entries, including the leading dot. */
   readonly #suffixes: readonly string[];
 
   constructor(listed: readonly string[]) {
@@ -34,7 +39,7 @@ export class AllowedHosts {
     this.#suffixes = names.filter((name) => name.startsWith('*.')).map((name) => name.slice(1));
   }
 
-  /** `header`: the value of a Host header, with or without a port. */
+  /** Checks the value of a Host header, with or without a port. */
   has(header: string): boolean {
     const name = hostNameOf(header);
     if (name === null) return false;

@@ -1,8 +1,8 @@
 /**
- * The users of the REST API: a bearer token says who calls, and a file says what that user may do.
+ * REST API users. A bearer token identifies the caller, and a file lists each user's permissions.
  *
- * Invariants: the file is checked for changes before each request, so a removed user is refused
- * from then on; while the file cannot be used, every request is refused.
+ * The file is checked for changes before each request, so removing a user takes effect immediately.
+ * While the file is unusable, every request is rejected.
  */
 import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';
@@ -11,15 +11,15 @@ import { readTextFile } from '@cairn/platform';
 import { fullAccess, type Refusal, refusal, type UserAccess } from '@cairn/transport';
 import { describeIssues, httpUsersSchema, parseAsMeant } from './settings.ts';
 
-/** A longer header contains no token of ours, and is not hashed. */
+/** A longer header cannot hold a valid token, so it is rejected without being hashed. */
 const HEADER_LENGTH_MAX = 200;
 
-/** File systems count time in steps of up to seconds: a second change in one is not seen. */
-const STEP_MS = 2_000;
+/** File timestamps can be this coarse, which hides a second change within the same interval. */
+const MTIME_RESOLUTION_MS = 2_000;
 
 export interface HttpUsersEvents {
   readonly changed: () => void;
-  /** `reason`: why every request is refused from now on. */
+  /** Called when the file becomes unusable. All requests are rejected until it is fixed. */
   readonly unusable: (reason: string) => void;
 }
 
@@ -28,11 +28,13 @@ type UsersByToken = ReadonlyMap<string, UserAccess>;
 export class HttpUsers {
   readonly #path: string | null;
   readonly #events: HttpUsersEvents;
-  /** Version of the file that was read last, and its text; null if it could not be used. */
+  /**
+   * The version and text of the file when it was last read. The text is null if it was unusable.
+   */
   #version = '';
   #text: string | null = null;
-  #hadName = false;
-  /** Null if callers need no token. */
+  #wasLinked = false;
+  /** Null if tokens are not required. */
   #byToken: UsersByToken | null = null;
 
   constructor(path: string | null, events: HttpUsersEvents) {
@@ -43,16 +45,16 @@ export class HttpUsers {
 
   refresh(): void {
     if (this.#path === null) return;
-    const { version, isRecent, hasName } = stateOf(this.#path);
+    const { version, isRecent, isLinked } = stateOf(this.#path);
     const isChanged = version !== this.#version;
     if (!isChanged && !isRecent) return;
     this.#version = version;
     try {
-      if (this.#hadName && !hasName) throw new Error(replaced(this.#path));
-      this.#hadName = hasName;
-      const text = readWhole(this.#path);
+      if (this.#wasLinked && !isLinked) throw new Error(replaced(this.#path));
+      this.#wasLinked = isLinked;
+      const text = readStable(this.#path);
       if (text === this.#text) return;
-      this.#byToken = usersIn(this.#path, text);
+      this.#byToken = parseUsers(this.#path, text);
       this.#text = text;
     } catch (error) {
       if (!isChanged && this.#text === null) return;
@@ -66,36 +68,39 @@ export class HttpUsers {
   accessOf(authorization: string | undefined): UserAccess | Refusal {
     this.refresh();
     if (this.#byToken === null) return fullAccess;
-    const token = tokenIn(authorization);
+    const token = parseBearerToken(authorization);
     if (token === null) {
-      const message = 'This API needs a token: send "Authorization: Bearer TOKEN".';
+      const message = 'This API requires a token: send "Authorization: Bearer TOKEN".';
       return refusal('NOT_AUTHENTICATED', { message });
     }
     const user = this.#byToken.get(createHash('sha256').update(token).digest('hex'));
-    return user ?? refusal('NOT_AUTHENTICATED', { message: 'No user has this token.' });
+    return (
+      user ?? refusal('NOT_AUTHENTICATED', { message: 'The token does not belong to any user.' })
+    );
   }
 }
 
 /**
- * `isRecent`: whether the file may change again without another version. `hasName`: false once it was deleted
- * or replaced, although a container that has only this file mounted still sees it.
+ * `isRecent` is true if the file could change again without changing its version. `isLinked` is
+ * false once the file has been deleted or replaced, even though a container that mounts only this
+ * file still sees it.
  */
 function stateOf(path: string) {
   try {
     const { ino, mtimeMs, size, nlink } = statSync(path);
-    const isRecent = Math.abs(Date.now() - mtimeMs) < STEP_MS;
-    return { version: `${ino} ${mtimeMs} ${size} ${nlink}`, isRecent, hasName: nlink > 0 };
+    const isRecent = Math.abs(Date.now() - mtimeMs) < MTIME_RESOLUTION_MS;
+    return { version: `${ino} ${mtimeMs} ${size} ${nlink}`, isRecent, isLinked: nlink > 0 };
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException;
-    return { version: code, isRecent: false, hasName: true };
+    return { version: code, isRecent: false, isLinked: true };
   }
 }
 
 const replaced = (path: string): string =>
-  `${path} is mounted alone and was replaced outside, so the new one cannot be seen here: restart, and mount a directory that holds only this file`;
+  `${path} is mounted as a single file and was replaced on the host, so the new version is not visible here: restart, and mount a directory that contains only this file`;
 
-/** `cairn user` writes into the file, so it is read until it is the same twice. */
-function readWhole(path: string): string {
+/** `cairn user` rewrites the file in place, so read until two consecutive reads match. */
+function readStable(path: string): string {
   for (let text = readTextFile(path); ; ) {
     const again = readTextFile(path);
     if (again === text) return text;
@@ -103,14 +108,14 @@ function readWhole(path: string): string {
   }
 }
 
-function usersIn(path: string, text: string): UsersByToken | null {
-  const parsed = parseAsMeant(httpUsersSchema, jsonOf(path, text));
+function parseUsers(path: string, text: string): UsersByToken | null {
+  const parsed = parseAsMeant(httpUsersSchema, parseJson(path, text));
   if (!parsed.success) throw new Error(describeIssues(path, parsed.error.issues));
   const { tokensRequired, users } = parsed.data;
   return tokensRequired ? new Map(users.map((user) => [user.tokenSha256, user])) : null;
 }
 
-function jsonOf(path: string, text: string): unknown {
+function parseJson(path: string, text: string): unknown {
   try {
     return parseEditedJson(text);
   } catch (error) {
@@ -118,7 +123,7 @@ function jsonOf(path: string, text: string): unknown {
   }
 }
 
-function tokenIn(authorization = ''): string | null {
+function parseBearerToken(authorization = ''): string | null {
   if (authorization.length > HEADER_LENGTH_MAX) return null;
   return /^Bearer +([\w.~+/=-]+) *$/i.exec(authorization)?.[1] ?? null;
 }
@@ -127,17 +132,20 @@ export function mayUse({ channels }: UserAccess, channel: string): boolean {
   return channels === null || channels.includes(channel);
 }
 
-/** `channel`: the one in the path, if any. One that does not exist gets the same refusal. */
+/**
+ * Authorizes a request. `channel` is the channel in the path, if any. The error is the same whether
+ * or not that channel exists.
+ */
 export function refusalFor(
   access: UserAccess,
   method: 'GET' | 'POST',
   channel: string | undefined,
 ): Refusal | null {
   if (channel !== undefined && !mayUse(access, channel)) {
-    return refusal('NOT_ALLOWED', { message: 'This user may not use this channel.' });
+    return refusal('NOT_ALLOWED', { message: 'This user does not have access to this channel.' });
   }
   if (method === 'POST' && !access.maySubmit) {
-    return refusal('NOT_ALLOWED', { message: 'This user may only read.' });
+    return refusal('NOT_ALLOWED', { message: 'This user has read-only access.' });
   }
   return null;
 }

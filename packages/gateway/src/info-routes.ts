@@ -1,13 +1,13 @@
-/** The routes for status: all channels, one channel, the cluster, one transaction. */
+/** Status routes for the channel list, a single channel, the cluster and a transaction. */
 import type { ChannelClient } from '@cairn/client';
 import { cairnError, contentTypes, type InfoReply } from '@cairn/transport';
 import { mayUse } from './http-users.ts';
-import { channelIn, channelParameters, idIn, idParameter } from './parameters.ts';
+import { channelParameters, idParameter, parseChannel, parseId } from './parameters.ts';
 import { json } from './replies.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { channelsSchema, clusterSchema, infoSchema, transactionReplySchema } from './schemas.ts';
 
-/** A leader that does not answer within this time is left out of the answer. */
+/** If the leader does not respond within this time, the response omits its view of the members. */
 const LEADER_TIMEOUT_MS = 1_000;
 
 export const infoRoutes: readonly Route[] = [
@@ -15,7 +15,7 @@ export const infoRoutes: readonly Route[] = [
     method: 'GET',
     path: '/v1/channels',
     operationId: 'listChannels',
-    summary: 'All channels of the cluster.',
+    summary: 'List all channels in the cluster.',
     answer: 'The state of each channel, as reported by one of its orderers.',
     content: { [contentTypes.json]: channelsSchema },
     refusals: [503],
@@ -25,10 +25,10 @@ export const infoRoutes: readonly Route[] = [
     method: 'GET',
     path: '/v1/channels/{channel}',
     operationId: 'getChannel',
-    summary: 'One channel: height, leader, members.',
+    summary: 'Get the height, leader and members of a channel.',
     parameters: channelParameters,
     answer:
-      'The channel, as reported by the orderer at this address, or by any other if it does not have the channel; `members` as reported by the leader, if it answers.',
+      'The channel state, from the orderer at this address, or from another orderer if this one does not serve the channel. `members` comes from the leader, if it responds.',
     content: { [contentTypes.json]: infoSchema },
     refusals: [400, 404, 409, 503],
     handle: getChannel,
@@ -37,7 +37,7 @@ export const infoRoutes: readonly Route[] = [
     method: 'GET',
     path: '/v1/cluster',
     operationId: 'getCluster',
-    summary: 'Leaders, terms, heights, lag and problems.',
+    summary: 'Get the leaders, terms, heights, lag and problems of all channels.',
     answer: 'The same as `cairn status --json`.',
     content: { [contentTypes.json]: clusterSchema },
     refusals: [503],
@@ -52,9 +52,9 @@ function transactionRoute(path: string, operationId: string, place: 'path' | 'qu
     method: 'GET',
     path,
     operationId,
-    summary: 'State and position of a transaction.',
+    summary: 'Get the state and position of a transaction.',
     parameters: [...channelParameters, idParameter(place)],
-    answer: 'Its state, and its position if it is committed.',
+    answer: 'The state of the transaction, and its position if it is committed.',
     content: { [contentTypes.json]: transactionReplySchema },
     refusals: [400, 404, 409, 503],
     handle: getTransaction,
@@ -67,19 +67,27 @@ async function getChannels(
 ): Promise<Response> {
   const infos = (await listChannels()).filter(({ channel }) => mayUse(access, channel));
   const channels = infos.map(({ channel, channelId, height, leader, term }) => ({
-    ...{ channel, channelId, height, leader, term },
+    channel,
+    channelId,
+    height,
+    leader,
+    term,
   }));
   return json(200, { status: 200, channels });
 }
 
 async function getChannel({ channels }: RouteContext, request: RouteRequest): Promise<Response> {
-  const wish = channelIn(request);
-  const info = await channels.info(wish, request.reading);
-  const members = await channels.use(wish, (channel) => membersOf(channel, info, request.signal));
+  const selector = parseChannel(request);
+  const info = await channels.info(selector, request.reading);
+  const members = await channels.use(selector, (channel) =>
+    membersOf(channel, info, request.signal),
+  );
   return json(200, { ...info, members });
 }
 
-/** Members as the leader sees them: a follower does not know how far the others are. */
+/**
+ * Returns the leader's view of the members, because followers do not track each other's progress.
+ */
 async function membersOf(
   channel: ChannelClient,
   { leader, state, members }: InfoReply,
@@ -98,15 +106,17 @@ async function getCluster(
   { access }: RouteRequest,
 ): Promise<Response> {
   if (access.channels === null) return json(200, await surveyCluster());
-  throw cairnError('NOT_ALLOWED', { message: 'Only users of all channels may see the cluster.' });
+  throw cairnError('NOT_ALLOWED', {
+    message: 'Cluster status requires a user with access to all channels.',
+  });
 }
 
 async function getTransaction(
   { channels }: RouteContext,
   request: RouteRequest,
 ): Promise<Response> {
-  const idOn = idIn(request);
-  const found = await channels.use(channelIn(request), async (channel) =>
+  const idOn = parseId(request);
+  const found = await channels.use(parseChannel(request), async (channel) =>
     channel.transaction(await idOn(channel), request.reading),
   );
   return json(200, found);

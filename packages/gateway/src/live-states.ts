@@ -1,5 +1,6 @@
-/** Elections and the filling of blocks, which orderers send while a channel has viewers. */
-
+/**
+ * Relays the election and pending-block events that orderers publish while a channel is watched.
+ */
 import type { Cancellable, Clock } from '@cairn/platform';
 import {
   type Bus,
@@ -14,17 +15,17 @@ import { z } from 'zod';
 import { eventText } from './event-stream.ts';
 
 const STATE_BYTES_MAX = 64 * 1024;
-/** More events than an election has. A viewer that falls further behind misses the oldest. */
+/** Holds more events than one election produces. A viewer that lags further loses the oldest. */
 const WAITING_MAX = 500;
 
-/** Events leave together, at most this often: each piece costs a browser time. */
-const PIECE_EVERY_MS = 200;
-/** A piece of this size does not wait for more. */
-const PIECE_CHARACTERS_MAX = 64 * 1024;
+/** Events are batched and sent at most this often, because each chunk costs the browser time. */
+const CHUNK_INTERVAL_MS = 200;
+/** A chunk of this size is sent immediately. */
+const CHUNK_CHARACTERS_MAX = 64 * 1024;
 
-/** For viewers that ask again and again: longer than they pause between two questions. */
-const KEPT_MS = 5_000;
-/** The first question begins the watch, and waits for what orderers show at once. */
+/** How long events are retained for polling viewers. Must exceed their polling interval. */
+const RETENTION_MS = 5_000;
+/** The first poll starts the subscription and waits this long for the orderers' initial state. */
 const FIRST_WAIT_MS = 300;
 
 const count = z.number().min(0);
@@ -59,8 +60,8 @@ const stateSchema = z.object({
 
 type Viewer = (events: readonly string[]) => void;
 
-/** What one orderer has shown in one message. */
-interface Shown {
+/** A single state message from one orderer. */
+interface StateReport {
   readonly orderer: string;
   readonly state: z.output<typeof stateSchema>;
   readonly heardAtMs: number;
@@ -69,11 +70,11 @@ interface Shown {
 interface Watched {
   readonly viewers: Set<Viewer>;
   readonly subscription: Subscription;
-  /** The newest last. */
-  recent: readonly Shown[];
-  /** When somebody has asked for `recent`. */
-  askedAtMs: number;
-  asking: Cancellable;
+  /** Ordered from oldest to newest. */
+  recent: readonly StateReport[];
+  /** The time at which a viewer last polled `recent`. */
+  polledAtMs: number;
+  renewal: Cancellable;
 }
 
 export class LiveStates {
@@ -88,8 +89,8 @@ export class LiveStates {
     this.#clock = clock;
   }
 
-  /** The events of blocks, with those of elections between them, until blocks or `signal` end. */
-  async *eventsBeside(
+  /** Merges block events with election events, until `blocks` ends or `signal` is aborted. */
+  async *mergeWithBlocks(
     channel: string,
     blocks: AsyncIterable<string>,
     signal: AbortSignal,
@@ -104,51 +105,52 @@ export class LiveStates {
     signal.addEventListener('abort', leave, { once: true });
     const iterator = blocks[Symbol.asyncIterator]();
     let block: Promise<IteratorResult<string>> | null = null;
-    let piece = '';
+    let chunk = '';
     let dueMs = 0;
     try {
       while (!signal.aborted) {
-        piece += waiting.splice(0).join('');
-        const restMs = piece.length < PIECE_CHARACTERS_MAX ? dueMs - performance.now() : 0;
-        if (piece !== '' && restMs <= 0) {
-          dueMs = performance.now() + PIECE_EVERY_MS;
-          yield piece;
-          piece = '';
+        chunk += waiting.splice(0).join('');
+        const restMs = chunk.length < CHUNK_CHARACTERS_MAX ? dueMs - performance.now() : 0;
+        if (chunk !== '' && restMs <= 0) {
+          dueMs = performance.now() + CHUNK_INTERVAL_MS;
+          yield chunk;
+          chunk = '';
           continue;
         }
         block ??= iterator.next();
         const woken = new Promise<null>((resolve) => {
           wake = () => resolve(null);
         });
-        const timer = piece === '' ? undefined : setTimeout(wake, restMs);
+        const timer = chunk === '' ? undefined : setTimeout(wake, restMs);
         const arrived = await Promise.race([block, woken]).finally(() => clearTimeout(timer));
         if (arrived === null) continue;
         if (arrived.done === true) break;
         block = null;
-        piece += arrived.value;
+        chunk += arrived.value;
       }
-      if (piece !== '') yield piece;
+      if (chunk !== '') yield chunk;
     } finally {
       leave();
     }
   }
 
   /**
-   * The newest state of each orderer, and the elections of the last seconds, for viewers that keep no
-   * stream. They may be told of an election more than once, and recognise it by its orderer and time.
+   * Returns each orderer's latest state and the elections of the last few seconds, for viewers that
+   * poll. An election event can be returned more than once; viewers deduplicate by orderer and
+   * time.
    */
   async recentEvents(channel: string): Promise<string> {
     const known = this.#watched.get(channel);
     const watched = known ?? this.#watch(channel);
-    watched.askedAtMs = this.#clock.monotonicMs();
+    watched.polledAtMs = this.#clock.monotonicMs();
     if (known === undefined) await this.#firstMessages(watched);
     const nowMs = this.#clock.monotonicMs();
-    const recent = watched.recent.filter(({ heardAtMs }) => nowMs - heardAtMs < KEPT_MS);
-    const newest = new Map(recent.map((shown) => [shown.orderer, shown]));
+    const recent = watched.recent.filter(({ heardAtMs }) => nowMs - heardAtMs < RETENTION_MS);
+    const newest = new Map(recent.map((report) => [report.orderer, report]));
     return recent
-      .flatMap((shown) => {
-        if (newest.get(shown.orderer) !== shown) return votesOf(shown);
-        return eventsOf(shown, Math.round(nowMs - shown.heardAtMs));
+      .flatMap((report) => {
+        if (newest.get(report.orderer) !== report) return votesOf(report);
+        return eventsOf(report, Math.round(nowMs - report.heardAtMs));
       })
       .join('');
   }
@@ -176,13 +178,13 @@ export class LiveStates {
     };
   }
 
-  #isWanted({ viewers, askedAtMs }: Watched): boolean {
-    return viewers.size > 0 || this.#clock.monotonicMs() - askedAtMs < KEPT_MS;
+  #isWanted({ viewers, polledAtMs }: Watched): boolean {
+    return viewers.size > 0 || this.#clock.monotonicMs() - polledAtMs < RETENTION_MS;
   }
 
   #end(channel: string): void {
     const watched = this.#watched.get(channel);
-    watched?.asking.cancel();
+    watched?.renewal.cancel();
     watched?.subscription.close();
     this.#watched.delete(channel);
   }
@@ -190,19 +192,25 @@ export class LiveStates {
   #watch(channel: string): Watched {
     const viewers = new Set<Viewer>();
     const subscription = this.#bus.subscribe(this.#subjects.state(channel, '*'), (message) => {
-      const shown = shownIn(message, this.#clock.monotonicMs());
-      if (shown === null) return;
-      const isKept = ({ heardAtMs }: Shown) => shown.heardAtMs - heardAtMs < KEPT_MS;
-      watched.recent = [...watched.recent.filter(isKept), shown].slice(-WAITING_MAX);
-      const events = eventsOf(shown);
+      const report = parseStateReport(message, this.#clock.monotonicMs());
+      if (report === null) return;
+      const isKept = ({ heardAtMs }: StateReport) => report.heardAtMs - heardAtMs < RETENTION_MS;
+      watched.recent = [...watched.recent.filter(isKept), report].slice(-WAITING_MAX);
+      const events = eventsOf(report);
       for (const viewer of viewers) viewer(events);
     });
-    const asking = { cancel: () => {} };
-    const watched: Watched = { viewers, subscription, recent: [], askedAtMs: -KEPT_MS, asking };
+    const renewal = { cancel: () => {} };
+    const watched: Watched = {
+      viewers,
+      subscription,
+      recent: [],
+      polledAtMs: -RETENTION_MS,
+      renewal,
+    };
     const ask = (): void => {
       this.#bus.publish(this.#subjects.watch(channel), new Uint8Array(0));
       this.#bus.flush();
-      watched.asking = this.#clock.after(WATCHED_MS / 3, () => {
+      watched.renewal = this.#clock.after(WATCHED_MS / 3, () => {
         if (this.#isWanted(watched)) ask();
         else this.#end(channel);
       });
@@ -213,8 +221,8 @@ export class LiveStates {
   }
 }
 
-/** The last token of the subject names the orderer: NATS permissions bind it to the connected key. */
-function shownIn(message: BusMessage, heardAtMs: number): Shown | null {
+/** The last subject token is the orderer's name, which NATS permissions tie to the sender's key. */
+function parseStateReport(message: BusMessage, heardAtMs: number): StateReport | null {
   const { subject, payload } = message;
   if (payload.length > STATE_BYTES_MAX) return null;
   const { success, data } = stateSchema.safeParse(jsonIn(message));
@@ -222,15 +230,17 @@ function shownIn(message: BusMessage, heardAtMs: number): Shown | null {
   return success ? { orderer, state: data, heardAtMs } : null;
 }
 
-const votesOf = ({ orderer, state: { steps, atMs } }: Shown): readonly string[] =>
+const votesOf = ({ orderer, state: { steps, atMs } }: StateReport): readonly string[] =>
   steps.length > 0 ? [eventText('vote', { orderer, steps, atMs })] : [];
 
-/** `ageMs`: since the orderer was heard; left out of a stream, where it has just been. */
-function eventsOf(shown: Shown, ageMs?: number): readonly string[] {
-  const { orderer, state } = shown;
+/**
+ * `ageMs` is the time since the message arrived. Streams omit it because their events are fresh.
+ */
+function eventsOf(report: StateReport, ageMs?: number): readonly string[] {
+  const { orderer, state } = report;
   const { fill, steps: _, ...role } = state;
   return [
-    ...votesOf(shown),
+    ...votesOf(report),
     eventText('role', { orderer, ...role, ageMs }),
     ...(fill === null ? [] : [eventText('fill', { orderer, ...fill })]),
   ];

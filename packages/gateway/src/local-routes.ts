@@ -1,4 +1,4 @@
-/** The processes of a local cluster, for the console of the gateway that `cairn up` starts. */
+/** Process control routes for a local cluster, used by the console that `cairn up` starts. */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { isName } from '@cairn/ledger';
 import { cairnError, contentTypes } from '@cairn/transport';
@@ -21,13 +21,13 @@ export interface Load {
 }
 
 export interface LocalControls {
-  /** Proves that a caller may read the directory of the cluster. */
+  /** A secret that proves that the caller can read the cluster directory. */
   readonly key: string;
   orderers(): readonly LocalOrdererProcess[];
-  /** Returns when the action has taken effect; a started orderer may still be catching up. */
+  /** Resolves once the action has taken effect. A started orderer may still be catching up. */
   act(orderer: string, action: ProcessAction): Promise<void>;
   readonly load: Load | null;
-  /** Null ends the load. It also ends by itself when the state is no longer requested. */
+  /** Null stops the load. The load also stops automatically when clients stop polling the state. */
   setLoad(load: Load | null): void;
 }
 
@@ -42,22 +42,28 @@ const stateSchema = z.strictObject({
 });
 
 const answered = {
-  answer: 'The processes of the orderers, and the load that is sent.',
+  answer: 'The orderer processes and the current generated load.',
   content: { [contentTypes.json]: stateSchema },
 };
 
 const keyHeader = 'Cairn-Controls';
-const keyText = 'The key in keys/console.key of the cluster.';
+const keyText = 'The key from keys/console.key in the cluster directory.';
 const keyParameter = parameter('header', keyHeader, keyText, z.string());
 
-/** Orderers serve all channels, so users of some may not stop them. Others here have no key. */
+/**
+ * Orderers serve all channels, so users restricted to some channels cannot control them. The key
+ * keeps out other users of this machine.
+ */
 function requireKey(key: string, { access, header }: RouteRequest): void {
   if (!access.maySubmit || access.channels !== null) {
-    throw cairnError('NOT_ALLOWED', { message: 'This user may not change the cluster.' });
+    throw cairnError('NOT_ALLOWED', {
+      message: 'This user is not allowed to control the cluster.',
+    });
   }
   const digest = (text: string) => createHash('sha256').update(text).digest();
   if (timingSafeEqual(digest(header(keyHeader) ?? ''), digest(key))) return;
-  const message = 'To stop and start orderers here, open the address that "cairn up" prints.';
+  const message =
+    'To stop and start orderers from the console, open the URL that "cairn up" prints.';
   throw cairnError('NOT_ALLOWED', { message });
 }
 
@@ -69,7 +75,7 @@ export function localRoutes(controls: LocalControls): readonly Route[] {
       method: 'GET',
       path: '/v1/local',
       operationId: 'getLocalCluster',
-      summary: 'The processes of the local cluster.',
+      summary: 'List the processes of the local cluster.',
       ...answered,
       refusals: [],
       handle: async () => state(),
@@ -80,8 +86,8 @@ export function localRoutes(controls: LocalControls): readonly Route[] {
       operationId: 'actOnOrderer',
       summary: 'Start, stop, kill, pause or resume one orderer of the local cluster.',
       parameters: [
-        parameter('path', 'orderer', 'Its name.', z.string()),
-        parameter('path', 'action', 'What to do.', z.enum(processActions)),
+        parameter('path', 'orderer', 'The name of the orderer.', z.string()),
+        parameter('path', 'action', 'The action to perform.', z.enum(processActions)),
       ],
       ...answered,
       refusals: [404, 500],
@@ -99,13 +105,13 @@ export function localRoutes(controls: LocalControls): readonly Route[] {
       method: 'POST',
       path: '/v1/local/load',
       operationId: 'sendLoad',
-      summary: 'Submit transactions to a channel at a steady pace.',
+      summary: 'Submit transactions to a channel at a steady rate.',
       parameters: [
         { ...channelParameter, in: 'query' },
         parameter(
           'query',
           'perSecond',
-          'Transactions a second; 0 ends it.',
+          'Transactions per second. 0 stops the load.',
           z.int().min(0).max(PER_SECOND_MAX),
         ),
       ],
@@ -116,7 +122,7 @@ export function localRoutes(controls: LocalControls): readonly Route[] {
         const perSecond = Number(request.query('perSecond'));
         const isCount = Number.isInteger(perSecond) && perSecond >= 0;
         if (!isName(channel) || !isCount || perSecond > PER_SECOND_MAX) {
-          const message = `Give a channel, and perSecond from 0 to ${PER_SECOND_MAX}.`;
+          const message = `Specify a channel, and a perSecond value from 0 to ${PER_SECOND_MAX}.`;
           throw cairnError('MALFORMED_REQUEST', { message });
         }
         controls.setLoad(perSecond === 0 ? null : { channel, perSecond });

@@ -1,18 +1,18 @@
-/** A channel as a transparency log (C2SP `tlog-tiles`). Readers verify what the gateway sends. */
+/** Serves a channel as a transparency log (C2SP `tlog-tiles`). Clients verify every response. */
 import { toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { cairnError, contentTypes } from '@cairn/transport';
 import { z } from 'zod';
-import { isPersonal, keptWithTag, unchanged } from './caching.ts';
+import { isPersonal, revalidationHeaders, unchanged } from './caching.ts';
 import {
-  channelIn,
   channelParameter,
   channelParameters,
-  idIn,
   idParameter,
-  notAtThisAddress,
+  mismatchAsNotFound,
   parameter,
-  waitMsIn,
+  parseChannel,
+  parseId,
+  parseWaitMs,
   waitParameter,
 } from './parameters.ts';
 import { bytesResponse } from './replies.ts';
@@ -22,10 +22,13 @@ const textType = 'text/plain';
 
 const log = '/v1/channels/{channel}/log/{channelId}';
 
-const idText = 'The hash of block 0. If another ledger has the name, the response is 404.';
+const idText =
+  'The hash of the genesis block. If the name belongs to a different ledger, the response is 404.';
 const logParameters = [channelParameter, parameter('path', 'channelId', idText, z.string())];
 
-/** A route to a text of the log. `number`: name and meaning of the number that its address ends with. */
+/**
+ * Creates a route for a text resource. `number` describes its trailing numeric parameter, if any.
+ */
 function textRoute(
   name: string,
   described: Pick<Route, 'operationId' | 'summary' | 'answer'>,
@@ -54,44 +57,53 @@ function textRoute(
 export const logRoutes: readonly Route[] = [
   textRoute('checkpoint', {
     operationId: 'getCheckpoint',
-    summary: 'The newest checkpoint that a majority of the voters has signed.',
-    answer: 'A checkpoint as in C2SP tlog-checkpoint.',
+    summary: 'Get the latest checkpoint signed by a majority of the voters.',
+    answer: 'A checkpoint in C2SP tlog-checkpoint format.',
   }),
   textRoute(
     'update',
     {
       operationId: 'getUpdate',
-      summary: 'The same, and the proof that it continues an older one.',
-      answer: 'The body of add-checkpoint in C2SP tlog-witness.',
+      summary: 'Get the latest checkpoint with a consistency proof from an older one.',
+      answer: 'The request body for add-checkpoint in C2SP tlog-witness.',
     },
-    ['size', 'Blocks of the older one.'],
+    ['size', 'The number of blocks in the older checkpoint.'],
   ),
   textRoute(
     'handover',
     {
       operationId: 'getHandover',
-      summary: 'How the voters of a block handed over to the next ones.',
-      answer: 'The proof of a config block, signed by a majority of the voters before it.',
+      summary: 'Get the proof that the voters of a block handed over to their successors.',
+      answer: 'The proof of a config block, signed by a majority of the previous voters.',
     },
-    ['block', 'A number: the first exchange of voters at or after this block counts.'],
+    [
+      'block',
+      'A block number. The response covers the first membership change at or after this block.',
+    ],
   ),
   textRoute(
     'proof',
     {
       operationId: 'getBlockProof',
-      summary: 'The proof that a checkpoint covers this block.',
-      answer: 'A .tlog-proof file with the header of the block, or with the whole config block.',
+      summary: 'Get the proof that a checkpoint includes a block.',
+      answer:
+        'A .tlog-proof file that contains the block header, or the entire block for a config block.',
     },
-    ['block', 'Number of the block.'],
+    ['block', 'The block number.'],
   ),
   {
     method: 'GET',
     path: `${log}/tile/{tile}`,
     operationId: 'getTile',
-    summary: 'Hashes of the tree over the blocks, or of the blocks themselves.',
+    summary: 'Get a tile of Merkle tree hashes or block hashes.',
     parameters: [
       ...logParameters,
-      parameter('path', 'tile', 'As in C2SP tlog-tiles: 0/x001/234, entries/000.p/17.', z.string()),
+      parameter(
+        'path',
+        'tile',
+        'A C2SP tlog-tiles path, such as 0/x001/234 or entries/000.p/17.',
+        z.string(),
+      ),
     ],
     answer: 'Up to 256 hashes.',
     content: { [contentTypes.bytes]: null },
@@ -99,7 +111,7 @@ export const logRoutes: readonly Route[] = [
     async handle(context, request) {
       const bytes = await readLog(context, request, `tile/${request.path('tile')}`);
       const tag = `"${toHex(nodeCrypto.sha256(bytes))}"`;
-      const fields = { 'Content-Type': contentTypes.bytes, ...keptWithTag(tag) };
+      const fields = { 'Content-Type': contentTypes.bytes, ...revalidationHeaders(tag) };
       return unchanged(request, tag) ?? bytesResponse(bytes, fields);
     },
   },
@@ -111,8 +123,8 @@ function readLog(
   name: string,
 ): Promise<Uint8Array> {
   return channels
-    .use(channelIn(request), (channel) => channel.readTree(name, request.reading))
-    .catch(notAtThisAddress);
+    .use(parseChannel(request), (channel) => channel.readTree(name, request.reading))
+    .catch(mismatchAsNotFound);
 }
 
 export const proofRoutes: readonly Route[] = [
@@ -125,7 +137,7 @@ function proofRoute(path: string, operationId: string, place: 'path' | 'query'):
     method: 'GET',
     path,
     operationId,
-    summary: 'A file that proves offline that the transaction is in the channel.',
+    summary: 'Get a file that proves offline that a transaction is in the channel.',
     parameters: [...channelParameters, waitParameter, idParameter(place)],
     answer: 'A .tlog-proof file, which `cairn verify --proof` checks.',
     content: { [textType]: null },
@@ -135,16 +147,16 @@ function proofRoute(path: string, operationId: string, place: 'path' | 'query'):
 }
 
 async function getProof({ channels }: RouteContext, request: RouteRequest): Promise<Response> {
-  // The router gives the rest of the path, because an id may contain slashes.
-  const idOn = idIn(request, request.path('id').replace(/\/proof$/, ''));
-  const waitMs = waitMsIn(request);
+  // An id can contain slashes, so the router captures the rest of the path, including "/proof".
+  const idOn = parseId(request, request.path('id').replace(/\/proof$/, ''));
+  const waitMs = parseWaitMs(request);
   const { reading } = request;
   const proving = { ...reading, waitMs, timeoutMs: reading.timeoutMs + 2 * waitMs };
-  return await channels.use(channelIn(request), async (channel) => {
+  return await channels.use(parseChannel(request), async (channel) => {
     const id = await idOn(channel);
     const place = await channel.transaction(id, reading);
     if (place.state !== 'committed') {
-      const message = `No block of ${channel.name} contains the transaction ${id}.`;
+      const message = `Transaction ${id} is not in any block of ${channel.name}.`;
       throw cairnError('BLOCK_NOT_FOUND', { channel: channel.name, id, message });
     }
     const { block, index } = place;

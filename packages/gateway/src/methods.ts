@@ -1,10 +1,10 @@
-/** Answers the methods that a path does not have. Call this after its routes are added. */
+/** Handles unsupported HTTP methods on a path. Call this after adding the path's routes. */
 import { refusal } from '@cairn/transport';
 import type { Hono } from 'hono';
 import { refuse } from './replies.ts';
 import type { ServerEnvironment } from './server.ts';
 
-/** Answers OPTIONS with the methods of the path, and refuses all others with the same list. */
+/** Responds to OPTIONS with the allowed methods, and rejects other methods with the same list. */
 export function allowMethods(
   app: Hono<ServerEnvironment>,
   path: string,
@@ -14,7 +14,7 @@ export function allowMethods(
   const headers = { Allow: allowed.join(', ') };
   app.on('OPTIONS', path, () => new Response(null, { status: 204, headers }));
   app.all(path, ({ req }, next) => {
-    // Another route with the same path may still answer.
+    // Another route with the same path may still handle the request.
     if (allowed.includes(req.method)) return next();
     const message = `This route does not support ${req.method}, only ${headers.Allow}.`;
     return refuse(refusal('METHOD_NOT_ALLOWED', { message }), headers);

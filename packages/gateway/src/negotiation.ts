@@ -1,7 +1,9 @@
-/** What a client accepts, by `Accept` and `Accept-Encoding` (RFC 9110, 12.5). Pure. */
+/** Content negotiation with `Accept` and `Accept-Encoding` (RFC 9110, 12.5). */
 import { parseAccept } from 'hono/utils/accept';
 
-/** The weight of the first of `names` that is listed, from 0 (refused) to 1; null: none is. */
+/**
+ * Returns the q-value (0 to 1) of the first of `names` in the header, or null if none is listed.
+ */
 function weightOf(header: string, ...names: readonly string[]): number | null {
   const listed = parseAccept(header);
   for (const name of names) {
@@ -11,7 +13,7 @@ function weightOf(header: string, ...names: readonly string[]): number | null {
   return null;
 }
 
-/** Only browsers name HTML. A client that accepts anything gets plain text or JSON. */
+/** Only browsers list HTML explicitly. A client that accepts any type gets plain text or JSON. */
 export function prefersHtml(accept = ''): boolean {
   const html = weightOf(accept, 'text/html') ?? 0;
   const others = ['text/plain', 'application/json'].map((type) => weightOf(accept, type) ?? 0);

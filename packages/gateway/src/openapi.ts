@@ -1,4 +1,4 @@
-/** The description of the REST API, made from the routes themselves. Pure. */
+/** Generates the OpenAPI document from the route table. */
 import { contentTypes } from '@cairn/transport';
 import { z } from 'zod';
 import type { Route, RouteParameter } from './route.ts';
@@ -17,10 +17,10 @@ export function openapiOf(routes: readonly Route[], version: string): Json {
       title: 'Cairn',
       version,
       description:
-        'Submit transactions to a channel, read its blocks, follow it. For load balancers, `/healthz` answers 200 while the process can serve clients and 503 otherwise, and `/livez` 200 while it responds; neither needs a token.',
+        'Submit transactions to a channel, read its blocks and stream new ones. For load balancers, `/healthz` returns 200 while the process can serve clients and 503 otherwise, and `/livez` returns 200 while the process is responsive. Neither requires a token.',
       license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
     },
-    // Relative to the address of this description, which a proxy may serve below a path.
+    // The URL is relative to this document, because a proxy may serve the API under a path prefix.
     servers: [{ url: '.' }],
     paths,
     components: {
@@ -52,7 +52,7 @@ function bodyOf(description: string): Json {
   return { description, required: true, content: { [contentTypes.bytes]: {} } };
 }
 
-/** With these, `server.ts` and `http-users.ts` refuse requests to any route. */
+/** The statuses that `server.ts` and `http-users.ts` can return for any route. */
 const guardStatuses = { GET: [400, 401, 403, 421, 429], POST: [400, 401, 403, 415, 421, 429] };
 
 function responsesOf({ method, answer, content: schemas, refusals }: Route): Json {
@@ -63,7 +63,7 @@ function responsesOf({ method, answer, content: schemas, refusals }: Route): Jso
     ]),
   );
   const refusal = {
-    description: 'Refused; the code identifies the reason and the remedy.',
+    description: 'The request was rejected. The error code identifies the cause and the remedy.',
     content: { [contentTypes.json]: { schema: { $ref: '#/components/schemas/Refusal' } } },
   };
   return {

@@ -1,20 +1,20 @@
 /**
- * Ids of transactions in HTTP requests, which may stand between quotes.
+ * Transaction ids in HTTP requests can be quoted:
  *
- *   order-17          the id order-17
- *   "order-17"        the same id, as a string of Structured Fields (RFC 9651), which the draft
- *                     standard for Idempotency-Key prescribes
- *   "say \"hi\""      quotes and backslashes in such a string have a backslash in front
- *   say"hi"           an id may contain quotes as they are, except at its beginning
- *   "  and  "\        no string begins so: these two are ids as they are
+ *   payment-17        the id payment-17
+ *   "payment-17"      the same id as a Structured Fields string (RFC 9651), which the
+ *                     Idempotency-Key draft standard requires
+ *   "say \"hi\""      quotes and backslashes in such a string are escaped with a backslash
+ *   say"hi"           an unquoted id can contain quotes, except as its first character
+ *   "  and  "\        neither can start a valid string, so both are literal ids
  *
- * Cairn 0.1.0 took quotes at the beginning for a part of the id, too. Programs that repeat such a
- * submission must get its receipt, so the whole text is looked up as an id first.
+ * Cairn 0.1.0 treated a leading quote as part of the id. An application that retries such a
+ * submission must get the original receipt, so the literal text is looked up as an id first.
  */
 import type { ChannelClient, ReadOptions } from '@cairn/client';
 import { checkTxId, LedgerError } from '@cairn/ledger';
 
-/** The string, then parameters, which have no meaning here. */
+/** Matches a quoted string followed by optional parameters, which are ignored. */
 const stringPattern =
   /^"((?:[\x20-\x21\x23-\x5b\x5d-\x7e]|\\["\\])*)"(?: *; *[a-z*][a-z0-9_.*-]*(?:=(?:"(?:[^"\\]|\\["\\])*"|[^\s";]+))?)*$/;
 
@@ -25,8 +25,10 @@ export function unquoted(text: string): string | null {
   return content === undefined ? null : content.replaceAll(/\\(.)/g, '$1');
 }
 
-/** The id that the text means in this channel; null if the text is malformed. */
-export async function idMeant(
+/**
+ * Resolves possibly quoted text to an id in this channel. Returns null if the text is malformed.
+ */
+export async function resolveQuotedId(
   text: string,
   channel: ChannelClient,
   reading: ReadOptions,

@@ -1,4 +1,4 @@
-/** HTTP answers of both listeners: the JSON that NATS clients see, its status as HTTP status. */
+/** HTTP responses for both listeners. The body and status are the same that NATS clients see. */
 import {
   contentTypes,
   type ErrorCode,
@@ -9,11 +9,11 @@ import {
 
 export type HeaderFields = Readonly<Record<string, string>>;
 
-/** Answers describe the present state, unless a route says otherwise, and must not be stored. */
-const notKept: HeaderFields = { 'Cache-Control': 'no-store' };
+/** Responses describe current state and must not be cached, unless a route overrides this. */
+const noStore: HeaderFields = { 'Cache-Control': 'no-store' };
 
 export function jsonText(status: number, text: string, headers: HeaderFields = {}): Response {
-  const fields = { 'Content-Type': contentTypes.json, ...notKept, ...headers };
+  const fields = { 'Content-Type': contentTypes.json, ...noStore, ...headers };
   return new Response(text, { status, headers: fields });
 }
 
@@ -21,7 +21,7 @@ export function json(status: number, value: unknown, headers: HeaderFields = {})
   return jsonText(status, JSON.stringify(value), headers);
 }
 
-/** For health checks of load balancers and containers. */
+/** Builds the response to a health check from a load balancer or container runtime. */
 export const healthResponse = (problem: string | null): Response =>
   json(problem === null ? 200 : 503, { healthy: problem === null, problem });
 

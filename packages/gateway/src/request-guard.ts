@@ -1,16 +1,16 @@
 /**
- * Refuses requests before they reach a route, on both HTTP listeners. Pure.
+ * Rejects requests before they reach a route, on both HTTP listeners:
  *
- *   421  a name in the Host header that is not listed: a web page whose name was resolved to this address
- *   403  a request that a page of another origin makes, reading included
- *   415  a body in an unsupported form: compressed, or a multipart form
- *   400  a condition or range that no route supports: without it, the request would mean something else
+ *   421  the Host header is not in the allowlist, which suggests DNS rebinding
+ *   403  a cross-origin request, including reads
+ *   415  an unsupported body format: compressed, or a multipart form
+ *   400  an unsupported precondition or range, since ignoring it would change the request
  */
 import type { IncomingMessage } from 'node:http';
 import { type Refusal, refusal } from '@cairn/transport';
 import type { AllowedHosts } from './hosts.ts';
 
-/** `url`: a path, or a whole URL as clients of a proxy send it. */
+/** `url` is a path, or an absolute URL if the client addresses this server as a proxy. */
 export type RequestHead = Pick<IncomingMessage, 'method' | 'url' | 'headers' | 'headersDistinct'>;
 
 export function refusalOf(request: RequestHead, hosts: AllowedHosts): Refusal | null {
@@ -28,37 +28,37 @@ function isReading({ method }: RequestHead): boolean {
 
 const probePaths: ReadonlySet<string> = new Set(['/livez', '/readyz', '/healthz']);
 
-/** Whether the request is a health check: its status says nothing that a web page may not know. */
+/** Returns true for health checks, whose status code is safe to reveal to any web page. */
 export function isProbe(request: RequestHead): boolean {
   return isReading(request) && probePaths.has((request.url ?? '').replace(/\?.*$/, ''));
 }
 
-/** HTTP/1.0 may leave the Host header out, as probes of load balancers do; browsers never do. */
+/** HTTP/1.0 clients such as load balancer probes may omit the Host header. Browsers never do. */
 function hostRefusal({ url = '', headersDistinct }: RequestHead, hosts: AllowedHosts) {
-  // An empty header says the same as none (RFC 9112, 3.2).
+  // An empty Host header is equivalent to a missing one (RFC 9112, 3.2).
   const given = (headersDistinct.host ?? []).filter((host) => host !== '');
-  if (given.length > 1) return badHeader('A request has one Host header.');
+  if (given.length > 1) return badHeader('A request must have only one Host header.');
   const target = /^https?:\/\/([^/?#]*)/i.exec(url)?.[1];
-  const strange = [...given, ...(target === undefined ? [] : [target])].find(
+  const disallowed = [...given, ...(target === undefined ? [] : [target])].find(
     (host) => !hosts.has(host),
   );
-  if (strange === undefined) return null;
-  const shown = JSON.stringify(strange.slice(0, 100));
+  if (disallowed === undefined) return null;
+  const shown = JSON.stringify(disallowed.slice(0, 100));
   return refusal('HOST_NOT_ALLOWED', {
     message: `This listener does not accept the host name ${shown}. Use its IP address, or add the name to the setting "hosts" (CAIRN_HOSTS).`,
   });
 }
 
 function originRefusal(request: RequestHead): Refusal | null {
-  if (!isForeign(request)) return null;
+  if (!isCrossOrigin(request)) return null;
   return refusal('NOT_ALLOWED', {
     message:
-      'Requests from web pages of another origin are refused. A proxy must forward the original Host header.',
+      'Cross-origin requests are not allowed. If you use a proxy, it must forward the original Host header.',
   });
 }
 
-/** Browsers send Sec-Fetch-Site to HTTPS and local servers. Else the origin must be the host. */
-function isForeign(request: RequestHead): boolean {
+/** Browsers send Sec-Fetch-Site to HTTPS and local servers. Without it, Origin must match Host. */
+function isCrossOrigin(request: RequestHead): boolean {
   const { headers } = request;
   const site = headers['sec-fetch-site'];
   if (site !== undefined) {
@@ -69,29 +69,38 @@ function isForeign(request: RequestHead): boolean {
   return !URL.canParse(origin) || new URL(origin).host !== comparable(host);
 }
 
-/** A followed link replaces the page with the answer, so the page learns nothing of it. */
+/** Following a link replaces the linking page, so that page cannot read the response. */
 function isFollowedLink({ method, headers }: RequestHead): boolean {
   return method === 'GET' && headers['sec-fetch-dest'] === 'document';
 }
 
-/** A Host header as a URL has it: an IPv6 address in its shortest form. Null if it is none. */
+/**
+ * Normalizes a Host header as a URL does, which shortens IPv6 addresses. Returns null if invalid.
+ */
 export function comparable(host: string | string[] | undefined): string | null {
   const url = `http://${host}`;
   return URL.canParse(url) ? new URL(url).host : null;
 }
 
 const ignoredInWrites = [
-  ...['if-match', 'if-none-match', 'if-modified-since', 'if-unmodified-since'],
-  ...['content-range', 'x-http-method-override'],
+  'if-match',
+  'if-none-match',
+  'if-modified-since',
+  'if-unmodified-since',
+  'content-range',
+  'x-http-method-override',
 ];
 
-/** Reads support If-None-Match. No response has a date, so conditions on dates may be ignored. */
+/**
+ * Reads support If-None-Match. Responses have no modification date, so reads can safely ignore date
+ * preconditions.
+ */
 function conditionRefusal(request: RequestHead): Refusal | null {
   const ignored = isReading(request) ? ['if-match'] : ignoredInWrites;
   const found = ignored.find((name) => request.headers[name] !== undefined);
   return found === undefined
     ? null
-    : badHeader(`No route supports the header ${found}. Send the request without it.`);
+    : badHeader(`The ${found} header is not supported. Send the request without it.`);
 }
 
 function bodyRefusal({ headers }: RequestHead): Refusal | null {
@@ -112,7 +121,7 @@ function textOf(value: string | string[] | undefined): string {
 }
 
 function unsupported(form: string): Refusal {
-  const message = `The body has an unsupported form: ${form.slice(0, 100)}. Send the plain bytes, as curl --data-binary does.`;
+  const message = `Unsupported body format: ${form.slice(0, 100)}. Send the raw bytes, for example with curl --data-binary.`;
   return refusal('UNSUPPORTED_MEDIA_TYPE', { message });
 }
 

@@ -1,10 +1,10 @@
 /**
- * HTTP requests, handled in slices of time, so that heartbeats, the disk and NATS never wait for
- * all of them. After a slice the others wait for a later turn of the event loop, where each caller
- * has one request handled after another.
+ * Handles HTTP requests in time slices, so that a burst cannot delay heartbeats, disk I/O or NATS.
+ * When a slice is used up, the remaining requests wait for a later turn of the event loop and are
+ * served round-robin by caller.
  *
- * The orderer's `RequestSlices` measures the time of each user. That needs requests that end when
- * their function returns; most of an HTTP route runs later, in promise callbacks.
+ * The orderer's `RequestSlices` measures time per user, which only works for synchronous handlers.
+ * Most of an HTTP route runs later, in promise callbacks.
  */
 import type { Clock } from '@cairn/platform';
 import { Lanes } from '@cairn/transport';
@@ -58,7 +58,7 @@ export class RequestTurns {
   }
 }
 
-/** After all promise callbacks that are due: most of a route runs there, as a part of the slice. */
+/** Resolves after all pending promise callbacks have run, so that they count toward the slice. */
 function promisesSettled(): Promise<void> {
   return new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)));
 }

@@ -1,4 +1,4 @@
-/** Routes of the REST API: their description, for /openapi.json, and what all handlers get. */
+/** Types for REST API routes: their OpenAPI description and the arguments that handlers receive. */
 import type { Client, ClusterStatus } from '@cairn/client';
 import type { InfoReply, Shares, UserAccess } from '@cairn/transport';
 import type { z } from 'zod';
@@ -18,7 +18,7 @@ export interface RouteRequest {
   path(name: string): string;
   query(name: string): string | undefined;
   header(name: string): string | undefined;
-  /** Null if the body is longer than `bytesMax`, or if the connection is lost before its end. */
+  /** Returns null if the body exceeds `bytesMax` or the connection is lost before the body ends. */
   body(bytesMax: number): Promise<Uint8Array | null>;
   readonly caller: Caller;
   readonly access: UserAccess;
@@ -41,7 +41,7 @@ export interface RouteContext {
   readonly listChannels: () => Promise<readonly InfoReply[]>;
   readonly surveyCluster: () => Promise<ClusterStatus>;
   readonly liveStates: LiveStates;
-  /** Functions that end the open event streams. */
+  /** One function per open event stream, which closes that stream. */
   readonly streams: Set<() => void>;
   readonly streamShares: Shares;
   readonly users: HttpUsers;
@@ -50,17 +50,17 @@ export interface RouteContext {
 
 export interface Route {
   readonly method: 'GET' | 'POST';
-  /** `{name}` stands for a variable part. */
+  /** The path template, in which `{name}` is a parameter. */
   readonly path: string;
   readonly operationId: string;
   readonly summary: string;
   readonly parameters?: readonly RouteParameter[];
-  /** Description of the request's body. Left out: it has none. */
+  /** Describes the request body. Omitted if the route takes no body. */
   readonly body?: string;
   readonly answer: string;
-  /** The schema for each content type of the answer; null for bytes and streams. */
+  /** The response schema for each content type, or null for binary data and streams. */
   readonly content: Readonly<Record<string, z.ZodType | null>>;
   readonly refusals: readonly number[];
-  /** A `CairnError` becomes the refusal in it. */
+  /** A thrown `CairnError` is converted to an error response. */
   readonly handle: (context: RouteContext, request: RouteRequest) => Promise<Response>;
 }

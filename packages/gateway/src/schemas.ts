@@ -1,4 +1,4 @@
-/** The JSON of the REST API as schemas, for /openapi.json and for tests of the answers. */
+/** Schemas for the REST API's JSON, used for /openapi.json and to test responses. */
 import { errorCodes, type InfoReply, type RefusalError, raftStates } from '@cairn/transport';
 import { z } from 'zod';
 
@@ -6,7 +6,7 @@ const hex = z.string().regex(/^[0-9a-f]+$/);
 const hash = z.string().regex(/^[0-9a-f]{64}$/);
 const count = z.int().min(0);
 
-/** A schema without one of these fields would not describe the answer: the compiler objects. */
+/** Makes the compiler reject a schema that omits a field of `Reply`. */
 type FieldsOf<Reply> = Readonly<Record<keyof Reply, z.ZodType>>;
 
 const reply = <Fields extends z.ZodRawShape>(fields: Fields) =>
@@ -18,7 +18,7 @@ const errorCode = z.enum(errorCodes as [string, ...string[]]);
 
 const receiptTime = count
   .optional()
-  .describe('Time of the block. Left out if the replying orderer does not know it.');
+  .describe('The block timestamp. Omitted if the responding orderer does not know it.');
 
 export const receiptSchema = reply({
   ...identity,
@@ -40,7 +40,7 @@ export const refusalSchema = z.strictObject({
   error: z.strictObject({
     code: errorCode,
     message: z.string(),
-    retryable: z.boolean().describe('The same request under the same id may succeed later.'),
+    retryable: z.boolean().describe('True if retrying with the same id may succeed.'),
     retryAfterMs: count.optional(),
     leader: z.string().nullable().optional(),
     height: count.optional(),
@@ -48,7 +48,7 @@ export const refusalSchema = z.strictObject({
     cause: errorCode
       .optional()
       .describe(
-        'Why this request orders nothing. An earlier one under the id may still be ordered.',
+        'Why this request was not ordered. An earlier request with the same id may still be ordered.',
       ),
   } satisfies FieldsOf<RefusalError>),
 });
@@ -80,7 +80,7 @@ const transactionSchema = z.strictObject({
   payload: z.string().describe('Base64.'),
   author: z
     .string()
-    .describe('Verified by the orderers only in a channel that names its writers.')
+    .describe('The orderers verify the author only if the channel has a list of writers.')
     .optional(),
   signature: hex.optional(),
 });
@@ -98,7 +98,9 @@ export const eventSchema = reply({ block: headerSchema });
 
 export const pageSchema = reply({
   blocks: z.array(blockSchema),
-  next: count.nullable().describe('First number of the next page; null if there is none.'),
+  next: count
+    .nullable()
+    .describe('The first block number of the next page, or null on the last page.'),
 });
 
 const memberSchema = z.strictObject({
@@ -117,25 +119,24 @@ export const infoSchema = z.object({
   newestTimestampMs: count.default(0),
   certifiedHeight: count
     .optional()
-    .describe('Blocks that a majority of the voters has certified with its signatures.'),
+    .describe('The number of blocks certified by the signatures of a majority of the voters.'),
   kept: count
     .optional()
-    .describe('The first block from which on the replying orderer has all on its disk.'),
+    .describe('The responding orderer stores all blocks from this number onward on its own disk.'),
   archivedHeight: count
     .optional()
-    .describe('Blocks that every archive of the replying orderer has.'),
-  staying: z
-    .string()
-    .optional()
-    .describe('The reason why old blocks do not leave the disk of the replying orderer.'),
+    .describe('The number of blocks stored in every archive that the responding orderer uses.'),
+  staying: z.string().optional().describe('Why the responding orderer is not pruning old blocks.'),
   uncertified: z
     .strictObject({ forMs: count, message: z.string() })
     .optional()
-    .describe('Signatures for which blocks or an exchange of voters have waited for seconds.'),
+    .describe(
+      'Present if blocks or a membership change have been waiting several seconds for signatures.',
+    ),
   unproved: z
     .array(z.strictObject({ block: count, voters: z.array(z.string()) }))
     .optional()
-    .describe('Exchanges of voters that no member can prove.'),
+    .describe('Membership changes that no member can prove.'),
   unread: z
     .array(z.strictObject({ name: z.string(), version: count, message: z.string() }))
     .optional()
@@ -145,20 +146,22 @@ export const infoSchema = z.object({
   state: z.enum(raftStates),
   term: count,
   configNumber: count,
-  settledBy: hash.describe('Hash of the block that settled the settings in force.'),
-  frozen: z.boolean().describe('The channel takes no transactions.'),
-  removed: z.boolean().describe('The channel was removed, and its orderers delete it.'),
+  settledBy: hash.describe('The hash of the block that finalized the current configuration.'),
+  frozen: z.boolean().describe('True if the channel accepts no transactions.'),
+  removed: z
+    .boolean()
+    .describe('True if the channel was removed and its orderers are deleting it.'),
   members: z.array(memberSchema),
   voters: z
     .array(z.strictObject({ id: count, name: z.string() }))
     .default([])
-    .describe('The nodes that have a vote.'),
-  node: count.default(0).describe('Id of the node that the replying orderer is; 0: none.'),
+    .describe('The voting nodes.'),
+  node: count.default(0).describe('The node id of the responding orderer, or 0 if it has none.'),
   problem: z
     .strictObject({ code: z.string(), message: z.string() })
     .nullable()
     .default(null)
-    .describe('The reason why the channel has stopped on this orderer, or the damaged data.'),
+    .describe('Why the channel has stopped on this orderer, or which data is damaged.'),
 } satisfies FieldsOf<InfoReply>);
 
 export const transactionReplySchema = reply({

@@ -1,8 +1,9 @@
 /**
- * One HTTP server with tight limits: slow or endless requests cost their sender a connection, never the orderer.
+ * An HTTP server with strict limits, so that a slow or endless request costs the client its
+ * connection and cannot harm the orderer.
  *
- * No request reaches a route before `connections.ts` has counted it, `request-turns.ts` has given it a turn and
- * `request-guard.ts` has judged its head.
+ * Before a request reaches a route, `connections.ts` counts it, `request-turns.ts` schedules it and
+ * `request-guard.ts` validates its headers.
  */
 import {
   createServer,
@@ -18,14 +19,14 @@ import { getRequestListener } from '@hono/node-server';
 import type { Hono } from 'hono';
 import { type Caller, type CallerLimits, limitsDefault } from './callers.ts';
 import { Connections } from './connections.ts';
-import { forwardedPrefix, ownTarget } from './forwarded.ts';
+import { forwardedPrefix, stripPrefix } from './forwarded.ts';
 import type { AllowedHosts } from './hosts.ts';
 import { refuseWith, retryFields } from './replies.ts';
 import { comparable, isProbe, refusalOf } from './request-guard.ts';
 import { RequestTurns } from './request-turns.ts';
 import { BODY_TIMEOUT_MS, HEADERS_TIMEOUT_MS, IDLE_TIMEOUT_MS } from './settings.ts';
 
-/** Thrown if the server cannot listen at the address. The message names the setting to correct. */
+/** Thrown if the server cannot listen on its address. The message names the setting to fix. */
 export class ListenError extends Error {
   override readonly name = 'ListenError';
   readonly code = 'PORT_IN_USE';
@@ -40,8 +41,8 @@ export interface RunningServer {
 const HEADER_BYTES_MAX = 16 * 1024;
 const TIMEOUTS_CHECKED_EVERY_MS = 2_000;
 
-/** For browsers: the type of content is binding, and no page of another origin may embed it. */
-const headersOfAll = new Map([
+/** These headers disable content sniffing and cross-origin embedding in browsers. */
+const securityHeaders = new Map([
   ['X-Content-Type-Options', 'nosniff'],
   ['Cross-Origin-Resource-Policy', 'same-origin'],
 ]);
@@ -49,14 +50,14 @@ const headersOfAll = new Map([
 export interface ServerOptions {
   readonly host: string;
   readonly port: number;
-  /** The text before `host` and `port` in the names of the settings, for `ListenError`. */
+  /** The prefix of the `host` and `port` setting names, used in `ListenError` messages. */
   readonly setting: string;
   readonly hosts: AllowedHosts;
   readonly callerLimits?: CallerLimits;
   readonly headersTimeoutMs?: number;
   readonly bodyTimeoutMs?: number;
   readonly idleTimeoutMs?: number;
-  /** While true, answers ask clients to close their connections and to open new ones elsewhere. */
+  /** While this returns true, responses tell clients to close the connection and go elsewhere. */
   readonly isStopping?: () => boolean;
 }
 
@@ -78,7 +79,7 @@ export async function startServer(app: ServedApp, options: ServerOptions): Promi
   });
   const connections = new Connections(server, { callerLimits, idleTimeoutMs, isStopping });
   server.on('request', guarded(app, hosts, connections));
-  await listening(server, options);
+  await listen(server, options);
   return { port: (server.address() as AddressInfo).port, close: () => connections.close() };
 }
 
@@ -93,48 +94,48 @@ function guarded(app: ServedApp, hosts: AllowedHosts, connections: Connections):
   const fetch: Parameters<typeof getRequestListener>[0] = (request, { outgoing }) =>
     app.fetch(request, { caller: callerOf.get(outgoing)! });
   const handle = getRequestListener(fetch, {
-    // Replaces a Host header that is missing in HTTP/1.0.
+    // The default host for HTTP/1.0 requests without a Host header.
     hostname: 'localhost',
     overrideGlobalObjects: false,
     errorHandler: () => refuseWith('MALFORMED_REQUEST'),
   });
   const answer = async (caller: Caller, request: IncomingMessage, response: ServerResponse) => {
-    // The connection was closed while the request waited.
+    // The connection was closed while the request was queued.
     if (request.socket.destroyed) return;
     const refusal = refusalOf(request, hosts);
     if (refusal?.error.code === 'HOST_NOT_ALLOWED' && isProbe(request)) {
-      // Load balancers send names that nobody configured. They need the status alone.
+      // Load balancers send arbitrary host names and need only the status code.
       request.method = 'HEAD';
       response.setHeader('Content-Length', 0);
     } else if (refusal !== null) {
-      refuseAtOnce(response, refusal);
+      rejectEarly(response, refusal);
       return;
     }
-    // The adapter refuses an IPv6 address in any other form.
+    // The Hono adapter accepts IPv6 addresses only in their canonical form.
     request.headers.host = comparable(request.headers.host) ?? request.headers.host;
     const prefix = forwardedPrefix(request.headersDistinct['x-forwarded-prefix']?.join());
-    request.url = ownTarget(request.url ?? '/', prefix);
+    request.url = stripPrefix(request.url ?? '/', prefix);
     callerOf.set(response, caller);
     await handle(request, response);
     connections.answered(caller, request, response);
   };
-  // One for each listener, so that probes of the operations listener do not wait for requests to
-  // the other one.
+  // Each listener has its own queue, so that probes on the operations listener never wait behind
+  // API requests.
   const turns = new RequestTurns(realClock);
   return (request, response) => {
     const caller = connections.begin(request, response);
     if (caller === null) return;
-    response.setHeaders(headersOfAll);
-    if ('error' in caller) refuseAtOnce(response, caller);
+    response.setHeaders(securityHeaders);
+    if ('error' in caller) rejectEarly(response, caller);
     else turns.run(caller.name, () => void answer(caller, request, response));
   };
 }
 
 /**
- * Node.js reads and drops the rest of the body: a connection that is closed while bytes arrive is
- * reset, and the client may lose the answer (RFC 9112, section 9.6).
+ * Leaves the connection open while Node.js discards the rest of the body. Closing it while bytes
+ * are arriving causes a reset, and the client could lose the response (RFC 9112, section 9.6).
  */
-function refuseAtOnce(response: ServerResponse, refusal: Refusal): void {
+function rejectEarly(response: ServerResponse, refusal: Refusal): void {
   const body = Buffer.from(JSON.stringify(refusal));
   response.writeHead(refusal.status, {
     'Content-Type': contentTypes.json,
@@ -145,13 +146,13 @@ function refuseAtOnce(response: ServerResponse, refusal: Refusal): void {
   response.end(body);
 }
 
-function listening(server: Server, { host, port, setting }: ServerOptions): Promise<void> {
+function listen(server: Server, { host, port, setting }: ServerOptions): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) => {
       const message =
         error.code === 'EADDRINUSE'
-          ? `Port ${port} on ${host} is in use by another process: end that process or give another "${setting}port".`
-          : `Nothing can listen on ${host}:${port} (${error.code ?? error.message}): correct "${setting}host" and "${setting}port".`;
+          ? `Port ${port} on ${host} is in use by another process: stop that process or change "${setting}port".`
+          : `Cannot listen on ${host}:${port} (${error.code ?? error.message}): check "${setting}host" and "${setting}port".`;
       reject(new ListenError(message, { cause: error }));
     });
     server.listen(port, host, resolve);

@@ -1,21 +1,21 @@
-/** Settings of orderers, gateway and command: an entry of the package without HTTP server. */
+/** Settings shared by orderers, the gateway and the CLI. This entry point loads no HTTP server. */
 import { NAME_PATTERN, RESERVED_NAMES } from '@cairn/ledger';
 import { z } from 'zod';
 import { hostNamePattern } from './hosts.ts';
 
-export { isGrouped, parseAsMeant } from './as-meant.ts';
+export { isGrouped, parseAsMeant } from './lenient-parse.ts';
 
 export const HEADERS_TIMEOUT_MS = 10_000;
 export const BODY_TIMEOUT_MS = 30_000;
 export const IDLE_TIMEOUT_MS = 120_000;
 
-/** Also told of a number: in quotes it would be refused for its first character. */
+/** Also reported for a number, because quoting it would still fail on the first character. */
 const NAME_RULE = 'must be lower-case letters, digits and "-", beginning with a letter';
 
-/** Also names of the first releases that are reserved now. */
+/** Also accepts reserved names, which early releases allowed. */
 export const everyNameSchema = z.string().regex(NAME_PATTERN, NAME_RULE);
 
-/** Name of a channel or orderer: one NATS token that is never a verb in Cairn's subjects. */
+/** A channel or orderer name: a single NATS token that is not a verb in Cairn's subjects. */
 export const nameSchema = z
   .string({ error: ({ input }) => (typeof input === 'number' ? NAME_RULE : undefined) })
   .regex(NAME_PATTERN, NAME_RULE)
@@ -27,15 +27,21 @@ const timeoutMs = (defaultMs: number) =>
 export const listenerSchema = (port: number) =>
   z.strictObject({
     host: z.string().min(1).default('127.0.0.1').describe('Address to listen on.'),
-    port: z.number().int().min(0).max(65535).default(port).describe('0 = any free port.'),
+    port: z
+      .number()
+      .int()
+      .min(0)
+      .max(65535)
+      .default(port)
+      .describe('Port to listen on. 0 selects any free port.'),
     headersTimeoutMs: timeoutMs(HEADERS_TIMEOUT_MS).describe(
-      'A request whose headers take longer is refused with 408.',
+      'Time limit for receiving the request headers. Slower requests are rejected with 408.',
     ),
     bodyTimeoutMs: timeoutMs(BODY_TIMEOUT_MS).describe(
-      'The same for its body, from the end of the headers.',
+      'Time limit for receiving the request body, counted from the end of the headers.',
     ),
     idleTimeoutMs: timeoutMs(IDLE_TIMEOUT_MS).describe(
-      'A connection without a request is closed after this time. It must be longer than the time for which load balancers reuse connections: 60 s in most, 600 s in Google Cloud.',
+      'Idle connections are closed after this time. It must exceed the idle timeout of your load balancer, which is 60 s for most and 600 s on Google Cloud.',
     ),
   });
 
@@ -43,13 +49,13 @@ export const hostNamesSchema = z.array(
   z.string().regex(hostNamePattern, 'must be host names without ports, such as a.example or *.b'),
 );
 
-/** The users of the REST API, as `cairn user add --http` writes them. */
+/** The REST API users file, as written by `cairn user add --http`. */
 export const httpUsersSchema = z.strictObject({
   tokensRequired: z.boolean(),
   users: z.array(
     z.strictObject({
       name: nameSchema,
-      /** SHA-256 of the token in hex. The token itself is in no file that an orderer reads. */
+      /** The token's SHA-256 in hex. Orderers never read a file that contains the token itself. */
       tokenSha256: z.string().regex(/^[0-9a-f]{64}$/, 'must be a SHA-256 in hexadecimal'),
       maySubmit: z.boolean(),
       channels: z.array(nameSchema).nullable(),
@@ -59,22 +65,22 @@ export const httpUsersSchema = z.strictObject({
 
 export type HttpUsersFile = z.output<typeof httpUsersSchema>;
 
-/** What people write in YAML, by its name in the schema. */
+/** User-facing descriptions of YAML types, keyed by the schema's type name. */
 const kinds: Readonly<Record<string, string>> = {
   array: 'a list, such as [one, two]',
   boolean: 'true or false',
   number: 'a number',
   int: 'a whole number',
-  object: 'a map with keys of its own',
+  object: 'a map of keys and values',
   string: 'text: put it in quotes',
 };
 
-/** Where the value at a path was given, such as `line 5`. */
+/** Returns the source location of the value at a path, such as `line 5`. */
 export type PlaceOf = (path: readonly PropertyKey[]) => string | undefined;
 
 const alternatives = new Intl.ListFormat('en', { type: 'disjunction' });
 
-/** Of several forms that a value may have, the fault of the one to which it comes closest. */
+/** For a failed union, returns the issue of the alternative that came closest to matching. */
 function nearest(issue: z.core.$ZodIssue): z.core.$ZodIssue {
   if (issue.code !== 'invalid_union' || issue.message !== 'Invalid input') return issue;
   const firsts = issue.errors.flatMap(([first]) => first ?? []);
@@ -84,7 +90,7 @@ function nearest(issue: z.core.$ZodIssue): z.core.$ZodIssue {
 }
 
 const EMPTY_IN_YAML =
-  ': give it a value, in quotes if it begins with #, or delete the line if it needs none';
+  ': set a value (quoted if it begins with #), or delete the line if the setting is not needed';
 
 function describeIssue(issue: z.core.$ZodIssue, ifEmpty: string): string {
   const path = issue.path.join('.');
@@ -106,8 +112,8 @@ function describeIssue(issue: z.core.$ZodIssue, ifEmpty: string): string {
 }
 
 /**
- * One sentence for what a schema refused: `orderer.yaml: line 3: unknown key "htpp"; "name" is missing.` `ifEmpty`: what to do
- * about a key without a value.
+ * Formats schema violations as one sentence, such as `orderer.yaml: line 3: unknown key "htpp";
+ * "name" is missing.` `ifEmpty` is the advice for a key without a value.
  */
 export function describeIssues(
   source: string,

@@ -1,24 +1,24 @@
-/** The routes that send blocks, and for viewers also elections, as Server-Sent Events. */
+/** Routes that stream blocks, and optionally elections, as Server-Sent Events. */
 import type { ChannelClient } from '@cairn/client';
 import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import { throttled } from './callers.ts';
-import type { ChannelWish } from './channels.ts';
+import type { ChannelSelector } from './channels.ts';
 import {
   blockEvent,
   blockEvents,
-  type EventPlace,
-  eventPlaceIn,
+  type EventPosition,
   eventStreamResponse,
   eventsResponse,
+  parseEventId,
 } from './event-stream.ts';
-import { badHeader, channelIn, channelParameters, parameter } from './parameters.ts';
+import { badHeader, channelParameters, parameter, parseChannel } from './parameters.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 
 const lastEventId = parameter(
   'header',
   'Last-Event-ID',
-  'Id of the last event received, which is the number of a block; the stream continues after it without gaps. If the channel has no such block, the response is 404.',
+  'The id of the last event received, which is a block number. The stream resumes after that block without gaps. If the block does not exist, the response is 404.',
   z
     .string()
     .regex(/^\d{1,16}(@[0-9a-f]{64})?$/)
@@ -31,7 +31,7 @@ const RECENT_TIMEOUT_MS = 1_500;
 const once = parameter(
   'query',
   'once',
-  `The response ends at once. It has the newest blocks after Last-Event-ID, at most ${RECENT_BLOCKS_MAX}, the newest state of each orderer with its age in \`ageMs\`, and the elections of the last seconds. Ask again for more: an open stream would keep one of the six connections that a browser opens to a host.`,
+  `Return immediately instead of streaming. The response contains up to ${RECENT_BLOCKS_MAX} of the latest blocks after Last-Event-ID, the latest state of each orderer with its age in \`ageMs\`, and the elections of the last few seconds. Polling this way avoids tying up one of the six connections that a browser allows per host.`,
   z.enum(['true']).optional(),
 );
 
@@ -40,10 +40,10 @@ export const streamRoutes: readonly Route[] = [
     method: 'GET',
     path: '/v1/channels/{channel}/events',
     operationId: 'followEvents',
-    summary: 'Each new block without its transactions, as Server-Sent Events.',
+    summary: 'Stream new blocks, without their transactions, as Server-Sent Events.',
     parameters: [...channelParameters, lastEventId],
     answer:
-      'Event `block`, id the number of the block, data its JSON. If the channel is removed, or created again under its name, the last event is `ended`, with the refusal as its data.',
+      'One `block` event per block, with the block number as its id and the block JSON as its data. If the channel is removed or re-created with the same name, the last event is `ended`, with the error as its data.',
     content: { 'text/event-stream': null },
     refusals: [400, 404, 409, 429, 503],
     handle: (context, request) =>
@@ -53,17 +53,18 @@ export const streamRoutes: readonly Route[] = [
     method: 'GET',
     path: '/v1/channels/{channel}/live',
     operationId: 'watchChannel',
-    summary: 'New blocks, elections and the filling of the next block, as Server-Sent Events.',
+    summary:
+      'Stream new blocks, elections and the progress of the next block as Server-Sent Events.',
     parameters: [...channelParameters, once, lastEventId],
     answer:
-      'Events `block` and `ended` as at `/events`; of each orderer `role` (role, term, leader, height), `vote` (steps of an election) and `fill` (what waits for the next block).',
+      'The `block` and `ended` events of `/events`, plus three events per orderer: `role` (role, term, leader and height), `vote` (election steps) and `fill` (transactions waiting for the next block).',
     content: { 'text/event-stream': null },
     refusals: [400, 404, 409, 429, 503],
     handle: (context, request) =>
       isOnce(request)
         ? recentEvents(context, request)
         : stream(context, request, ({ name }, blocks, signal) =>
-            context.liveStates.eventsBeside(name, blocks, signal),
+            context.liveStates.mergeWithBlocks(name, blocks, signal),
           ),
   },
 ];
@@ -79,7 +80,7 @@ async function stream(
   request: RouteRequest,
   eventsOf: EventsOf,
 ): Promise<Response> {
-  const { seen, wish } = placeIn(request);
+  const { seen, selector } = parseResumePoint(request);
   const { name } = request.caller;
   if (!streamShares.take(name)) throw new CairnError(throttled());
   const gone = new AbortController();
@@ -92,7 +93,7 @@ async function stream(
   streams.add(end);
   try {
     const { reading } = request;
-    const { channel, last } = await channels.use(wish, async (channel) => {
+    const { channel, last } = await channels.use(selector, async (channel) => {
       if (seen === null) return { channel, last: (await channel.info(reading)).height - 1 };
       await channel.requireBlock(seen.number, reading);
       return { channel, last: seen.number };
@@ -116,15 +117,15 @@ async function recentEvents(
   { channels, liveStates }: RouteContext,
   request: RouteRequest,
 ): Promise<Response> {
-  const { seen, wish } = placeIn(request);
-  const blocks = await channels.use(wish, (channel) => recentBlocks(channel, seen, request));
-  return eventsResponse(blocks.join('') + (await liveStates.recentEvents(wish.name)));
+  const { seen, selector } = parseResumePoint(request);
+  const blocks = await channels.use(selector, (channel) => recentBlocks(channel, seen, request));
+  return eventsResponse(blocks.join('') + (await liveStates.recentEvents(selector.name)));
 }
 
-/** None while no orderer answers: the caller sees that by their states. */
+/** Returns no blocks if no orderer responds. The caller can tell from the orderer states. */
 async function recentBlocks(
   channel: ChannelClient,
-  seen: EventPlace | null,
+  seen: EventPosition | null,
   request: RouteRequest,
 ): Promise<readonly string[]> {
   const late = AbortSignal.timeout(RECENT_TIMEOUT_MS);
@@ -145,15 +146,18 @@ async function recentBlocks(
   return blocks;
 }
 
-function placeIn(request: RouteRequest): { seen: EventPlace | null; wish: ChannelWish } {
-  const seen = seenIn(request);
-  const { name, channelId } = channelIn(request);
-  return { seen, wish: { name, channelId: channelId ?? seen?.channelId ?? null } };
+function parseResumePoint(request: RouteRequest): {
+  seen: EventPosition | null;
+  selector: ChannelSelector;
+} {
+  const seen = parseLastEventId(request);
+  const { name, channelId } = parseChannel(request);
+  return { seen, selector: { name, channelId: channelId ?? seen?.channelId ?? null } };
 }
 
-function seenIn(request: RouteRequest): EventPlace | null {
+function parseLastEventId(request: RouteRequest): EventPosition | null {
   const text = request.header('Last-Event-ID') ?? '';
-  const place = text === '' ? null : eventPlaceIn(text);
+  const place = text === '' ? null : parseEventId(text);
   if (text === '' || place !== null) return place;
-  throw badHeader('Last-Event-ID is the number of a block.');
+  throw badHeader('Last-Event-ID must be a block number.');
 }

@@ -20,13 +20,13 @@ import { throttled } from './callers.ts';
 import {
   badHeader,
   channelIdHeader,
-  channelIn,
   channelParameter,
   parameter,
-  timeoutMsIn,
+  parseChannel,
+  parseTimeoutMs,
   timeoutParameter,
 } from './parameters.ts';
-import { idMeant } from './quoted-ids.ts';
+import { resolveQuotedId } from './quoted-ids.ts';
 import { json, refuse } from './replies.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { receiptSchema } from './schemas.ts';
@@ -38,42 +38,49 @@ export const submitRoute: Route = {
   method: 'POST',
   path: '/v1/channels/{channel}/transactions',
   operationId: 'submitTransaction',
-  summary: 'Submit one transaction; the response follows its commit.',
+  summary: 'Submit one transaction and wait until it is committed.',
   parameters: [
     channelParameter,
     channelIdHeader,
     parameter(
       'header',
       'Idempotency-Key',
-      'The id of the transaction: 1 to 64 printable ASCII characters without spaces, as they are or between quotes. `order-17` and `"order-17"` are the same id. Between quotes, `\\"` and `\\\\` stand for a quote and a backslash; an id that itself begins with a quote must be written so. Submitting again under the same id is always safe. By default an id is generated.',
+      'The transaction id: 1 to 64 printable ASCII characters without spaces, optionally quoted. `payment-17` and `"payment-17"` are the same id. Inside quotes, write `\\"` for a quote and `\\\\` for a backslash. An id that itself begins with a quote must be written this way. Retrying with the same id is always safe. If omitted, an id is generated.',
     ),
-    parameter('query', 'id', 'In a submission: as the header Idempotency-Key, which wins.'),
+    parameter(
+      'query',
+      'id',
+      'An alternative to the Idempotency-Key header. The header takes precedence.',
+    ),
     timeoutParameter,
-    parameter('header', headerNames.author, 'Public key of the author, with Cairn-Signature.'),
+    parameter('header', headerNames.author, "The author's public key. Requires Cairn-Signature."),
     parameter(
       'header',
       headerNames.signature,
-      "The author's signature in hexadecimal, with Cairn-Author.",
+      "The author's signature in hexadecimal. Requires Cairn-Author.",
     ),
     parameter(
       'header',
       headerNames.traceparent,
-      'W3C Trace Context: the trace appears in the logs of the orderers. An invalid value is ignored.',
+      'W3C Trace Context. The trace appears in the orderer logs. An invalid value is ignored.',
     ),
   ],
-  body: 'The payload: any bytes, at least one.',
+  body: 'The payload: arbitrary bytes, not empty.',
   answer: 'The receipt: a majority of voters has the transaction on disk.',
   content: { [contentTypes.json]: receiptSchema },
   refusals: statuses,
   handle: submit,
 };
 
-/** A lookup at the same address has the id in the query. If that were ignored here, a retry would be ordered again. */
-export const keyIn = (request: RouteRequest): string | undefined =>
+/**
+ * Also accepts the id in the query, where the lookup route at the same URL takes it. Ignoring it
+ * there would make a retry create a duplicate.
+ */
+export const idempotencyKeyOf = (request: RouteRequest): string | undefined =>
   request.header('Idempotency-Key') ?? request.query('id');
 
 async function submit(context: RouteContext, request: RouteRequest): Promise<Response> {
-  // The limit of any channel; the leader knows that of its own.
+  // This is the global limit. The leader enforces the channel's own limit.
   const announced = Number(request.header('Content-Length') ?? TRANSACTION_BYTES_MAX);
   if (!request.caller.reserve(Math.min(TRANSACTION_BYTES_MAX, announced))) {
     throw new CairnError(throttled());
@@ -82,34 +89,41 @@ async function submit(context: RouteContext, request: RouteRequest): Promise<Res
   if (payload === null) throw cairnError('TRANSACTION_TOO_LARGE');
   const given = optionsOf(request);
   const { channels } = context;
-  const wish = channelIn(request);
-  const key = keyIn(request);
+  const selector = parseChannel(request);
+  const key = idempotencyKeyOf(request);
   let isSubmitted = false;
   try {
     const { timeoutMs } = given;
     const id =
-      key && (await channels.use(wish, (found) => idMeant(key, found, request.reading), timeoutMs));
+      key &&
+      (await channels.use(
+        selector,
+        (found) => resolveQuotedId(key, found, request.reading),
+        timeoutMs,
+      ));
     if (id === null) return refuse(badHeader(MALFORMED_KEY).refusal);
     const submitTo = submissionOf(payload, { ...given, id });
     const run = (channel: ChannelClient): Promise<Receipt> => {
       isSubmitted = true;
       return submitTo(channel);
     };
-    const receipt = await channels.use(wish, run, timeoutMs);
+    const receipt = await channels.use(selector, run, timeoutMs);
     logTraced(context, given, receipt, 'committed');
     return json(200, receipt);
   } catch (error) {
     if (!(error instanceof CairnError)) throw error;
-    // The orderers of a channel may be down, and have an earlier submission on their disks.
-    const mayReturn = error.code === 'CHANNEL_NOT_FOUND' && isName(wish.name);
-    const isTrue = isSubmitted || !key || !(error.retryable || mayReturn);
-    const told = isTrue ? error.refusal : unknownBecauseOf(error.refusal, wish.name, key);
-    logTraced(context, given, told, `refused with ${told.error.code}`);
-    return refuse(told);
+    // The channel's orderers may be down and still have an earlier submission on disk.
+    const mayReturn = error.code === 'CHANNEL_NOT_FOUND' && isName(selector.name);
+    const isAccurate = isSubmitted || !key || !(error.retryable || mayReturn);
+    const reported = isAccurate
+      ? error.refusal
+      : unknownBecauseOf(error.refusal, selector.name, key);
+    logTraced(context, given, reported, `rejected with ${reported.error.code}`);
+    return refuse(reported);
   }
 }
 
-/** Submits under the same id, however often it is called, so that the transaction is ordered once. */
+/** Returns a function that reuses the same id on every call, so that retries are idempotent. */
 function submissionOf(
   payload: Uint8Array,
   options: SubmitOptions,
@@ -126,7 +140,7 @@ function submissionOf(
 }
 
 function optionsOf(request: RouteRequest): SubmitOptions {
-  const timeoutMs = timeoutMsIn(request);
+  const timeoutMs = parseTimeoutMs(request);
   const authorship = authorshipOf(request);
   if (authorship !== null && 'code' in authorship) throw badHeader(authorship.message);
   const trace = parseTraceparent(request.header(headerNames.traceparent));
@@ -139,9 +153,9 @@ function optionsOf(request: RouteRequest): SubmitOptions {
   };
 }
 
-/** The draft standard for the header allows nothing else behind a quote. */
+/** The draft standard requires a value that starts with a quote to be a valid string. */
 const MALFORMED_KEY =
-  'Idempotency-Key begins with a quote and is no string: end it with a quote, and write \\" and \\\\ for quotes and backslashes in it.';
+  'Idempotency-Key begins with a quote but is not a valid quoted string: add the closing quote, and escape quotes and backslashes as \\" and \\\\.';
 
 function logTraced(
   { log }: RouteContext,

@@ -174,7 +174,7 @@ describe('an Idempotency-Key between quotes', () => {
       return { ...common, id, state, height: 5, ...(id === known && place) };
     });
     answerOn(served.orderers, subjects.batch(channel), ({ payload }) => {
-      const id = /"?order-17"?/.exec(Buffer.from(payload).toString('latin1'))![0];
+      const id = /"?payment-17"?/.exec(Buffer.from(payload).toString('latin1'))![0];
       ids.push(id);
       const place = { block: 1, index: 0, blockHash: 'cd'.repeat(32) };
       return { ...common, id, ...place, duplicate: id === known };
@@ -191,21 +191,21 @@ describe('an Idempotency-Key between quotes', () => {
 
   test('is the same id as without', async () => {
     const ids = leaderWith(null);
-    for (const key of ['order-17', '"order-17"', '"\\"order-17\\""']) {
+    for (const key of ['payment-17', '"payment-17"', '"\\"payment-17\\""']) {
       expect(await submit(key)).toMatchObject({ status: 200 });
     }
-    expect(ids).toEqual(['order-17', 'order-17', '"order-17"']);
+    expect(ids).toEqual(['payment-17', 'payment-17', '"payment-17"']);
   });
 
   test('repeats a transaction that was once ordered with the quotes in its id', async () => {
-    const ids = leaderWith('"order-17"');
-    expect(await submit('"order-17"')).toMatchObject({ status: 200, json: { duplicate: true } });
-    expect(ids).toEqual(['"order-17"']);
+    const ids = leaderWith('"payment-17"');
+    expect(await submit('"payment-17"')).toMatchObject({ status: 200, json: { duplicate: true } });
+    expect(ids).toEqual(['"payment-17"']);
   });
 
   test('is refused with a sentence if it has no end', async () => {
     const ids = leaderWith(null);
-    expect(await submit('"order-17')).toMatchObject({
+    expect(await submit('"payment-17')).toMatchObject({
       status: 400,
       json: { error: { code: 'BAD_HEADER', message: expect.stringContaining('quote') } },
     });

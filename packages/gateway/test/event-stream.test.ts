@@ -49,7 +49,11 @@ test('blocks and elections that follow one another quickly leave together, in or
   } as unknown as Bus;
   const { signal } = new AbortController();
   const blocks = eventsThat('a', 'b', 'c', 250, 'd');
-  const pieces = new LiveStates(bus, subjects, realClock).eventsBeside('mychannel', blocks, signal);
+  const pieces = new LiveStates(bus, subjects, realClock).mergeWithBlocks(
+    'mychannel',
+    blocks,
+    signal,
+  );
   expect((await pieces.next()).value).toBe('a');
   const state = { atMs: 1, role: 'leader', term: 2, leader: 'orderer1', height: 3, fill: null };
   const payload = utf8(JSON.stringify({ ...state, steps: [] }));

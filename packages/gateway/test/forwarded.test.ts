@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { forwardedPrefix, ownTarget, rootFrom } from '../src/forwarded.ts';
+import { forwardedPrefix, rootFrom, stripPrefix } from '../src/forwarded.ts';
 
 test.each([
   [undefined, ''],
@@ -26,7 +26,7 @@ describe('the target of a request', () => {
     ['/ledgers', '/ledger', '/ledgers'],
     ['http://host/v1', '', 'http://host/v1'],
   ])('%s below "%s" is %s', (target, prefix, own) => {
-    expect(ownTarget(target, prefix)).toBe(own);
+    expect(stripPrefix(target, prefix)).toBe(own);
   });
 });
 

@@ -3,11 +3,11 @@ import { isQuoted, unquoted } from '../src/quoted-ids.ts';
 
 describe('a quoted id', () => {
   test.each([
-    ['"order-17"', 'order-17'],
+    ['"payment-17"', 'payment-17'],
     ['"say \\"hi\\""', 'say "hi"'],
     ['"a\\\\b"', 'a\\b'],
-    ['"\\"order-17\\""', '"order-17"'],
-    ['"order-17";version=1; by="a;b"', 'order-17'],
+    ['"\\"payment-17\\""', '"payment-17"'],
+    ['"payment-17";version=1; by="a;b"', 'payment-17'],
     ['""', ''],
   ])('%s means %s', (header, id) => {
     expect(isQuoted(header)).toBe(true);
@@ -15,18 +15,18 @@ describe('a quoted id', () => {
   });
 
   test.each([
-    ['"order-17'],
-    ['"order-17\\"'],
+    ['"payment-17'],
+    ['"payment-17\\"'],
     ['"order"17"'],
     ['"order\\17"'],
     ['"a", "b"'],
     ['"órder"'],
-    ['"order-17" x'],
+    ['"payment-17" x'],
   ])('is refused if it is no string: %s', (header) => {
     expect(unquoted(header)).toBeNull();
   });
 
   test('is one that begins like a string', () => {
-    expect(['order-17', 'a"b"', "'a'", '"', '"\\'].some(isQuoted)).toBe(false);
+    expect(['payment-17', 'a"b"', "'a'", '"', '"\\'].some(isQuoted)).toBe(false);
   });
 });

@@ -1,10 +1,11 @@
 /**
- * What a browser tab keeps until it is closed. Browsers can refuse any storage: with blocked cookies, merely
- * naming it throws. Then a value lasts as long as the page, which therefore never loads itself anew.
+ * Per-tab storage. Browsers can block storage entirely: with cookies disabled, even accessing
+ * `sessionStorage` throws. Values then last only as long as the page, which is why the console
+ * never reloads itself.
  */
 const values = new Map<string, string>();
 
-/** Null where the browser refuses it. */
+/** Returns null if the browser blocks storage. */
 function inStorage<T>(use: (storage: Storage) => T): T | null {
   try {
     return use(sessionStorage);

@@ -1,27 +1,29 @@
 /**
- * Goes from page to page, and begins anew, without loading anything again: a browser may have no other memory
- * than this page. Only needs what every browser has.
+ * Client-side navigation. The page is never reloaded, because in-memory state would be lost in a
+ * browser that blocks storage. Uses only APIs that every browser supports.
  */
 import { useLayoutEffect, useState } from 'preact/hooks';
-import { keepControlsKey } from './api.ts';
+import { storeControlsKey } from './api.ts';
 import { placeOf } from './places.ts';
 
-const changed = new Set<(isFresh: boolean) => void>();
+const listeners = new Set<(isFresh: boolean) => void>();
 
-const tell = (isFresh: boolean): void => {
-  for (const listener of changed) listener(isFresh);
+const notify = (isFresh: boolean): void => {
+  for (const listener of listeners) listener(isFresh);
 };
 
 export function go(href: string): void {
   history.pushState(null, '', href);
   scrollTo(0, 0);
-  tell(false);
+  notify(false);
 }
 
-/** Draws everything again from fresh answers: what the page shows is of another ledger or user by now. */
-export const startOver = (): void => tell(true);
+/** Discards all state and renders from fresh responses. Used when the ledger or user changes. */
+export const resetApp = (): void => notify(true);
 
-/** A click that the browser itself would follow in this tab, to a page of the console. */
+/**
+ * Returns the link target if the click would open a console page in this tab, and null otherwise.
+ */
 function hrefOf(event: MouseEvent): string | null {
   const { target, button, defaultPrevented } = event;
   const link = target instanceof Element ? target.closest<HTMLAnchorElement>('a[href]') : null;
@@ -31,10 +33,12 @@ function hrefOf(event: MouseEvent): string | null {
   return isHere && placeOf(link.pathname).page !== 'nowhere' ? link.href : null;
 }
 
-/** `starts` counts how often everything was to begin anew. */
+/**
+ * Returns the current path, and in `starts` the number of times that `resetApp` has been called.
+ */
 export function useAddress(): { readonly path: string; readonly starts: number } {
   const [address, setAddress] = useState({ path: location.pathname, starts: 0 });
-  // Before the page is drawn: an effect would miss what a quick user does first.
+  // Attach listeners before the first paint. A regular effect could miss a very early click.
   useLayoutEffect(() => {
     const show = (isFresh: boolean): void =>
       setAddress(({ starts }) => ({ path: location.pathname, starts: starts + Number(isFresh) }));
@@ -45,15 +49,15 @@ export function useAddress(): { readonly path: string; readonly starts: number }
       go(href);
     };
     const moved = (): void => {
-      // If the address that `cairn up` prints is opened in a tab of the console, only its last part changes.
-      keepControlsKey();
+      // Opening the URL from `cairn up` in an existing console tab changes only the fragment.
+      storeControlsKey();
       show(false);
     };
-    changed.add(show);
+    listeners.add(show);
     document.addEventListener('click', follow);
     addEventListener('popstate', moved);
     return () => {
-      changed.delete(show);
+      listeners.delete(show);
       document.removeEventListener('click', follow);
       removeEventListener('popstate', moved);
     };
