@@ -315,7 +315,7 @@ describe.skipIf(!hasChromium)('the console', () => {
   });
 
   test.each([
-    ['forged blocks', 'A majority has certified another block 7'],
+    ['forged blocks', 'A majority has certified a different block 7'],
     ['a tree that it alone has signed', '1 of the 3 voters'],
   ] as const)('shows %s in red when the gateway lies, too', async (lie, why) => {
     const page = await open('');
@@ -332,7 +332,7 @@ describe.skipIf(!hasChromium)('the console', () => {
         : route.fulfill({ body: Buffer.from(answer) });
     });
     await page.goto(`${page.url()}/blocks/7`);
-    await page.getByText('✗ This block does not verify').waitFor();
+    await page.getByText('✗ This block failed verification').waitFor();
     expect(await page.locator('.verification li.bad').textContent()).toContain(why);
     await page.goto(page.url().replace('/blocks/7', '/transactions/tx-7-a'));
     await page.locator('.proof.bad').waitFor();
@@ -341,14 +341,14 @@ describe.skipIf(!hasChromium)('the console', () => {
   test('says that heads are old', async () => {
     story = lies['old heads'];
     const page = await open('');
-    await page.getByRole('alert').filter({ hasText: 'old certified height' }).waitFor();
+    await page.getByRole('alert').filter({ hasText: 'certified height is stale' }).waitFor();
   });
 
   test('notices a second history, and saves evidence that names the liars', async () => {
     const page = await open('');
     await page.getByText('10 certified by a majority').waitFor();
     story = lies['a second history'];
-    await page.getByRole('alert').filter({ hasText: 'two histories' }).waitFor();
+    await page.getByRole('alert').filter({ hasText: 'two conflicting histories' }).waitFor();
     const download = page.waitForEvent('download');
     await page.getByRole('button', { name: 'Save the evidence' }).click();
     const evidence = readFileSync(await (await download).path(), 'utf8');

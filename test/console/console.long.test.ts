@@ -66,7 +66,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     await page.getByRole('button', { name: `kill ${former}` }).click();
     const happened = page.locator('.happenings li');
     await happened
-      .filter({ hasText: `${former} no longer leads` })
+      .filter({ hasText: `${former} is no longer the leader` })
       .waitFor({ timeout: ELECTION_TIMEOUT_MS });
     const elected = happened.filter({ hasText: /orderer\d leads in term \d+/ });
     // On a busy machine, another can follow the first one.
@@ -117,34 +117,34 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     const { page, show } = await open('/');
     await page.route('**/v1/channels', async (route) => {
       const isGiven = (await route.request().headerValue('authorization')) !== null;
-      const message = isGiven ? 'No user has this token.' : 'Send "Authorization: Bearer TOKEN".';
+      const message = isGiven ? 'The token does not belong to any user.' : 'Send "Authorization: Bearer TOKEN".';
       const error = { code: 'NOT_AUTHENTICATED', message, retryable: false };
       await route.fulfill({ status: 401, json: { status: 401, error } });
     });
     await show();
     const alert = page.getByRole('alert');
     await alert.waitFor();
-    expect(await alert.textContent()).toBe('Only users with a token see the channels.');
+    expect(await alert.textContent()).toBe('Enter a token to view the channels.');
     await page.getByLabel('Token').fill('wrong');
     await page.getByRole('button', { name: 'Open' }).click();
-    await alert.filter({ hasText: 'No user has this token.' }).waitFor();
+    await alert.filter({ hasText: 'The token does not belong to any user.' }).waitFor();
   }, 30_000);
 
   test('names what the figures of all channels count, on a phone too', async () => {
     const { page, show } = await open('/channels', { viewport: { width: 1280, height: 800 } });
     await show();
-    await page.getByRole('columnheader', { name: 'blocks a second, in the last minute' }).waitFor();
+    await page.getByRole('columnheader', { name: 'blocks per second (last minute)' }).waitFor();
     await page.setViewportSize({ width: 390, height: 844 });
     const row = page.getByRole('row', { name: 'mychannel' });
     const read = () => row.ariaSnapshot();
-    await expect.poll(read).toMatch(/blocks: \d+.* [\d.]+ blocks a second/s);
+    await expect.poll(read).toMatch(/blocks: \d+.* [\d.]+ blocks per second/s);
     // The figure is that of the minute, not of its last seconds.
     for (let number = 0; number < 5; number++) {
       await cluster.run(['submit', '-c', 'mychannel', `block ${number}`]);
     }
-    await expect.poll(read, { timeout: 10_000 }).not.toMatch(/ 0\.0 blocks a second/);
+    await expect.poll(read, { timeout: 10_000 }).not.toMatch(/ 0\.0 blocks per second/);
     await page.waitForTimeout(6_000);
-    expect(await read()).not.toMatch(/ 0\.0 blocks a second/);
+    expect(await read()).not.toMatch(/ 0\.0 blocks per second/);
   }, 30_000);
 
   test('shows the longest role inside the circle of its orderer', async () => {
@@ -173,7 +173,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     });
     await show();
     const verification = page.locator('.verification');
-    await verification.getByText('This block does not verify').waitFor();
+    await verification.getByText('This block failed verification').waitFor();
     expect(await verification.locator('li.bad').textContent()).toMatch(
       /transactions do not hash to transactionsRoot/,
     );
@@ -215,7 +215,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     const { block, blockHash } = JSON.parse((await cluster.run(there)).stdout);
     const { page, complaints, show } = await open('/channels/mychannel/transactions/a-2');
     await show();
-    await page.getByRole('link', { name: 'audit has it.' }).click();
+    await page.getByRole('link', { name: 'Found in audit.' }).click();
     await page.getByRole('heading', { name: 'Transaction a-2' }).waitFor();
     expect(new URL(page.url()).pathname).toBe('/channels/audit/transactions/a-2');
     const now = new Date((await page.locator('time').first().getAttribute('datetime')) ?? '');
@@ -223,7 +223,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     await page.goto(`${url}/channels/mychannel`);
     await page.getByRole('searchbox').fill(blockHash);
     await page.getByRole('searchbox').press('Enter');
-    await page.getByRole('link', { name: 'audit has it.' }).click();
+    await page.getByRole('link', { name: 'Found in audit.' }).click();
     await page.waitForURL(`${url}/channels/audit/blocks/${block}`);
     expect(complaints).toEqual([]);
   }, 60_000);
@@ -231,7 +231,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
   test('does not go on denying a transaction that was ordered while its page is open', async () => {
     const { page, show } = await open('/channels/audit/transactions/late');
     await show();
-    await page.getByText('No transaction of audit has this id').waitFor();
+    await page.getByText('audit has no transaction with this id').waitFor();
     await cluster.run(['submit', '-c', 'audit', 'z', '--id', 'late']);
     await page.getByText('verified by this browser').waitFor();
   }, 90_000);
@@ -245,14 +245,14 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
   }, 90_000);
 
   describe('a proof', () => {
-    const name = 'order-17.tlog-proof';
+    const name = 'payment-17.tlog-proof';
     const mimeType = 'application/octet-stream';
     const proofs = new Map<string, Buffer>();
 
     beforeAll(async () => {
       for (const channel of ['mychannel', 'audit']) {
-        await cluster.run(['submit', '-c', channel, 'pay 5 to alice', '--id', 'order-17']);
-        const { stdout } = await cluster.run(['prove', 'order-17', '-c', channel]);
+        await cluster.run(['submit', '-c', channel, 'pay 5 to alice', '--id', 'payment-17']);
+        const { stdout } = await cluster.run(['prove', 'payment-17', '-c', channel]);
         proofs.set(channel, Buffer.from(stdout));
       }
     }, 60_000);
@@ -271,7 +271,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
         `(() => { const data = new DataTransfer(); data.items.add(new File(...${file})); return data; })()`,
       );
       await page.dispatchEvent('body', 'drop', { dataTransfer: dropped });
-      await page.getByRole('heading', { name: '✓ order-17 is in mychannel' }).waitFor();
+      await page.getByRole('heading', { name: '✓ payment-17 is in mychannel' }).waitFor();
       // As the command numbers them.
       await page.getByText(/^transaction 0 of block \d+$/).waitFor();
       const certified = page.getByRole('row').filter({ hasText: 'certified by' });
@@ -283,21 +283,21 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       const { page, show, complaints } = await open('/channels/mychannel/proof');
       await show();
       const choose = async (buffer: Buffer, heading: string): Promise<void> => {
-        await page.getByLabel('choose the file').setInputFiles({ name, mimeType, buffer });
+        await page.getByLabel('choose a file').setInputFiles({ name, mimeType, buffer });
         await page.getByRole('heading', { name: heading }).waitFor();
       };
-      await choose(Buffer.from('%PDF-1.7'), `✗ ${name} is no proof`);
+      await choose(Buffer.from('%PDF-1.7'), `✗ ${name} is not a proof`);
       const text = `${proofs.get('mychannel')}`;
       await choose(Buffer.from(text.slice(0, 700)), `✗ ${name} is damaged`);
-      await choose(Buffer.from(text.replace(/^index \d+/m, 'index 1')), `✗ ${name} proves nothing`);
-      await choose(proofs.get('audit')!, `${name} is about another channel`);
+      await choose(Buffer.from(text.replace(/^index \d+/m, 'index 1')), `✗ ${name} is invalid`);
+      await choose(proofs.get('audit')!, `${name} belongs to another channel`);
       await page.getByRole('link', { name: 'Verify it there' }).click();
-      await page.getByRole('heading', { name: '✓ order-17 is in audit' }).waitFor();
+      await page.getByRole('heading', { name: '✓ payment-17 is in audit' }).waitFor();
       expect(complaints).toEqual([]);
     }, 60_000);
 
     test('is saved on the page of its transaction', async () => {
-      const { page, show } = await open('/channels/mychannel/transactions/order-17');
+      const { page, show } = await open('/channels/mychannel/transactions/payment-17');
       await show();
       const download = page.waitForEvent('download');
       await page.getByRole('button', { name: 'Save the proof' }).click();
@@ -307,8 +307,8 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       const text = readFileSync(await saved.path(), 'utf8').replaceAll('—', '\u0097');
       const buffer = Buffer.from(text, 'latin1');
       await page.getByRole('link', { name: 'verify it' }).click();
-      await page.getByLabel('choose the file').setInputFiles({ name, mimeType, buffer });
-      await page.getByRole('heading', { name: '✓ order-17 is in mychannel' }).waitFor();
+      await page.getByLabel('choose a file').setInputFiles({ name, mimeType, buffer });
+      await page.getByRole('heading', { name: '✓ payment-17 is in mychannel' }).waitFor();
     }, 60_000);
   });
 
@@ -324,7 +324,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       const body = (await response.text()).replace(/(\ncairn\/.*\n)\d+\n/, '$1999999\n');
       await route.fulfill({ response, body });
     });
-    await page.getByRole('alert').filter({ hasText: 'does not verify' }).waitFor();
+    await page.getByRole('alert').filter({ hasText: 'failed verification' }).waitFor();
     expect(await blocks.textContent()).toContain(`, ${height} certified by a majority`);
   }, 60_000);
 

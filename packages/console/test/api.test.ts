@@ -27,5 +27,5 @@ test('a gateway that is slow is waited for longer each time, and not called dead
   expect(await ask()).toMatch(/^Waiting for the gateway/);
   expect(await ask()).toBe('answer');
   vi.stubGlobal('fetch', () => Promise.reject(new TypeError('fetch failed')));
-  expect(await ask()).toBe('The gateway does not answer.');
+  expect(await ask()).toBe('The gateway is not responding.');
 });

@@ -11,7 +11,7 @@ describe('the list of channels', () => {
   test.each([
     [healthOf(5), 'good', '5 of 5 up'],
     [healthOf(4, 'MEMBER_DOWN'), 'warning', '4 of 5 up'],
-    [healthOf(3, 'NO_SPARE', 'MEMBER_DOWN'), 'warning', '3 of 5 up, no other may fail'],
+    [healthOf(3, 'NO_SPARE', 'MEMBER_DOWN'), 'warning', '3 of 5 up, cannot tolerate another failure'],
     [healthOf(2, 'NO_LEADER', 'NO_QUORUM'), 'bad', '2 of 5 up, no leader, no majority'],
     [healthOf(5, 'CHANNEL_FORKED'), 'bad', '5 of 5 up, channel forked'],
     [healthOf(5, 'CLOCK_OFF', 'CLOCK_OFF'), 'warning', '5 of 5 up, clock off'],
@@ -21,7 +21,7 @@ describe('the list of channels', () => {
 
   test('is green only if every channel is well, and shows the others first', () => {
     const [well, weak, stopped] = [healthOf(5), healthOf(3, 'NO_SPARE'), healthOf(2, 'NO_QUORUM')];
-    expect(summaryOf([well, well])).toEqual({ tone: 'good', text: 'All channels are well' });
+    expect(summaryOf([well, well])).toEqual({ tone: 'good', text: 'All channels are healthy' });
     expect(summaryOf([well, weak])).toEqual({ tone: 'warning', text: '1 channel with a problem' });
     expect(summaryOf([weak, well, stopped, weak])).toEqual({
       tone: 'bad',

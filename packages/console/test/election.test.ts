@@ -37,10 +37,10 @@ test('steps of several orderers become scenes in the order in which they happene
   const replay = replayed();
   const scenes = Array.from({ length: 6 }, () => replay.next(100)!);
   expect(scenes.map(({ text }) => text)).toEqual([
-    'old no longer leads',
-    'one asks who would vote for it',
+    'old is no longer the leader',
+    'one requests pre-votes',
     'three and two would vote for one',
-    'one asks for votes in term 4',
+    'one requests votes in term 4',
     'three and two vote for one',
     'one leads in term 4',
   ]);
@@ -56,7 +56,7 @@ test('steps of several orderers become scenes in the order in which they happene
 test('steps that others may still add to are not shown yet', () => {
   const replay = replayed();
   expect(replay.next(0)).toBeNull();
-  expect(replay.next(5)?.text).toBe('old no longer leads');
+  expect(replay.next(5)?.text).toBe('old is no longer the leader');
   expect(replay.next(5)).toBeNull();
   expect(replay.isOver).toBe(false);
 });

@@ -105,7 +105,7 @@ test.skipIf(process.platform !== 'linux')(
     for (let count = 0; count < 2; count++) {
       expect(users.accessOf('Bearer secret')).toHaveProperty('error');
     }
-    expect(reasons).toEqual([expect.stringContaining('was replaced outside')]);
+    expect(reasons).toEqual([expect.stringContaining('was replaced on the host')]);
     closeSync(file);
   },
 );
