@@ -153,7 +153,11 @@ describe('Submitting many over HTTP', () => {
     ['one without an id', { transactions: [{ text: 'x' }] }, /0\.id: is missing/],
     ['one without a payload', { transactions: [{ id: 'a' }] }, /needs "text"/],
     ['two payloads', { transactions: [{ id: 'a', text: 'x', payload: 'eA==' }] }, /needs "text"/],
-    ['text as payload', { transactions: [{ id: 'a', payload: 'pay 5!' }] }, /use "text" for plain text/],
+    [
+      'text as payload',
+      { transactions: [{ id: 'a', payload: 'pay 5!' }] },
+      /use "text" for plain text/,
+    ],
     ['an unknown field', { transactions: [{ id: 'a', text: 'x', author: 'b' }] }, /author/],
   ])('is refused as a whole with %s, before anything is ordered', async (_, body, sentence) => {
     const reply = await postMany(body);

@@ -117,7 +117,9 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     const { page, show } = await open('/');
     await page.route('**/v1/channels', async (route) => {
       const isGiven = (await route.request().headerValue('authorization')) !== null;
-      const message = isGiven ? 'The token does not belong to any user.' : 'Send "Authorization: Bearer TOKEN".';
+      const message = isGiven
+        ? 'The token does not belong to any user.'
+        : 'Send "Authorization: Bearer TOKEN".';
       const error = { code: 'NOT_AUTHENTICATED', message, retryable: false };
       await route.fulfill({ status: 401, json: { status: 401, error } });
     });

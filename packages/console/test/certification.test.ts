@@ -26,5 +26,8 @@ test('a damaged proof is asked for again, and is a fault only the third time', a
 });
 
 test('a block that is not the certified one is a fault at once', async () => {
-  expect(await compare(0, 3)).toEqual({ fault: expect.stringContaining('another'), proofs: 1 });
+  expect(await compare(0, 3)).toEqual({
+    fault: expect.stringContaining('a different block'),
+    proofs: 1,
+  });
 });

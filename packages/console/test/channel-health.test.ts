@@ -11,7 +11,11 @@ describe('the list of channels', () => {
   test.each([
     [healthOf(5), 'good', '5 of 5 up'],
     [healthOf(4, 'MEMBER_DOWN'), 'warning', '4 of 5 up'],
-    [healthOf(3, 'NO_SPARE', 'MEMBER_DOWN'), 'warning', '3 of 5 up, cannot tolerate another failure'],
+    [
+      healthOf(3, 'NO_SPARE', 'MEMBER_DOWN'),
+      'warning',
+      '3 of 5 up, cannot tolerate another failure',
+    ],
     [healthOf(2, 'NO_LEADER', 'NO_QUORUM'), 'bad', '2 of 5 up, no leader, no majority'],
     [healthOf(5, 'CHANNEL_FORKED'), 'bad', '5 of 5 up, channel forked'],
     [healthOf(5, 'CLOCK_OFF', 'CLOCK_OFF'), 'warning', '5 of 5 up, clock off'],
