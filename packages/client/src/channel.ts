@@ -282,6 +282,14 @@ export class ChannelClient {
     return this.#reader.block(name, options, orderer);
   }
 
+  /**
+   * Returns one orderer's copies of 1 to `blocksMax` consecutive blocks, as canonical bytes, for
+   * audits. The blocks are checked only as with `verify: false`: the caller must verify the chain.
+   */
+  batchOf(orderer: string, from: number, blocksMax: number): Promise<Uint8Array[]> {
+    return this.#reader.batch(orderer, from, blocksMax);
+  }
+
   /** A light client that asks the orderers over this connection: `await light.update()`. */
   light(options: LightOptions = {}): Promise<LightClient> {
     return this.#reader.certified.openLight(options);

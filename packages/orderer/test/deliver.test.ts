@@ -1,7 +1,7 @@
 /**
  * The stream of blocks to a reader: its pace, its end, and what it must not leave behind.
  */
-import { utf8 } from '@cairn/ledger';
+import { concatBytes, utf8 } from '@cairn/ledger';
 import type { BusMessage } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { UNACKNOWLEDGED_OF_USER_MAX } from '../src/endpoints/deliver.ts';
@@ -13,7 +13,12 @@ interface Reader {
   readonly status: (string | undefined)[];
 }
 
-function deliver(cluster: MemoryCluster, request: unknown, acknowledges = true): Reader {
+function deliver(
+  cluster: MemoryCluster,
+  request: unknown,
+  acknowledges = true,
+  headers = {},
+): Reader {
   const bus = cluster.clientBus;
   const inbox = bus.createInbox();
   const reader: Reader = { messages: [], numbers: [], status: [] };
@@ -24,7 +29,10 @@ function deliver(cluster: MemoryCluster, request: unknown, acknowledges = true):
     if (block !== undefined) reader.numbers.push(Number(block));
     if (acknowledges && message.reply !== null) bus.publish(message.reply, new Uint8Array(0));
   });
-  bus.publish(subjects.deliver('mychannel'), utf8(JSON.stringify(request)), { reply: inbox });
+  bus.publish(subjects.deliver('mychannel'), utf8(JSON.stringify(request)), {
+    reply: inbox,
+    headers,
+  });
   return reader;
 }
 
@@ -38,6 +46,44 @@ function clusterOf(blocks: number, options: Partial<ClusterOptions> = {}): Memor
 
 const range = (from: number, to: number) =>
   Array.from({ length: to - from + 1 }, (_, at) => from + at);
+
+describe('batches', () => {
+  const bytesOf = (cluster: MemoryCluster, from: number, end: number) =>
+    concatBytes(
+      ...cluster
+        .blocksOf('orderer1')
+        .slice(from, end)
+        .map(({ bytes }) => bytes),
+    );
+
+  test('are streamed on request, and end at the stop block', () => {
+    const cluster = clusterOf(12);
+    const headers = { 'Cairn-Blocks-Max': '4' };
+    const reader = deliver(cluster, { start: 1, stop: 9, content: 'bytes' }, true, headers);
+    const json = deliver(cluster, { start: 1, stop: 3 }, true, headers);
+    cluster.world.runFor(500);
+    expect(reader.numbers).toEqual([1, 5, 9]);
+    const counts = reader.messages.map((message) => message.header('Cairn-Block-Count'));
+    expect(counts).toEqual(['4', '4', undefined, undefined]);
+    const payloads = reader.messages.map(({ payload }) => payload);
+    expect(concatBytes(...payloads)).toEqual(bytesOf(cluster, 1, 10));
+    expect(json.numbers).toEqual([1, 2, 3]);
+  });
+
+  test('are fetched on request, and end at the newest block or the size limit', () => {
+    const cluster = clusterOf(2);
+    for (const size of [70_000, 1]) cluster.ask(subjects.submit('mychannel'), 'x'.repeat(size));
+    cluster.world.runFor(500);
+    const fetch = (from: number, blocksMax: string) =>
+      cluster.ask(subjects.fetch('mychannel'), `${from}`, {
+        Accept: 'application/octet-stream',
+        'Cairn-Blocks-Max': blocksMax,
+      });
+    expect(fetch(1, '100').message!.header('Cairn-Block-Count')).toBe('3');
+    expect(new Uint8Array(fetch(4, '100').message!.payload)).toEqual(bytesOf(cluster, 4, 5));
+    expect(fetch(1, '0').json.error.code).toBe('BAD_HEADER');
+  });
+});
 
 describe('a stream of blocks', () => {
   test('brings a range in order and ends with 200', () => {

@@ -14,7 +14,6 @@ import {
   type Hash,
   LedgerError,
   type Root,
-  TILE_WIDTH,
   type Transaction,
   toHex,
   utf8Decode,
@@ -31,6 +30,7 @@ import { type FromSeveralOptions, fromSeveral } from './from-several.ts';
 import { LightClient, type LightClientOptions } from './light-client.ts';
 import { proofSince } from './proof-endings.ts';
 import { nullIfMissing, TreeSource } from './tree-source.ts';
+import { type CertifiedRange, isInRange, VerifiedTiles } from './verified-tiles.ts';
 import { parseState, trustIn } from './verify-proof.ts';
 
 export interface TreeReadOptions
@@ -63,11 +63,6 @@ export interface TransactionPlace {
   readonly timestampMs?: number;
 }
 
-export interface CertifiedRange {
-  readonly first: number;
-  readonly hashes: readonly Uint8Array[];
-}
-
 const AT_ONCE = { waitMs: 0, timeoutMs: 2_000, finalCode: 'NOT_CERTIFIED' } as const;
 
 const OF_THE_TREE: FromSeveralOptions = {
@@ -79,6 +74,8 @@ export class CertifiedBlocks {
   readonly height: CertifiedHeight;
   readonly #options: CertifiedBlocksOptions;
   readonly #tree: TreeSource;
+  /** Each light client follows one history, so it needs its own tile cache. */
+  readonly #tiles = new WeakMap<LightClient, VerifiedTiles>();
   #light: Promise<LightClient> | null = null;
   #genesis: Promise<Uint8Array> | null = null;
   #following: Promise<Recovery> | null = null;
@@ -177,46 +174,70 @@ export class CertifiedBlocks {
     return this.#options.read(request, { ...AT_ONCE, ...options, isKnown });
   }
 
-  /** Rejects with `VERIFICATION_FAILED` unless the certified block of this number has the hash. */
-  async requireHash(number: number, hash: Hash, options: ReadOptions = {}): Promise<void> {
-    const { channel, clock, crypto, timeoutMs: usualMs = TIMEOUT_MS_DEFAULT } = this.#options;
+  /**
+   * Starts fetching the tile of a certified block, as a first attempt for `requireHash`. Returns
+   * undefined if the block is not known to be certified.
+   */
+  prefetchRange(number: number, options: ReadOptions): Promise<CertifiedRange | null> | undefined {
+    if (!this.height.covers(number)) return undefined;
+    const timeoutMs = Math.min(AT_ONCE.timeoutMs, options.timeoutMs ?? AT_ONCE.timeoutMs);
+    const range = this.#fetchRange(number, () => ({ timeoutMs, signal: options.signal }));
+    // If the block itself cannot be fetched, nobody awaits the range.
+    range.catch(() => {});
+    return range;
+  }
+
+  async #fetchRange(number: number, options: () => ReadOptions): Promise<CertifiedRange | null> {
+    const light = await this.light();
+    const tiles = this.#tiles.get(light) ?? new VerifiedTiles(this.#options.crypto);
+    this.#tiles.set(light, tiles);
+    return tiles.rangeOf(light.checkpoint!, number, (request) => this.#fetch(request, options()));
+  }
+
+  /**
+   * Rejects with `VERIFICATION_FAILED` unless the certified block with this number has this hash.
+   * Returns the range that contains the block, or null if a proof was used instead of tiles.
+   */
+  async requireHash(
+    number: number,
+    hash: Hash,
+    options: ReadOptions = {},
+    prefetched?: Promise<CertifiedRange | null>,
+  ): Promise<CertifiedRange | null> {
+    const { channel, clock, crypto, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#options;
     const light = await this.light();
     const recoveries = this.#recoveries;
-    const isOld = this.height.covers(number);
-    const isCertified = async (wish: ReadOptions): Promise<boolean> => {
-      if (isOld) {
-        const tree = new TreeSource(crypto, (request) => this.#fetch(request, wish));
-        // Where all orderers lack a part of a tree that a majority has signed, it is another tree.
-        const isCovered = await tree.covers(light.checkpoint!, number, hash).catch(nullIfMissing);
-        return isCovered ?? false;
-      }
-      const text = await this.#proofOf(String(number), wish);
-      return equalBytes((await light.verifyBlock(number, text)).hash, hash);
-    };
-    const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? usualMs);
-    const within = (longestMs: number): ReadOptions => {
+    const isCovered = this.height.covers(number);
+    const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? defaultMs);
+    const within = (longestMs: number) => (): ReadOptions => {
       const leftMs = Math.max(1, deadlineMs - clock.monotonicMs());
       return { ...options, timeoutMs: Math.min(longestMs, leftMs) };
     };
-    if (isOld) {
-      // A recovery may have replaced the tree. Then no orderer has the parts of the old one, however often it is asked.
-      if (await isCertified(within(AT_ONCE.timeoutMs)).catch(falseIfUnanswered)) return;
+    const matches = (range: CertifiedRange | null): boolean =>
+      range !== null && isInRange(crypto, range, number, hash);
+    if (isCovered) {
+      // Keep the first attempt short: if a recovery replaced the tree, no orderer has its tiles.
+      const attempt = prefetched ?? this.#fetchRange(number, within(AT_ONCE.timeoutMs));
+      const range = await attempt.catch(nullIfUnanswered);
+      if (matches(range)) return range;
       const recovery = await this.followRecovery();
       if (recoveries !== this.#recoveries) return this.requireHash(number, hash, options);
       if (recovery === 'unproved') throw unapproved(channel, number);
     }
-    await fromSeveral(async () => {
-      if (await isCertified(within(Number.POSITIVE_INFINITY))) return;
+    const untilDeadline = within(Number.POSITIVE_INFINITY);
+    return await fromSeveral(async () => {
+      if (isCovered) {
+        const range = await this.#fetchRange(number, untilDeadline);
+        if (matches(range)) return range;
+      } else {
+        const text = await this.#proofOf(String(number), untilDeadline());
+        if (equalBytes((await light.verifyBlock(number, text)).hash, hash)) return null;
+      }
       const message =
         `Block ${number} of ${channel} is not the one that a majority of the voters has certified: ` +
         `it has the hash ${toHex(hash)}. Do not use it; compare the members with \`cairn verify\`.`;
       throw cairnError('VERIFICATION_FAILED', { channel, message });
     }, OF_THE_TREE);
-  }
-
-  /** As `requireHash`, but an orderer that hangs does not delay the caller. */
-  compareHash(number: number, hash: Hash): Promise<void> {
-    return this.height.patiently(this.requireHash(number, hash));
   }
 
   /**
@@ -288,21 +309,6 @@ export class CertifiedBlocks {
     if (text === null) throw cairnError('NOT_CERTIFIED', { channel });
     return utf8Decode(text) ?? '';
   }
-
-  /** Those in the tile of this block, at most 256. It has to be below the certified height. */
-  async rangeFrom(number: number): Promise<CertifiedRange> {
-    const { channel } = this.#options;
-    const checkpoint = (await this.light()).checkpoint!;
-    const index = Math.floor(number / TILE_WIDTH);
-    const first = index * TILE_WIDTH;
-    return await fromSeveral(async () => {
-      const hashes = await this.#tree.blockHashes(checkpoint, index);
-      if (hashes !== null) return { first, hashes };
-      const last = Math.min(first + TILE_WIDTH, checkpoint.size) - 1;
-      const message = `The hashes of blocks ${first} to ${last} of ${channel} are not those that its voters certified.`;
-      throw cairnError('VERIFICATION_FAILED', { channel, message });
-    }, OF_THE_TREE);
-  }
 }
 
 function falseReceipt(channel: string, place: TransactionPlace, certified: string): CairnError {
@@ -329,7 +335,7 @@ function unapproved(channel: string, number: number): CairnError {
   return cairnError('PIN_NEEDED', { channel, message });
 }
 
-function falseIfUnanswered(error: unknown): false {
+function nullIfUnanswered(error: unknown): null {
   if (!isHarmless(error)) throw error;
-  return false;
+  return null;
 }

@@ -7,7 +7,7 @@
  *   ------- | ------------------------------------------ | ------------------------- | ---------
  *   resting | the last question ended within a second    | is not certified yet      | heightFor
  *   first   | a question is open, and no height is known | waits for the answer      | #ask
- *   asked   | a question is open, and a height is known  | waits for 200 ms at most  | patiently
+ *   asked   | a question is open, and a height is known  | waits for 200 ms at most  | waitBriefly
  *   hanging | a block has waited in vain for this answer | is not certified yet      | heightFor
  *
  * After `PIN_NEEDED` it rests for 30 seconds, because the orderers have no checkpoint that this
@@ -70,7 +70,7 @@ export class CertifiedHeight {
     if (asking === null) return this.head?.height ?? null;
     if (this.head === null) await asking;
     else if (asking !== this.#hanging) {
-      await this.patiently(asking);
+      await this.waitBriefly(asking);
       if (this.#asking === asking) this.#hanging = asking;
     }
     return this.head?.height ?? null;
@@ -90,7 +90,7 @@ export class CertifiedHeight {
    * Waits only for what is usual. The next call of `heightFor` throws what comes later, if it says that blocks
    * differ; without an answer, the next comparison covers these blocks, too.
    */
-  patiently(work: Promise<void>): Promise<void> {
+  waitBriefly(work: Promise<unknown>): Promise<void> {
     return new Promise((resolve, reject) => {
       let isLate = false;
       const timer = this.#clock.after(PATIENCE_MS, () => {
@@ -101,7 +101,7 @@ export class CertifiedHeight {
         if (!isLate) reject(error);
         else if (isAlarm(error) || hasCode(error, 'VERIFICATION_FAILED')) this.#missed = { error };
       };
-      work.finally(() => timer.cancel()).then(resolve, fail);
+      work.finally(() => timer.cancel()).then(() => resolve(), fail);
     });
   }
 }

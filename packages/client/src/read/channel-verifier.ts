@@ -1,98 +1,195 @@
 /**
- * Decides whether a block is believed. Every block that the library gives to an application has
- * passed here.
+ * The entry point for verifying the blocks of a channel. Every block that the library returns to an
+ * application passes through `ChannelVerifier`.
  *
- * There are two ways to believe, and both are needed, because no majority has signed the newest
- * blocks yet. `BlockVerifier` follows the signatures of single voters from block 0.
- * `CertifiedBlocks` follows the tree over the blocks that a majority has signed.
+ * Two mechanisms are needed, because the newest blocks are not certified yet. `BlockVerifier`
+ * checks the proposer's signature against the configurations that descend from the genesis block.
+ * `CertifiedBlocks` checks the block's hash against the tree that a majority of the voters signed.
  *
- *   the block                            has to be                                  `certified`
- *   -----------------------------------  -----------------------------------------  -----------
- *   is below the certified height        signed by a voter, and in the tree         true
- *   is newer, or no height is known      signed by a voter                          false
- *   is asked for with `certified: true`  signed, and in the tree, which it awaits   true
- *   is read with `verify: false`         whole: its transactions match its header   false
+ *   block                               requirement                             `certified`
+ *   ----------------------------------  --------------------------------------  -----------
+ *   below the certified height          signed by a voter, and in the tree      true
+ *   newer, or no height is known        signed by a voter                       false
+ *   requested with `certified: true`    signed, and in the tree (waits for it)  true
+ *   read with `verify: false`           transactions match the header           false
+ *
+ * In a stream, the proposer's signature on a certified data block is checked lazily. The tree
+ * authenticates everything in the block except those 64 bytes, so the check runs when the
+ * application first reads a field that contains them (see `verified-block.ts`).
  */
-import { type Block, type BlockNumber, type ChainState, equalBytes } from '@cairn/ledger';
+import {
+  type Block,
+  type BlockNumber,
+  type ChainState,
+  type Crypto,
+  equalBytes,
+  type Hash,
+} from '@cairn/ledger';
 import type { BlockOptions } from '../options.ts';
-import type { CertifiedBlocks } from './certified-blocks.ts';
-import { CertifiedStream } from './certified-stream.ts';
+import { CertifiedBlocks, type CertifiedBlocksOptions } from './certified-blocks.ts';
+import { type CertifiedRange, isInRange } from './verified-tiles.ts';
 import { BlockVerifier, type VerifierOptions } from './verifier.ts';
 
-export interface ChannelVerifierNeeds extends Omit<VerifierOptions, 'fetch'> {
-  /** False: blocks are decoded but not verified. */
+export interface ChannelVerifierOptions
+  extends Omit<VerifierOptions, 'fetch'>,
+    Omit<CertifiedBlocksOptions, 'genesis' | 'recovered'> {
+  /** If false, blocks are decoded but not verified. */
   readonly verify: boolean;
-  readonly certified: CertifiedBlocks;
-  /** Fetches a block that is known to exist. It is untrusted. */
-  readonly fetch: (number: BlockNumber) => Promise<Block>;
+  /** Fetches a block that is known to exist. The result is untrusted. */
+  readonly fetch: (number: number) => Promise<Block>;
 }
 
-export interface Belief {
-  /** The chain after the block; null with `verify: false`. */
+export interface Verification {
+  /** The chain state after the block, or null with `verify: false`. */
   readonly after: ChainState | null;
   readonly certified: boolean;
+  /** Set if the proposer's signature has not been checked yet. Throws if it is invalid. */
+  readonly checkSignature?: () => void;
 }
 
 export class ChannelVerifier {
-  readonly #needs: ChannelVerifierNeeds;
-  readonly #signatures: BlockVerifier;
+  readonly certified: CertifiedBlocks;
+  readonly signatures: BlockVerifier;
+  readonly #options: ChannelVerifierOptions;
 
-  constructor(needs: ChannelVerifierNeeds) {
-    this.#needs = needs;
-    // The config blocks on the way to block 0 are compared with the tree, too, because they name
-    // the voters.
+  constructor(options: ChannelVerifierOptions) {
+    this.#options = options;
+    this.certified = new CertifiedBlocks({
+      ...options,
+      genesis: async () => options.genesis ?? (await options.fetch(0)).bytes,
+      recovered: (height) => options.pin.recovered(height),
+    });
+    // Config blocks define the voters, so those on the path to the genesis block are also checked
+    // against the tree.
     const fetch = async (number: BlockNumber): Promise<Uint8Array> => {
-      const block = await needs.fetch(number);
+      const block = await options.fetch(number);
       await this.#isCertified(block, {});
       return block.bytes;
     };
-    this.#signatures = new BlockVerifier({ ...needs, fetch });
-  }
-
-  /** Decodes a block of this number and of the pinned channel. It is not believed yet. */
-  read(bytes: Uint8Array, number: number | null): Block {
-    return this.#signatures.read(bytes, number);
-  }
-
-  /** Rejects with `VERIFICATION_FAILED` if the block is not what the table asks for. */
-  async verify(block: Block, options: BlockOptions): Promise<Belief> {
-    if (!this.#needs.verify) {
-      this.#signatures.checkRoot(block);
-      return { after: null, certified: false };
-    }
-    const after = await this.#signatures.verify(block);
-    return { after, certified: await this.#isCertified(block, options) };
+    this.signatures = new BlockVerifier({ ...options, fetch });
   }
 
   /**
-   * The same for successive blocks: the first is verified on its own, and each further one against
-   * the one before. If it does not follow that one, `unlinked` may reject with a better reason
-   * before the block is refused.
+   * Waits for a block and verifies it. If the block's number is known in advance, its tile is
+   * fetched in the meantime. Rejects with `VERIFICATION_FAILED` if the block is invalid.
    */
-  successive(unlinked: (before: ChainState) => Promise<void>): (block: Block) => Promise<Belief> {
-    const signatures = this.#signatures;
-    const tree = new CertifiedStream(this.#needs.certified);
+  async verify(
+    fetching: Promise<Block>,
+    number: number | null,
+    options: BlockOptions,
+  ): Promise<[Block, Verification]> {
+    if (!this.#options.verify) {
+      const block = await fetching;
+      this.signatures.checkRoot(block);
+      return [block, { after: null, certified: false }];
+    }
+    const range = number === null ? undefined : this.certified.prefetchRange(number, options);
+    const block = await fetching;
+    const after = await this.signatures.verify(block);
+    return [block, { after, certified: await this.#isCertified(block, options, range) }];
+  }
+
+  /**
+   * Returns a function that verifies consecutive blocks: the first on its own, and each later one
+   * against its predecessor. If the hash chain is broken, `onUnlinked` runs before the block is
+   * rejected, and may reject with a more specific error.
+   */
+  createStreamVerifier(
+    onUnlinked: (before: ChainState) => Promise<void>,
+  ): (block: Block) => Promise<Verification> {
+    const { signatures } = this;
+    const tree = new CertifiedStream(this.#options.crypto, this.certified);
     let state: ChainState | null = null;
     return async (block) => {
-      if (!this.#needs.verify) return this.verify(block, {});
-      if (state !== null && !equalBytes(state.hash, block.header.previousHash))
-        await unlinked(state);
-      state = state === null ? await signatures.verify(block) : signatures.advance(state, block);
+      if (!this.#options.verify) {
+        signatures.checkRoot(block);
+        return { after: null, certified: false };
+      }
+      const before = state;
+      if (before !== null && !equalBytes(before.hash, block.header.previousHash)) {
+        await onUnlinked(before);
+      }
+      if (before !== null && block.header.kind === 'data' && tree.isInCurrentRange(block)) {
+        state = signatures.advanceCertified(before, block);
+        const checkSignature = () => signatures.checkSignature(before, block);
+        return { after: state, certified: true, checkSignature };
+      }
+      state = before === null ? await signatures.verify(block) : signatures.advance(before, block);
       return { after: state, certified: await tree.check(block) };
     };
   }
 
-  /** The number of the newest recovery that may have lost this block; null if none is known. */
-  recoveryUpTo(number: number): number | null {
-    return this.#signatures.recoveryUpTo(number);
+  async #isCertified(
+    { header: { number }, hash }: Block,
+    { certified: isRequired = false, timeoutMs, signal }: BlockOptions,
+    prefetched?: Promise<CertifiedRange | null>,
+  ): Promise<boolean> {
+    const height = await this.certified.height.heightFor(number);
+    if (!isRequired && (height === null || number >= height)) return false;
+    await this.certified.requireHash(number, hash, { timeoutMs, signal }, prefetched);
+    return true;
+  }
+}
+
+/** The limit on hashes that wait for a checkpoint: several minutes of blocks. */
+const PENDING_HASHES_MAX = 10_000;
+
+/**
+ * Checks the blocks of one stream against the certified tree. Certified blocks are checked before
+ * they are delivered, with one request per tile. Newer blocks are delivered immediately, and are
+ * checked within about a second of the next block.
+ */
+class CertifiedStream {
+  readonly #crypto: Crypto;
+  readonly #blocks: CertifiedBlocks;
+  #range: CertifiedRange | null = null;
+  /** The latest certified height that the pending blocks were checked against. */
+  #checkedHeight = 0;
+  /** The hashes of consecutive blocks that were delivered before they were certified. */
+  #pending: { readonly first: number; readonly hashes: Hash[] } = { first: 0, hashes: [] };
+
+  constructor(crypto: Crypto, blocks: CertifiedBlocks) {
+    this.#crypto = crypto;
+    this.#blocks = blocks;
   }
 
-  async #isCertified({ header: { number }, hash }: Block, options: BlockOptions): Promise<boolean> {
-    const { certified: isWanted = false, timeoutMs, signal } = options;
-    const { certified } = this.#needs;
-    const height = await certified.height.heightFor(number);
-    if (!isWanted && (height === null || number >= height)) return false;
-    await certified.requireHash(number, hash, { timeoutMs, signal });
+  isInCurrentRange({ header, hash }: Block): boolean {
+    return this.#range !== null && isInRange(this.#crypto, this.#range, header.number, hash);
+  }
+
+  /** Returns whether the block is certified. The caller must have verified the hash chain. */
+  async check(block: Block): Promise<boolean> {
+    const { number } = block.header;
+    const height = await this.#blocks.height.heightFor(number);
+    if (height === null) return false;
+    if (number >= height) {
+      this.#addPending(block);
+      await this.#checkPending(height);
+      return false;
+    }
+    if (!this.isInCurrentRange(block)) {
+      this.#range = await this.#blocks.requireHash(number, block.hash);
+    }
+    // The hash chain links all earlier blocks to this one.
+    this.#pending = { first: number + 1, hashes: [] };
     return true;
+  }
+
+  #addPending({ header: { number }, hash }: Block): void {
+    const { first, hashes } = this.#pending;
+    const isNext = number === first + hashes.length && hashes.length < PENDING_HASHES_MAX;
+    if (isNext) hashes.push(hash);
+    else this.#pending = { first: number, hashes: [hash] };
+  }
+
+  /** Checks the newest pending block that the certified height now covers. */
+  async #checkPending(height: number): Promise<void> {
+    const { first, hashes } = this.#pending;
+    const newest = height - 1;
+    const known = hashes[newest - first];
+    if (height === this.#checkedHeight || newest < first || known === undefined) return;
+    this.#checkedHeight = height;
+    await this.#blocks.height.waitBriefly(this.#blocks.requireHash(newest, known));
+    this.#pending = { first: height, hashes: hashes.slice(height - first) };
   }
 }

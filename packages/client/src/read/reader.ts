@@ -7,6 +7,7 @@
 import {
   asHash,
   type Block,
+  type BlockNaming,
   type Crypto,
   fromHex,
   type HeaderJson,
@@ -40,8 +41,9 @@ import type { BlockOptions, FollowOptions, Place, ProveOptions, ReadOptions } fr
 import { type ChannelPin, isMismatch, pinHeaders } from '../pin.ts';
 import { eitherSignal, throwIfAborted } from '../signals.ts';
 import { type AskingPorts, ask, type Question } from './asking.ts';
-import { CertifiedBlocks, type TreeReadOptions } from './certified-blocks.ts';
-import { type Belief, ChannelVerifier } from './channel-verifier.ts';
+import { splitBatch } from './block-batch.ts';
+import type { CertifiedBlocks, TreeReadOptions } from './certified-blocks.ts';
+import { ChannelVerifier, type Verification } from './channel-verifier.ts';
 import { notServed } from './presence.ts';
 import {
   badReply,
@@ -53,7 +55,7 @@ import {
 } from './replies.ts';
 import { type Check, type StreamContent, streamBlocks } from './stream.ts';
 import { nullIfMissing } from './tree-source.ts';
-import { type VerifiedBlock, verifiedBlockOf } from './verified-block.ts';
+import { createVerifiedBlock, type VerifiedBlock } from './verified-block.ts';
 
 export type BlockKind = HeaderJson['kind'];
 
@@ -96,36 +98,55 @@ export class ChannelReader {
   readonly #options: ReaderOptions;
   readonly #ports: AskingPorts;
   readonly #verifier: ChannelVerifier;
-  readonly #certified: CertifiedBlocks;
+  #identity: Pick<BlockNaming, 'channel' | 'channelId'> | null = null;
 
   constructor(options: ReaderOptions, ports: AskingPorts) {
     this.#options = options;
     this.#ports = ports;
-    const { channel, crypto, pin, genesis, state } = options;
-    const fetch = (number: number) => this.#fetch(this.#source('fetch'), number, {}, true);
-    this.#certified = new CertifiedBlocks({
-      channel,
-      crypto,
+    this.#verifier = new ChannelVerifier({
+      ...options,
       clock: ports.clock,
       timeoutMs: ports.timeoutMs,
-      genesis: async () => genesis ?? (await fetch(0)).bytes,
-      state,
-      recovered: (height) => pin.recovered(height),
-      read: (request, wish) => this.#readTree(request, wish),
+      fetch: (number) => this.#fetch(this.#source('fetch'), number, {}, true),
+      read: (request, readOptions) => this.#readTree(request, readOptions),
     });
-    this.#verifier = new ChannelVerifier({ ...options, certified: this.#certified, fetch });
   }
 
   async block(name: BlockName, options: BlockOptions, orderer?: string): Promise<VerifiedBlock> {
     checkBlockName(name);
     checkOptions('block', options, blockChecks);
-    const source = this.#source('fetch', orderer);
-    return this.#verified(await this.#fetch(source, name, options), options);
+    return this.#fetchVerified(this.#source('fetch', orderer), name, options);
+  }
+
+  /** See `ChannelClient.batchOf`. */
+  async batch(orderer: string, from: number, blocksMax: number): Promise<Uint8Array[]> {
+    checkBlockName(from);
+    const { signatures } = this.#verifier;
+    const read = (message: BusMessage): Uint8Array[] => {
+      bytesIn(message);
+      const intact: Uint8Array[] = [];
+      try {
+        for (const bytes of splitBatch(message, blocksMax)) {
+          signatures.checkRoot(signatures.read(bytes, from + intact.length));
+          intact.push(bytes);
+        }
+      } catch (error) {
+        if (intact.length === 0) throw error;
+      }
+      return intact;
+    };
+    const headers = {
+      [headerNames.accept]: contentTypes.bytes,
+      [headerNames.blocksMax]: String(blocksMax),
+      ...pinHeaders(this.#options.pin),
+    };
+    const question = { payload: utf8(String(from)), headers, read };
+    return this.#ask(this.#source('fetch', orderer), question, {});
   }
 
   /** A block that is known to exist, because another block or `info` names it. */
   async knownBlock(number: number, options: ReadOptions): Promise<VerifiedBlock> {
-    return this.#verified(await this.#fetch(this.#source('fetch'), number, options, true), options);
+    return this.#fetchVerified(this.#source('fetch'), number, options, true);
   }
 
   async info(options: ReadOptions, orderer?: string): Promise<InfoReply> {
@@ -172,7 +193,7 @@ export class ChannelReader {
         const isBehind = error instanceof CairnError && error.code === 'NO_ANSWER';
         // A fork that it finds is reported by the next call that verifies something.
         if (isBehind && ++behind === BEHIND_MAX) {
-          this.#certified.followRecovery().catch(() => {});
+          this.certified.followRecovery().catch(() => {});
         }
         throw error;
       }
@@ -185,7 +206,7 @@ export class ChannelReader {
     const { timeoutMs, signal } = options;
     const { state, block, index } = await this.transaction(id, { timeoutMs, signal });
     if (block !== undefined && index !== undefined) {
-      return this.#certified.prove({ id, block, index }, undefined, options).catch((error) => {
+      return this.certified.prove({ id, block, index }, undefined, options).catch((error) => {
         const { code } = error as CairnError;
         if (code !== 'NOT_CERTIFIED' && code !== 'NO_ANSWER') throw error;
         const message = `${id} is in block ${block} of ${channel}, but no majority of the voters has signed the block in time. See \`cairn status\`, and ask again.`;
@@ -200,7 +221,7 @@ export class ChannelReader {
   }
 
   get certified(): CertifiedBlocks {
-    return this.#certified;
+    return this.#verifier.certified;
   }
 
   /** A text or a tile of the tree over the blocks, as an orderer gives it: nothing is verified. */
@@ -288,7 +309,7 @@ export class ChannelReader {
       );
       newest = Math.max(height, ofLeader?.height ?? 0);
     }
-    if (leader !== null && newest < pin.height) await this.#certified.followRecovery();
+    if (leader !== null && newest < pin.height) await this.certified.followRecovery();
     return pin.height;
   }
 
@@ -323,11 +344,11 @@ export class ChannelReader {
   }
 
   #chain(): Check<VerifiedBlock> {
-    const verify = this.#verifier.successive(({ number, hash }) =>
+    const verify = this.#verifier.createStreamVerifier(({ number, hash }) =>
       this.#requireNotLost(number, toHex(hash)),
     );
     return async (bytes, number) => {
-      const block = this.#verifier.read(bytes, number);
+      const block = this.#verifier.signatures.read(bytes, number);
       return this.#present(block, await verify(block));
     };
   }
@@ -340,7 +361,7 @@ export class ChannelReader {
     try {
       // The way to the newest configuration leads over every recovery.
       await this.knownBlock((await this.info({})).configNumber, {});
-      if (this.#verifier.recoveryUpTo(number) === null) return;
+      if (this.#verifier.signatures.recoveryUpTo(number) === null) return;
       const present = await this.knownBlock(number, {}).catch(nullIfMissing);
       if (present?.hash !== hash) throw this.#notInThisLedger({ number, hash }, present);
     } catch (error) {
@@ -353,7 +374,7 @@ export class ChannelReader {
   #notInThisLedger({ number, hash }: Place, found: VerifiedBlock | null): CairnError {
     const { pin, channel } = this.#options;
     const here = found === null ? 'does not exist' : `has the hash ${found.hash}`;
-    const since = this.#verifier.recoveryUpTo(number);
+    const since = this.#verifier.signatures.recoveryUpTo(number);
     const message =
       since === null
         ? `This place is in another ledger: block ${number} has the hash ${hash} there, and ${here} in ${channel} ` +
@@ -380,19 +401,26 @@ export class ChannelReader {
     };
   }
 
-  async #verified(block: Block, options: BlockOptions): Promise<VerifiedBlock> {
-    return this.#present(block, await this.#verifier.verify(block, options));
+  async #fetchVerified(
+    source: Source,
+    name: BlockName,
+    options: BlockOptions,
+    exists = false,
+  ): Promise<VerifiedBlock> {
+    const fetching = this.#fetch(source, name, options, exists);
+    const number = typeof name === 'number' ? name : null;
+    return this.#present(...(await this.#verifier.verify(fetching, number, options)));
   }
 
-  #present(block: Block, { after, certified }: Belief): VerifiedBlock {
-    const { channel, pin } = this.#options;
-    const naming = {
-      channel: parseChannelName(channel),
-      channelId: asHash(fromHex(pin.channelId!)),
-      // For a config block this is its own configuration, which lacks a proposer that the block drops.
-      nameOf: (nodeId: number) => (after === null ? null : nodeNameOf(after.config.config, nodeId)),
+  #present(block: Block, { after, certified, checkSignature }: Verification): VerifiedBlock {
+    this.#identity ??= {
+      channel: parseChannelName(this.#options.channel),
+      channelId: asHash(fromHex(this.#options.pin.channelId!)),
     };
-    return verifiedBlockOf(block, naming, certified);
+    const { channel, channelId } = this.#identity;
+    // A config block is named by its own configuration, which omits a proposer that it removes.
+    const nameOf = (nodeId: number) => after && nodeNameOf(after.config.config, nodeId);
+    return createVerifiedBlock(block, { channel, channelId, nameOf }, certified, checkSignature);
   }
 
   /** `exists`: another block or an answer names it, so an orderer without it is behind. */
@@ -401,7 +429,8 @@ export class ChannelReader {
     const isReceived = typeof name === 'number' && name < this.#options.pin.height;
     const isKnown = exists || (isReceived && source.isNamed !== true);
     const read = (message: BusMessage) => {
-      const block = this.#verifier.read(bytesIn(message), typeof name === 'number' ? name : null);
+      const number = typeof name === 'number' ? name : null;
+      const block = this.#verifier.signatures.read(bytesIn(message), number);
       if (name !== 'config' || block.header.kind === 'config') return block;
       throw badReply('the newest config block is not one');
     };

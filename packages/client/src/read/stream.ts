@@ -27,6 +27,7 @@ import type { ConnectionListener } from '../options.ts';
 import { type ChannelPin, isMismatch, pinHeaders } from '../pin.ts';
 import { untilDoneOrAborted } from '../signals.ts';
 import { type AskingPorts, notConnected } from './asking.ts';
+import { BATCH_BLOCKS_MAX, splitBatch } from './block-batch.ts';
 
 export interface StreamOptions {
   readonly subject: string;
@@ -72,7 +73,7 @@ export async function* streamBlocks<T>(
     await untilDoneOrAborted(signal, (done) => connection.whenConnected(done));
     signal.throwIfAborted();
     const why = yield* oneStream(ports, options, progress, check);
-    if (why === null) return;
+    if (why === null) continue;
     progress.mismatches = why.error.code === 'CHANNEL_MISMATCH' ? progress.mismatches + 1 : 0;
     throwIfHopeless(why, progress, clock.monotonicMs(), options);
     progress.failures++;
@@ -82,7 +83,9 @@ export async function* streamBlocks<T>(
   }
 }
 
-/** Returns why the stream was interrupted, or null at the end of the range. */
+/**
+ * Returns the reason for an interruption, or null if the range is complete or the sender paused.
+ */
 async function* oneStream<T>(
   ports: AskingPorts,
   options: StreamOptions,
@@ -100,22 +103,26 @@ async function* oneStream<T>(
         onConnectionChange?.(true, null);
       }
       if (arrival.kind === 'heartbeat') continue;
+      if (arrival.kind === 'paused') return null;
       if (arrival.kind !== 'block' || arrival.number > progress.next) {
         return interruption(arrival, progress.next);
       }
-      if (arrival.number < progress.next) continue;
-      let checked: T | null;
-      try {
-        checked = await check(arrival.message.payload, progress.next);
-      } catch (error) {
-        if (isMismatch(error)) return error.refusal;
-        throw error;
+      for (const bytes of arrival.blocks.slice(progress.next - arrival.number)) {
+        if (to !== null && progress.next > to) break;
+        signal.throwIfAborted();
+        let checked: T | null;
+        try {
+          checked = await check(bytes, progress.next);
+        } catch (error) {
+          if (isMismatch(error)) return error.refusal;
+          throw error;
+        }
+        if (checked === null) return interrupted(`sent something else than block ${progress.next}`);
+        yield checked;
+        progress.next++;
+        progress.failures = 0;
+        progress.atMs = ports.clock.monotonicMs();
       }
-      if (checked === null) return interrupted(`sent something else than block ${progress.next}`);
-      yield checked;
-      progress.next++;
-      progress.failures = 0;
-      progress.atMs = ports.clock.monotonicMs();
     }
     return null;
   } finally {
@@ -139,7 +146,10 @@ async function nextWithin(
   }
 }
 
-function interruption(arrival: Exclude<Arrival, { kind: 'heartbeat' }>, next: number): Refusal {
+function interruption(
+  arrival: Exclude<Arrival, { kind: 'heartbeat' | 'paused' }>,
+  next: number,
+): Refusal {
   switch (arrival.kind) {
     case 'block':
       return interrupted(`continued with block ${arrival.number} instead of ${next}`);
@@ -204,7 +214,15 @@ const STREAM_ACKNOWLEDGE_EVERY = 4;
 const STREAM_BUFFERED_MAX = 64;
 
 export type Arrival =
-  | { readonly kind: 'block'; readonly number: number; readonly message: BusMessage }
+  | {
+      readonly kind: 'block';
+      /** The number of the first block in the message. */
+      readonly number: number;
+      readonly blocks: readonly Uint8Array[];
+      readonly message: BusMessage;
+    }
+  /** The sender fell silent while the application was busy, as it does when its window is full. */
+  | { readonly kind: 'paused' }
   /** The first message has no block: the stream is served, and has nothing to send yet. */
   | { readonly kind: 'heartbeat' }
   | { readonly kind: 'end' }
@@ -247,7 +265,8 @@ export class Delivery {
       if (!connected) this.#broken(notConnected(connection));
     });
     const wish = { start, ...(stop !== null && { stop }), content };
-    bus.publish(subject, utf8(JSON.stringify(wish)), { reply: inbox, headers: pinHeaders(pin) });
+    const headers = { [headerNames.blocksMax]: String(BATCH_BLOCKS_MAX), ...pinHeaders(pin) };
+    bus.publish(subject, utf8(JSON.stringify(wish)), { reply: inbox, headers });
     bus.flush();
     this.#listen(STREAM_FIRST_SILENCE_MS);
   }
@@ -263,7 +282,7 @@ export class Delivery {
     const arrival = this.#arrived.shift()!;
     if (arrival.kind === 'block') {
       this.#taken = arrival.message;
-      this.#takenCount++;
+      this.#takenCount += arrival.blocks.length;
     }
     return arrival;
   }
@@ -330,6 +349,7 @@ export class Delivery {
     const isLast = leftMs <= pauseMs;
     this.#silence?.cancel();
     this.#silence = this.#ports.clock.after(isLast ? leftMs : pauseMs, () => {
+      if (isLast && this.#wake === null) return this.#arrive({ kind: 'paused' });
       if (isLast)
         return this.#broken(noAnswer(`The stream of blocks was silent for ${longestMs} ms.`));
       this.#askSender();
@@ -368,7 +388,9 @@ function arrivalOf(message: BusMessage): Arrival | null {
   const number = message.header(headerNames.block);
   const status = message.header(headerNames.status);
   if (status === '100') return null;
-  if (number !== undefined) return { kind: 'block', number: Number(number), message };
+  if (number !== undefined) {
+    return { kind: 'block', number: Number(number), blocks: splitBatch(message), message };
+  }
   if (status === '200') return { kind: 'end' };
   return { kind: 'broken', refusal: refusalOf(message, status) };
 }

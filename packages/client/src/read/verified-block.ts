@@ -1,8 +1,8 @@
 /**
- * A block as applications get it: the fields of its header in readable form, its canonical bytes, its transactions.
+ * The form in which applications receive a block: header fields, canonical bytes and transactions.
  *
- * It is made only from a block that has passed the checks chosen for the channel. `JSON.stringify`
- * of it gives the documented block JSON.
+ * A `VerifiedBlock` is created only after the block has passed the checks configured for the
+ * channel. `JSON.stringify` produces the documented block JSON.
  */
 import {
   type Block,
@@ -15,35 +15,56 @@ import {
   transactionAt,
 } from '@cairn/ledger';
 
-/** Hashes and the signature are lower-case hex, `timestampMs` is Unix time; `proposer` is null in block 0. */
+/**
+ * A block that has been verified. Hashes and the signature are lowercase hex, `timestampMs` is Unix
+ * time, and `proposer` is null in the genesis block.
+ *
+ * For a certified block from `blocks` or `follow`, the proposer's signature may be checked when
+ * `signature`, `bytes` or `toJSON` is first used. These throw `VERIFICATION_FAILED` if it is
+ * invalid. All other fields are authenticated by a majority of the voters.
+ */
 export interface VerifiedBlock extends HeaderJson {
   /**
-   * A majority of the voters has certified the block. False for the newest blocks, of which the signature of
-   * one voter was verified, and with `verify: false`.
+   * True if a majority of the voters has certified the block. False for the newest blocks, which
+   * are verified only by the signature of one voter, and with `verify: false`.
    */
   readonly certified: boolean;
-  /** The canonical bytes: 142 of header, 64 of signature, then the body. Never change them. */
+  /** The canonical bytes: a 142-byte header, a 64-byte signature, and the body. Do not modify. */
   readonly bytes: Uint8Array;
-  /** Decoded when first asked for; payloads, authors and signatures are views of `bytes`. */
+  /** Decoded on first use. Payloads, authors and signatures are views into `bytes`. */
   readonly transactions: readonly Transaction[];
   toJSON(): BlockJson;
 }
 
-export function verifiedBlockOf(
+/** `checkSignature`, if given, must succeed before any field exposes the proposer's signature. */
+export function createVerifiedBlock(
   block: Block,
   naming: BlockNaming,
   certified: boolean,
+  checkSignature?: () => void,
 ): VerifiedBlock {
   const { body } = block;
+  const header = jsonOfHeader(block, naming);
   let decoded: readonly Transaction[] | null = null;
-  return {
-    ...jsonOfHeader(block, naming),
+  let pendingCheck = checkSignature;
+  const afterCheck = <T>(value: T): T => {
+    pendingCheck?.();
+    pendingCheck = undefined;
+    return value;
+  };
+  const verified: VerifiedBlock = {
+    ...header,
     certified,
     bytes: block.bytes,
     get transactions() {
       decoded ??= Array.from({ length: body.count }, (_, index) => transactionAt(body, index));
       return decoded;
     },
-    toJSON: () => jsonOfBlock(block, naming),
+    toJSON: () => jsonOfBlock(afterCheck(block), naming),
   };
+  if (checkSignature === undefined) return verified;
+  return Object.defineProperties(verified, {
+    signature: { get: () => afterCheck(header.signature) },
+    bytes: { get: () => afterCheck(block.bytes) },
+  });
 }

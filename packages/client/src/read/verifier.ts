@@ -20,12 +20,16 @@ import {
   type Crypto,
   decodeBlock,
   equalBytes,
+  expectationsOf,
   type Hash,
   LedgerError,
   parseBlockNumber,
   rootOf,
   startChain,
+  stepOver,
   toHex,
+  verifyBlockRules,
+  verifyProposer,
   walkConfigs,
 } from '@cairn/ledger';
 import { CairnError, cairnError } from '@cairn/transport/errors';
@@ -117,6 +121,24 @@ export class BlockVerifier {
       this.#keep([next], new Map(recoveries));
     }
     return next;
+  }
+
+  /**
+   * Like `advance`, for a data block whose hash is certified: checks every rule except the
+   * proposer's signature. Call `checkSignature` before using the signature bytes.
+   */
+  advanceCertified(state: ChainState, block: Block): ChainState {
+    const expectations = expectationsOf(this.#options.crypto, state);
+    const { proposer, kind } = block.header;
+    const mayPropose = kind === 'data' && expectations.verifierOf(proposer, kind) !== undefined;
+    const isValid = mayPropose && verifyBlockRules(block, expectations).ok;
+    return isValid ? stepOver(state, block) : this.advance(state, block);
+  }
+
+  /** Checks the proposer's signature on the block that follows `state`. */
+  checkSignature(state: ChainState, block: Block): void {
+    const verdict = verifyProposer(block, expectationsOf(this.#options.crypto, state).verifierOf);
+    if (!verdict.ok) throw this.#failed(block.header.number, verdict.message, verdict.reason);
   }
 
   #begin(block: Block): ChainState {

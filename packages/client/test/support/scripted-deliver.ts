@@ -2,7 +2,7 @@
  * The sending side of `deliver`, played from a script: it keeps to the window and to acknowledgements, and goes wrong
  * where the test says so.
  */
-import { type Block, utf8Decode } from '@cairn/ledger';
+import { type Block, concatBytes, utf8Decode } from '@cairn/ledger';
 import { headerNames, type Refusal, subjectsOf } from '@cairn/transport';
 import { CHANNEL, type SampleChannel } from './sample-channel.ts';
 import { publishRefusal, type Stage } from './scripted-orderer.ts';
@@ -34,6 +34,8 @@ export interface DeliverScript {
   /** What happens to block `number` in the stream opened as number `stream`, counted from 0. */
   readonly fate?: (number: number, stream: number) => Fate;
   readonly tamper?: (block: Block) => Uint8Array;
+  /** Blocks per message. The default is 1, as in release 0.5. `fate` applies to the first one. */
+  readonly batch?: number;
 }
 
 export interface DeliverLog {
@@ -46,7 +48,7 @@ export interface DeliverLog {
 export function serveDeliver(
   world: Stage,
   channel: Pick<SampleChannel, 'blocks'>,
-  { fate = () => 'send', tamper = ({ bytes }) => bytes }: DeliverScript = {},
+  { fate = () => 'send', tamper = ({ bytes }) => bytes, batch = 1 }: DeliverScript = {},
 ): DeliverLog {
   const { ordererBus, time } = world;
   const announces: (() => void)[] = [];
@@ -78,8 +80,12 @@ export function serveDeliver(
       ordererBus.publish(message.reply!, new Uint8Array(0), { headers });
     };
     const sendBlock = (block: Block) => {
-      const headers = { [headerNames.block]: String(block.header.number) };
-      publish(new Uint8Array(tamper(block)), headers);
+      const { number } = block.header;
+      const blocks = channel.blocks.slice(number, number + batch);
+      publish(concatBytes(...blocks.map(tamper)), {
+        [headerNames.block]: String(number),
+        ...(batch > 1 && { [headerNames.blockCount]: String(blocks.length) }),
+      });
     };
     const step = (block: Block, what: Fate) => {
       if (what === 'send' || what === 'repeat') sendBlock(block);
@@ -96,7 +102,7 @@ export function serveDeliver(
       while (open && sequence - acknowledged < WINDOW && next < channel.blocks.length) {
         if (stop !== undefined && next > stop) break;
         step(channel.blocks[next]!, fate(next, stream));
-        next++;
+        next = Math.min(next + batch, channel.blocks.length);
       }
       if (open && stop !== undefined && next > stop && sequence - acknowledged < WINDOW) end();
     };

@@ -9,6 +9,7 @@
 import {
   authorsOf,
   type Crypto,
+  equalBytes,
   type Hash,
   type IsAuthentic,
   readTransaction,
@@ -23,6 +24,8 @@ export class AuthorSignatures {
   readonly #verifyLater: Signatures['verify'];
   /** Blocks whose signatures are all valid, by their bytes. */
   readonly #authentic = new WeakSet<Uint8Array>();
+  /** The key that verified the proposer's signature, by the bytes of the block. */
+  readonly #proposerKeys = new WeakMap<Uint8Array, Uint8Array>();
 
   constructor(crypto: Crypto, channelId: Hash, verifyLater: Signatures['verify']) {
     this.#crypto = crypto;
@@ -47,6 +50,17 @@ export class AuthorSignatures {
   noteAuthentic(block: Uint8Array): void {
     this.#authentic.add(block);
   }
+
+  /** Records that the proposer's signature on this block is valid for this key. */
+  noteSignedBy(block: Uint8Array, publicKey: Uint8Array): void {
+    this.#proposerKeys.set(block, publicKey);
+  }
+
+  /** Returns true if the proposer's signature on this block was already verified with this key. */
+  readonly isSignedBy = (block: Uint8Array, publicKey: Uint8Array): boolean => {
+    const known = this.#proposerKeys.get(block);
+    return known !== undefined && equalBytes(known, publicKey);
+  };
 
   readonly isAuthentic: IsAuthentic = (bytes, start, end) => {
     if (this.#authentic.has(bytes)) return true;

@@ -99,15 +99,25 @@ const GENESIS_INDEX = 1;
 
 const NOTHING_FRESH: AppendVerdict = { kind: 'pass', fresh: [] };
 
+/** Returns true if the proposer's signature on the block was already verified with this key. */
+type IsSignedBy = (block: Uint8Array, publicKey: Uint8Array) => boolean;
+
 export class ChainLog {
   readonly #crypto: Crypto;
   readonly #isAuthentic: IsAuthentic;
+  readonly #isSignedBy: IsSignedBy;
   #base: LogPoint;
   #entries: LogEntry[] = [];
   /** The configurations that name the nodes of this log. Replaced only when one changes. */
   #known: { readonly newest: ConfigAt; readonly applied: ConfigAt };
 
-  constructor(crypto: Crypto, isAuthentic: IsAuthentic, base: LogPoint) {
+  constructor(
+    crypto: Crypto,
+    isAuthentic: IsAuthentic,
+    base: LogPoint,
+    isSignedBy: IsSignedBy = () => false,
+  ) {
+    this.#isSignedBy = isSignedBy;
     this.#crypto = crypto;
     this.#isAuthentic = isAuthentic;
     this.#base = base;
@@ -291,8 +301,11 @@ export class ChainLog {
       ...expectationsOf(this.#crypto, previous.state, entry.term),
       isAuthentic: this.#isAuthentic,
     };
-    const signed = verifyProposer(head, expectations.verifierOf);
-    if (!signed.ok) return { kind: 'drop', reason: signed.reason };
+    const proposer = expectations.verifierOf(head.header.proposer, head.header.kind);
+    if (proposer === undefined || !this.#isSignedBy(entry.data, proposer.publicKey)) {
+      const signed = verifyProposer(head, expectations.verifierOf);
+      if (!signed.ok) return { kind: 'drop', reason: signed.reason };
+    }
     const block = decodeBlockBody(head, entry.data);
     // The signature covers the header alone, so another sender can have changed the body.
     if (block instanceof LedgerError) return { kind: 'drop', reason: 'MALFORMED' };

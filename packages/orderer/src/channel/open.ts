@@ -111,7 +111,7 @@ export function openChannel({ store, identity: orderer, host }: OpenOptions): Ch
 function recover(
   store: ChannelStore,
   crypto: Crypto,
-  { isAuthentic }: AuthorSignatures,
+  { isAuthentic, isSignedBy }: AuthorSignatures,
   idSeed: number,
   nowMs: number,
 ) {
@@ -125,7 +125,12 @@ function recover(
   // The term of a log index is that of the last run that begins at or below it.
   const run = terms.findLast((each) => each.first <= commit);
   if (run === undefined) throw damaged(`no term is known for log index ${commit}`);
-  const log = new ChainLog(crypto, isAuthentic, { index: commit, term: run.term, state });
+  const log = new ChainLog(
+    crypto,
+    isAuthentic,
+    { index: commit, term: run.term, state },
+    isSignedBy,
+  );
   const ids = new TransactionIds(idSeed);
   const backlog = new IndexBacklog();
   for (let number = indexMark + 1; number <= newest; number++) {

@@ -1,125 +1,170 @@
 /**
- * Appends whose blocks hold signatures of authors that are not verified yet, in a channel that names its
- * writers.
+ * Holds appends while worker threads verify their signatures: those of authors, in a channel with a
+ * writers policy, and those of proposers, in the long appends that a member receives while it
+ * catches up.
  *
- * The signatures are verified in other threads, and the channel judges (`chain-log.ts`) and acknowledges
- * the append afterwards. For Raft the append came later. A busy processor may need seconds for that, and meanwhile
- * the leader repeats what has no answer and tells its commit index: neither takes room here, and no
- * block is verified that cannot follow.
- * Invariant: appends keep their order, because one that overtakes another is rejected, and the leader
- * then sends everything again.
+ * The channel validates (`chain-log.ts`) and acknowledges the append afterward, so Raft simply sees
+ * it arrive late. Under CPU load this can take seconds, during which the leader retransmits
+ * unacknowledged appends and sends its commit index. Neither occupies the queue, and blocks that
+ * cannot extend the log are not verified.
+ *
+ * Invariant: appends stay in order. Raft rejects an append that overtakes another, and the leader
+ * then resends everything.
  */
-import { configOf, decodeBlock, LedgerError, type SignedMessage } from '@cairn/ledger';
+import {
+  attempt,
+  type Block,
+  type ChannelConfig,
+  configOf,
+  decodeBlock,
+  LedgerError,
+  type SignedMessage,
+  signingBytes,
+  verifierOf,
+} from '@cairn/ledger';
 import type { Entry } from '@cairn/raft';
 import type { AppendMessage } from '../blocks/chain-log.ts';
 import type { ChannelRecord } from '../record/record.ts';
 
-/** As many with entries as a leader sends without an answer. */
+/** The number of non-empty appends that a leader sends without an acknowledgment. */
 const WAITING_MAX = 64;
+/** Shorter appends are verified inline, where they avoid the latency of a worker thread. */
+const OFFLOAD_ENTRIES_MIN = 32;
+
+/** All channels share one queue of signatures, so one channel's catch-up must not fill it. */
+const SUBMITTED_MAX = 4_096;
 
 interface SignedBlock {
   readonly bytes: Uint8Array;
   readonly signed: readonly SignedMessage[];
+  /** Whose signatures these are: the block's proposer, or the authors of its transactions. */
+  readonly signer: 'proposer' | 'authors';
 }
 
 export class UnverifiedAppends {
   readonly #channel: ChannelRecord;
-  /** Appends with entries, the oldest first. */
+  /** Non-empty appends, oldest first. */
   readonly #waiting: AppendMessage[] = [];
+  /** Waiting appends whose signatures have not been passed to the threads yet. */
+  readonly #unsubmitted: { message: AppendMessage; blocks: readonly SignedBlock[] }[] = [];
+  #submittedCount = 0;
   /**
-   * An append of which Raft needs no entry: it has none, or one before it was lost. Only the newest counts,
-   * and only if it came after all that wait.
+   * The newest append from which Raft will take no entries, because it is empty or follows a lost
+   * append. It is kept only if it arrived after all waiting appends.
    */
   #last: AppendMessage | null = null;
-  /** Whether the channel names its writers after the newest append that waits. */
-  #hasWriters = false;
+  /**
+   * The unverified configuration after the newest waiting append. It only selects the signatures to
+   * verify in advance: `ChainLog` verifies any signature that was skipped or needs another key.
+   */
+  #config: ChannelConfig | null = null;
 
   constructor(channel: ChannelRecord) {
     this.#channel = channel;
   }
 
   /**
-   * True: `step` takes the append later; or never if it repeats one that waits, or too many wait, and
-   * the leader sends it again. False: nothing has to be verified, and the caller goes on at once.
+   * Returns false if nothing needs verifying, and the caller should process the append immediately.
+   * Returns true if `step` will be called with it later, or if it was dropped because it duplicates
+   * a waiting append or the queue is full. The leader resends dropped appends.
    */
   isHeld(message: AppendMessage, step: (message: AppendMessage) => void): boolean {
-    const { log, authors } = this.#channel;
+    const { log } = this.#channel;
     const isFirst = this.#waiting.length === 0;
-    if (isFirst) this.#hasWriters = log.newest.state.config.config.policies.writers !== undefined;
+    if (isFirst) this.#config = log.newest.state.config.config;
     if (message.entries.length === 0 || !this.#mayFollow(message)) {
       this.#last = isFirst ? null : message;
       return !isFirst;
     }
-    if (this.#waiting.some((other) => repeats(message, other))) return true;
+    if (this.#waiting.some((other) => isDuplicateOf(message, other))) return true;
     const blocks = this.#signedBlocksIn(message);
     if (isFirst && blocks.length === 0) return false;
     if (this.#waiting.length === WAITING_MAX) return true;
     this.#waiting.push(message);
     this.#last = null;
-    authors.verify(
-      blocks.flatMap(({ signed }) => signed),
-      (isValid) => {
+    this.#unsubmitted.push({ message, blocks });
+    this.#submit(step);
+    return true;
+  }
+
+  #submit(step: (message: AppendMessage) => void): void {
+    while (this.#unsubmitted.length > 0 && this.#submittedCount < SUBMITTED_MAX) {
+      const { message, blocks } = this.#unsubmitted.shift()!;
+      const signatures = blocks.flatMap(({ signed }) => signed);
+      this.#submittedCount += signatures.length;
+      this.#channel.authors.verify(signatures, (isValid) => {
+        this.#submittedCount -= signatures.length;
         this.#waiting.shift();
         this.#note(blocks, isValid);
         step(message);
         const last = this.#last;
-        if (last === null || this.#waiting.length > 0) return;
-        this.#last = null;
-        step(last);
-      },
-    );
-    return true;
+        if (last !== null && this.#waiting.length === 0) {
+          this.#last = null;
+          step(last);
+        }
+        this.#submit(step);
+      });
+    }
   }
 
-  /** False if an append before it was lost: Raft will reject it. */
+  /** Returns false if an earlier append was lost, in which case Raft will reject this one. */
   #mayFollow({ prevIndex }: AppendMessage): boolean {
     const ends = this.#waiting.map(({ entries }) => entries.at(-1)!.index);
     return prevIndex <= Math.max(this.#channel.raft.lastIndex, ...ends);
   }
 
-  #signedBlocksIn(message: AppendMessage): readonly SignedBlock[] {
-    const { raft } = this.#channel;
+  #signedBlocksIn({ entries }: AppendMessage): readonly SignedBlock[] {
+    const { raft, crypto } = this.#channel;
+    const isLong = entries.length >= OFFLOAD_ENTRIES_MIN;
     const blocks: SignedBlock[] = [];
-    for (const entry of message.entries) {
-      const { index, term, kind, data } = entry;
-      if (kind === 'config') this.#hasWriters = this.#namesWriters(entry);
-      else if (this.#hasWriters && kind === 'data' && raft.termAt(index) !== term) {
-        const signed = this.#signedIn(data);
-        if (signed.length > 0) blocks.push({ bytes: data, signed });
-      }
+    for (const entry of entries) {
+      const { index, term, kind, data: bytes } = entry;
+      if (kind === 'config') this.#config = this.#configIn(entry);
+      const hasWriters = this.#config?.policies.writers !== undefined;
+      if (kind !== 'data' || !(isLong || hasWriters) || raft.termAt(index) === term) continue;
+      const block = decodeBlock(crypto, bytes);
+      if (block instanceof LedgerError) continue;
+      if (isLong) blocks.push({ bytes, signed: this.#signedByProposer(block), signer: 'proposer' });
+      if (hasWriters)
+        blocks.push({ bytes, signed: this.#signedByAuthors(block), signer: 'authors' });
     }
-    return blocks;
+    return blocks.filter(({ signed }) => signed.length > 0);
   }
 
-  /** The channel judges an invalid block later, and drops it. */
-  #namesWriters({ data }: Entry): boolean {
+  /** Returns null for an invalid block, which the channel drops later. */
+  #configIn({ data }: Entry): ChannelConfig | null {
     const block = decodeBlock(this.#channel.crypto, data);
     const config = block instanceof LedgerError ? block : configOf(block);
-    return !(config instanceof LedgerError) && config.policies.writers !== undefined;
+    return config instanceof LedgerError ? null : config;
   }
 
-  #signedIn(data: Uint8Array): readonly SignedMessage[] {
-    const { crypto, authors } = this.#channel;
-    const block = decodeBlock(crypto, data);
-    if (block instanceof LedgerError) return [];
-    const { bytes, starts, ends, count } = block.body;
+  #signedByProposer({ header, hash, signature }: Block): readonly SignedMessage[] {
+    const node = this.#config?.nodes.find(({ id }) => id === header.proposer);
+    const verifier = node && attempt(() => verifierOf(this.#channel.crypto, node.key));
+    if (verifier === undefined || verifier instanceof LedgerError) return [];
+    return [{ author: verifier.publicKey, message: signingBytes(hash), signature }];
+  }
+
+  #signedByAuthors({ body: { bytes, starts, ends, count } }: Block): readonly SignedMessage[] {
     return Array.from({ length: count }, (_, at) =>
-      authors.signedAt(bytes, starts[at]!, ends[at]!),
+      this.#channel.authors.signedAt(bytes, starts[at]!, ends[at]!),
     ).filter((signed) => signed !== null);
   }
 
   #note(blocks: readonly SignedBlock[], isValid: readonly boolean[]): void {
-    let from = 0;
-    for (const { bytes, signed } of blocks) {
-      const to = from + signed.length;
-      if (isValid.slice(from, to).every(Boolean)) this.#channel.authors.noteAuthentic(bytes);
-      from = to;
+    const { authors } = this.#channel;
+    let end = 0;
+    for (const { bytes, signed, signer } of blocks) {
+      end += signed.length;
+      if (!isValid.slice(end - signed.length, end).every(Boolean)) continue;
+      if (signer === 'authors') authors.noteAuthentic(bytes);
+      else authors.noteSignedBy(bytes, signed[0]!.author);
     }
   }
 }
 
-/** Whether the append has only what the other one has. */
-function repeats(append: AppendMessage, other: AppendMessage): boolean {
+/** Returns true if `other` already contains every entry of `append`. */
+function isDuplicateOf(append: AppendMessage, other: AppendMessage): boolean {
   return (
     append.from === other.from &&
     append.term === other.term &&

@@ -21,6 +21,7 @@ import {
 } from '@cairn/transport';
 import { z } from 'zod';
 import type { VisibleBlocks } from '../blocks/visible.ts';
+import { BAD_BLOCKS_MAX, fillBatch, HEADER_BYTES_MAX, readBlocksMax } from './block-batch.ts';
 import { bringMissing, OLD_BLOCK_WAIT_MS } from './block-reads.ts';
 import { type EndpointContext, senderOf } from './context.ts';
 import { respondRefusal } from './replies.ts';
@@ -35,9 +36,6 @@ export const UNACKNOWLEDGED_OF_USER_MAX = 2_000;
 export const UNACKNOWLEDGED_BYTES_MAX = 4 * 1024 * 1024;
 export const HEARTBEAT_MS = 2_000;
 export const GIVE_UP_MS = 30_000;
-
-/** Exceeds the size of our headers, which NATS counts towards `max_payload`. */
-const HEADER_BYTES_MAX = 256;
 
 const place = z.union([z.enum(['oldest', 'newest', 'next']), z.int().min(0)]);
 
@@ -93,6 +91,8 @@ const NEWEST_UNKNOWN =
 interface StreamReader {
   readonly user: string;
   readonly reply: string;
+  /** How many blocks the reader accepts in one message. */
+  readonly blocksMax: number;
 }
 
 export class DeliverEndpoint {
@@ -111,15 +111,16 @@ export class DeliverEndpoint {
     const wish = readDeliverRequest(request.payload);
     const { reply } = request;
     const user = senderOf(request);
-    if (wish === null) this.#refuse(request, 'MALFORMED_REQUEST', FORM);
-    else if (reply === null) return;
-    else if (!isAboutNewest(wish)) this.#begin(request, { user, reply }, wish, channel.height);
-    else {
-      askLeader(request, user, (answer) => {
-        if (answer === null) this.#refuse(request, 'NO_LEADER', NEWEST_UNKNOWN);
-        else this.#begin(request, { user, reply }, wish, answer.height);
-      });
-    }
+    const blocksMax = readBlocksMax(request);
+    if (wish === null) return this.#refuse(request, 'MALFORMED_REQUEST', FORM);
+    if (blocksMax === null) return this.#refuse(request, 'BAD_HEADER', BAD_BLOCKS_MAX);
+    if (reply === null) return;
+    const reader = { user, reply, blocksMax: wish.content === 'bytes' ? blocksMax : 1 };
+    if (!isAboutNewest(wish)) return this.#begin(request, reader, wish, channel.height);
+    askLeader(request, user, (answer) => {
+      if (answer === null) this.#refuse(request, 'NO_LEADER', NEWEST_UNKNOWN);
+      else this.#begin(request, reader, wish, answer.height);
+    });
   }
 
   #begin(
@@ -139,13 +140,14 @@ export class DeliverEndpoint {
     respondRefusal(request, this.#context.channel.identity, code, { message });
   }
 
-  #open(request: ServiceRequest, { user, reply }: StreamReader, range: DeliverRange): void {
+  #open(request: ServiceRequest, reader: StreamReader, range: DeliverRange): void {
+    const { user } = reader;
     const { streams } = this.#context;
     if (!streams.take(user)) {
       const message = 'Too many open streams on this orderer. Close some, or use another orderer.';
       return this.#refuse(request, streams.refusalFor(user), message);
     }
-    const stream: DeliverStream = new DeliverStream(user, reply, range, {
+    const stream: DeliverStream = new DeliverStream(reader, range, {
       ...this.#context,
       payloadOf: (number) => this.#payloadOf(number, range.content),
       ended: () => {
@@ -207,6 +209,7 @@ interface StreamNeeds extends EndpointContext {
 class DeliverStream {
   readonly #user: string;
   readonly #reply: string;
+  readonly #blocksMax: number;
   readonly #range: DeliverRange;
   readonly #needs: StreamNeeds;
   readonly #inbox: string;
@@ -224,10 +227,11 @@ class DeliverStream {
   /** Whether the next block is on its way from an archive or another member. */
   #isBringing = false;
 
-  constructor(user: string, reply: string, range: DeliverRange, needs: StreamNeeds) {
+  constructor({ user, reply, blocksMax }: StreamReader, range: DeliverRange, needs: StreamNeeds) {
     const { bus, channel, clock } = needs;
     this.#user = user;
     this.#reply = reply;
+    this.#blocksMax = blocksMax;
     this.#range = range;
     this.#needs = needs;
     this.#next = range.start;
@@ -277,10 +281,12 @@ class DeliverStream {
   }
 
   #sendBlock(number: number): void {
-    const { content } = this.#range;
-    const payload = this.#payloadOrEnd(number);
-    if (payload === null) return;
-    this.#next = number + 1;
+    const { content, stop } = this.#range;
+    const first = this.#payloadOrEnd(number);
+    if (first === null) return;
+    const blocksMax = Math.min(this.#blocksMax, (stop ?? Number.POSITIVE_INFINITY) - number + 1);
+    const { payload, count } = fillBatch(this.#needs, number, first, blocksMax);
+    this.#next = number + count;
     if (payload.length + HEADER_BYTES_MAX > this.#needs.bus.payloadBytesMax) {
       this.end('REPLY_TOO_LARGE');
       return;
@@ -289,6 +295,7 @@ class DeliverStream {
     this.#publish(payload, {
       [headerNames.block]: String(number),
       [headerNames.contentType]: type,
+      ...(count > 1 && { [headerNames.blockCount]: String(count) }),
     });
   }
 

@@ -13,6 +13,7 @@ import {
   waitMsOf,
 } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
+import { BAD_BLOCKS_MAX, fillBatch, readBlocksMax } from './block-batch.ts';
 import { answerWhenVisible } from './block-reads.ts';
 import { type EndpointContext, type Patience, senderOf } from './context.ts';
 import { respondBytes, respondJson, respondRefusal } from './replies.ts';
@@ -52,6 +53,10 @@ export function handleFetch(
     const message = `${headerNames.waitMs} is a whole number of milliseconds`;
     return respondRefusal(request, identity, 'BAD_HEADER', { message });
   }
+  const blocksMax = readBlocksMax(request);
+  if (blocksMax === null) {
+    return respondRefusal(request, identity, 'BAD_HEADER', { message: BAD_BLOCKS_MAX });
+  }
   // Orderers of release 0.3 pass a request on if the block is damaged on their disk.
   const isShared = whyLeft !== null || request.header(headerNames.damagedOn) !== undefined;
   const user = senderOf(request);
@@ -61,8 +66,13 @@ export function handleFetch(
   if (treeRead !== null) return handleTreeRead(context, request, treeRead, patience);
   const answer = (known: number): void =>
     answerWhenVisible(context, request, known, patience, () => {
-      if (wantsBytes) respondBytes(request, identity, visible.bytesOf(known));
-      else respondJson(request, identity, visible.with(known).jsonOf(known));
+      if (!wantsBytes) return respondJson(request, identity, visible.with(known).jsonOf(known));
+      const { payload, count } = fillBatch(context, known, visible.bytesOf(known), blocksMax);
+      if (count === 1) return respondBytes(request, identity, payload);
+      request.respond(payload, {
+        [headerNames.contentType]: contentTypes.bytes,
+        [headerNames.blockCount]: String(count),
+      });
     });
   if (whyLeft === null || !['newest', 'config'].includes(text)) return answer(number);
   context.askLeader(request, user, (known) => {

@@ -1,9 +1,11 @@
 /**
- * Verifies signatures of authors in threads of their own: the event loop orders, and libuv's pool is
- * busy with the commits of LMDB.
+ * Verifies signatures in worker threads, because the event loop is busy ordering and the libuv pool
+ * is busy with LMDB commits.
  *
- * Invariants: every call is answered, in the order of the calls, because followers step Raft in it; a
- * thread that ends is replaced, and its messages are verified again; without a call there is no thread.
+ * Invariants:
+ * - Every call is answered, in call order, because followers step Raft in the callback.
+ * - If a thread exits, it is replaced and its messages are verified again.
+ * - No thread starts before the first call.
  */
 import type { KeyObject } from 'node:crypto';
 import { availableParallelism } from 'node:os';
@@ -39,11 +41,20 @@ interface Thread {
   tasks: readonly Task[];
 }
 
-/** Two milliseconds of work: longer than a message to a thread takes, and short for those who wait. */
+/**
+ * About two milliseconds of work: more than a message to a thread costs, with little added latency.
+ */
 const BATCH = 32;
+/**
+ * With at least this many signatures queued, as during catch-up, throughput matters more than
+ * latency. One more thread is used, and batches grow so that threads stay busy while the event loop
+ * processes earlier results.
+ */
+const BACKLOG = 1_024;
+const BACKLOG_BATCH = 512;
 const KEYS_MAX = 1_000;
 
-/** Plain JavaScript without a file, so that it runs from sources, from builds and from bundles. */
+/** Inline JavaScript, so that the worker runs the same from sources, builds and bundles. */
 const PROGRAM = `
 const { parentPort } = require('node:worker_threads');
 const { verify } = require('node:crypto');
@@ -57,8 +68,8 @@ parentPort.on('message', ({ keys, keyAt, ends, bytes }) => {
   }));
 });`;
 
-/** One buffer for all tasks, because each object is copied to the thread by itself. */
-function packed(tasks: readonly Task[]) {
+/** Packs all tasks into one buffer, because each object is copied to the thread separately. */
+function packTasks(tasks: readonly Task[]) {
   const keys = [...new Set(tasks.map(({ key }) => key))];
   let end = 0;
   return {
@@ -74,16 +85,19 @@ function packed(tasks: readonly Task[]) {
 
 export class SignatureThreads implements Signatures {
   readonly #threadsMax: number;
+  readonly #backlogThreadsMax: number;
   readonly #program: string;
   readonly #threads = new Set<Thread>();
-  /** Calls without an answer, the oldest first. */
+  /** Unanswered calls, oldest first. */
   readonly #calls: Call[] = [];
   readonly #waiting: Task[] = [];
   readonly #keys = new Map<string, KeyObject | null>();
   #isClosed = false;
 
-  constructor(threadsMax = Math.max(1, availableParallelism() - 1), program = PROGRAM) {
-    this.#threadsMax = threadsMax;
+  /** By default, one core is left for the event loop unless there is a backlog. */
+  constructor(threadsMax?: number, program = PROGRAM) {
+    this.#threadsMax = threadsMax ?? Math.max(1, availableParallelism() - 1);
+    this.#backlogThreadsMax = threadsMax ?? availableParallelism();
     this.#program = program;
   }
 
@@ -103,7 +117,7 @@ export class SignatureThreads implements Signatures {
     this.#answer();
   }
 
-  /** Calls that have no answer yet get none. */
+  /** Stops all threads. Pending calls are never answered. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#calls.length = 0;
@@ -113,16 +127,18 @@ export class SignatureThreads implements Signatures {
 
   #work(): void {
     while (this.#waiting.length > 0) {
-      const thread = this.#idleThread();
+      const hasBacklog = this.#waiting.length >= BACKLOG;
+      const thread = this.#idleThread(hasBacklog ? this.#backlogThreadsMax : this.#threadsMax);
       if (thread === null) return;
-      thread.tasks = this.#waiting.splice(0, BATCH);
-      thread.worker.postMessage(packed(thread.tasks));
+      thread.tasks = this.#waiting.splice(0, hasBacklog ? BACKLOG_BATCH : BATCH);
+      thread.worker.postMessage(packTasks(thread.tasks));
     }
   }
 
-  #idleThread(): Thread | null {
-    for (const thread of this.#threads) if (thread.tasks.length === 0) return thread;
-    return this.#threads.size < this.#threadsMax ? this.#start() : null;
+  /** Returns null if `busyMax` threads are already working. */
+  #idleThread(busyMax: number): Thread | null {
+    const idle = [...this.#threads].filter(({ tasks }) => tasks.length === 0);
+    return this.#threads.size - idle.length < busyMax ? (idle[0] ?? this.#start()) : null;
   }
 
   #end({ call, position }: Task, isValid: boolean): void {
@@ -130,7 +146,7 @@ export class SignatureThreads implements Signatures {
     call.left -= 1;
   }
 
-  /** Null for a key that may not stand for an author. */
+  /** Returns null if the key is not a valid public key. */
   #keyOf(author: Uint8Array): KeyObject | null {
     const read = (): KeyObject | null => {
       try {
@@ -155,7 +171,7 @@ export class SignatureThreads implements Signatures {
       this.#work();
       this.#answer();
     });
-    // "exit" follows.
+    // The "exit" event follows and handles the failure.
     worker.on('error', () => {});
     worker.on('exit', () => this.#replace(thread));
     return thread;
@@ -164,7 +180,7 @@ export class SignatureThreads implements Signatures {
   #replace(thread: Thread): void {
     this.#threads.delete(thread);
     if (this.#isClosed) return;
-    // What it ended with is verified in this one.
+    // Verify the failed thread's last batch on this thread.
     for (const task of thread.tasks) this.#end(task, authorsOf(nodeCrypto).verify(task.signed));
     this.#work();
     this.#answer();

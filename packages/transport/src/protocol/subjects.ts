@@ -33,6 +33,10 @@ export const headerNames = {
   accept: 'Accept',
   contentType: 'Content-Type',
   block: 'Cairn-Block',
+  /** In `fetch` and `deliver` requests for bytes: the most blocks that one reply may contain. */
+  blocksMax: 'Cairn-Blocks-Max',
+  /** The number of consecutive blocks in a reply, if there is more than one. */
+  blockCount: 'Cairn-Block-Count',
   sequence: 'Cairn-Sequence',
   status: 'Status',
   errorCode: 'Nats-Service-Error-Code',
