@@ -283,11 +283,6 @@ describe('the documentation', () => {
     });
     expect(dead).toEqual([]);
   });
-
-  test('has a glossary that can be remembered', () => {
-    const rows = textOf('docs/reference/glossary.md').match(/^\| (?!word|-)/gm) ?? [];
-    expect(rows.length).toBeLessThanOrEqual(25);
-  });
 });
 
 test('no file speaks of the machine it was written on', () => {

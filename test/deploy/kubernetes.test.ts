@@ -318,7 +318,7 @@ function startApiServer() {
 test.skipIf(!hasKubectl)(
   'the update loop of the page evicts every orderer once, one by one',
   async () => {
-    const page = readFileSync(join(checkout, 'docs', 'operations/deploy.md'), 'utf8');
+    const page = readFileSync(join(checkout, 'docs', 'operations/upgrade.md'), 'utf8');
     const [, loop = ''] = /^```sh\n(for number in [\s\S]*?)^```$/m.exec(page) ?? [];
     const { server, evicted } = startApiServer();
     const directory = makeGuardedDirectory('cairn-kubectl-');

@@ -28,17 +28,11 @@ const [keys, addresses, start, channels = '', destroySeeds, user, prometheus] = 
   'operations/deploy.md',
   '## Machines',
 );
-const [upgrade, upgradeNats] = commandsAfter(
-  'operations/maintain.md',
-  'On [machines](deploy.md#machines), from',
-);
-const [, rotateKey] = commandsAfter('operations/maintain.md', '## Replace a signing key');
-const [replaceDisk] = commandsAfter('operations/recover.md', 'A dead disk');
+const [upgrade, upgradeNats] = commandsAfter('operations/upgrade.md', '### Machines');
+const [, rotateKey] = commandsAfter('operations/maintain.md', '## Rotate a signing key');
+const [replaceDisk] = commandsAfter('operations/recover.md', '## Replace a failed disk');
 const [moveData] = commandsAfter('operations/maintain.md', '## Move an orderer');
-const [fetchCopy, putBack] = commandsAfter(
-  'operations/recover.md',
-  'On [machines](deploy.md#machines), fetch',
-);
+const [fetchCopy, putBack] = commandsAfter('operations/recover.md', '### Back up a remote orderer');
 /** The administrator stays in one shell; here each block has its own. */
 const variables = channels.match(/^export .*$/gm)?.join('\n');
 

@@ -1,19 +1,29 @@
-/** `docs/reference/cli.md`: what `--help` says of every command, from the commands themselves. */
+/** Generates `docs/reference/cli.md` from the same command definitions that `--help` uses. */
 import { type Command, commands, type Option } from '@cairn/cli';
 import { code, generatedNote, sentence, table } from './markdown.ts';
 
-const introduction = `# The command \`cairn\`
+const introduction = `# CLI reference
 
-In a clone, first put the command [on the PATH](../getting-started.md#install). \`cairn COMMAND --help\` prints examples, too.
-\`cairn completion\` prints a script that completes commands and channel names in bash or zsh.
+This page describes every \`cairn\` command and its options. If you work from a clone, first
+[put the CLI on your PATH](../getting-started.md#install). \`cairn COMMAND --help\` also prints examples, and
+\`cairn completion\` prints a bash or zsh script that completes commands and channel names.
 
-An option overrides its variable. \`--json\` prints only JSON on standard output, one object per line if there are several.
-Progress goes to standard error. \`NO_COLOR\` turns colours off.
+An option takes precedence over its environment variable. With \`--json\`, standard output contains only JSON, with one
+object per line. Progress messages go to standard error. Set \`NO_COLOR\` to disable colors.
 
-Exit codes: 0 done, 1 refused, 2 usage, 3 not found, 4 unavailable, 5 verification failed, 130 interrupted.
+The CLI takes the NATS address from the first of these that is set: \`--server\`, \`CAIRN_NATS_URL\`, \`NATS_URL\`, the context
+given by \`--context\`, or the local cluster's \`cluster.json\`. It takes its credentials from \`--creds\`, \`--nkey\`,
+\`--context\`, or the local cluster's client key.
 
-The NATS address comes from \`--server\`, \`CAIRN_NATS_URL\`, \`NATS_URL\`, the address of \`--context\`, \`cluster.json\` of the local cluster, in
-that order. The credentials come from \`--creds\`, \`--nkey\`, \`--context\`, or the client key of the local cluster.
+| Exit code | Meaning |
+|---|---|
+| 0 | Success |
+| 1 | The request was rejected |
+| 2 | Usage error |
+| 3 | Not found |
+| 4 | The service is unavailable |
+| 5 | Verification failed |
+| 130 | Interrupted |
 `;
 
 function nameOf({ flag, alias, kind }: Option): string {
@@ -51,9 +61,10 @@ const connection = ['dir', ...[...shared.keys()].filter(isConnection)];
 const sharedSection = `
 ## Shared options
 
-Each command lists those that it has. "Connection" stands for \`--dir\` and all options from \`--server\` on.
+Several commands accept the following options, and each command's section lists the ones that apply. In those lists,
+"connection" stands for \`--dir\`, \`--server\` and every option after \`--server\` in this table.
 
-${table(['option', 'variables', 'meaning'], inOrder([...shared.values()]).map(optionRow))}`;
+${table(['Option', 'Environment variable', 'Description'], inOrder([...shared.values()]).map(optionRow))}`;
 
 /** Those for the connection last. */
 function inOrder(options: readonly Option[]): readonly Option[] {
@@ -100,7 +111,7 @@ function likenessLine({ twin, alike }: Likeness): string {
     .replace(/[^a-z -]/g, '')
     .replaceAll(' ', '-');
   const names = alike.map(({ flag }) => code(`--${flag}`)).join(', ');
-  return `- ${names}: as for [${code(`cairn ${twin.name}`)}](#${anchor}).\n`;
+  return `- ${names}: Same as for [${code(`cairn ${twin.name}`)}](#${anchor}).\n`;
 }
 
 function section(command: Command): string {

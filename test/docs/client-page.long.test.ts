@@ -37,17 +37,17 @@ test('the import can be repeated, and a refusal changes its exit code', async ()
   expect(refused).toMatchObject({ exitCode: 1, stdout: expect.stringMatching(/other bytes/) });
 });
 
-test('the follower begins with an empty place, and leaves a whole one', async () => {
-  writeFileSync(join(directory, 'place.json'), '');
+test('the follower starts from an empty position file, and saves a complete position', async () => {
+  writeFileSync(join(directory, 'position.json'), '');
   await cluster.run(['submit', '-c', 'mychannel', '{"pay":5}']);
   const once = (code: string) =>
     code.replace('console.log(number', 'stop.abort(), console.log(number');
-  const { exitCode, stdout, stderr } = await run('place.json', once);
+  const { exitCode, stdout, stderr } = await run('position.json', once);
   expect([exitCode, stderr]).toEqual([0, '']);
   expect(stdout).toMatch(/^\d+ .*pay/);
-  const place = JSON.parse(readFileSync(join(directory, 'place.json'), 'utf8'));
-  expect(place).toEqual({ number: expect.any(Number), hash: expect.any(String) });
-  expect(readdirSync(directory)).not.toContain('place.new');
+  const position = JSON.parse(readFileSync(join(directory, 'position.json'), 'utf8'));
+  expect(position).toEqual({ number: expect.any(Number), hash: expect.any(String) });
+  expect(readdirSync(directory)).not.toContain('position.new');
 });
 
 test('the proof of bytes that are no text is printed without "undefined"', async () => {

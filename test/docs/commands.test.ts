@@ -6,7 +6,14 @@ import { checkout } from './checkout.ts';
 import { elsewhere, play } from './played.ts';
 import { shellCommandsIn } from './shell-commands.ts';
 
-const pages = ['.', 'docs', 'docs/languages', 'docs/reference', 'packages/cli', 'packages/client']
+const folders = ['guides', 'internals', 'languages', 'operations', 'reference'];
+const pages = [
+  '.',
+  'docs',
+  ...folders.map((name) => `docs/${name}`),
+  'packages/cli',
+  'packages/client',
+]
   .flatMap((folder) =>
     readdirSync(join(checkout, folder)).map((name) => join(checkout, folder, name)),
   )

@@ -90,25 +90,33 @@ function merged(rows: readonly string[][]): string[][] {
 
 const introduction = `# Configuration
 
-## An orderer
+This page lists the settings of an orderer and the fields of a channel definition.
 
-Each orderer has one YAML file (\`cairn orderer --config FILE\`, or \`CAIRN_CONFIG\`). Paths are relative to the file. Variables
-override the file, and take lists with commas. Unknown keys and values out of range are refused with exit code 2, so that
-no misspelt limit is ignored. Seed files must be readable only by their owner.
+## Orderer settings
+
+Each orderer reads one YAML file, which you specify with \`cairn orderer --config FILE\` or \`CAIRN_CONFIG\`. Relative paths
+are resolved from the directory of that file. Environment variables override the file, and take lists as comma-separated
+values. Seed files must be readable only by their owner.
+
+If the file contains an unknown key or an out-of-range value, the orderer exits with code 2, so a misspelled setting is
+never silently ignored.
 
 `;
 
 const local = `
-In a local cluster \`cairn up\` sets the ports, the NATS address and the list of channels; you can edit everything else in
-\`.cairn/orderers/*.yaml\`. These orderers ignore the shell's \`CAIRN_*\` variables.
+In a local cluster, \`cairn up\` manages the ports, the NATS address and the list of channels. You can edit all other
+settings in \`.cairn/orderers/*.yaml\`. The orderers of a local cluster ignore your shell's \`CAIRN_*\` variables.
 
 `;
 
-const channels = `## A channel
+const channels = `## Channel definition
 
-Each channel has one YAML file in \`channels/\`. Block 0 is made from it once and is then authoritative: an edited
-file has no effect and is reported. Editors can use the JSON Schema \`channels/channel.schema.json\`. A
-definition whose largest block could exceed 640 KiB is refused.
+Each channel is defined by a YAML file in \`channels/\`. The file is used only once, to create the genesis block. If you
+edit the file afterward, Cairn reports the difference but does not apply it. To change a running channel, see
+[Change a channel](../operations/maintain.md#change-a-channel).
+
+A definition is rejected if it would allow a block larger than 640 KiB. For validation in your editor, use the JSON Schema
+\`channels/channel.schema.json\`.
 
 `;
 
@@ -120,11 +128,11 @@ export function configurationPage(): string {
     'packages/orderer/src/process/config-schema.ts and channels/channel.schema.json',
   );
   const ordererTable = table(
-    ['key', 'variable', 'value', 'default', 'meaning'],
+    ['Key', 'Environment variable', 'Type', 'Default', 'Description'],
     merged(leavesOf(orderer, [], false).map(ordererRow)),
   );
   const channelTable = table(
-    ['key', 'value', 'default', 'meaning'],
+    ['Key', 'Type', 'Default', 'Description'],
     leavesOf(channel, [], false).map((leaf) => [code(leaf.path.join('.')), ...common(leaf)]),
   );
   return `${note}${introduction}${ordererTable}${local}${channels}${channelTable}`;

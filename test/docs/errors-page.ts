@@ -4,25 +4,26 @@ import { code, generatedNote, table } from './markdown.ts';
 
 const introduction = `# Error codes
 
-NATS, HTTP and the command line report the same refusals: a status number, a code that never changes its meaning,
-a message, and whether a retry of the same request may succeed.
+The NATS API, the REST API and the CLI report the same errors. Each error has a status number, a stable code, a message,
+and a flag that indicates whether retrying the same request may succeed.
 
 \`\`\`json
 {"status":503,"error":{"code":"NOT_LEADER","message":"...","retryable":true,"retryAfterMs":200,"leader":"orderer2"}}
 \`\`\`
 
-NATS replies also have the headers \`Nats-Service-Error-Code\` (the status) and \`Nats-Service-Error\`. Check the code,
-never the message, because messages may change. \`cairn explain CODE\` prints a row of this table.
+NATS replies also carry the headers \`Nats-Service-Error-Code\` (the status) and \`Nats-Service-Error\`. In your application,
+match on the code rather than the message, because messages can change between releases. To look up a code from the command
+line, run \`cairn explain CODE\`.
 
-"Submit again under the same id" is always safe: an id is ordered at most once in a channel, and a repeated submission of
-the same bytes gets the receipt of the first. \`OUTCOME_UNKNOWN\` is retryable, with one exception: if its \`cause\` is
-\`CLIENT_CLOSED\` or \`CHANNEL_NOT_FOUND\`, mend that first.
+Resubmitting a transaction with the same id is always safe. A channel commits each id at most once, and a resubmission with
+the same payload returns the original receipt. \`OUTCOME_UNKNOWN\` is retryable unless its \`cause\` is \`CLIENT_CLOSED\` or
+\`CHANNEL_NOT_FOUND\`, in which case you must fix the cause first.
 
 `;
 
 const exits = `
-The last column is the [exit code](cli.md) of a command. Commands have additional error codes for local problems (a port
-in use, an unreadable file), with the same exit codes.
+The last column is the CLI's [exit code](cli.md). The CLI has additional error codes for local problems, such as a port
+that is in use or an unreadable file. Those errors use the same set of exit codes.
 `;
 
 export function errorsPage(): string {
@@ -38,7 +39,7 @@ export function errorsPage(): string {
       `${exitCodeOfError(cairnError(name))}`,
     ];
   });
-  const head = ['code', 'status', 'retryable', 'meaning', 'what to do', 'exit'];
+  const head = ['Code', 'Status', 'Retryable', 'Meaning', 'Remedy', 'Exit code'];
   const note = generatedNote('packages/transport/src/protocol/error-table.ts');
   return `${note}${introduction}${table(head, rows)}${exits}`;
 }

@@ -22,13 +22,20 @@ interface ShownRoute {
 const channelId = '175f267866db0f2e9f1ab0cb1a2b5e0e8a3a5e9f1c2d3b4a5968778695a4b3c2';
 const blockHash = 'db7b4ac74aad1f546274fd3f0260e6b04e989421526990b9d932675db74ca213';
 const receiptExample = {
-  ...{ status: 200, channel: 'mychannel', channelId, id: 'order-17' },
-  ...{ block: 1, index: 0, blockHash, timestampMs: 1_766_530_800_000, duplicate: false },
+  status: 200,
+  channel: 'mychannel',
+  channelId,
+  id: 'payment-17',
+  block: 1,
+  index: 0,
+  blockHash,
+  timestampMs: 1_766_530_800_000,
+  duplicate: false,
 };
 const batchExample = {
   transactions: [
-    { id: 'order-17', text: 'pay 5 to alice' },
-    { id: 'order 18', text: 'pay 7 to bob' },
+    { id: 'payment-17', text: 'pay 5 to alice' },
+    { id: 'payment 18', text: 'pay 7 to bob' },
   ],
 };
 const outcomesExample = {
@@ -36,7 +43,9 @@ const outcomesExample = {
   outcomes: [
     { ...receiptExample, duplicate: true },
     {
-      ...{ status: 400, channel: 'mychannel', id: 'order 18' },
+      status: 400,
+      channel: 'mychannel',
+      id: 'payment 18',
       error: { code: 'BAD_ID', message: 'An id is printable ASCII.', retryable: false },
     },
   ],
@@ -44,27 +53,35 @@ const outcomesExample = {
 
 const introduction = `# REST API
 
-Every orderer and every \`cairn gateway\` serves these routes for every channel. \`/openapi.json\` has the schemas of all
-answers. A refusal has a status, and a body as in [errors](errors.md); any route can answer 400, 401, 403, 421 and 429.
-If the gateway has users, send \`Authorization: Bearer TOKEN\`.
+Every orderer and every \`cairn gateway\` serves the following routes for all channels. \`/openapi.json\` contains the schemas
+of all responses. If the gateway requires tokens, send the header \`Authorization: Bearer TOKEN\`.
+
+An error response has an HTTP status and a JSON body, as described in [Error codes](errors.md). Any route can return 400,
+401, 403, 421 or 429.
+
+## Examples
+
+These commands submit a transaction, fetch the latest block, and stream events:
 
 \`\`\`sh
-curl --data 'pay 5 to alice' -H 'Idempotency-Key: order-17' http://127.0.0.1:8080/v1/channels/mychannel/transactions
+curl --data 'pay 5 to alice' -H 'Idempotency-Key: payment-17' http://127.0.0.1:8080/v1/channels/mychannel/transactions
 curl http://127.0.0.1:8080/v1/channels/mychannel/blocks/newest
 curl -N http://127.0.0.1:8080/v1/channels/mychannel/events
 \`\`\`
 
-The first command prints a receipt. \`payload\` is base64 in every answer.
+In every response, \`payload\` is base64-encoded. The first command returns a receipt:
 
 \`\`\`json
 ${JSON.stringify(receiptExample)}
 \`\`\`
 
-Many transactions go in one request to \`/v1/channels/mychannel/batches\`, and each has its own outcome:
+To submit several transactions in one request, post them to \`/v1/channels/mychannel/batches\`:
 
 \`\`\`json
 ${JSON.stringify(batchExample)}
 \`\`\`
+
+The response has a separate outcome for each transaction. Here, the second id is invalid because it contains a space:
 
 \`\`\`json
 ${JSON.stringify(outcomesExample)}
@@ -105,7 +122,10 @@ export async function httpPage(): Promise<string> {
   const url = pathToFileURL(join(checkout, 'packages', 'gateway', ...file)).href;
   const { routes }: { routes: readonly ShownRoute[] } = await import(/* @vite-ignore */ url);
   const note = generatedNote('the routes in packages/gateway/src');
-  const answers = table(['route', '', 'answer', 'other refusals'], routeRows(routes));
-  const parameters = table(['parameter', 'in', 'meaning'], parameterRows(routes));
-  return `${note}${introduction}${answers}\n${parameters}`;
+  const answers = table(
+    ['Route', 'Description', 'Response', 'Other error statuses'],
+    routeRows(routes),
+  );
+  const parameters = table(['Parameter', 'Location', 'Description'], parameterRows(routes));
+  return `${note}${introduction}## Routes\n\n${answers}\n## Parameters\n\n${parameters}`;
 }

@@ -31,15 +31,18 @@ const sections: readonly Section[] = [
         limits: [
           [
             'BLOCK_BYTES_MAX',
-            "A whole block; it fits into one NATS message of the server's default size.",
+            "Maximum size of a block. A block fits in one NATS message at the server's default limit.",
           ],
-          ['BODY_BYTES_MAX', 'The transactions of a block with their lengths.'],
-          ['TRANSACTION_BYTES_MAX', 'One encoded transaction, whatever the channel allows.'],
-          ['TRANSACTIONS_MAX', 'Transactions in a block.'],
-          ['ID_BYTES_MAX', 'A transaction id, printable ASCII without spaces.'],
-          ['CONFIG_BYTES_MAX', 'The configuration document of a channel.'],
-          ['HEADER_BYTES', 'A block header, exactly.'],
-          ['SIGNATURE_BYTES', 'A signature, exactly.'],
+          ['BODY_BYTES_MAX', 'Maximum size of a block body, including the length prefixes.'],
+          [
+            'TRANSACTION_BYTES_MAX',
+            'Maximum size of an encoded transaction, regardless of channel settings.',
+          ],
+          ['TRANSACTIONS_MAX', 'Maximum number of transactions in a block.'],
+          ['ID_BYTES_MAX', 'Maximum length of a transaction id (printable ASCII without spaces).'],
+          ['CONFIG_BYTES_MAX', 'Maximum size of a channel configuration.'],
+          ['HEADER_BYTES', 'Exact size of a block header.'],
+          ['SIGNATURE_BYTES', 'Exact size of a signature.'],
         ],
       },
     ],
@@ -47,93 +50,133 @@ const sections: readonly Section[] = [
   {
     title: 'Requests',
     introduction:
-      'These limits are fixed. [Configuration](configuration.md) lists the adjustable ones under `limits`.',
+      'These limits are fixed. [Configuration](configuration.md) lists the adjustable limits under `limits`.',
     sources: [
       {
         file: ['transport', 'bus/arrival-gate'],
         limits: [
-          ['REPLY_SUBJECT_BYTES_MAX', 'A reply subject; a message with a longer one is dropped.'],
-          ['HEADER_BLOCK_BYTES_MAX', 'The headers of a message; more are refused with BAD_HEADER.'],
+          [
+            'REPLY_SUBJECT_BYTES_MAX',
+            'Maximum length of a reply subject. A message that exceeds it is dropped.',
+          ],
+          [
+            'HEADER_BLOCK_BYTES_MAX',
+            'Maximum size of the headers of a message. Larger headers are rejected with BAD_HEADER.',
+          ],
         ],
       },
       {
         file: ['transport', 'bus/services'],
         limits: [
-          ['REQUEST_BYTES_MAX', 'The payload of a request other than those below and submissions.'],
+          [
+            'REQUEST_BYTES_MAX',
+            'Maximum size of a request, except for submissions, configure and join.',
+          ],
         ],
       },
       {
         file: ['orderer', 'endpoints/channel-endpoints'],
-        limits: [['CONFIGURE_BYTES_MAX', 'The payload of configure: settings with signatures.']],
+        limits: [
+          ['CONFIGURE_BYTES_MAX', 'Maximum size of a configure request, including its signatures.'],
+        ],
       },
       {
         file: ['orderer', 'endpoints/orderer-endpoints'],
-        limits: [['JOIN_BYTES_MAX', 'The payload of join: block 0 of a channel.']],
+        limits: [
+          ['JOIN_BYTES_MAX', 'Maximum size of a join request, which contains a genesis block.'],
+        ],
       },
       {
         file: ['transport', 'protocol/batch-frame'],
         limits: [
           [
             'BATCH_TRANSACTIONS_MAX',
-            'Transactions in a batch frame; more are refused with BATCH_TOO_LARGE.',
+            'Maximum number of transactions in a batch. A larger batch is rejected with BATCH_TOO_LARGE.',
           ],
-          ['BATCH_BYTES_MAX', 'A batch frame.'],
+          ['BATCH_BYTES_MAX', 'Maximum size of a batch frame.'],
         ],
       },
       {
         file: ['transport', 'protocol/request-headers'],
         limits: [
-          ['TIMEOUT_MS_DEFAULT', 'Deadline of a submission without the header Cairn-Timeout-Ms.'],
-          ['TIMEOUT_MS_MAX', 'The longest deadline; a longer one is shortened to it.'],
           [
-            'WAIT_MS_DEFAULT',
-            'Default waiting time of a read for the next blocks (Cairn-Wait-Ms).',
+            'TIMEOUT_MS_DEFAULT',
+            'Default deadline of a submission that has no Cairn-Timeout-Ms header.',
           ],
-          ['WAIT_MS_MAX', 'The longest such waiting time.'],
+          [
+            'TIMEOUT_MS_MAX',
+            'Maximum deadline of a submission. A longer deadline is reduced to this value.',
+          ],
+          ['WAIT_MS_DEFAULT', 'Default time that a read waits for a future block (Cairn-Wait-Ms).'],
+          ['WAIT_MS_MAX', 'Maximum time that a read waits for a future block.'],
         ],
       },
       {
         file: ['orderer', 'blocks/visible'],
         limits: [
-          ['NEAR_BLOCKS', 'A read waits only for block numbers below height + this limit.'],
-          ['WAITING_READS_MAX', 'Waiting reads of a channel; more are refused with OVERLOADED.'],
+          [
+            'NEAR_BLOCKS',
+            'A read waits for a block only if its number is less than the height plus this value.',
+          ],
+          [
+            'WAITING_READS_MAX',
+            'Maximum number of waiting reads per channel. Further reads are rejected with OVERLOADED.',
+          ],
         ],
       },
       {
         file: ['orderer', 'endpoints/deliver'],
         limits: [
-          ['UNACKNOWLEDGED_MESSAGES_MAX', 'Unacknowledged blocks of a stream.'],
+          ['UNACKNOWLEDGED_MESSAGES_MAX', 'Maximum number of unacknowledged blocks per stream.'],
           [
             'UNACKNOWLEDGED_OF_USER_MAX',
-            'The same in all streams of a user; each may have one in any case.',
+            'Maximum number of unacknowledged blocks across all streams of a user. Every stream is always allowed one.',
           ],
-          ['UNACKNOWLEDGED_BYTES_MAX', 'Unacknowledged bytes of a stream.'],
-          ['HEARTBEAT_MS', 'Interval of heartbeats on a stream without new blocks.'],
-          ['GIVE_UP_MS', 'A stream without acknowledgements ends after this time.'],
+          ['UNACKNOWLEDGED_BYTES_MAX', 'Maximum unacknowledged data per stream.'],
+          ['HEARTBEAT_MS', 'Interval between heartbeats on an idle stream.'],
+          [
+            'GIVE_UP_MS',
+            'Time after which a stream is closed if the client sends no acknowledgements.',
+          ],
         ],
       },
       {
         file: ['gateway', 'callers'],
         limits: [
-          ['CONNECTIONS_MAX', 'Connections of an HTTP listener; one address has at most half.'],
-          ['REQUESTS_MAX', 'HTTP requests in progress; one address has at most half.'],
+          [
+            'CONNECTIONS_MAX',
+            'Maximum number of connections per HTTP listener. One IP address can use at most half.',
+          ],
+          [
+            'REQUESTS_MAX',
+            'Maximum number of concurrent HTTP requests. One IP address can use at most half.',
+          ],
           [
             'MEMORY_BYTES_MAX',
-            'Bytes of HTTP bodies in progress and unread responses; one address has at most half.',
+            'Maximum memory for HTTP request bodies and unread responses. One IP address can use at most half.',
           ],
-          ['PIPELINED_MAX', 'Unanswered requests per HTTP connection; more close it.'],
+          [
+            'PIPELINED_MAX',
+            'Maximum number of pipelined requests per HTTP connection. Exceeding it closes the connection.',
+          ],
         ],
       },
       {
         file: ['orderer', 'endpoints/request-slices'],
         limits: [
-          ['WAITING_REQUESTS_MAX', 'Requests waiting to be handled; users have equal shares.'],
-          ['WAITING_REQUEST_BYTES_MAX', 'Memory of these requests; users have equal shares.'],
+          [
+            'WAITING_REQUESTS_MAX',
+            'Maximum number of queued requests, divided equally among users.',
+          ],
+          [
+            'WAITING_REQUEST_BYTES_MAX',
+            'Maximum memory for queued requests, divided equally among users.',
+          ],
         ],
       },
       {
         file: ['client', 'limits'],
-        limits: [['TIMEOUT_MS_DEFAULT', 'Default timeout of a call of the client library.']],
+        limits: [['TIMEOUT_MS_DEFAULT', 'Default timeout of a client library call.']],
       },
     ],
   },
@@ -185,7 +228,7 @@ const sections: readonly Section[] = [
 
 const introduction = `# Limits
 
-A request that exceeds a limit is refused with an error code, never truncated.
+This page lists Cairn's built-in limits. A request that exceeds a limit is rejected with an error code. It is never truncated.
 
 `;
 
@@ -210,7 +253,7 @@ async function rowsOf({ file: [room, name], limits }: LimitSource): Promise<stri
 
 async function sectionText({ title, introduction: text, sources }: Section): Promise<string> {
   const rows = (await Promise.all(sources.map(rowsOf))).flat();
-  return `## ${title}\n\n${text}\n\n${table(['limit', 'value', 'constant'], rows)}`;
+  return `## ${title}\n\n${text}\n\n${table(['Limit', 'Value', 'Constant'], rows)}`;
 }
 
 export async function limitsPage(): Promise<string> {

@@ -1,7 +1,7 @@
 /** The few pieces of Markdown that generated pages are made of. Pure. */
 
 export const generatedNote = (source: string): string =>
-  `<!-- Generated from ${source} by "npm run docs"; a test holds both equal. Do not edit. -->\n\n`;
+  `<!-- Generated from ${source} by "npm run docs". Do not edit: a test checks that this page is up to date. -->\n\n`;
 
 /** Text in a cell: a bar would end the cell, a line break the table. */
 const cell = (text: string): string => text.replaceAll('|', '\\|').replaceAll('\n', ' ');

@@ -4,11 +4,12 @@ import { metricNames, metricTable, metricType } from '@cairn/orderer/settings';
 
 const introduction = `# Metrics
 
-Every orderer serves these at \`/metrics\` of its operations listener, in Prometheus' text format. Counters start at 0 with
-the process. No label contains an id. A label of the scrape target, such as \`instance\`, names the orderer.
+Every orderer exports the following metrics in the Prometheus text format, at \`/metrics\` on its operations listener.
+Counters reset to 0 when the process starts. Labels never contain ids. The metrics do not identify the orderer, so use a
+label of the scrape target, such as \`instance\`.
 
-It also exports the metrics of the process (\`process_*\`) and of Node.js (\`nodejs_*\`); the ones worth an alert are
-\`nodejs_eventloop_lag_p99_seconds\` and \`process_resident_memory_bytes\`.
+Orderers also export the standard process (\`process_*\`) and Node.js (\`nodejs_*\`) metrics. The most useful of these for
+alerting are \`nodejs_eventloop_lag_p99_seconds\` and \`process_resident_memory_bytes\`.
 `;
 
 const partTitles: Readonly<Record<string, string>> = {
@@ -27,7 +28,7 @@ export function metricsPage(): string {
   return [introduction, ...sections, ofPostgres()].join('');
 }
 
-const head = '| metric | type | labels | meaning |\n|---|---|---|---|\n';
+const head = '| Metric | Type | Labels | Description |\n|---|---|---|---|\n';
 
 /** Another process serves them. */
 function ofPostgres(): string {
@@ -35,8 +36,8 @@ function ofPostgres(): string {
     ({ name, help }) => `| \`${name}\` | gauge | \`channel\` | ${help} |\n`,
   );
   const introduction =
-    'Not from orderers: [`cairn postgres`](../guides/postgres.md#rights-and-operation) serves them with `--operations-port`.';
-  return `\n## Tables in PostgreSQL\n\n${introduction}\n\n${head}${rows.join('')}`;
+    '[`cairn postgres`](../guides/postgres.md#run-in-production) exports these metrics when you start it with `--operations-port`.';
+  return `\n## PostgreSQL connector\n\n${introduction}\n\n${head}${rows.join('')}`;
 }
 
 function sectionOf(part: string, title: string): string {

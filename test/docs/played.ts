@@ -9,21 +9,21 @@
  */
 export const play = `
 cairn submit -c mychannel 'hello'
-cairn submit -c mychannel --id order-17 'pay 5 to alice'
-+ printf 'pay 5 to alice' > order.json
-cairn submit -c mychannel --id order-17 - < order.json
-printf 'pay 1 to bob\\npay 2 to bob\\n' > orders.txt
-cairn submit -c mychannel --lines orders.txt
-cairn submit -c mychannel --lines - --id-prefix may < orders.txt
-+ printf 'item,note\\n17,"two\\nboxes"\\n' > orders.csv
-cairn submit -c mychannel --lines orders.csv --records csv --titles 1
-+ printf 'number,item\\n17,box\\n' > orders.csv
-cairn submit -c mychannel --lines orders.csv --id-column number
+cairn submit -c mychannel --id payment-17 'pay 5 to alice'
++ printf 'pay 5 to alice' > payment.json
+cairn submit -c mychannel --id payment-17 - < payment.json
+printf 'pay 1 to bob\\npay 2 to bob\\n' > payments.txt
+cairn submit -c mychannel --lines payments.txt
+cairn submit -c mychannel --lines - --id-prefix may < payments.txt
++ printf 'item,note\\n17,"two\\nboxes"\\n' > payments.csv
+cairn submit -c mychannel --lines payments.csv --records csv --header-rows 1
++ printf 'number,item\\n17,box\\n' > payments.csv
+cairn submit -c mychannel --lines payments.csv --id-column number
 cairn fetch -c mychannel newest
 cairn fetch newest -c mychannel
 cairn fetch -c mychannel 2
 cairn fetch 42 -c mychannel --json
-cairn fetch order-17 -c mychannel
+cairn fetch payment-17 -c mychannel
 cairn fetch config -c mychannel --out config.block
 ~ cairn follow -c mychannel
 ~ cairn follow -c mychannel --from 0
@@ -35,8 +35,8 @@ cairn follow -c mychannel --from newest --count 1
 cairn verify -c mychannel
 + cairn submit -c mychannel 'a receipt' --json > receipt.json
 cairn verify --receipt receipt.json
-curl -d 'hello' -H 'Idempotency-Key: order-20' http://127.0.0.1:8081/v1/channels/mychannel/transactions
-curl --data 'pay 5 to alice' -H 'Idempotency-Key: order-17' http://127.0.0.1:8080/v1/channels/mychannel/transactions
+curl -d 'hello' -H 'Idempotency-Key: payment-20' http://127.0.0.1:8081/v1/channels/mychannel/transactions
+curl --data 'pay 5 to alice' -H 'Idempotency-Key: payment-17' http://127.0.0.1:8080/v1/channels/mychannel/transactions
 curl http://127.0.0.1:8080/v1/channels/mychannel/blocks/newest
 ~ curl -N http://127.0.0.1:8080/v1/channels/mychannel/events
 cairn status
@@ -116,9 +116,9 @@ export const elsewhere: readonly Elsewhere[] = [
   {
     where: 'test/docs/recipes.long.test.ts',
     commands: [
-      /\bage\b|base64 -d|order\.age|jq -r|> order\.json|order\.salt/,
+      /\bage\b|base64 -d|payment\.age|jq -r|> payment\.json|payment\.salt/,
       /^cairn writer |--author |mallory/,
-      /(prove|proof|--author) .*order-17|order-17\.tlog/,
+      /(prove|proof|--author) .*payment-17|payment-17\.tlog/,
     ],
   },
   {

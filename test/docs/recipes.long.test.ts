@@ -74,7 +74,7 @@ describe('docs/guides/secrets.md', () => {
 
   test('submits a hash with a salt of what must be deletable', async () => {
     const commands = fencesIn(page, 'sh')[1] ?? '';
-    expect(await run('bash', '-ec', `echo '{"pay":5}' > order.json\n${commands}`)).toMatch(
+    expect(await run('bash', '-ec', `echo '{"pay":5}' > payment.json\n${commands}`)).toMatch(
       /deletable-1 is transaction 0/,
     );
   });
@@ -109,8 +109,8 @@ test.each([
     60_000,
   );
   const out = 'witnessed.tlog-proof';
-  await run('cairn', 'submit', '-c', 'mychannel', '--id', 'order-17', 'pay 5 to alice');
-  await run('cairn', 'prove', 'order-17', '-c', 'mychannel', '--witness', url, '--out', out);
+  await run('cairn', 'submit', '-c', 'mychannel', '--id', 'payment-17', 'pay 5 to alice');
+  await run('cairn', 'prove', 'payment-17', '-c', 'mychannel', '--witness', url, '--out', out);
   const checked = ['--genesis', genesis, '--witnesses', vkey];
   const verified = await run('cairn', 'verify', '--proof', out, ...checked);
   expect(verified).toContain('signed by   orderer1, witness.example/ledger');

@@ -36,7 +36,7 @@ async function judgeOf(release: string): Promise<Judge> {
 }
 
 const remedy =
-  'Followers, clients and auditors judge blocks of other releases. Refuse transactions where a leader admits them, or bind the rule to a new field of the configuration: see "Where to change what" in docs/internals/architecture.md.';
+  'Followers, clients and auditors judge blocks of other releases. Refuse transactions where a leader admits them, or bind the rule to a new field of the configuration: see "Where to make changes" in docs/internals/architecture.md.';
 const messagesOf = (found: readonly Difference[]): string[] =>
   found.slice(0, 5).map(({ message }) => message);
 

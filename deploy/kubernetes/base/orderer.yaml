@@ -35,7 +35,7 @@ spec:
   ordinals: { start: 1 }
   # None waits for another to begin: they need a majority to elect a leader. With this policy a rolling update would delete
   # a pod while one with a lower number is down, and so could stop a majority. Pods take an update when they are evicted,
-  # which the disruption budget below allows one by one (docs/operations/deploy.md).
+  # which the disruption budget below allows one by one (docs/operations/upgrade.md).
   podManagementPolicy: Parallel
   updateStrategy: { type: OnDelete }
   persistentVolumeClaimRetentionPolicy: { whenDeleted: Retain, whenScaled: Retain }

@@ -80,7 +80,7 @@ describe.skipIf(findPostgres() === null)('the page', () => {
 
   test('leads from an empty database to a row that is proved', async () => {
     sql(first);
-    await isOrdered('order-18');
+    await isOrdered('payment-18');
     expect(sql('SELECT balance FROM accounts')).toBe('95');
     expect(await verify()).toMatch(/1 transaction in \d+ blocks verified from the rows/);
     const status = await here('status', '--postgres', setting.server.address('shop'));
@@ -88,8 +88,8 @@ describe.skipIf(findPostgres() === null)('the page', () => {
   });
 
   const programs = [
-    ['python', '/usr/bin/python3', 'order-19', hasPython],
-    ['php', 'php', 'order-20', hasPhp],
+    ['python', '/usr/bin/python3', 'payment-19', hasPython],
+    ['php', 'php', 'payment-20', hasPhp],
   ] as const;
   test.each(programs)(
     'has a shop in %s, which pays once however often it tries',

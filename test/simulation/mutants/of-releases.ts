@@ -1,6 +1,6 @@
 /**
  * New rules of the next release, in a cluster with orderers of today's: each refuses transactions of over 200 bytes
- * (`NEW_BYTES_MAX`), written where "Where to change what" in docs/internals/architecture.md sends it, or where it must not stand.
+ * (`NEW_BYTES_MAX`), written where "Where to make changes" in docs/internals/architecture.md sends it, or where it must not stand.
  */
 import type { Mutant } from './mutant.ts';
 

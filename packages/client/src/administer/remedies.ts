@@ -26,7 +26,7 @@ export const remedies = {
     'Keep the directory of that orderer, and read CairnChannelForked in docs/operations/alerts.md.',
   CHANNEL_STOPPED: 'Read CairnChannelFailed in docs/operations/alerts.md.',
   DISK_FULL: 'Free some space on that disk, or enlarge it; the orderer resumes by itself.',
-  OLD_BLOCKS_STAY: 'Read "When something fails" in docs/operations/archive.md.',
+  OLD_BLOCKS_STAY: 'Read "Troubleshooting" in docs/operations/archive.md.',
   DATA_DAMAGED:
     'It is repaired within seconds while other members are up; otherwise read CairnDataDamaged in docs/operations/alerts.md.',
 } as const;
