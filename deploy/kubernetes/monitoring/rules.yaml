@@ -326,6 +326,15 @@ spec:
             summary: The disk of {{ $labels.instance }} is almost full
             description: "{{ $value | humanize1024 }}B are free. Below limits.diskReserveBytes (64 MiB by default) the orderer leads no channel; below half of it, it takes part in nothing until space is free."
             runbook_url: docs/operations/alerts.md#cairndiskalmostfull
+        - alert: CairnDataFileNearLimit
+          expr: cairn_store_disk_bytes / cairn_store_file_limit_bytes > 0.8
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: The data file of {{ $labels.instance }} is approaching its size limit
+            description: The data file has reached {{ $value | humanizePercentage }} of the size that its memory map or file system allows. At the limit the orderer stops writing, even if the disk has free space.
+            runbook_url: docs/operations/alerts.md#cairndatafilenearlimit
         - alert: CairnArchiveFaulty
           expr: cairn_archive_faulty == 1
           labels:
