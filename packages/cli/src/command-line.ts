@@ -1,6 +1,6 @@
 /**
- * From words on the command line to one command and its values, or to help and completions. Variables,
- * defaults and checks come from each command's schema.
+ * Parses the command line into a command and its values, or into help or completion output.
+ * Environment variables, defaults and validation come from each command's schema.
  */
 
 import { parseArgs } from 'node:util';
@@ -13,20 +13,20 @@ import { typedCommand, withTypedCommands } from './typed-commands.ts';
 
 export type Parsed =
   | { readonly kind: 'run'; readonly command: Command; readonly values: RawValues }
-  /** Help, version or completions: print this and be done. */
+  /** Help, version or completion text to print before exiting. */
   | { readonly kind: 'print'; readonly text: string };
 
 export interface CommandLine {
   readonly commands: readonly Command[];
-  /** Those that the help lists. */
+  /** The commands listed in the help, grouped by topic. */
   readonly topics: Readonly<Record<string, readonly Command[]>>;
   readonly version: string;
   readonly terminal: Terminal;
-  /** Names in the local cluster, for completion. */
+  /** Returns channel or orderer names from the local cluster, for completion. */
   readonly names: (kind: Named, directory: string | undefined) => readonly string[];
 }
 
-/** Throws a usage error (exit code 2) for anything that is not understood. */
+/** Throws a usage error (exit code 2) if the command line is invalid. */
 export function parseCommandLine(line: CommandLine, words: readonly string[]): Parsed {
   const print = (text: string): Parsed => ({ kind: 'print', text });
   const [first, ...others] = words;
@@ -42,7 +42,7 @@ export function parseCommandLine(line: CommandLine, words: readonly string[]): P
   if (found === null) {
     refuseUnknown(line, typed);
     if (isHelpWanted) return print(overview(line));
-    throw usageError('A command is missing: "cairn --help" lists them.');
+    throw usageError('Missing command. Run "cairn --help" to list the commands.');
   }
   const { command } = found;
   const given = wordsOf(command, found.rest);
@@ -54,18 +54,18 @@ export function parseCommandLine(line: CommandLine, words: readonly string[]): P
   return { kind: 'run', command, values };
 }
 
-/** Commands whose argument can be any text, so "help" too. */
+/** Commands whose argument is arbitrary text, so a trailing "help" is not a request for help. */
 const TEXT_COMMANDS = ['submit', 'prove'];
 
 interface Found {
   readonly command: Command;
-  /** The words without its name. */
+  /** The remaining words, without the command name. */
   readonly rest: readonly string[];
 }
 
-/** Its name may also stand behind options. */
+/** Finds the command, whose name can come before or after options. */
 function commandIn({ commands }: CommandLine, words: readonly string[]): Found | null {
-  // In `--dir down status`, "down" is no command.
+  // In `--dir down status`, "down" is a value and not a command.
   const isValue = (flag = ''): boolean => {
     if (!flag.startsWith('-')) return false;
     const kinds = commands
@@ -93,26 +93,26 @@ function commandIn({ commands }: CommandLine, words: readonly string[]): Found |
 
 function refuseUnknown({ commands }: CommandLine, [first = '-']: readonly string[]): void {
   if (first.startsWith('-')) return;
-  // Suggestions are often run without being read.
+  // Never suggest a destructive command, because users often run suggestions without reading them.
   const harmless = commands.filter(({ hidden, stopsSomething }) => !hidden && !stopsSomething);
   const names = harmless.map(({ name, formerly }) => formerly ?? name);
   const guess = nearestOf(first, names);
   throw usageError(
     guess === null
-      ? `There is no command ${first}; "cairn --help" lists the commands.`
-      : `There is no command ${first}; did you mean ${guess}?`,
+      ? `Unknown command ${first}. Run "cairn --help" to list the commands.`
+      : `Unknown command ${first}; did you mean ${guess}?`,
   );
 }
 
 interface Word {
-  /** Undefined: an argument without a flag, and none is left. */
+  /** Undefined for an unknown flag or a surplus positional argument. */
   readonly option: Option | undefined;
   readonly name: string;
-  /** Undefined: it was left out. */
+  /** Undefined if the value is missing. */
   value: string | boolean | undefined;
 }
 
-/** Hides a negative number from the parser, which would take it for flags. */
+/** A prefix that stops the parser from treating a negative number as flags. */
 const NUMBER = '\u0000';
 
 function wordsOf({ options }: Command, args: readonly string[]): Word[] {
@@ -125,7 +125,9 @@ function wordsOf({ options }: Command, args: readonly string[]): Word[] {
   const { tokens } = parseArgs({
     args: args.map((word) => (/^-\d/.test(word) ? NUMBER + word : word)),
     options: Object.fromEntries(config),
-    ...{ strict: false, allowPositionals: true, tokens: true },
+    strict: false,
+    allowPositionals: true,
+    tokens: true,
   });
   const words: Word[] = [];
   let isBehindSeparator = false;
@@ -149,7 +151,7 @@ function wordsOf({ options }: Command, args: readonly string[]): Word[] {
     if (negated !== undefined) words.push({ option: negated, name, value: false });
     else if (option?.kind === 'boolean') words.push({ option, name, value: value ?? true });
     else {
-      // A flag in the place of a value means that the value was forgotten.
+      // A flag where a value is expected means that the value is missing.
       const isMissing = !inlineValue && /^-./.test(token.value ?? '');
       // `-c=x` means the same as `-c x`.
       const text = rawName.startsWith('--') ? value : value?.replace(/^=/, '');
@@ -159,10 +161,13 @@ function wordsOf({ options }: Command, args: readonly string[]): Word[] {
   return words;
 }
 
-/** Options that name what is verified. Of two files, the first would only seem to be verified. */
+/**
+ * Options that select what to verify. Repeating one is an error, because the first file would be
+ * skipped while appearing to be verified.
+ */
 const SUBJECTS: ReadonlySet<string> = new Set(['proof', 'receipt', 'evidence', 'data']);
 
-/** The last of several values counts, so that a script can add options of its own before those of its user. */
+/** If an option is repeated, the last value wins, so users can override a wrapper script. */
 function typedFor(command: Command, words: readonly Word[]): Record<string, string | boolean> {
   const typed: Record<string, string | boolean> = {};
   const fault = (text: string) => usageError(`${text}. See "cairn ${command.name} --help".`);
@@ -171,7 +176,7 @@ function typedFor(command: Command, words: readonly Word[]): Record<string, stri
     const { key, flag, positional } = option;
     if (value === undefined) throw fault(`--${flag} needs a value`);
     if (SUBJECTS.has(flag) && (typed[flag] ?? value) !== value) {
-      throw fault(`--${flag} takes one value, and was given 2`);
+      throw fault(`--${flag} can be given only once`);
     }
     typed[positional ? key : flag] = value;
   }
@@ -187,7 +192,7 @@ function table({ terminal }: CommandLine, title: string, rows: readonly (readonl
   return `${title}:\n${columns(rows, Math.min(terminal.columns, 110))}\n`;
 }
 
-/** On one screen: what two words name is in the help of the first. */
+/** Lists the top-level commands on one screen. Subcommands appear in their parent's help. */
 function overview(line: CommandLine): string {
   const rows = Object.entries(line.topics).flatMap(([topic, commands]) => [
     [topic],
@@ -200,11 +205,11 @@ function overview(line: CommandLine): string {
     `${columns(rows, Math.min(line.terminal.columns, 110))}\n`,
     withTypedCommands(
       line.terminal,
-      '"cairn COMMAND --help" explains one, and "cairn cheat" lists the most used command lines.',
+      'Run "cairn COMMAND --help" for details, or "cairn cheat" for the most common commands.',
     ),
-    '"cairn completion" prints a script that completes commands in bash or zsh. --version prints the version,',
-    'and --no-color or NO_COLOR=1 turns colours off.',
-    'Exit codes: 0 done, 1 refused, 2 usage, 3 not found, 4 unavailable, 5 verification failed, 130 interrupted.',
+    '"cairn completion" prints a completion script for bash or zsh. --version prints the version,',
+    'and --no-color or NO_COLOR=1 turns off colors.',
+    'Exit codes: 0 success, 1 rejected, 2 usage, 3 not found, 4 unavailable, 5 verification failed, 130 interrupted.',
   ].join('\n');
 }
 
@@ -226,7 +231,7 @@ function helpOf(line: CommandLine, { name, positionals, summary, options, exampl
   ]);
   const places = options.filter(({ positional }) => positional).map(optionRow);
   const flags = options.filter(({ positional }) => !positional).map(optionRow);
-  // On separate lines, because a command that is broken in a column cannot be copied.
+  // Print each example on its own line, because a command wrapped in a column cannot be copied.
   const shown = examples.map(
     ([text, meaning]) => `  ${typedCommand(line.terminal, text)}\n      ${meaning}`,
   );
@@ -239,7 +244,7 @@ function helpOf(line: CommandLine, { name, positionals, summary, options, exampl
   ].join('\n');
 }
 
-/** All commands; after a command the values of its next argument or of the flag just typed, otherwise its flags. */
+/** Completes a command name, then the value of the next argument or preceding flag, or a flag. */
 function completionsFor(line: CommandLine, typed: readonly string[]): string[] {
   const { commands, names } = line;
   const current = typed.at(-1) ?? '';
@@ -261,7 +266,7 @@ function completionsFor(line: CommandLine, typed: readonly string[]): string[] {
       return options.filter(({ positional }) => !positional).map(({ flag }) => `--${flag}`);
     }
     const directory = words.findLast(({ name }) => name === 'dir')?.value;
-    // Without any, the shell offers files.
+    // If there are no candidates, the shell falls back to file names.
     if (typeof next.words === 'string') return names(next.words, directory?.toString());
     const start = `${command.name} `;
     const below = commands.filter(({ name }) => next === place && name.startsWith(start));
@@ -270,8 +275,8 @@ function completionsFor(line: CommandLine, typed: readonly string[]): string[] {
   return offered().filter((word) => word.startsWith(current));
 }
 
-/** The flag has the name that the scripts of earlier releases use. */
-const completionScript = `# Completes the commands of cairn: add this to ~/.bashrc or ~/.zshrc.
+/** The flag keeps its name so that completion scripts from earlier releases still work. */
+const completionScript = `# Shell completion for cairn. Add this to ~/.bashrc or ~/.zshrc.
 if [ -n "$ZSH_VERSION" ]; then
   _cairn() {
     local offered="$(cairn --get-yargs-completions "\${words[@]}")"

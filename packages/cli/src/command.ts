@@ -1,6 +1,6 @@
 /**
- * What a command is: a zod schema of its options, from which its flags, its `CAIRN_*` variables, its help and its checks are
- * made, and a function that does the work and returns what it found.
+ * Defines commands. A command consists of a zod schema, which generates its flags, `CAIRN_*`
+ * variables, help and validation, and a function that does the work and returns a result.
  */
 import { type ClusterDirectory, clusterDirectoryAt, type Observer } from '@cairn/cluster';
 import { unwrapSchema, variableName } from '@cairn/orderer/settings';
@@ -14,7 +14,7 @@ export interface Session {
   readonly terminal: Terminal;
   /** Aborted by the first Ctrl-C. */
   readonly signal: AbortSignal;
-  /** The command may run until it is stopped, as a service does. */
+  /** True if the command can run indefinitely, like a service. */
   readonly mayLast?: boolean | undefined;
 }
 
@@ -31,18 +31,18 @@ export interface CommandSession extends Session {
 }
 
 /**
- * What a command found. `show` prints it: `json` with --json, otherwise the rest. A command that prints
- * while it runs does that through its terminal, and leaves both out.
+ * The result of a command. `show` prints `json` with --json, and `text` and `notes` otherwise. A
+ * command that prints while it runs writes to its terminal directly and omits these fields.
  */
 export interface Result {
   readonly json?: unknown;
-  /** For people, on standard output: one text, or its lines. */
+  /** Human-readable text for standard output, as one string or as lines. */
   readonly text?: string | readonly string[];
-  /** For people, on standard error, behind the text. */
+  /** Human-readable notes for standard error, printed after the text. */
   readonly notes?: readonly string[];
-  /** 0 if left out. */
+  /** Defaults to 0. */
   readonly exitCode?: number;
-  /** The command fails with it once the result is printed. */
+  /** An error to throw after the result has been printed. */
   readonly failure?: Error;
 }
 
@@ -61,32 +61,34 @@ export function show(terminal: Terminal, result: Result, asJson: boolean): numbe
 export interface OptionMeta {
   readonly description?: string;
   readonly alias?: string;
-  /** Given by its place on the command line, not by a flag. */
+  /** True for a positional argument rather than a flag. */
   readonly positional?: boolean;
-  /** Variables that are read instead of CAIRN_<NAME>; the first that is set wins. */
+  /** Environment variables to read instead of CAIRN_<NAME>. The first one that is set wins. */
   readonly variables?: readonly string[];
-  /** Words that a shell offers for the value, or what they are names of. Left out: those of the schema. */
+  /**
+   * Shell completions for the value: a word list or a kind of name. Defaults to the schema's enum.
+   */
   readonly words?: OfferedWords;
-  /** They are offered only after this argument. */
+  /** Offer the completions only after this argument. */
   readonly after?: string;
 }
 
-/** What the local cluster has names of. */
+/** The kinds of names that can be completed from the local cluster. */
 export type Named = 'channels' | 'orderers';
 
 type OfferedWords = readonly string[] | Named;
 
 export interface Option extends OptionMeta {
-  /** Name in the schema. */
+  /** The key in the schema. */
   readonly key: string;
-  /** Name on the command line, without the dashes. */
+  /** The flag name, without the leading dashes. */
   readonly flag: string;
   readonly kind: 'boolean' | 'number' | 'text';
   readonly isOptional: boolean;
   readonly variables: readonly string[];
   /**
-   * Default value as text; undefined if there is none, for switches, and if the description names
-   * it.
+   * The default value to show in the help. Undefined if there is none, if the option is a switch,
+   * or if the description already mentions the default.
    */
   readonly byDefault: string | undefined;
   readonly words: OfferedWords;
@@ -95,24 +97,24 @@ export interface Option extends OptionMeta {
 export type RawValues = Readonly<Record<string, unknown>>;
 
 interface About {
-  /** One word, or two if several commands act on the same thing: `orderer stop`. */
+  /** One word, or two for a subcommand such as `orderer stop`. */
   readonly name: string;
-  /** The name that releases up to 0.4 know. It goes on working. */
+  /** The command's name in releases up to 0.4, which is still accepted. */
   readonly formerly?: string;
   readonly summary: string;
   readonly examples: readonly (readonly [command: string, meaning: string])[];
   readonly hidden?: boolean;
-  /** It ends a process or removes something, so it is never suggested for a mistyped word. */
+  /** True for a destructive command, which is never suggested as the correction of a typo. */
   readonly stopsSomething?: boolean;
-  /** It ends by itself when the signal is aborted; any other is ended at once with exit code 130. */
+  /** True if the command shuts down gracefully on Ctrl-C. Others exit immediately with code 130. */
   readonly handlesInterrupt?: boolean;
 }
 
 export interface Command extends About {
-  /** The arguments without flags in the usage line: `<block>`, `[payload]`. */
+  /** The positional arguments as shown in the usage line, such as `<block>` or `[payload]`. */
   readonly positionals: string;
   readonly options: readonly Option[];
-  /** Checks the values and runs. A number is an exit code. */
+  /** Validates the values and runs the command. A numeric result is an exit code. */
   execute(values: RawValues, session: Session): Promise<Result | number>;
 }
 
@@ -163,7 +165,7 @@ export function defineCommand<Schema extends z.ZodObject>(
   let made: readonly Option[] | null = null;
   return {
     ...about,
-    /** Made when they are first needed: a process needs those of one command out of forty. */
+    /** Built lazily, because a process needs the options of only one command. */
     get options() {
       made ??= Object.entries(shape).map(([key, value]) => optionOf(key, value));
       return made;
@@ -184,11 +186,11 @@ export function defineCommand<Schema extends z.ZodObject>(
   };
 }
 
-/** A word as a shell reads it. */
+/** Quotes text for the shell if necessary. */
 export const shellWord = (text: string): string =>
   /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 
-/** The flags that reproduce these values, quoted for a shell; defaults are left out. */
+/** Returns the shell-quoted flags that reproduce these values, omitting defaults. */
 export function flagsFor(options: readonly Option[], values: RawValues): string {
   const flags = options.flatMap(({ key, flag, kind, byDefault, positional }) => {
     const value = values[key];
@@ -201,8 +203,8 @@ export function flagsFor(options: readonly Option[], values: RawValues): string 
 }
 
 /**
- * Converts the text of a flag or variable to the kind of its option. Text that does not convert is
- * returned unchanged, and the schema refuses it.
+ * Converts the text of a flag or variable to its option's type. Text that cannot be converted is
+ * returned unchanged, so that the schema rejects it.
  */
 export function readOptionText(kind: Option['kind'], text: string): unknown {
   switch (kind) {
@@ -220,7 +222,7 @@ const booleanWords = new Map([
   ...['0', 'false', 'no', 'off'].map((word) => [word, false] as const),
 ]);
 
-/** Values for the schema: the command line wins over variables. */
+/** Collects the values for the schema. The command line overrides environment variables. */
 export function valuesOf(
   options: readonly Option[],
   typed: Readonly<Record<string, unknown>>,

@@ -1,6 +1,6 @@
 /**
- * Asks for confirmation before data is lost for good, or others are shut out. The question needs a
- * terminal; a script has to pass --yes.
+ * Asks for confirmation before an action that destroys data or locks others out. The prompt needs a
+ * terminal, so scripts must pass --yes.
  */
 import { createInterface } from 'node:readline/promises';
 import { trimmed } from '@cairn/platform';
@@ -8,7 +8,7 @@ import { refused, usageError } from '@cairn/toolkit';
 import type { Session } from './command.ts';
 import { paint } from './terminal.ts';
 
-/** Whether somebody sits there who can answer. */
+/** Returns true if a user is at the terminal to answer a prompt. */
 export const canAsk = ({ interactive }: Session['terminal']): boolean =>
   interactive && process.stdin.isTTY === true;
 
@@ -19,12 +19,12 @@ export async function confirm(
 ): Promise<void> {
   if (yes) return;
   if (!canAsk(terminal)) {
-    throw usageError(`${loss} Add --yes to do it without a question.`);
+    throw usageError(`${loss} Add --yes to proceed without a prompt.`);
   }
   terminal.note(paint('yellow', loss));
   const lines = createInterface({ input: process.stdin, output: process.stderr });
   try {
-    const answer = await lines.question(`Type ${word} to go on: `, { signal });
+    const answer = await lines.question(`Type ${word} to continue: `, { signal });
     if (trimmed(answer) === word) return;
   } finally {
     lines.close();

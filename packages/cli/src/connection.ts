@@ -1,6 +1,4 @@
-/**
- * The connection of a command to NATS, from its options. `findTarget` decides which option wins.
- */
+/** Connects a command to NATS using its options. `findTarget` decides their precedence. */
 
 import {
   connectTarget,
@@ -46,11 +44,16 @@ export function targetOf(input: ConnectionInput, { terminal }: Session): Target 
   const { tlsCaFile: caFile, tlsCertFile: certFile, tlsKeyFile: keyFile } = input;
   const hasTls = caFile !== undefined || certFile !== undefined || keyFile !== undefined;
   const options = {
-    ...{ servers: server, credentials: creds ?? nkey, context, user, inboxPrefix },
-    ...{ directory: dir, tls: hasTls ? { caFile, certFile, keyFile } : undefined },
+    servers: server,
+    credentials: creds ?? nkey,
+    context,
+    user,
+    inboxPrefix,
+    directory: dir,
+    tls: hasTls ? { caFile, certFile, keyFile } : undefined,
   };
   const target = findTarget(options, terminal.environment, optionNames);
-  // A directory was named but has no cluster: the default server belongs to another cluster.
+  // If the given directory has no cluster, fail: the default server would belong to another one.
   const isNamed = dir !== localClusterDirectory({}) && creds === undefined && nkey === undefined;
   if (target.addressFrom === null && isNamed) requireClusterFile(clusterDirectoryAt(dir));
   return {
@@ -60,11 +63,15 @@ export function targetOf(input: ConnectionInput, { terminal }: Session): Target 
   };
 }
 
-/** The login is read once, and the certificate for each connection. */
-function endingsOf({ credentials, tls }: Target): readonly Ending[] {
+/**
+ * Lists expiring credentials. The login is read only once, but the certificate is reread on each
+ * connection.
+ */
+function expiriesOf({ credentials, tls }: Target): readonly Ending[] {
   const login = {
-    ...{ what: 'The login for NATS', expiresMs: credentialsExpireMs(credentials) },
-    remedy: 'Create a new one, and start this command again.',
+    what: 'The NATS login',
+    expiresMs: credentialsExpireMs(credentials),
+    remedy: 'Create a new login and restart this command.',
   };
   const path = tls?.certFile;
   if (path === undefined) return [login];
@@ -78,12 +85,12 @@ export async function connect(input: ConnectionInput, session: Session): Promise
   const bus = await connectTarget(target, { name: 'cairn', optionNames, signal });
   if (mayLast) {
     warnOfEndings(
-      () => endingsOf(target),
+      () => expiriesOf(target),
       (sentence) => terminal.note(`cairn: ${sentence}`),
     );
   }
   const { prefix, user } = target.subjects;
-  // Older permissions have no user tokens.
+  // NATS permissions from older releases do not allow the user token in subjects.
   const subjects = subjectsOf(prefix, await permittedUser(bus, prefix, user));
   return createConnection(
     bus,
@@ -93,7 +100,7 @@ export async function connect(input: ConnectionInput, session: Session): Promise
   );
 }
 
-/** Runs `work` with a connection that is closed afterwards, also after an error. */
+/** Runs `work` with a connection, and closes the connection even if `work` fails. */
 export const withConnection = async <T>(
   input: ConnectionInput,
   session: Session,
@@ -104,7 +111,7 @@ function asAdministrator<Input extends ConnectionInput>(input: Input): Input {
   const isGiven = [input.creds, input.nkey, input.context].some((each) => each !== undefined);
   const nkey = existingLoginSeed(clusterDirectoryAt(input.dir), administratorName);
   if (isGiven || nkey === null) return input;
-  // Replaces the user from CAIRN_USER, which is meant for other commands.
+  // Override CAIRN_USER, which is meant for non-administrative commands.
   return { ...input, nkey, user: administratorName };
 }
 

@@ -1,6 +1,6 @@
 /**
- * Exports for other packages and the scripts at the root: the entry point, the commands, and how
- * nats-server is found and started.
+ * Exports for other packages and repository scripts: the entry point, the commands, and the helpers
+ * that find and start nats-server.
  */
 
 export {

@@ -1,5 +1,6 @@
 /**
- * The command `cairn`: reads the command line, runs one command, turns every failure into one sentence and an exit code.
+ * The CLI entry point. Parses the command line, runs one command, and turns any failure into a
+ * one-line message and an exit code.
  */
 
 import { localClusterDirectory } from '@cairn/client';
@@ -28,11 +29,10 @@ function namesForCompletion(
   return kind === 'channels' ? cluster.channels : cluster.orderers.map(({ name }) => name);
 }
 
-/** With `json` the failure also goes to standard output. */
+/** Prints an error and returns its exit code. With `json`, also writes it to standard output. */
 function report(terminal: Terminal, error: unknown, json: boolean): number {
   const { code, message: text, exitCode } = describeFailure(error);
-  // Part of the message may come from a server, which must not be able to add lines that look like
-  // ours.
+  // Collapse line breaks, so that text from a server cannot forge lines of CLI output.
   const message = text.replace(/\s*\n\s*/g, ' ');
   if (json) {
     const answer = error instanceof CairnError ? error.refusal : { error: { code, message } };
@@ -41,7 +41,9 @@ function report(terminal: Terminal, error: unknown, json: boolean): number {
   terminal.note(`cairn: ${message}`);
   if (error instanceof ForkError) {
     const file = saveToTempFile(`${error.refusal.channel ?? 'fork'}.evidence`, error.evidence);
-    terminal.note(`The evidence is in ${file}; "cairn verify --evidence ${file}" names the liars.`);
+    terminal.note(
+      `The evidence is in ${file}. Run "cairn verify --evidence ${file}" to see who signed both histories.`,
+    );
   }
   return exitCode;
 }
@@ -78,7 +80,7 @@ export async function run(given: readonly string[], session: Session): Promise<n
   try {
     const names = (kind: Named, directory: string | undefined) =>
       namesForCompletion(terminal, kind, directory);
-    // Nothing was done: a script whose variable is empty has to notice it.
+    // Exit with a usage error, so that a script with an empty command variable fails visibly.
     if (words.length === 0) {
       return show(terminal, { text: cheatText(terminal), notes, exitCode: exitCodes.usage }, false);
     }
@@ -88,21 +90,22 @@ export async function run(given: readonly string[], session: Session): Promise<n
     const { command, values } = parsed;
     json = values.json === true;
     const { dir } = values;
-    // A variable holds for the next command, too.
+    // CAIRN_DIR also applies to suggested commands, so they need --dir only if it was given as a
+    // flag.
     if (typeof dir === 'string' && dir !== variableIn(terminal.environment, 'CAIRN_DIR')) {
       terminal = { ...terminal, directory: dir };
     }
     const work = command.execute(values, { terminal, signal, mayLast: command.handlesInterrupt });
-    // Ctrl-C ends a command at once, unless it ends by itself in good order.
+    // Ctrl-C aborts immediately, unless the command handles it and shuts down gracefully.
     const result = await (command.handlesInterrupt ? work : unlessInterrupted(signal, work));
     return typeof result === 'number' ? result : show(terminal, result, json);
   } catch (error) {
-    // A result may be there already.
+    // Do not print a JSON error after a JSON result.
     return report(terminal, error, json && !hasPrinted);
   }
 }
 
-/** Runs a command line, by default that of this process, and ends the process. */
+/** Runs a command line, by default this process's arguments, and exits. */
 export async function main(words: readonly string[] = process.argv.slice(2)): Promise<void> {
   leaveOutThisMachine(process.env);
   const controller = new AbortController();

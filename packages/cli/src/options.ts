@@ -1,20 +1,18 @@
-/**
- * The options that several commands share, each defined once.
- */
+/** Option builders, and the options that several commands share. */
 import { localClusterDirectory, targetVariables } from '@cairn/client';
 import { administratorName, defaultPortBases } from '@cairn/cluster';
 import { nameSchema } from '@cairn/orderer/settings';
 import { z } from 'zod';
 import type { OptionMeta } from './command.ts';
 
-/** An option that is typed: what the command line shows of the value. */
+/** Defines an option that by default can be set only on the command line. */
 export const option = <Schema extends z.ZodType>(
   schema: Schema,
   description: string,
   more: OptionMeta = {},
 ): Schema => schema.meta({ variables: [], ...more, description });
 
-/** An option that can also be set for many commands, with the variable `CAIRN_` and its name. */
+/** Defines an option that can also be set with the environment variable `CAIRN_<NAME>`. */
 export const setting = <Schema extends z.ZodType>(
   schema: Schema,
   description: string,
@@ -32,17 +30,17 @@ export const toggle = (description: string, more?: OptionMeta) =>
 export const wholeNumber = (min: number, max = Number.MAX_SAFE_INTEGER) =>
   z.number().int().min(min).max(max);
 
-/** One of these words, or the number of a block. */
+/** Accepts one of `words` or a block number. */
 export const blockName = <Word extends string>(...words: readonly Word[]) =>
   z
     .string()
     .regex(
       new RegExp(`^(${words.join('|')}|0|[1-9][0-9]{0,14})$`),
-      `must be ${words.join(', ')} or a number from 0`,
+      `must be ${words.join(', ')} or a non-negative integer`,
     )
     .transform((text): Word | number => words.find((word) => word === text) ?? Number(text));
 
-/** Texts with commas between; at least one. */
+/** A non-empty, comma-separated list. */
 export const list = z
   .string()
   .transform((given) =>
@@ -53,12 +51,12 @@ export const list = z
   )
   .refine(({ length }) => length > 0, { error: 'is empty' });
 
-/** Of channels or orderers. */
+/** A list of channel or orderer names. */
 export const names = list.pipe(z.array(nameSchema));
 
 export const httpAddress = z.url({
   protocol: /^https?$/,
-  error: 'must be an http or https address',
+  error: 'must be an http or https URL',
 });
 
 export const dirDefault = './.cairn';
@@ -69,24 +67,21 @@ export const dirOption = setting(
     .string()
     .min(1)
     .default(() => localClusterDirectory({})),
-  'State directory of the local cluster; default ./.cairn, also in a directory above',
+  'Cluster directory; default: .cairn in the current directory or the nearest parent',
 );
 
 /** For commands that may create a cluster. */
-export const newDirOption = setting(
-  z.string().min(1).default(dirDefault),
-  'State directory of the local cluster',
-);
+export const newDirOption = setting(z.string().min(1).default(dirDefault), 'Cluster directory');
 
 export const jsonOption = toggle('Print only JSON on standard output');
 
 export const commonOptions = { dir: dirOption, json: jsonOption };
 
-/** "admin" is a reserved word, because it stands in subjects. */
+/** "admin" is reserved because it appears in NATS subjects. */
 const userSchema = z
   .string()
   .refine((name) => name !== administratorName, {
-    error: `names an application's user; the administrator logs in with --nkey ${dirDefault}/keys/${administratorName}.nk`,
+    error: `must be an application user; to log in as the administrator, use --nkey ${dirDefault}/keys/${administratorName}.nk`,
     abort: true,
   })
   .pipe(nameSchema);
@@ -102,26 +97,28 @@ export const connectionOptions = {
   ...commonOptions,
   server: option(
     serversSchema.optional(),
-    'NATS servers, separated by commas; default: the local cluster',
+    'Comma-separated NATS servers; default: the local cluster',
     { alias: 's', variables: targetVariables.servers },
   ),
   creds: text('NATS .creds file', { variables: targetVariables.creds }),
   nkey: text('File with a NATS user seed', { variables: targetVariables.nkey }),
-  context: text('Context of the nats tool (~/.config/nats/context)', {
+  context: text('nats CLI context to use (~/.config/nats/context)', {
     variables: targetVariables.context,
   }),
   user: setting(
     userSchema.optional(),
-    'NATS user for request subjects; its seed in --dir is used too',
+    "NATS user for request subjects; also selects that user's seed in --dir",
   ),
   inboxPrefix: setting(optionalText, 'Inbox prefix that the server allows for this user'),
-  tlsCaFile: text('Authorities for the certificates of the NATS servers (PEM file)', {
+  tlsCaFile: text('CA certificates for the NATS servers (PEM file)', {
     variables: targetVariables.caFile,
   }),
-  tlsCertFile: text('Certificate of this client for NATS (PEM file)', {
+  tlsCertFile: text('Client certificate for NATS (PEM file)', {
     variables: targetVariables.certFile,
   }),
-  tlsKeyFile: text('Key of this certificate (PEM file)', { variables: targetVariables.keyFile }),
+  tlsKeyFile: text('Private key for the client certificate (PEM file)', {
+    variables: targetVariables.keyFile,
+  }),
   prefix: setting(
     z
       .string()
@@ -139,41 +136,41 @@ export const channelOption = setting(nameSchema, 'Channel', channelMeta);
 export const optionalChannelOption = setting(nameSchema.optional(), 'Channel', channelMeta);
 
 export const stateOption = text(
-  'State that the reader has: the file that "cairn channel info --state" wrote. Keys replaced before it prove nothing',
+  'Trusted state file from "cairn channel info --state"; keys that were replaced before this state are not trusted',
 );
 
 const port = (description: string) => setting(wholeNumber(0, 65_000).optional(), description);
 
-/** Options that decide the layout of a local cluster. */
+/** Options that determine the layout of a local cluster. */
 export const clusterOptions = {
   ...commonOptions,
   dir: newDirOption,
   orderers: setting(wholeNumber(1, 99).optional(), 'Number of orderers; default 5'),
-  natsPort: port(`Port of NATS; 0 = any free; default ${defaultPortBases.natsPort}`),
+  natsPort: port(`NATS port; 0 picks a free port; default ${defaultPortBases.natsPort}`),
   httpPort: port(
-    `Base: orderer i serves HTTP on base + i; 0 = any free; default ${defaultPortBases.httpPort}`,
+    `Base HTTP port: orderer i listens on base + i; 0 picks free ports; default ${defaultPortBases.httpPort}`,
   ),
   operationsPort: port(
-    `Base of the operations listeners; 0 = any free; default ${defaultPortBases.operationsPort}`,
+    `Base port for the operations listeners; 0 picks free ports; default ${defaultPortBases.operationsPort}`,
   ),
   channelsDir: setting(
     optionalText,
-    'Channel definitions (*.yaml); at first ./channels, otherwise one channel',
+    'Directory of channel definitions (*.yaml); a new cluster uses ./channels if it exists, or else creates one channel',
   ),
 };
 
-/** For a machine that has no nats-server and no package manager that installs it. */
+/** For machines that have neither nats-server nor a package manager that provides it. */
 export const natsDownloadOptions = {
   natsDownloadUrl: setting(
     httpAddress.optional(),
-    'Archive (.tar.gz) to take a missing nats-server from; default GitHub',
+    'URL of a .tar.gz to download nats-server from if it is missing; default: GitHub',
   ),
   natsDownloadSha256: setting(
     z
       .string()
       .regex(/^[0-9a-fA-F]{64}$/, 'must be 64 hexadecimal digits')
       .optional(),
-    'SHA-256 of that archive; default: of the pinned release',
+    'SHA-256 of that download; default: the checksum of the pinned release',
   ),
 };
 

@@ -1,10 +1,10 @@
 /**
- * Ends the process when the reader of standard output has gone, as in `cairn follow | head -1`.
+ * Exits when the reader of standard output closes it, as in `cairn follow | head -1`.
  *
- * A write then fails with EPIPE. A command may have nothing to write for hours, so it also tries
- * writes of no bytes, which fail on sockets, and on macOS on pipes. Linux accepts such a write on
- * any pipe, and Node.js cannot poll one: there `tail` of GNU coreutils watches the pipe, and
- * SIGPIPE ends it.
+ * The next write would fail with EPIPE, but a command can go hours without output. So this module
+ * also attempts empty writes, which fail on closed sockets and on closed macOS pipes. Linux accepts
+ * empty writes on any pipe, and Node.js cannot poll a pipe, so on Linux a GNU `tail` child process
+ * watches the pipe and is killed by SIGPIPE.
  */
 import { spawn } from 'node:child_process';
 import { fstatSync, writeSync } from 'node:fs';
@@ -12,11 +12,11 @@ import { systemReason } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 
 const STANDARD_OUTPUT = 1;
-const LOOK_EVERY_MS = 250;
+const PROBE_INTERVAL_MS = 250;
 
 /**
- * Returns a function for commands that print as long as they run: when the reader has gone, the process exits
- * with `exitCode`.
+ * Returns a function for streaming commands. Once it has been called, the process exits with
+ * `exitCode` when the reader goes away.
  */
 export function watchOutputReader(): (exitCode: number) => void {
   let exitCode: number = exitCodes.done;
@@ -35,17 +35,17 @@ export function watchOutputReader(): (exitCode: number) => void {
 }
 
 function whenWriteFails(end: () => void): void {
-  const look = () => {
+  const probe = () => {
     try {
       writeSync(STANDARD_OUTPUT, '');
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'EPIPE') end();
     }
   };
-  setInterval(look, LOOK_EVERY_MS).unref();
+  setInterval(probe, PROBE_INTERVAL_MS).unref();
 }
 
-/** Watches the pipe through `tail`. If `tail` cannot do that, the next write fails instead. */
+/** Watches the pipe with `tail`. If `tail` does not support this, the next write fails instead. */
 function whenTailEnds(end: () => void): void {
   const parameters = ['-f', '/dev/null', `--pid=${process.pid}`];
   const tail = spawn('tail', parameters, { stdio: ['ignore', 'inherit', 'ignore'] });
@@ -54,6 +54,6 @@ function whenTailEnds(end: () => void): void {
     if (signal === 'SIGPIPE') end();
   });
   tail.unref();
-  // `tail` keeps standard output open too, and the reader would wait for it.
+  // Kill `tail` on exit, because it holds standard output open and the reader would keep waiting.
   process.on('exit', () => tail.kill());
 }

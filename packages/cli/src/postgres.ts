@@ -1,4 +1,4 @@
-/** What the commands that read a channel in PostgreSQL share. */
+/** Helpers shared by the commands that read a channel from PostgreSQL. */
 import { userInfo } from 'node:os';
 import type { Client } from '@cairn/client';
 import { nodeCrypto } from '@cairn/platform';
@@ -14,11 +14,14 @@ import { namingState, readGenesis, stateIn } from './verify/given-file.ts';
 
 export const schemaOption = option(
   z.string().min(1).default('cairn'),
-  'Schema with the tables of "cairn postgres"',
+  'Schema that holds the "cairn postgres" tables',
 );
 
-/** The user that psql takes where no variable names one. In a container the process may have none: then the address names it. */
-function userOfMachine(): string {
+/**
+ * Returns the OS user name, which psql uses by default. A container process may have no user name,
+ * in which case the URL must include one.
+ */
+function osUserName(): string {
   try {
     return userInfo().username;
   } catch {
@@ -26,12 +29,14 @@ function userOfMachine(): string {
   }
 }
 
-/** Gives `work` the database, and closes it afterwards. No other command waits for the library of PostgreSQL. */
+/**
+ * Runs `work` with the database and closes it afterward. The PostgreSQL driver is loaded lazily.
+ */
 export async function withDatabase<T>(
   { address, schema }: { readonly address: string; readonly schema: string },
   work: (database: Database) => Promise<T>,
 ): Promise<T> {
-  process.env.USER ??= userOfMachine();
+  process.env.USER ??= osUserName();
   const { checkSchemaName, Database: Opened, explained } = await import('@cairn/postgres');
   const database = new Opened(address, checkSchemaName(schema));
   try {
@@ -49,14 +54,14 @@ export interface TablesInput {
   readonly state?: string | undefined;
 }
 
-/** `cairn verify --postgres`: what the tables show to anyone who has block 0. */
+/** `cairn verify --postgres`: verifies the tables against the genesis block. */
 export async function judgeTables(
   address: string,
   input: TablesInput,
   { terminal, signal }: Session,
 ): Promise<Result> {
   if (input.genesis === undefined) {
-    throw usageError('--genesis is missing: the tables are verified from block 0.');
+    throw usageError('--genesis is missing. The tables are verified against the genesis block.');
   }
   const genesis = readGenesis(input.genesis);
   const state = stateIn(input.state);
@@ -65,7 +70,12 @@ export async function judgeTables(
     const { verifyTables } = await import('@cairn/postgres');
     return await withProgress(terminal, `verifying ${genesis.channel}`, 0, (onProgress) =>
       verifyTables({
-        ...{ database, genesis: genesis.bytes, state, crypto: nodeCrypto, signal, onProgress },
+        database,
+        genesis: genesis.bytes,
+        state,
+        crypto: nodeCrypto,
+        signal,
+        onProgress,
       }),
     );
   }).catch((error: unknown) => {
@@ -79,17 +89,17 @@ export async function judgeTables(
   const signedAt = new Date(certified.signedAtMs).toISOString();
   const text = [
     `${tick} ${genesis.channel}: ${rows} verified from the rows.`,
-    `- A majority of the voters signed them at ${signedAt}. Rows that were removed since then, with their checkpoint, are not noticed: compare the number of blocks with "cairn status".`,
+    `- A majority of the voters signed them at ${signedAt}. This check cannot detect later rows that were deleted along with their checkpoint, so compare the block count with "cairn status".`,
   ];
   return { json: audit, text };
 }
 
-/** How far the tables are behind the channel, and what their outbox holds. */
+/** How far the tables lag behind the channel, and the state of the outbox. */
 export interface TablesState extends TablesStatus {
   readonly blocksBehind: number;
 }
 
-/** Asks the orderers for the height after the tables, so that they are never ahead. */
+/** Reads the tables before the channel height, so that the tables never appear to be ahead. */
 export async function tablesState(database: Database, client: Client): Promise<TablesState> {
   const { tablesStatus } = await import('@cairn/postgres');
   const status = await tablesStatus(database);
@@ -111,8 +121,8 @@ export function tablesView({
   const facts = [
     behind === 0 ? 'has all blocks' : `${formatCount(behind, 'block')} behind`,
     `${formatCount(waiting, 'row')} waiting`,
-    ...(refused > 0 ? [paint('yellow', `${formatCount(refused, 'row')} refused`)] : []),
-    ...(isWorking ? [] : [paint('red', 'no "cairn postgres" works')]),
+    ...(refused > 0 ? [paint('yellow', `${formatCount(refused, 'row')} rejected`)] : []),
+    ...(isWorking ? [] : [paint('red', '"cairn postgres" is not running')]),
   ];
   return `${paint('bold', channel)} in PostgreSQL  ${facts.join('  ')}`;
 }

@@ -1,6 +1,4 @@
-/**
- * Blocks, payloads and tables as people read them.
- */
+/** Formats blocks, payloads and tables for display. */
 import { stripVTControlCharacters } from 'node:util';
 import { encodeKey, type HeaderJson, type Transaction, utf8Decode } from '@cairn/ledger';
 import { stringify } from 'yaml';
@@ -10,7 +8,7 @@ export const tick = paint('green', '✓');
 
 const widthOf = (cell: string): number => stripVTControlCharacters(cell).length;
 
-/** Columns without borders. With a `width`, the last one is wrapped to it. */
+/** Aligns rows in borderless columns. If `width` is given, the last column wraps to fit. */
 export function columns(rows: readonly (readonly string[])[], width?: number): string {
   const widths: number[] = [];
   for (const [at, cell] of rows.flatMap((row) => [...row.slice(0, -1).entries()])) {
@@ -31,7 +29,7 @@ export function columns(rows: readonly (readonly string[])[], width?: number): s
 const wrapped = (text: string, width: number): string =>
   text.replace(new RegExp(`(.{1,${width}})(?: |$)`, 'g'), '$1\n').trimEnd();
 
-/** Where a listener on this host answers. */
+/** Returns the HTTP URL of a listener. */
 export const urlOf = (host: string, port: number): string =>
   `http://${host.includes(':') ? `[${host}]` : host}:${port}`;
 
@@ -39,13 +37,16 @@ export function clip(text: string, width: number): string {
   return text.length <= width ? text : `${text.slice(0, Math.max(1, width - 1))}…`;
 }
 
-/** Null for bytes that are no text, or that have characters which hide something or change what is around them. */
+/**
+ * Decodes bytes as text. Returns null for invalid UTF-8, or for control and format characters that
+ * could hide or reorder text.
+ */
 export function readableText(bytes: Uint8Array): string | null {
   const text = utf8Decode(bytes);
   return text === null || /[\p{Cc}\p{Cf}]/u.test(text.replace(/[\t\n\r]/g, '')) ? null : text;
 }
 
-/** Readable text on one line, or the first bytes in hex. */
+/** Returns the payload as one line of text, or its first bytes in hex. */
 export function payloadPreview(payload: Uint8Array, width: number): string {
   const text = readableText(payload);
   return text === null
@@ -55,7 +56,7 @@ export function payloadPreview(payload: Uint8Array, width: number): string {
 
 type ShownBlock = HeaderJson & { readonly transactions: readonly Transaction[] };
 
-/** `width`: columns of the screen. */
+/** `width` is the terminal width in columns. */
 export function blockView(block: ShownBlock, shownMax: number, width: number): string {
   const { channel, number, kind, transactions } = block;
   const rows = [
@@ -82,7 +83,9 @@ export function blockView(block: ShownBlock, shownMax: number, width: number): s
     ]);
   const rest = transactions.length - lines.length;
   const more =
-    rest > 0 ? `\n${paint('dim', `and ${rest} more; --json or --out has all of them`)}` : '';
+    rest > 0
+      ? `and ${paint('dim', `and ${rest} more; --json or --out has all of them`)} more; use --json or --out to get all of them`
+      : '';
   return `${heading}${columns(lines)}${more}`;
 }
 
@@ -93,7 +96,7 @@ interface Place {
   readonly timestamp: string;
 }
 
-/** The time is that of the block: the leader's clock when it cut it. */
+/** The time shown is the block timestamp, taken from the leader's clock when it cut the block. */
 export function transactionView(transaction: Transaction, place: Place): string {
   const { id, payload, author } = transaction;
   const rows = [
@@ -106,7 +109,7 @@ export function transactionView(transaction: Transaction, place: Place): string 
   return `${heading}\n\n${readableText(payload) ?? hex()}`;
 }
 
-/** The document of a config block as YAML, its approvals at the end. */
+/** Formats a config block's document as YAML, with its approvals last. */
 function configurationText({ payload }: Transaction): string {
   const { config, approvals } = JSON.parse(Buffer.from(payload).toString('utf8')) as {
     readonly config: object;
@@ -115,7 +118,7 @@ function configurationText({ payload }: Transaction): string {
   return stringify(approvals.length === 0 ? config : { ...config, approvals }).trimEnd();
 }
 
-/** One line for a block: what `follow` prints. */
+/** Formats a block as the single line that `follow` prints. */
 export function blockLine(block: ShownBlock): string {
   const { transactions, timestamp, hash, term, proposer } = block;
   const number = paint('bold', String(block.number).padStart(6));
@@ -127,17 +130,18 @@ export function blockLine(block: ShownBlock): string {
 
 const SHOWN_MAX = 20;
 
-/** The first of many faults, as one text. */
+/** Joins the first few error messages and counts the rest. */
 export function firstOf(sentences: readonly string[]): string {
   const more = sentences.length - SHOWN_MAX;
-  return [...sentences.slice(0, SHOWN_MAX), ...(more > 0 ? [`${more} more: --json`] : [])].join(
-    ' ',
-  );
+  return [
+    ...sentences.slice(0, SHOWN_MAX),
+    ...(more > 0 ? [`${more} more; use --json to see all.`] : []),
+  ].join(' ');
 }
 
-/** What takes the place of an empty list of channels. Without an answer nobody knows whether there are any. */
+/** The message for an empty channel list. If no orderer responded, channels may still exist. */
 export function noChannels(orderers: readonly { readonly up: boolean }[]): string {
   return orderers.some(({ up }) => up)
     ? 'No channels.'
-    : 'No channels. No orderer has answered that could name any.';
+    : 'No channels found, because no orderer responded.';
 }

@@ -1,10 +1,10 @@
-/** A moment as it is typed, `1h` or `2026-12-24T18:00`, and the first block that was made from then on. */
+/** Parses a time such as `1h` or `2026-12-24T18:00`, and finds the first block since then. */
 import type { ChannelClient } from '@cairn/client';
 import { z } from 'zod';
 
 const unitsMs = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 
-/** So long ago, or at this time; without a zone it is that of this machine. Milliseconds since 1970. */
+/** Converts a duration ago or a timestamp (local time by default) to Unix milliseconds. */
 export const momentSchema = z
   .string()
   .transform((text) => {
@@ -15,10 +15,13 @@ export const momentSchema = z
   })
   .refine(
     Number.isFinite,
-    'must be a span such as 30m, 1h or 2d, or a time such as 2026-12-24T18:00',
+    'must be a duration such as 30m, 1h or 2d, or a time such as 2026-12-24T18:00',
   );
 
-/** Null if there is none yet. Times of blocks never decrease, so some twenty blocks are looked at. */
+/**
+ * Returns null if there is no such block yet. Timestamps never decrease, so this is a binary
+ * search.
+ */
 export async function firstBlockSince(
   channel: Pick<ChannelClient, 'block'>,
   sinceMs: number,

@@ -1,12 +1,12 @@
 /**
- * The two streams a command writes to, and whether a person is watching.
+ * The output streams of a command, and whether they are interactive.
  *
- * Standard output carries results and nothing else, so that `--json` can be piped; everything about
- * progress goes to standard error. Colours only for people: never into a pipe, never with NO_COLOR.
+ * Standard output carries only results, so that `--json` can be piped. Progress goes to standard
+ * error. Color is used only on a terminal and only if NO_COLOR is not set.
  *
- * Invariant: only `paint` and `redraw` can colour, move or overwrite text. Much of the other text
- * comes from servers and clients, so its control characters are printed as escapes such as
- * `\u001b`, which are valid JSON, too.
+ * Only `paint` and `redraw` can color, move or overwrite text. Much of the other text comes from
+ * servers and clients, so its control characters are printed as escapes such as `\u001b`, which are
+ * also valid JSON.
  */
 import { randomInt } from 'node:crypto';
 import { styleText } from 'node:util';
@@ -16,22 +16,22 @@ export type Style = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan' | 'blue
 
 export interface Terminal {
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** What the reader typed after --dir, and has to type again in the next command. */
+  /** The value of --dir, which suggested commands need to repeat. */
   readonly directory?: string;
-  /** Standard error is a terminal: progress bars may be drawn there. */
+  /** True if standard error is a terminal, where progress bars can be drawn. */
   readonly interactive: boolean;
-  /** Standard output is a terminal: tables may be redrawn there. */
+  /** True if standard output is a terminal, where tables can be redrawn. */
   readonly liveOutput: boolean;
   readonly columns: number;
   print(line: string): void;
-  /** As `print`, on an empty screen. Only where `liveOutput` is true. */
+  /** Clears the screen and prints. Use only if `liveOutput` is true. */
   redraw(text: string): void;
-  /** Bytes as they are, on standard output. Refused by commands where `liveOutput` is true. */
+  /** Writes raw bytes to standard output. Commands must not call this if `liveOutput` is true. */
   printBytes(bytes: Uint8Array): void;
   note(line: string): void;
   /**
-   * For a command that prints as long as it runs: the process ends with this exit code as soon as
-   * the reader of standard output has gone, even if there is nothing to print.
+   * For streaming commands: exits with this code as soon as the reader of standard output goes
+   * away, even if there is nothing to print.
    */
   endWithReader(exitCode: number): void;
 }
@@ -45,14 +45,14 @@ export interface Streams {
 const CLEAR = '\u001b[H\u001b[J';
 
 /**
- * A random mark in each colour code that `paint` makes. Printing removes the mark, and escapes
- * colour codes without it, because other text cannot guess it. It consists of four-digit numbers,
- * so that functions that measure the width of a text still recognise the code.
+ * A random marker that `paint` embeds in each color code. Printing strips the marker and escapes
+ * any color code without it, since untrusted text cannot guess it. The marker consists of
+ * four-digit numbers, so that functions that measure text width still recognize the code.
  */
 const MARK = Array.from({ length: 4 }, () => `${randomInt(1000, 10_000)};`).join('');
 const marked = new RegExp(`(\\u001b\\[)${MARK}(\\d+m)`, 'g');
 
-/** Coloured where people read it: the terminal leaves the colour out everywhere else. */
+/** Colors text. The terminal strips the color if the output does not support it. */
 export function paint(style: Style, text: string): string {
   const codes = styleText(style, '|', { validateStream: false }).replaceAll('[', `[${MARK}`);
   return codes.replace('|', () => text);
@@ -60,17 +60,14 @@ export function paint(style: Style, text: string): string {
 
 export const withoutColour = (text: string): string => text.replace(marked, '');
 
-/**
- * Control characters but tab and line feed, and those that change the direction of the text around
- * them.
- */
+/** Matches control characters other than tab and line feed, and bidirectional text controls. */
 const UNSAFE = String.raw`[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u200e\u200f\u2028-\u202e\u2066-\u2069]`;
 const unsafe = new RegExp(`(?!\\u001b\\[${MARK}\\d+m)${UNSAFE}`, 'g');
 
 const escaped = (character: string): string =>
   `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
 
-function wantsColour({ stdout, env }: Streams): boolean {
+function wantsColor({ stdout, env }: Streams): boolean {
   if (env.NO_COLOR !== undefined && env.NO_COLOR !== '') return false;
   return stdout.isTTY === true && env.TERM !== 'dumb';
 }
@@ -80,8 +77,8 @@ export function terminalOn(
   endWithReader: Terminal['endWithReader'] = () => {},
 ): Terminal {
   const { stdout, stderr, env } = streams;
-  const colour = wantsColour(streams) ? '$1$2' : '';
-  const printable = (text: string): string => text.replace(unsafe, escaped).replace(marked, colour);
+  const color = wantsColor(streams) ? '$1$2' : '';
+  const printable = (text: string): string => text.replace(unsafe, escaped).replace(marked, color);
   return {
     environment: env,
     interactive: stderr.isTTY === true,

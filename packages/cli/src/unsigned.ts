@@ -1,4 +1,7 @@
-/** `--user` names who logs in, and `--author` who signs. A user has one name for both, so one option seems to be enough. */
+/**
+ * Explains a common mistake: `--user` selects the login and `--author` selects the signer. Both
+ * take the same user name, so it is easy to assume that one is enough.
+ */
 import { existsSync } from 'node:fs';
 import type { ClusterDirectory } from '@cairn/cluster';
 import { CairnError } from '@cairn/transport';
@@ -8,7 +11,7 @@ interface Names {
   readonly author?: string | undefined;
 }
 
-/** The refusal of an unsigned transaction with the option that lets its user sign; any other error as it is. */
+/** Adds a hint about `--author` to a `NOT_SIGNED` error. Other errors are returned unchanged. */
 export function namingAuthor(
   error: unknown,
   { user, author }: Names,
@@ -18,6 +21,6 @@ export function namingAuthor(
   if (!isUnsigned || author !== undefined || user === undefined) return error;
   if (!existsSync(clusterDir.signingSeed(user))) return error;
   const { refusal } = error;
-  const message = `The channel names its writers, so each transaction needs a signature. Add "--author ${user}": --user only logs in.`;
+  const message = `This channel only accepts transactions signed by its writers. Add "--author ${user}"; --user only sets the login.`;
   return new CairnError({ ...refusal, error: { ...refusal.error, message } });
 }

@@ -1,7 +1,8 @@
 /**
- * Writes the JSON Schema that editors use for `channels/*.yaml`: `node packages/cli/dist/write-schemas.js`.
+ * Writes the JSON Schema that editors use for `channels/*.yaml`. Run it with `node
+ * packages/cli/dist/write-schemas.js`.
  *
- * A test compares the committed file with the zod schema.
+ * A test checks that the committed file matches the zod schema.
  */
 import { writeFileSync } from 'node:fs';
 import { channelJsonSchema } from '@cairn/cluster';

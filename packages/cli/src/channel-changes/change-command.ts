@@ -1,4 +1,4 @@
-/** The options and the output that are shared by the commands that change a channel. */
+/** Options and output shared by the commands that change a channel. */
 
 import { type ChangeInput, sendChange } from '@cairn/cluster';
 import type { ChannelSettings, Policies } from '@cairn/ledger';
@@ -13,24 +13,24 @@ import { typedCommand } from '../typed-commands.ts';
 export const changeOptions = {
   signWith: setting(
     optionalText,
-    "Administrators' signing seeds, separated by commas, for a channel with a policy; default: the one in --dir",
+    'Comma-separated signing seed files of administrators, for a channel with an admin policy; default: the seed in --dir',
   ),
-  dryRun: toggle('Only say what would happen'),
-  force: toggle('Also if too few voters are up: ordering may stop until they are'),
-  detach: toggle('Do not wait until the members have their votes'),
+  dryRun: toggle('Show what would happen without changing anything'),
+  force: toggle('Proceed even if too few voters are up; ordering may stop until they return'),
+  detach: toggle('Do not wait for members to catch up and become voters'),
 };
 
-/** Only for commands that make one change of one channel. */
+/** Only for commands that make a single change to a single channel. */
 export const outOption = text(
-  'Write the change to this file instead, for other administrators to sign',
+  'Write the change to this file for other administrators to sign, instead of applying it',
 );
 
 export function keptResult({ terminal }: Session, file: string): Result {
-  const next = `  others sign it   ${typedCommand(terminal, `cairn channel config sign -f ${file}`)}
-  one applies it   ${typedCommand(terminal, `cairn channel config apply -f ${file}`)}`;
+  const next = `  to sign it    ${typedCommand(terminal, `cairn channel config sign -f ${file}`)}
+  to apply it   ${typedCommand(terminal, `cairn channel config apply -f ${file}`)}`;
   return {
     json: { file },
-    text: [`${tick} ${file} contains the change.`, next],
+    text: [`${tick} Wrote the change to ${file}.`, next],
   };
 }
 
@@ -66,10 +66,7 @@ export function toleranceOf({ members }: ChannelSettings): string {
   return spare === 0
     ? paint(
         'yellow',
-        `! ${formatCount(voters, 'voter')}: the next failure stops ordering; 3 tolerate one`,
+        `! ${formatCount(voters, 'voter')}: any failure stops ordering; 3 voters tolerate one failure`,
       )
-    : paint(
-        'dim',
-        `${formatCount(voters, 'voter')}: ordering goes on while up to ${spare} are down`,
-      );
+    : paint('dim', `${formatCount(voters, 'voter')}: ordering continues with up to ${spare} down`);
 }

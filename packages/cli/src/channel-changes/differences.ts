@@ -1,4 +1,4 @@
-/** What differs between two settings, a line for each: `batch.timeoutMs: 100 -> 50`. Pure. */
+/** Compares channel settings, one line per difference: `batch.timeoutMs: 100 -> 50`. */
 import { type ChannelSettings, type Member, settingsOf } from '@cairn/ledger';
 
 export function differencesOf(before: ChannelSettings, after: ChannelSettings): string[] {
@@ -26,7 +26,7 @@ function leafLines(
   });
 }
 
-/** Every value that is no object, by its path. */
+/** Flattens an object into its leaf values, keyed by dotted path. */
 function leavesOf(value: object, path = ''): Map<string, string> {
   const entries = Object.entries(value).flatMap(([key, inner]): [string, string][] => {
     const at = path === '' ? key : `${path}.${key}`;

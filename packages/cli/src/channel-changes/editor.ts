@@ -1,4 +1,7 @@
-/** A mistake opens the editor again, with the reason at the top; any other end keeps the file. */
+/**
+ * Edits a file until it is accepted. A validation error reopens the editor with the reason at the
+ * top of the file. After any other failure, the edited file is kept.
+ */
 import { spawnSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -15,12 +18,12 @@ import type { Session } from '../command.ts';
 export interface EditedText {
   readonly name: string;
   readonly text: string;
-  /** What to do with the file if it is kept, as the end of a sentence. */
+  /** Returns advice on using the kept file, phrased to complete a sentence. */
   readonly whatToDo: (path: string) => string;
 }
 
 const MARK = '# Not accepted: ';
-/** A script in the place of the editor may make the same mistake for ever. */
+/** Limits retries, because a script used as the editor could repeat the same mistake forever. */
 const ATTEMPTS_MAX = 20;
 
 export async function editUntilAccepted<Result>(
@@ -35,7 +38,7 @@ export async function editUntilAccepted<Result>(
   let isRefused = false;
   const keep = (): void => {
     const first = isRefused ? 'correct it, then ' : '';
-    terminal.note(`Your edit is kept in ${path}: ${first}${whatToDo(path)}.`);
+    terminal.note(`Your edit is saved in ${path}: ${first}${whatToDo(path)}.`);
   };
   signal.addEventListener('abort', keep);
   try {
@@ -46,7 +49,7 @@ export async function editUntilAccepted<Result>(
       const text = readTextOrFail(path);
       if (text.trim() === '') {
         writeFileSync(path, shown);
-        throw usageError('The file was emptied: nothing was changed.');
+        throw usageError('The file is empty, so nothing was changed.');
       }
       try {
         const result = await accept(path, text);
@@ -82,11 +85,11 @@ function isSame(path: string, original: string): boolean {
   }
 }
 
-/** A shell starts the editor, as in git, because the variable may hold flags. */
+/** Runs the editor through a shell, as git does, because the variable may include flags. */
 function runEditor(environment: Session['terminal']['environment'], path: string) {
   const editor = environment.VISUAL || environment.EDITOR || 'vi';
   const words = ['-c', `${editor} "$1"`, 'cairn', path];
   const { status, error } = spawnSync('/bin/sh', words, { stdio: 'inherit' });
   if (error === undefined && status === 0) return null;
-  return usageError(`The editor (${editor}) has failed; set EDITOR to another one.`);
+  return usageError(`The editor (${editor}) failed. Set EDITOR to a different editor.`);
 }

@@ -1,9 +1,9 @@
-/** What `cairn channel config set` changes: numbers of a channel by their paths, `batch.maxTransactions=500`. Pure. */
+/** Parses the numeric settings for `cairn channel config set`: `batch.maxTransactions=500`. */
 import { nearestOf } from '@cairn/client';
 import { type ChannelSettings, LedgerError, readSettings } from '@cairn/ledger';
 import { usageError } from '@cairn/toolkit';
 
-/** `text`: one or several, separated by commas. */
+/** Applies one or more comma-separated assignments. */
 export function withNumbers(settings: ChannelSettings, text: string): ChannelSettings {
   const batch: Record<string, number> = { ...settings.batch };
   const raft: Record<string, number> = { ...settings.raft };
@@ -14,7 +14,8 @@ export function withNumbers(settings: ChannelSettings, text: string): ChannelSet
   for (const each of text.split(',')) {
     const [path = '', value = ''] = each.split('=').map((word) => word.trim());
     if (!known.includes(path)) throw unknownNumber(path, known);
-    if (!/^\d+$/.test(value)) throw usageError(`${path} needs a whole number: ${path}=500.`);
+    if (!/^\d+$/.test(value))
+      throw usageError(`${path} must be a whole number, for example ${path}=500.`);
     const [part, name = ''] = path.split('.');
     (part === 'raft' ? raft : batch)[name] = Number(value);
   }
@@ -25,8 +26,9 @@ export function withNumbers(settings: ChannelSettings, text: string): ChannelSet
 
 function unknownNumber(path: string, known: readonly string[]) {
   const guess = nearestOf(path, known);
-  const names = guess === null ? `set takes ${known.join(', ')}.` : `did you mean ${guess}?`;
+  const names =
+    guess === null ? `the valid settings are ${known.join(', ')}.` : `did you mean ${guess}?`;
   return usageError(
-    `There is no number ${path}: ${names} "cairn channel config edit" changes everything else.`,
+    `Unknown numeric setting ${path}: ${names} Use "cairn channel config edit" for all other settings.`,
   );
 }

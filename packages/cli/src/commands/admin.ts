@@ -1,4 +1,4 @@
-/** `cairn admin`: which administrators may change a channel, and how many have to sign. */
+/** `cairn admin`: sets who can change a channel and how many signatures a change needs. */
 
 import { type ClusterDirectory, keyOf, loadSigners, resolveSigningKeys } from '@cairn/cluster';
 import type { AdminPolicy, Policies } from '@cairn/ledger';
@@ -11,16 +11,16 @@ import { channelOption, connectionOptions, list, option, wholeNumber } from '../
 const { signWith, dryRun } = changeOptions;
 
 const schema = z.object({
-  action: option(z.enum(['add', 'remove', 'list']), 'What to do: add, remove or list', {
+  action: option(z.enum(['add', 'remove', 'list']), 'Action: add, remove or list', {
     positional: true,
   }),
-  keys: option(list.optional(), 'Public keys (U...) or users in --dir, separated by commas', {
+  keys: option(list.optional(), 'Comma-separated public keys (U...) or names of users in --dir', {
     positional: true,
   }),
   channel: channelOption,
   required: option(
     wholeNumber(1).optional(),
-    'Signatures that a change needs; default: as before, and 1 at first',
+    'Number of signatures required for a change; default: unchanged, or 1 for a new policy',
   ),
   signWith,
   dryRun,
@@ -33,19 +33,20 @@ type Input = z.output<typeof schema>;
 function keysIn({ keys: names = [], action }: Input, clusterDir: ClusterDirectory): string[] {
   if (action === 'list') return [];
   if (names.length === 0) {
-    throw usageError(
-      `${action} needs the public key of an administrator. See "cairn admin --help".`,
-    );
+    throw usageError(`${action} requires an administrator's public key. See "cairn admin --help".`);
   }
   return resolveSigningKeys(
     clusterDir,
     names,
     (name) =>
-      `${name} is not the public key of an administrator: "cairn admin list" prints theirs, U and 55 letters and digits. Users of this directory can be named, too.`,
+      `${name} is not a public key (U followed by 55 letters and digits) or a user in this cluster directory. Administrators can print their keys with "cairn admin list".`,
   );
 }
 
-/** Undefined: every administrator of the cluster may change it. `own`: keys of this machine. */
+/**
+ * Returns the updated policy, or undefined if any cluster administrator may change the channel.
+ * `own` holds the keys on this machine.
+ */
 function nextPolicy(
   before: AdminPolicy | undefined,
   keys: readonly string[],
@@ -53,11 +54,11 @@ function nextPolicy(
   input: Input,
 ): AdminPolicy | undefined {
   const { action, channel, required = before?.required ?? 1 } = input;
-  // The first policy includes its author, who would otherwise lose the right to change the channel.
+  // The first policy includes its author, who would otherwise be locked out.
   const present = before?.keys ?? (action === 'add' ? own : []);
-  const stranger = keys.find((key) => action === 'remove' && !present.includes(key));
-  if (stranger !== undefined) {
-    const message = `${stranger} is not an administrator of ${channel}; "cairn admin list -c ${channel}" names them.`;
+  const unknownKey = keys.find((key) => action === 'remove' && !present.includes(key));
+  if (unknownKey !== undefined) {
+    const message = `${unknownKey} is not an administrator of ${channel}. Run "cairn admin list -c ${channel}" to list them.`;
     throw notFound(message);
   }
   const next =
@@ -66,7 +67,7 @@ function nextPolicy(
       : present.filter((key) => !keys.includes(key));
   if (next.length === 0) return undefined;
   if (input.required !== undefined && required > next.length) {
-    throw usageError(`--required ${required} is more than there are administrators.`);
+    throw usageError(`--required ${required} exceeds the number of administrators.`);
   }
   return { keys: next, required: Math.min(required, next.length) };
 }
@@ -76,12 +77,12 @@ function resultOf({ channel, dryRun }: Input, { admins }: Policies, own: readonl
   const who =
     keys.length === 0
       ? `Every administrator of the cluster ${dryRun ? 'could' : 'can'} change ${channel}.`
-      : `A change of ${channel} ${dryRun ? 'would need' : 'needs'} ${required} of these ${keys.length} signatures:`;
+      : `A change to ${channel} ${dryRun ? 'would need' : 'needs'} ${required} of these ${keys.length} signatures:`;
   return {
     json: { channel, administrators: keys, required, own, dryRun },
     text: [
       who,
-      ...keys.map((key) => `  ${key}${own.includes(key) ? '  (this one)' : ''}`),
+      ...keys.map((key) => `  ${key}${own.includes(key) ? '  (yours)' : ''}`),
       ...own.filter((key) => !keys.includes(key)).map((key) => `  Your key is ${key}.`),
     ],
   };
@@ -89,12 +90,21 @@ function resultOf({ channel, dryRun }: Input, { admins }: Policies, own: readonl
 
 export const adminCommand = defineCommand({
   name: 'admin',
-  summary: 'Let only certain administrators change a channel',
+  summary: 'Restrict which administrators can change a channel',
   examples: [
-    ['cairn admin list -c mychannel', 'who may change it, and your own key'],
-    ['cairn admin add UCHS...,UDX4... -c mychannel --required 2', 'besides you; two have to sign'],
-    ['cairn admin add UDX4... -c mychannel --out change.yaml', 'for the others to sign first'],
-    ['cairn admin remove UDX4... -c mychannel', 'without the last one, there is no restriction'],
+    ['cairn admin list -c mychannel', 'list the administrators, and show your own key'],
+    [
+      'cairn admin add UCHS...,UDX4... -c mychannel --required 2',
+      'add two administrators besides yourself, and require two signatures',
+    ],
+    [
+      'cairn admin add UDX4... -c mychannel --out change.yaml',
+      'write the change to a file for the others to sign',
+    ],
+    [
+      'cairn admin remove UDX4... -c mychannel',
+      'remove an administrator; removing the last one lifts the restriction',
+    ],
   ],
   schema,
   run: async (input, session) => {

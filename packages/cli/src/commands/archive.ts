@@ -1,8 +1,9 @@
 /**
- * `cairn archive`: copies a channel to static files, which anyone can verify offline, and serves them. Runs until Ctrl-C.
+ * `cairn archive`: copies a channel to static files that anyone can verify offline, and optionally
+ * serves them. Runs until Ctrl-C.
  *
- * What passes by itself, such as orderers that do not answer or a disk that is away, does not end it: it says so once, and
- * goes on.
+ * Transient errors, such as unreachable orderers or an unmounted disk, are reported once and then
+ * retried.
  */
 import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -43,33 +44,38 @@ const schema = z.object({
     z
       .string()
       .min(1)
-      .regex(/^(?![a-z][a-z\d+.-]*:\/\/)/i, 'must be a directory; mount a bucket to write there'),
-    'Directory of the archive, for all channels; made if it is missing',
+      .regex(
+        /^(?![a-z][a-z\d+.-]*:\/\/)/i,
+        'must be a directory; to write to a bucket, mount it first',
+      ),
+    'Archive directory, shared by all channels; created if it does not exist',
   ),
   serve: option(
     z
       .string()
       .regex(/^(.*[^:]|\[.*\]):\d{1,5}$/, 'must be an address and a port, such as 0.0.0.0:8000')
-      .refine((at) => Number(/\d+$/.exec(at)) < 65_536, 'has no such port: 65535 is the highest')
+      .refine((at) => Number(/\d+$/.exec(at)) < 65_536, 'has an invalid port: the maximum is 65535')
       .optional(),
-    'Serve the directory over HTTP at ADDRESS:PORT; with -c also copy the channel',
+    'Serve the directory over HTTP at ADDRESS:PORT; with -c, also archive that channel',
   ),
   hosts: setting(
     list.pipe(hostNamesSchema).optional(),
-    'Host names to answer to, with commas between, besides localhost',
+    'Comma-separated host names to accept in addition to localhost',
   ),
-  once: toggle('Copy all certified blocks, also those that fill no file yet, and end'),
-  check: toggle('Read all files first, and write lost and damaged ones again'),
+  once: toggle(
+    'Archive all certified blocks, including those that do not fill a file yet, then exit',
+  ),
+  check: toggle('Check all existing files first, and rewrite any that are missing or damaged'),
   state: stateOption,
   ...connectionOptions,
 });
 
 type Input = z.output<typeof schema>;
 
-/** Between two looks for new blocks. */
-const LOOK_MS = 2_000;
+/** The interval between polls for new blocks. */
+const POLL_INTERVAL_MS = 2_000;
 
-/** `requirePlace` rejects once the directory is no longer the one with which the command began. */
+/** `requirePlace` rejects if the directory has been replaced or unmounted since the start. */
 async function archive(
   channel: ChannelClient,
   input: Input,
@@ -97,14 +103,15 @@ async function archive(
     if (lost.length > 0) return { json: { ...json, lost }, failure: lostFiles(lost) };
     if (blocks < height) return { json, failure: unsigned(blocks, height - 1) };
     const text = [`${tick} ${name}: ${formatCount(blocks, 'block')} in ${directory}`];
-    if (repaired.length > 0) text.push(`  Lost or damaged, and whole again: ${shownOf(repaired)}`);
+    if (repaired.length > 0)
+      text.push(`  Repaired missing or damaged files: ${formatFileList(repaired)}`);
     return { json, text };
   }
   let archiver: Archiver | null = null;
   let isChecked = !input.check;
-  return await patiently(session, async () => {
+  return await retryTransient(session, async () => {
     const before = archiver;
-    // After a failure, the next one reads the files again: an interrupted write may have left some.
+    // After a failure, a new archiver rescans the files, since a write may have been interrupted.
     archiver = null;
     await requirePlace();
     const next = before ?? (await begin(!isChecked));
@@ -113,7 +120,7 @@ async function archive(
     if (!isChecked && lost.length > 0) terminal.note(`cairn: ${lostFiles(lost).message}`);
     isChecked = true;
     if (before === null) {
-      const sentence = `${name}: ${formatCount(blocks, 'block')} in ${directory}; new ones follow, 256 at a time, until Ctrl-C.`;
+      const sentence = `${name}: ${formatCount(blocks, 'block')} in ${directory}; archiving new blocks, 256 at a time, until Ctrl-C.`;
       const event = { event: 'archiving', channel: name, blocks, directory };
       terminal.print(input.json ? JSON.stringify(event) : sentence);
     }
@@ -121,49 +128,54 @@ async function archive(
   });
 }
 
-/** Repeats the work until it has a result, or until Ctrl-C. What fails and passes by itself is said once. */
-async function patiently(
+/**
+ * Repeats `work` until it returns a result or is interrupted. Reports each transient error once.
+ */
+async function retryTransient(
   { signal, terminal }: Session,
   work: () => Promise<Result | null>,
 ): Promise<Result> {
-  let said: string | null = null;
+  let reportedCode: string | null = null;
   while (!signal.aborted) {
     try {
       const result = await work();
       if (result !== null) return result;
-      said = null;
+      reportedCode = null;
     } catch (error) {
       if (signal.aborted) break;
-      if (!passes(error)) throw error;
+      if (!isTransient(error)) throw error;
       const { code, message } = describeFailure(error);
-      if (said !== code) terminal.note(`cairn: ${message} The archiver tries again.`);
-      said = code;
+      if (reportedCode !== code) terminal.note(`cairn: ${message} Retrying.`);
+      reportedCode = code;
     }
-    await delay(LOOK_MS, undefined, { signal }).catch(() => {});
+    await delay(POLL_INTERVAL_MS, undefined, { signal }).catch(() => {});
   }
-  if (said !== null) throw interrupted();
+  if (reportedCode !== null) throw interrupted();
   return {};
 }
 
 const FILES_SHOWN_MAX = 20;
 
-function shownOf(files: readonly string[]): string {
+function formatFileList(files: readonly string[]): string {
   const more = files.length - FILES_SHOWN_MAX;
   return files.slice(0, FILES_SHOWN_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '');
 }
 
 function lostFiles(files: readonly string[]): CommandError {
-  const sentence = `Neither an orderer nor another archive has all blocks of ${shownOf(files)}. All other files are whole.`;
-  return verificationFailed(`${sentence} Copy these from a backup of the archive.`);
+  const sentence = `Cannot repair ${formatFileList(files)}: no orderer or other archive has all of the blocks. All other files are intact.`;
+  return verificationFailed(`${sentence} Restore the listed files from a backup of the archive.`);
 }
 
 function unsigned(first: number, last: number): CommandError {
-  const sentence = `No majority of the voters has signed ${formatRange('block', first, last)} yet. Older ones are in the archive.`;
-  return unavailable('INCOMPLETE', `${sentence} "cairn status" names who has not signed.`);
+  const sentence = `A majority of the voters has not signed ${formatRange('block', first, last)} yet. All earlier blocks are archived.`;
+  return unavailable(
+    'INCOMPLETE',
+    `${sentence} Run "cairn status" to see which voters have not signed.`,
+  );
 }
 
-/** Orderers that do not answer or lack certified blocks, and errors of the system that has the directory. */
-function passes(error: unknown): boolean {
+/** Returns true for unavailable orderers, missing certified blocks and file system errors. */
+function isTransient(error: unknown): boolean {
   if (error instanceof CairnError) return error.retryable || error.code === 'BLOCK_NOT_FOUND';
   if (error instanceof CommandError) return error.code === 'FILE_UNWRITABLE';
   return (error as NodeJS.ErrnoException).syscall !== undefined;
@@ -171,22 +183,19 @@ function passes(error: unknown): boolean {
 
 export const archiveCommand = defineCommand({
   name: 'archive',
-  summary: 'Copy a channel to files that any web server can serve',
+  summary: 'Archive a channel as static files for any web server',
   examples: [
-    ['cairn archive -c mychannel --to /archive', 'goes on with new blocks until Ctrl-C'],
-    ['cairn archive -c mychannel --to /archive --once', 'all blocks so far, as for cron'],
+    ['cairn archive -c mychannel --to /archive', 'keep archiving new blocks until Ctrl-C'],
     [
-      'cairn archive -c mychannel --to /archive --once --check',
-      'write lost and damaged files again',
+      'cairn archive -c mychannel --to /archive --once',
+      'archive all blocks so far and exit, for example from cron',
     ],
+    ['cairn archive -c mychannel --to /archive --once --check', 'repair missing and damaged files'],
     [
       'cairn archive --to /archive --serve 0.0.0.0:8000',
-      'serve all that lies there, where no other web server does',
+      'serve the archive without a separate web server',
     ],
-    [
-      'cairn verify --archive /archive --genesis mychannel.genesis',
-      'anyone verifies the copy, without a connection',
-    ],
+    ['cairn verify --archive /archive --genesis mychannel.genesis', 'verify the archive offline'],
   ],
   handlesInterrupt: true,
   schema,
@@ -194,20 +203,20 @@ export const archiveCommand = defineCommand({
     const { channel, to, serve, hosts = [] } = input;
     if (channel === undefined && serve === undefined) {
       throw usageError(
-        '-c is missing: the channel to copy. Without it, --serve serves the archive.',
+        'Specify a channel to archive with -c, or use --serve to only serve the archive.',
       );
     }
     if (input.once && serve !== undefined) {
-      throw usageError('--once ends when all is copied, and --serve goes on until Ctrl-C.');
+      throw usageError('--once cannot be combined with --serve, which runs until Ctrl-C.');
     }
     const state = stateIn(input.state);
     const place = channel === undefined ? null : await pinArchiveDirectory(resolve(to));
     if (place?.isNew) {
-      const advice = 'If there was one before, see whether its file system is mounted.';
+      const advice = 'If you expected an existing archive, check that its file system is mounted.';
       session.terminal.note(`${resolve(to)} is a new archive. ${advice}`);
     }
     const server = serve === undefined ? null : await serveArchive(resolve(to), serve, hosts);
-    if (server !== null) session.terminal.note(`${resolve(to)} is served on port ${server.port}.`);
+    if (server !== null) session.terminal.note(`Serving ${resolve(to)} on port ${server.port}.`);
     try {
       if (channel === undefined || place === null) {
         await untilInterrupted(session.signal);
@@ -223,10 +232,12 @@ export const archiveCommand = defineCommand({
           ),
         );
       if (server === null) return await copy();
-      return await patiently(session, copy).catch(async (error: unknown) => {
-        // Orderers need the files whether they can be continued or not.
+      return await retryTransient(session, copy).catch(async (error: unknown) => {
+        // Keep serving, because orderers need the existing files even if archiving has failed.
         const { message } = describeFailure(namingState(error, input.state));
-        session.terminal.note(`cairn: ${message} Nothing more is copied; the files are served.`);
+        session.terminal.note(
+          `cairn: ${message} Archiving has stopped, but the files are still being served.`,
+        );
         await untilInterrupted(session.signal);
         throw error;
       });

@@ -1,4 +1,4 @@
-/** `cairn orderer backup` and `cairn orderer restore`: a copy of an orderer's data, and the way back. */
+/** `cairn orderer backup` and `cairn orderer restore`. */
 
 import { existsSync } from 'node:fs';
 import {
@@ -32,21 +32,24 @@ import { withTypedCommands } from '../typed-commands.ts';
 export const backupCommand = defineCommand({
   name: 'orderer backup',
   formerly: 'backup',
-  summary: 'Copy the data of an orderer while it runs',
+  summary: 'Back up the data of a running orderer',
   examples: [
-    ['cairn orderer backup orderer5', 'prints where the copy is, on the machine of the orderer'],
+    [
+      'cairn orderer backup orderer5',
+      'write a backup on the machine of the orderer and print its path',
+    ],
     [
       'cairn orderer backup orderer5 --to /mnt/backups',
-      'moves it there, if this is the same machine',
+      'move the backup there; run this on the same machine as the orderer',
     ],
-    ['cairn verify --data PATH', 'reads and verifies every block of the copy'],
-    ['cairn orderer restore PATH orderer5', 'puts it back; the orderer must be stopped'],
+    ['cairn verify --data PATH', 'verify every block in the backup'],
+    ['cairn orderer restore PATH orderer5', 'restore the backup; the orderer must be stopped'],
   ],
   schema: z.object({
     orderer: ordererPositional,
     to: option(
       optionalText,
-      'Move the copy into this directory, on another disk or a network drive',
+      'Move the backup to this directory, such as another disk or a network drive',
     ),
     ...connectionOptions,
   }),
@@ -54,17 +57,17 @@ export const backupCommand = defineCommand({
     const { orderer, to } = input;
     return await withAdministration(input, session, async (connection) => {
       session.terminal.note(
-        `Asking ${orderer} for a copy of its data, which can take hours. Ordering goes on. The orderer logs its progress.`,
+        `Backing up ${orderer}. This can take hours, and ordering continues in the meantime. The orderer logs its progress.`,
       );
       const { path: written } = (await requestLong(orderer, 'backup', connection)) as BackupReply;
       if (to !== undefined && !existsSync(written)) {
         throw refused(
-          `${orderer} has written ${written} on its own machine, where this command cannot read it: copy it from there, with rsync for instance.`,
+          `${orderer} wrote the backup to ${written} on its own machine, so it cannot be moved from here. Copy it with a tool such as rsync.`,
         );
       }
       const path = to === undefined ? written : await moveDirectory(written, to);
       const where = to === undefined ? 'Move it to another machine. ' : '';
-      const next = `  ${where}"cairn verify --data ${shellWord(path)}" reads every block in it.`;
+      const next = `  ${where}To verify it, run "cairn verify --data ${shellWord(path)}".`;
       const text = [
         `${tick} ${orderer} has written ${path}`,
         withTypedCommands(session.terminal, next),
@@ -75,13 +78,16 @@ export const backupCommand = defineCommand({
 });
 
 const restoreSchema = z.object({
-  backup: option(z.string().min(1), 'The directory with the copy', { positional: true }),
-  orderer: option(z.string().optional(), 'Orderer of the cluster in --dir', {
+  backup: option(z.string().min(1), 'Directory that contains the backup', { positional: true }),
+  orderer: option(z.string().optional(), 'Name of an orderer in the local cluster', {
     words: 'orderers',
     positional: true,
   }),
-  to: setting(optionalText, 'Data directory of any other orderer on this machine'),
-  force: toggle('Also if it holds data: that is kept beside the new data'),
+  to: setting(
+    optionalText,
+    'Data directory to restore to, for an orderer outside the local cluster',
+  ),
+  force: toggle('Restore even if the directory has data, which is kept under another name'),
   ...commonOptions,
 });
 
@@ -91,27 +97,27 @@ function targetOf(
 ): string {
   if (to !== undefined && orderer === undefined) return to;
   if (orderer === undefined || to !== undefined) {
-    throw usageError('restore needs the name of an orderer, or its data directory with --to.');
+    throw usageError('Specify either an orderer name or a data directory with --to.');
   }
   if (readClusterFile(clusterDir) === null)
     throw usageError(`There is no cluster in ${clusterDir.directory}: use --to.`);
   requireOrderer(clusterDir, orderer);
   if (existsSync(clusterDir.log(orderer))) return dataDirectoryOf(clusterDir, orderer);
-  const message = `${orderer} has never run here: on its own machine, give its data directory with --to.`;
+  const message = `${orderer} has never run on this machine. Restore on its own machine, and specify its data directory with --to.`;
   throw refused(message);
 }
 
 export const restoreCommand = defineCommand({
   name: 'orderer restore',
   formerly: 'restore',
-  summary: 'Put a copy of its data back for an orderer that is stopped',
+  summary: 'Restore a stopped orderer from a backup',
   examples: [
-    ['cairn orderer restore PATH orderer5', 'then "cairn orderer start orderer5"'],
+    ['cairn orderer restore PATH orderer5', 'restore, then run "cairn orderer start orderer5"'],
     [
       'cairn orderer restore /backup/orderer5 --to /var/lib/cairn/orderer5',
-      'outside a local cluster',
+      'restore an orderer outside a local cluster',
     ],
-    ['cairn orderer restore PATH orderer5 --force', 'keeps the present data under another name'],
+    ['cairn orderer restore PATH orderer5 --force', 'keep the existing data under another name'],
   ],
   schema: restoreSchema,
   run: async (input, { clusterDir, terminal }) => {
@@ -130,9 +136,10 @@ export const restoreCommand = defineCommand({
       const advice = isTaken ? ' Add --force to keep that data under another name.' : '';
       throw refused(`${error.message}${advice}`);
     }
-    const start = orderer === undefined ? 'Start the orderer' : `"cairn orderer start ${orderer}"`;
-    const next = `  ${start}: it receives the newer blocks from the other members, then its vote.`;
-    const text = [`${tick} ${to} holds the blocks of the copy.`, withTypedCommands(terminal, next)];
+    const start =
+      orderer === undefined ? 'Start the orderer' : `Run "cairn orderer start ${orderer}"`;
+    const next = `  ${start}. It fetches newer blocks from the other members and then regains its vote.`;
+    const text = [`${tick} Restored the backup to ${to}.`, withTypedCommands(terminal, next)];
     return { json: { data: to, from }, text };
   },
 });

@@ -1,4 +1,4 @@
-/** `cairn bench`: load from several connections, and a report of rate and latency. */
+/** `cairn bench`: generates load over several connections and reports throughput and latency. */
 import type { ChannelClient, Client } from '@cairn/client';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
 import { formatCount, formatNumber, formatRange } from '@cairn/toolkit';
@@ -11,7 +11,10 @@ import { columns } from '../present.ts';
 import { withProgress } from '../progress.ts';
 import { paint } from '../terminal.ts';
 
-/** On each connection. A client refuses to keep many more, and that would be measured instead of the channel. */
+/**
+ * The limit on in-flight bytes per connection. Much beyond this, the client rejects submissions and
+ * the benchmark would measure the client instead of the channel.
+ */
 const OPEN_BYTES_MAX = 32 * 1024 * 1024;
 
 const schema = z.object({
@@ -19,13 +22,16 @@ const schema = z.object({
   transactions: option(wholeNumber(1, 10_000_000).optional(), 'Stop after this many transactions'),
   seconds: option(
     wholeNumber(1, 86_400).optional(),
-    'Stop after this time; default 10 without --transactions',
+    'Stop after this many seconds; default 10 unless --transactions is set',
   ),
-  size: option(wholeNumber(1, BLOCK_BYTES_MAX).default(1_024), 'Bytes of payload; default 1024'),
-  clients: option(wholeNumber(1, 64).default(2), 'Connections; default 2'),
+  size: option(
+    wholeNumber(1, BLOCK_BYTES_MAX).default(1_024),
+    'Payload size in bytes; default 1024',
+  ),
+  clients: option(wholeNumber(1, 64).default(2), 'Number of connections; default 2'),
   concurrency: option(
     wholeNumber(1, 10_000).default(500),
-    'Transactions open at once on each connection, up to 32 MiB; default 500',
+    'In-flight transactions per connection, capped at 32 MiB; default 500',
   ),
   ...connectionOptions,
 });
@@ -46,12 +52,12 @@ function reportView(report: Report): string {
     rate: `${rate} tx/s, ${report.mebibytesPerSecond} MiB/s`,
     latency: `p50 ${latencyMs.p50} ms, p90 ${latencyMs.p90} ms, p99 ${latencyMs.p99} ms, max ${latencyMs.max} ms`,
     blocks: transactions === 0 ? '0' : made,
-    refused: refused.join(', ') || 'none',
+    rejected: refused.join(', ') || 'none',
   };
   return columns(Object.entries(rows).map(([name, value]) => [paint('dim', name), value]));
 }
 
-/** Exit code if nothing was ordered: that of a single submission with the first error code. */
+/** If nothing was ordered, exit as a single submission would with the first error code. */
 function exitCodeOfRefused({ refused }: Report): number {
   const [code = ''] = Object.keys(refused);
   return isErrorCode(code) ? exitCodeOf(errorRow(code).status) : exitCodes.unavailable;
@@ -72,8 +78,8 @@ function payloadOf(sizeBytes: number, number: number): Uint8Array {
 }
 
 /**
- * Workers submit one transaction after another. Latency is what an application sees: from `submit` to the receipt, that
- * is until a majority has it on disk.
+ * Runs the load. Each worker submits one transaction at a time. Latency is measured as an
+ * application sees it: from `submit` to the receipt, when a majority has the transaction on disk.
  */
 async function measure(
   { channel: name, concurrency, seconds, size, transactions }: Input,
@@ -99,7 +105,7 @@ async function measure(
         blocks.last = Math.max(blocks.last, block);
       } catch (error) {
         if (!(error instanceof CairnError) || error.status === 404) throw error;
-        // All of them are refused, for example because of their size.
+        // Every transaction would be rejected, for example because of its size.
         if (latenciesMs.length === 0 && !error.retryable) throw error;
         refused[error.code] = (refused[error.code] ?? 0) + 1;
       }
@@ -133,11 +139,14 @@ export const benchCommand = defineCommand({
   name: 'bench',
   summary: 'Measure throughput and latency of a channel under load',
   examples: [
-    ['cairn bench -c mychannel', 'ten seconds of 1 KiB transactions'],
-    ['cairn bench -c mychannel --transactions 100000 --clients 4', 'a fixed number'],
+    ['cairn bench -c mychannel', 'submit 1 KiB transactions for ten seconds'],
+    [
+      'cairn bench -c mychannel --transactions 100000 --clients 4',
+      'submit a fixed number of transactions',
+    ],
     [
       'cairn bench -c mychannel --concurrency 1 --clients 1 --json',
-      'latency of single transactions',
+      'measure the latency of individual transactions',
     ],
   ],
   handlesInterrupt: true,
@@ -151,7 +160,7 @@ export const benchCommand = defineCommand({
     const clients = (await Promise.all(opened)).map(({ client }) => client);
     if (!json) {
       terminal.note(
-        `${formatCount(clients.length, 'connection')} with ${formatCount(concurrency, 'open transaction')} each, ${formatCount(size, 'byte')} per transaction`,
+        `${formatCount(clients.length, 'connection')} with ${formatCount(concurrency, 'in-flight transaction')} each, ${formatCount(size, 'byte')} per transaction`,
       );
     }
     try {

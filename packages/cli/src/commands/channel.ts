@@ -1,4 +1,4 @@
-/** `cairn channel`: makes channels, and changes their settings while they run. */
+/** `cairn channel`: creates channels and changes their settings at run time. */
 
 import { usageError } from '@cairn/toolkit';
 import { z } from 'zod';
@@ -33,11 +33,11 @@ const actions = ['create', 'list', 'info', 'config', 'freeze', 'unfreeze', 'remo
 const steps = ['show', 'set', 'edit', 'diff', 'sign', 'apply'] as const;
 
 const schema = z.object({
-  action: option(z.enum(actions), `What to do: ${actions.join(', ')}`, { positional: true }),
+  action: option(z.enum(actions), `Action: ${actions.join(', ')}`, { positional: true }),
   step: option(
     z
       .enum(steps, {
-        error: `takes ${steps.join(', ')} after "config"; channels are named with -c`,
+        error: `must be one of ${steps.join(', ')} after "config"; use -c to name the channel`,
       })
       .optional(),
     `For config: ${steps.join(', ')}`,
@@ -45,25 +45,27 @@ const schema = z.object({
   ),
   numbers: option(
     optionalText,
-    'For config set: batch.maxTransactions=500, or several with commas between',
+    'For config set: one or more comma-separated settings, such as batch.maxTransactions=500',
     { after: 'set', positional: true },
   ),
   channel: optionalChannelOption,
   file: text(
-    'For create: definition of the channel (YAML), or a directory of them; for config: the change',
+    'For create: a channel definition (YAML) or a directory of them; for config: the change file',
     { alias: 'f' },
   ),
   members: setting(
     names.optional(),
-    'For create: orderers for "members: all", separated by commas',
+    'For create: comma-separated orderers to use for "members: all"',
   ),
   replicas: setting(
     wholeNumber(1, 99).optional(),
-    'For create: so many orderers for "members: all", those with the fewest channels',
+    'For create: number of orderers to use for "members: all"; picks those with the fewest channels',
   ),
-  yes: toggle('For remove: do not ask before', { alias: 'y' }),
-  policy: toggle('For info: print the keys of the voters as a C2SP policy, for other verifiers'),
-  state: toggle('For info: print what --state of prove, verify and witness takes'),
+  yes: toggle('For remove: skip the confirmation prompt', { alias: 'y' }),
+  policy: toggle("For info: print the voters' keys as a C2SP policy for third-party verifiers"),
+  state: toggle(
+    'For info: print the trusted state to pass to --state in prove, verify and witness',
+  ),
   ...changeOptions,
   out: outOption,
   ...connectionOptions,
@@ -71,24 +73,36 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-/** An option that is not heeded would seem to have been. */
-function refuseUnheeded({ action, step, numbers, dryRun, out, policy, state }: Input): void {
+/** Rejects options that the action would ignore, so that users do not assume they took effect. */
+function rejectUnsupportedOptions({
+  action,
+  step,
+  numbers,
+  dryRun,
+  out,
+  policy,
+  state,
+}: Input): void {
   const isSigning = action === 'config' && step === 'sign';
   if (dryRun && (action === 'create' || isSigning)) {
-    throw usageError(`${isSigning ? 'config sign' : action} has no --dry-run: it acts at once.`);
+    throw usageError(`${isSigning ? 'config sign' : action} does not support --dry-run.`);
   }
-  const isMadeHere = ['freeze', 'unfreeze', 'remove'].includes(action) || step === 'set';
-  if (out !== undefined && !isMadeHere) {
-    throw usageError(`${action} has no --out: it is for config set, freeze, unfreeze and remove.`);
+  const supportsOut = ['freeze', 'unfreeze', 'remove'].includes(action) || step === 'set';
+  if (out !== undefined && !supportsOut) {
+    throw usageError(
+      `${action} does not support --out. Only config set, freeze, unfreeze and remove do.`,
+    );
   }
   if (numbers !== undefined && step !== 'set') throw usageError(`Unknown argument: ${numbers}.`);
   if ((policy || state) && action !== 'info') {
-    throw usageError(`${action} has no --${policy ? 'policy' : 'state'}: it is for info.`);
+    throw usageError(
+      `${action} does not support --${policy ? 'policy' : 'state'}. Only info does.`,
+    );
   }
 }
 
 async function run(input: Input, session: CommandSession): Promise<Result | number> {
-  refuseUnheeded(input);
+  rejectUnsupportedOptions(input);
   const { action, step = 'show', file } = input;
   switch (action) {
     case 'create':
@@ -124,25 +138,34 @@ export const channelCommand = defineCommand({
   name: 'channel',
   summary: 'Create, list, configure, freeze and remove channels',
   examples: [
-    ['cairn channel create -f channels/audit.yaml', 'on running orderers; harmless if it exists'],
+    [
+      'cairn channel create -f channels/audit.yaml',
+      'create a channel on running orderers; safe to repeat',
+    ],
     [
       'cairn channel create -f audit.yaml --members orderer1,orderer2,orderer3 --nkey admin.nk',
-      'on a remote cluster, as its administrator',
+      'create a channel on a remote cluster, as its administrator',
     ],
     [
       'cairn channel create -f definitions --replicas 3',
-      'a directory of them, each on the three orderers with the fewest channels',
+      'create several channels, each on the three orderers with the fewest channels',
     ],
-    ['cairn channel info -c mychannel', 'members, limits and who may change them'],
-    ['cairn channel config set batch.maxTransactions=500 -c mychannel', 'change a number'],
+    ['cairn channel info -c mychannel', 'show its members, limits and policies'],
+    ['cairn channel config set batch.maxTransactions=500 -c mychannel', 'change a numeric setting'],
     ['cairn channel config edit -c mychannel', 'change its settings in your editor'],
-    ['cairn channel config show -c mychannel > change.yaml', 'the same in steps: edit, then'],
+    [
+      'cairn channel config show -c mychannel > change.yaml',
+      'export the settings to edit them as a file',
+    ],
     [
       'cairn channel config apply -f change.yaml --dry-run',
-      '--dry-run only says what would happen',
+      'check the edited file; omit --dry-run to apply it',
     ],
-    ['cairn channel freeze -c mychannel', 'takes no transactions until it is unfrozen'],
-    ['cairn channel remove -c mychannel', 'for good: every orderer deletes its blocks'],
+    ['cairn channel freeze -c mychannel', 'reject transactions until the channel is unfrozen'],
+    [
+      'cairn channel remove -c mychannel',
+      'permanently delete the channel and its blocks on every orderer',
+    ],
   ],
   schema,
   run,

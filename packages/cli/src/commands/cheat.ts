@@ -1,4 +1,4 @@
-/** `cairn cheat`: the most used commands on one screen. A test parses each of them. */
+/** `cairn cheat`: the most common commands on one screen. A test checks that each one parses. */
 
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
@@ -11,38 +11,41 @@ type Line = readonly [command: string, meaning: string];
 
 export const cheatSheet: Readonly<Record<string, readonly Line[]>> = {
   'A cluster on this machine': [
-    ['cairn up', 'NATS and five orderers, until Ctrl-C; -d returns when ready'],
-    ['cairn down', 'stop what "up -d" started'],
-    ['cairn orderer stop orderer1', 'start, restart and kill work alike'],
+    ['cairn up', 'start NATS and five orderers; -d runs them in the background'],
+    ['cairn down', 'stop a background cluster'],
+    ['cairn orderer stop orderer1', 'also: start, restart, kill'],
   ],
   Transactions: [
-    ["cairn submit -c mychannel --id order-1 'hello'", 'exactly once under one id'],
-    ['cairn prove order-1 -c mychannel --out FILE', 'proves it to anyone, offline'],
-    ['cairn fetch order-1 -c mychannel', 'its block, time and payload'],
-    ['cairn fetch newest -c mychannel', 'a block; 0 is the first configuration'],
-    ['cairn follow -c mychannel', 'every new block'],
-    ['cairn verify -c mychannel', 'all blocks of all orderers'],
+    ["cairn submit -c mychannel --id payment-1 'hello'", 'order a transaction exactly once'],
+    [
+      'cairn prove payment-1 -c mychannel --out FILE',
+      'write a proof that anyone can verify offline',
+    ],
+    ['cairn fetch payment-1 -c mychannel', 'show its block, time and payload'],
+    ['cairn fetch newest -c mychannel', 'show a block; 0 is the genesis block'],
+    ['cairn follow -c mychannel', 'print each new block'],
+    ['cairn verify -c mychannel', 'verify all blocks on all orderers'],
   ],
-  'What happens': [
-    ['cairn status --watch', 'leaders, heights, problems'],
-    ['cairn logs orderer1 --follow', 'logs; without a name those of all orderers'],
-    ['cairn doctor', 'looks for faults and says how to mend them'],
-    ['cairn explain NO_LEADER', 'an error code'],
-    ['cairn config print orderer1', 'its settings, and where each comes from'],
+  Monitoring: [
+    ['cairn status --watch', 'show leaders, heights and problems'],
+    ['cairn logs orderer1 --follow', 'print logs; omit the name for all orderers'],
+    ['cairn doctor', 'find problems and suggest fixes'],
+    ['cairn explain NO_LEADER', 'explain an error code'],
+    ['cairn config print orderer1', 'show its settings and their sources'],
   ],
   Channels: [
-    ['cairn channel create -f payments.yaml', 'while the cluster runs'],
-    ['cairn channel config set batch.maxTransactions=500 -c mychannel', 'larger or smaller blocks'],
-    ['cairn channel config edit -c mychannel', 'all settings'],
-    ['cairn member add orderer6 -c mychannel', 'remove and replace work alike'],
+    ['cairn channel create -f payments.yaml', 'add a channel to a running cluster'],
+    ['cairn channel config set batch.maxTransactions=500 -c mychannel', 'change the block size'],
+    ['cairn channel config edit -c mychannel', 'edit all settings'],
+    ['cairn member add orderer6 -c mychannel', 'also: remove, replace'],
   ],
   'Users and data': [
-    ['cairn user add billing --read-only', 'a NATS user; --http for a token'],
-    ['cairn orderer backup orderer1', 'a copy of its data while it runs'],
+    ['cairn user add billing --read-only', 'add a NATS user; use --http for a token'],
+    ['cairn orderer backup orderer1', 'back up a running orderer'],
   ],
 };
 
-/** Also what `cairn` alone prints. */
+/** `cairn` also prints this text when it is run without arguments. */
 export function cheatText(terminal: Terminal): string {
   const typed = Object.entries(cheatSheet).map(([topic, lines]) => ({
     topic,
@@ -59,11 +62,11 @@ export function cheatText(terminal: Terminal): string {
 
 export const cheatCommand = defineCommand({
   name: 'cheat',
-  summary: 'List the most used commands on one screen',
+  summary: 'List the most common commands on one screen',
   examples: [
-    ['cairn cheat', 'for people'],
-    ['cairn cheat --json', 'for programs'],
-    ['cairn submit --help', 'everything about one command'],
+    ['cairn cheat', 'print the cheat sheet'],
+    ['cairn cheat --json', 'print it as JSON'],
+    ['cairn submit --help', 'show the full help for one command'],
   ],
   schema: z.object({ json: jsonOption }),
   run: async (_, { terminal }) => ({ json: cheatSheet, text: cheatText(terminal) }),

@@ -1,4 +1,4 @@
-/** `cairn config print`: settings, and where each value comes from. No secret is printed. */
+/** `cairn config print`: prints settings and the source of each value. Secrets are omitted. */
 
 import { hasLogin, localClusterDirectory } from '@cairn/client';
 import { ordererVariables, requireOrderer } from '@cairn/cluster';
@@ -13,16 +13,19 @@ import { paint } from '../terminal.ts';
 
 const schema = z.object({
   action: option(
-    z.enum(['print'], 'must be print; "cairn channel config" has the settings of a channel'),
-    'What to do: print',
+    z.enum(['print'], 'must be print; for the settings of a channel, use "cairn channel config"'),
+    'Action: print',
     { positional: true },
   ),
   orderer: option(
     z.string().optional(),
-    'An orderer of the local cluster; default: the connection of this command',
+    "An orderer in the local cluster; default: print the CLI's own connection settings",
     { words: 'orderers', positional: true },
   ),
-  config: setting(optionalText, "Instead of its name: the orderer's YAML file"),
+  config: setting(
+    optionalText,
+    'Read this orderer configuration file (YAML) instead of naming an orderer',
+  ),
   ...connectionOptions,
 });
 
@@ -31,7 +34,7 @@ type Input = z.output<typeof schema>;
 interface Value {
   readonly key: string;
   readonly value: unknown;
-  /** `default`, `file`, a variable, a flag, or the place that names the server or login. */
+  /** `default`, `file`, a variable, a flag, or wherever the server or login was configured. */
   readonly from: string;
 }
 
@@ -90,9 +93,12 @@ export const configCommand: Command = defineCommand({
   name: 'config',
   summary: 'Print settings and where each value comes from',
   examples: [
-    ['cairn config print orderer1', "an orderer's settings: default, file or variable"],
-    ['cairn config print --config /etc/cairn/orderer.yaml', 'with the variables of this shell'],
-    ['cairn config print', 'the NATS server and login that commands use here'],
+    ['cairn config print orderer1', "show an orderer's settings and their sources"],
+    [
+      'cairn config print --config /etc/cairn/orderer.yaml',
+      'show a file with the environment variables of this shell applied',
+    ],
+    ['cairn config print', 'show the NATS server and login that the CLI uses'],
   ],
   schema,
   run: async (input, session) => {

@@ -1,4 +1,4 @@
-/** `cairn doctor`: checks everything that an installation needs, and changes nothing. */
+/** `cairn doctor`: checks an installation without changing anything. */
 
 import { formatCount } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
@@ -21,7 +21,7 @@ function lineOf({ check, subject, state, message, remedy, others }: FoldedFindin
   if (others.length > 0) {
     const names = others.slice(0, NAMES_MAX).join('; ');
     const rest = others.length > NAMES_MAX ? ', ...' : '';
-    lines.push(`    ${others.length} more are like this: ${names}${rest}`);
+    lines.push(`    ${others.length} more like this: ${names}${rest}`);
   }
   return lines.join('\n');
 }
@@ -35,17 +35,26 @@ function summaryOf(findings: readonly Finding[]): string {
 
 export const doctorCommand = defineCommand({
   name: 'doctor',
-  summary: 'Find problems of an installation and suggest remedies',
+  summary: 'Diagnose an installation and suggest fixes',
   examples: [
-    ['cairn doctor', 'the local cluster: machine, files, data, ports, NATS, channels, clocks'],
+    [
+      'cairn doctor',
+      'check the local cluster: machine, files, data, ports, NATS, channels, clocks',
+    ],
     [
       'cairn doctor --config /etc/cairn/orderers/orderer1.yaml',
-      'one orderer, before or after its start',
+      'check one orderer, whether or not it is running',
     ],
-    ['cairn doctor --json', 'one object per finding; exit code 1 if there is a problem'],
+    [
+      'cairn doctor --json',
+      'print one object per finding; the exit code is 1 if there is a problem',
+    ],
   ],
   schema: z.object({
-    config: setting(optionalText, 'Only this orderer: its YAML file; default: the local cluster'),
+    config: setting(
+      optionalText,
+      'Check only the orderer with this YAML file; default: the local cluster',
+    ),
     ...connectionOptions,
   }),
   run: async (input, session) => {
@@ -56,7 +65,7 @@ export const doctorCommand = defineCommand({
       findings.push(...group);
       const lines = folded(group);
       shown.push(...lines);
-      // At once, because later checks can take seconds.
+      // Print immediately, because later checks can take seconds.
       for (const line of input.json ? [] : lines)
         terminal.print(withTypedCommands(terminal, lineOf(line)));
     }

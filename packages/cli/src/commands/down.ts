@@ -1,4 +1,4 @@
-/** `cairn down`: stops the running processes of the local cluster. Its data stays. */
+/** `cairn down`: stops the processes of the local cluster and keeps its data. */
 
 import { stopCluster } from '@cairn/cluster';
 import { z } from 'zod';
@@ -10,8 +10,8 @@ export const downCommand = defineCommand({
   summary: 'Stop the local cluster, and keep its data',
   examples: [
     ['cairn down', 'stop the cluster in ./.cairn'],
-    ['cairn down --dir /tmp/three', 'stop another one'],
-    ['cairn down --json', 'the stopped processes, for programs'],
+    ['cairn down --dir /tmp/three', 'stop the cluster in another directory'],
+    ['cairn down --json', 'list the stopped processes as JSON'],
   ],
   stopsSomething: true,
   schema: z.object(commonOptions),

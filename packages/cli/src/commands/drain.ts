@@ -1,4 +1,4 @@
-/** `cairn orderer drain` and `undrain`: an orderer hands its leaderships over, and may lead again. */
+/** `cairn orderer drain` and `undrain`: move leadership off an orderer, and allow it back. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { requestFrom } from '@cairn/cluster';
 import { cairnError, type DrainReply, exitCodes } from '@cairn/transport';
@@ -35,14 +35,17 @@ const ask = (
 export const drainCommand = defineCommand({
   name: 'orderer drain',
   formerly: 'drain',
-  summary: 'Let other orderers lead, before maintenance of one',
+  summary: 'Move leadership off an orderer before maintenance',
   examples: [
-    ['cairn orderer drain orderer3', 'returns when it leads no channel; it still votes and stores'],
+    [
+      'cairn orderer drain orderer3',
+      'wait until it leads no channel; it still votes and stores blocks',
+    ],
     [
       'cairn orderer drain orderer3 --json',
-      'exit code 4: it still leads what no other one can lead',
+      'exit with code 4 if it still leads a channel that no other orderer can take over',
     ],
-    ['cairn orderer undrain orderer3', 'a restart ends it, too'],
+    ['cairn orderer undrain orderer3', 'let it lead again; a restart has the same effect'],
   ],
   schema,
   run: async (input, session) => {
@@ -52,7 +55,7 @@ export const drainCommand = defineCommand({
       return { json, text: `${tick} ${orderer} is drained: it leads no channel.` };
     }
     const names = json.leads.join(', ');
-    const note = `${orderer} is drained, but still leads ${names}: no other voter can lead there now. Start the other members first.`;
+    const note = `${orderer} is drained but still leads ${names}, because no other voter can take over. Start the other members first.`;
     return { json, notes: [note], exitCode: exitCodes.unavailable };
   },
 });
@@ -62,9 +65,12 @@ export const undrainCommand = defineCommand({
   formerly: 'undrain',
   summary: 'Let an orderer lead again after "cairn orderer drain"',
   examples: [
-    ['cairn orderer undrain orderer3', 'it gets its share of the channels within a minute or two'],
-    ['cairn orderer undrain orderer3 --json', 'for programs'],
-    ['cairn status', 'names the orderers that are still drained'],
+    [
+      'cairn orderer undrain orderer3',
+      'let it lead its share of the channels again within a minute or two',
+    ],
+    ['cairn orderer undrain orderer3 --json', 'print the result as JSON'],
+    ['cairn status', 'show the orderers that are still drained'],
   ],
   schema,
   run: async (input, session) => {

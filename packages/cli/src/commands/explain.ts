@@ -1,4 +1,4 @@
-/** `cairn explain`: the error table on the terminal. */
+/** `cairn explain`: prints entries from the error table. */
 
 import { notFound } from '@cairn/toolkit';
 import { errorCodes, errorRow, isErrorCode } from '@cairn/transport';
@@ -12,9 +12,9 @@ export const explainCommand = defineCommand({
   name: 'explain',
   summary: 'Explain an error code and its remedy',
   examples: [
-    ['cairn explain NO_LEADER', 'one code'],
-    ['cairn explain', 'all of them'],
-    ['cairn explain OVERLOADED --json', 'for programs'],
+    ['cairn explain NO_LEADER', 'explain one code'],
+    ['cairn explain', 'list all codes'],
+    ['cairn explain OVERLOADED --json', 'print the explanation as JSON'],
   ],
   schema: z.object({
     code: option(z.string().toUpperCase().optional(), 'Error code', {
@@ -33,10 +33,10 @@ export const explainCommand = defineCommand({
       return {};
     }
     if (!isErrorCode(code)) {
-      throw notFound(`There is no error code ${code}; "cairn explain" lists them all.`);
+      throw notFound(`Unknown error code ${code}. Run "cairn explain" to list all codes.`);
     }
     const row = errorRow(code);
-    const again = row.retryable ? 'a retry may succeed' : 'a retry does not help';
+    const again = row.retryable ? 'a retry may succeed' : 'a retry will not help';
     const text = [
       `${paint('bold', code)} (status ${row.status}, ${again})`,
       withTypedCommands(terminal, `  ${row.meaning}\n  ${row.whatToDo}`),

@@ -1,7 +1,8 @@
 /**
- * `cairn fabric`: a front, at which the peers of a Hyperledger Fabric network order through Cairn as at an orderer of their own.
+ * `cairn fabric`: runs the Fabric adapter, which Hyperledger Fabric peers use as their orderer.
  *
- * It has the certificates of such an orderer and keeps only blocks, which it derives again if they are lost.
+ * The adapter uses a Fabric orderer's certificates. It stores only blocks, which it can derive
+ * again if they are lost.
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
@@ -33,57 +34,54 @@ const port = (description: string, value: number) =>
   option(wholeNumber(0, 65_535).default(value), description);
 
 const schema = z.object({
-  action: option(z.enum(['serve', 'copy']).default('serve'), 'What to do: serve, copy', {
+  action: option(z.enum(['serve', 'copy']).default('serve'), 'Action: serve or copy', {
     positional: true,
   }),
   channel: option(nameSchema.optional(), 'For copy: the channel', {
     alias: 'c',
     words: 'channels',
   }),
-  from: text('For copy: HOST:PORT of an old orderer, or of another front, that has the blocks'),
-  fromCa: text('For copy: authority of its certificate (PEM file)'),
-  fromName: text('For copy: the name in its certificate, if that is not the HOST of --from'),
-  mspId: option(
-    z.string().min(1).default('OrdererMSP'),
-    'MSP id of the organisation of this orderer',
-  ),
-  mspDir: text('Folder with signcerts and keystore of this orderer, as in LocalMSPDir'),
-  tlsDir: text('Folder with server.crt and server.key'),
+  from: text('For copy: HOST:PORT of the Fabric orderer or adapter that has the blocks'),
+  fromCa: text('For copy: CA certificate for --from (PEM file)'),
+  fromName: text('For copy: server name in the certificate, if it differs from the host in --from'),
+  mspId: option(z.string().min(1).default('OrdererMSP'), "MSP id of this orderer's organization"),
+  mspDir: text("Directory with this orderer's signcerts and keystore, like LocalMSPDir"),
+  tlsDir: text('Directory with server.crt and server.key'),
   clientCa: option(
     list.optional(),
-    "Clients need a certificate from one of these authorities (PEM files), or from one of the channels' organisations",
+    'Require client certificates from one of these CAs (PEM files) or from an organization in the channels',
   ),
   host: option(z.string().min(1).default('127.0.0.1'), 'Address to listen on'),
   port: port('Port for peers and applications', 7050),
   adminPort: port('Port for osnadmin', 7053),
   adminCa: option(
     list.optional(),
-    'Authorities whose certificates osnadmin needs (PEM files); without them, it has no port',
+    'CAs for osnadmin client certificates (PEM files); if omitted, the admin port is disabled',
   ),
-  operationsPort: port('Port of /metrics and /healthz', 9443),
+  operationsPort: port('Port for /metrics and /healthz', 9443),
   join: option(
     list.optional(),
-    'Join these channels: blocks with a configuration, as for osnadmin',
+    'Join the channels defined by these config block files, as osnadmin does',
   ),
-  blocksDir: text('Folder for blocks; default: fabric/PORT in the state directory'),
-  author: text('Sign for Cairn as this author: a file with a signing seed, or a user in --dir'),
-  logLevel: option(z.enum(logLevels).default('info'), 'Least severe log lines to write'),
+  blocksDir: text('Directory for blocks; default: fabric/PORT in the cluster directory'),
+  author: text('Sign Cairn transactions as this author: a signing seed file, or a user in --dir'),
+  logLevel: option(z.enum(logLevels).default('info'), 'Minimum log level'),
   ...connection,
 });
 
-/** Long enough for other fronts that start at the same time. */
-const CREATION_PATIENCE_MS = 60_000;
-/** The largest that fits into a block of Cairn. */
+/** How long to wait for another adapter that is creating the channel at the same time. */
+const CREATION_TIMEOUT_MS = 60_000;
+/** The largest transaction that fits in a Cairn block. */
 const TRANSACTION_BYTES_MAX = 655_000;
 
 type Input = z.output<typeof schema>;
 
-/** What peers know an orderer by. */
+/** The credentials that identify this orderer to peers. */
 interface Identity {
   readonly signer: BlockSigner;
   readonly cert: Buffer;
   readonly key: Buffer;
-  /** Of the certificate that signs blocks. */
+  /** The certificate of the key that signs blocks. */
   readonly signingCert: Buffer;
   readonly servername?: string;
 }
@@ -93,7 +91,10 @@ const filesIn = (directory: string): readonly Buffer[] =>
     .filter((each) => !each.startsWith('.'))
     .map((name) => readFileOrFail(join(directory, name)));
 
-/** A renewal leaves the old key beside the new one. Peers would refuse whatever another key signs. */
+/**
+ * Finds the private key for a certificate. Renewal leaves the old key next to the new one, and
+ * peers would reject blocks signed with the wrong key.
+ */
 function keyOf(cert: Buffer, keys: readonly Buffer[], directory: string): Buffer {
   const found = keys.find((key) => {
     try {
@@ -104,7 +105,7 @@ function keyOf(cert: Buffer, keys: readonly Buffer[], directory: string): Buffer
   });
   if (found !== undefined) return found;
   throw usageError(
-    `${directory} must have a certificate and the key that belongs to it, in PEM and without a password.`,
+    `${directory} must contain a certificate and its private key, in unencrypted PEM format.`,
   );
 }
 
@@ -113,16 +114,16 @@ async function run(input: Input, session: Session): Promise<Result> {
   const author = input.author && authorFile(clusterDirectoryAt(input.dir), input.author);
   if (mspDir === undefined || tlsDir === undefined) {
     throw usageError(
-      '--msp-dir and --tls-dir are missing: the certificates that peers know this orderer by.',
+      '--msp-dir and --tls-dir are required: they hold the certificates that identify this orderer to peers.',
     );
   }
-  // Loaded only here: no other command needs it.
+  // Imported lazily, because no other command needs it.
   const { createSigner, Refused } = await import('@cairn/fabric');
   const cert = readFileOrFail(join(tlsDir, 'server.crt'));
   const key = keyOf(cert, [readFileOrFail(join(tlsDir, 'server.key'))], tlsDir);
   const [signingCert, ...others] = filesIn(join(mspDir, 'signcerts'));
   if (signingCert === undefined || others.length > 0) {
-    throw usageError(`${join(mspDir, 'signcerts')} must have one file.`);
+    throw usageError(`${join(mspDir, 'signcerts')} must contain exactly one file.`);
   }
   const signingKey = keyOf(signingCert, filesIn(join(mspDir, 'keystore')), mspDir);
   const signer = createSigner(input.mspId, signingCert, signingKey);
@@ -132,7 +133,8 @@ async function run(input: Input, session: Session): Promise<Result> {
     const cairn: Cairn = {
       async info(name) {
         if (cluster === null || input.action !== 'serve') return client.info(name);
-        // A channel is known here before its orderers have it, so another front may still be creating it.
+        // A channel is listed locally before its orderers have it, so another adapter may still be
+        // creating it.
         const isKnown = knownChannels(clusterDirectoryAt(input.dir)).includes(name);
         const found = isKnown ? await client.info(name).catch(() => null) : null;
         if (found !== null) return found;
@@ -153,7 +155,7 @@ async function run(input: Input, session: Session): Promise<Result> {
   });
 }
 
-/** For a newcomer with a local cluster, one command is enough. */
+/** Creates the channel in a local cluster, so that new users need only one command. */
 async function createMissing(name: string, input: Input, session: Session): Promise<void> {
   const clusterDir = clusterDirectoryAt(input.dir);
   const create = async (): Promise<void> => {
@@ -163,22 +165,23 @@ async function createMissing(name: string, input: Input, session: Session): Prom
     if (!existsSync(file)) writeFileAtomically(file, stringify({ channel: name, batch }));
     await createChannels({ ...input, file, json: false }, session);
   };
-  // Two fronts that start at once would make two channels.
-  await withProcessLock(clusterDir, create, { patienceMs: CREATION_PATIENCE_MS });
+  // Take the lock, or two adapters that start together would each create a channel.
+  await withProcessLock(clusterDir, create, { patienceMs: CREATION_TIMEOUT_MS });
 }
 
 const blocksIn = ({ blocksDir, dir, port }: Input): string =>
   blocksDir ?? join(clusterDirectoryAt(dir).directory, 'fabric', `${port}`);
 
-/** Two processes that write the same blocks damage them. */
+/** Locks the block directory, because two concurrent writers would corrupt it. */
 async function lockBlocks(input: Input): Promise<FolderLock> {
   const { lockFolder } = await import('@cairn/store');
   const directory = blocksIn(input);
-  // Copying a channel does not disturb a front that serves others. No channel has a name with a dot first.
+  // A copy locks only its own channel, so it can run next to an adapter that serves others. Channel
+  // names never start with a dot.
   const folder = input.action === 'copy' ? join('.lock', `${input.channel}`) : '.lock';
   const lock = await lockFolder(join(directory, folder), 0);
   if (!('pid' in lock)) return lock;
-  const message = `Process ${lock.pid} uses the blocks in ${directory}: stop it, or choose another folder with --blocks-dir.`;
+  const message = `Process ${lock.pid} is using the blocks in ${directory}. Stop it, or choose another directory with --blocks-dir.`;
   throw unavailable('IN_USE', message);
 }
 
@@ -190,7 +193,7 @@ async function copy(
 ): Promise<Result> {
   const { channel, from: source, fromCa } = input;
   if (channel === undefined || source === undefined || fromCa === undefined) {
-    throw usageError('copy needs --channel, --from and --from-ca.');
+    throw usageError('copy requires --channel, --from and --from-ca.');
   }
   const { Front } = await import('@cairn/fabric');
   const log = { info: () => {}, warn: () => {}, error: () => {} };
@@ -221,12 +224,14 @@ async function serve(
     import('@cairn/orderer/log'),
     import('@cairn/orderer/engine'),
   ]);
-  // A front passes on large buffers for weeks, as an orderer does.
+  // Like an orderer, the adapter is long-running and handles large buffers.
   tuneEngine();
   keepFreedMemory();
   const processLog = createLog({ name: 'fabric', log: { level: input.logLevel } });
   const running = await serveFront({
-    ...{ directory: blocksIn(input), signer, cairn },
+    directory: blocksIn(input),
+    signer,
+    cairn,
     join: (input.join ?? []).map((path) => ({ path, bytes: readFileOrFail(path) })),
     logOf: (channel) => processLog.channelLog(channel),
     listen: { host, port: input.port },
@@ -238,7 +243,7 @@ async function serve(
     expiresMs,
   });
   const log = processLog.channelLog(null);
-  const remedy = 'Renew it, and restart this front.';
+  const remedy = 'Renew it and restart the adapter.';
   const endings = [
     { what: 'The certificate in --tls-dir', expiresMs: expiresMs.tls, remedy },
     { what: 'The certificate in --msp-dir', expiresMs: expiresMs.signing, remedy },
@@ -256,19 +261,19 @@ async function serve(
 
 export const fabricCommand = defineCommand({
   name: 'fabric',
-  summary: 'Serve the peers of a Fabric network, in place of its orderer',
+  summary: 'Act as the orderer for a Hyperledger Fabric network',
   examples: [
     [
       'cairn fabric --msp-dir orderer/msp --tls-dir orderer/tls --join mychannel.block',
-      'for the local cluster, on port 7050, until SIGTERM or Ctrl-C',
+      'serve peers from the local cluster on port 7050, until SIGTERM or Ctrl-C',
     ],
     [
       'cairn fabric --msp-dir orderer/msp --tls-dir orderer/tls --admin-ca orderer/tls/ca.crt',
-      'osnadmin says which channels it joins',
+      'let osnadmin choose the channels to join',
     ],
     [
       'cairn fabric copy -c mychannel --from 127.0.0.1:7050 --from-ca orderer/tls/ca.crt --msp-dir orderer/msp --tls-dir orderer/tls',
-      'the blocks of a channel that is moved from etcdraft',
+      'copy the blocks of a channel that is migrating from etcdraft',
     ],
   ],
   handlesInterrupt: true,

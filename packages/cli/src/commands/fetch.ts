@@ -1,6 +1,4 @@
-/**
- * `cairn fetch`: one block by its number, or one transaction by its id, verified, for people, for programs, or as bytes.
- */
+/** `cairn fetch`: fetches and verifies a block or a transaction, as text, JSON or raw bytes. */
 import { CairnError, type ChannelClient, type VerifiedBlock } from '@cairn/client';
 import { jsonOfTransaction, type Transaction } from '@cairn/ledger';
 import { nameSchema } from '@cairn/orderer/settings';
@@ -25,13 +23,13 @@ const block = blockName('newest', 'oldest', 'config');
 const schema = z.object({
   block: option(
     z.string().min(1).optional(),
-    'newest, oldest, config or a number; or the id of a transaction',
+    'newest, oldest, config, a block number, or a transaction id',
     { words: ['newest', 'oldest', 'config'], positional: true },
   ),
-  id: text('The id of a transaction, also if it reads like a block'),
+  id: text('Fetch the transaction with this id, even if the id looks like a block number'),
   channel: channelOption,
   out: text(
-    'Write the canonical bytes of the block, or the payload, to this file; - for standard output',
+    "Write the block's canonical bytes or the transaction's payload to this file; - for standard output",
   ),
   orderer: option(nameSchema.optional(), 'Request the block from this orderer only', {
     words: 'orderers',
@@ -43,17 +41,18 @@ type Input = z.output<typeof schema>;
 
 type Wanted = { readonly block: z.output<typeof block> } | { readonly id: string };
 
-function wantedIn({ block: given, id, orderer }: Input): Wanted {
+function parseTarget({ block: given, id, orderer }: Input): Wanted {
   const fault = (text: string) => usageError(`${text} See "cairn fetch --help".`);
-  if (given !== undefined && id !== undefined) throw fault('Name a block or an --id, not both.');
+  if (given !== undefined && id !== undefined)
+    throw fault('Specify either a block or --id, not both.');
   const name = block.safeParse(given);
   if (name.success) return { block: name.data };
   const wanted = id ?? given;
   if (wanted === undefined) throw fault('<block> is missing.');
   if (id === undefined && /^-?[\d.]+$/.test(wanted)) {
-    throw fault(`<block> ${name.error.issues[0]?.message}; an id like this needs --id.`);
+    throw fault(`<block> ${name.error.issues[0]?.message}; use --id for a numeric transaction id.`);
   }
-  if (orderer !== undefined) throw fault('--orderer is for blocks, not for transactions.');
+  if (orderer !== undefined) throw fault('--orderer applies only to blocks, not to transactions.');
   return { id: wanted };
 }
 
@@ -72,27 +71,27 @@ async function find(channel: ChannelClient, id: string): Promise<Found> {
   }
   if (number === undefined || index === undefined) {
     throw notFound(
-      `${channel.name} has no transaction with the id ${id}, and no block of this name.`,
+      `${channel.name} has no transaction with the id ${id}, and that is not a block name either.`,
     );
   }
   const found = await channel.block(number);
   const transaction = found.transactions[index];
   if (transaction?.id === id) return { transaction, index, block: found };
   throw verificationFailed(
-    `An orderer says that ${id} is in block ${number}, and it is not there.`,
+    `An orderer reported ${id} in block ${number}, but that block does not contain it at the reported position.`,
   );
 }
 
-/** Shops use the numbers of their orders as ids, and such an id reads like a block. */
+/** Applications often use numeric ids, such as invoice numbers, which look like block numbers. */
 async function noteIfId(channel: ChannelClient, word: string, terminal: Terminal): Promise<void> {
   const found = await channel.transaction(word).catch(() => null);
   if (found?.state !== 'committed') return;
   const command = `cairn fetch --id ${word} -c ${channel.name}`;
-  terminal.note(`${word} is the id of a transaction: "${command}" shows it.`);
+  terminal.note(`${word} is a transaction id. To show it, run "${command}".`);
 }
 
-/** What `--out` writes, and what is said otherwise. */
-interface Shown {
+/** A fetched block or transaction, with the bytes for `--out` and the text and JSON to print. */
+interface Output {
   readonly bytes: Uint8Array;
   readonly name: string;
   readonly certified: boolean;
@@ -100,50 +99,59 @@ interface Shown {
   readonly text: (width: number) => string;
 }
 
-function shownBlock(found: VerifiedBlock): Shown {
+function blockOutput(found: VerifiedBlock): Output {
   const { bytes, certified, number } = found;
   return {
-    ...{ bytes, certified, name: `Block ${number}`, json: { status: 200, block: found } },
+    bytes,
+    certified,
+    name: `Block ${number}`,
+    json: { status: 200, block: found },
     text: (width) => blockView(found, SHOWN_TRANSACTIONS_MAX, width),
   };
 }
 
-function shownTransaction(found: Found): Shown {
+function transactionOutput(found: Found): Output {
   const { transaction, index, block } = found;
   const { channel, number, hash, timestamp, timestampMs, certified } = block;
   const { payload, id } = transaction;
   const place = { channel, block: number, index, blockHash: hash, timestamp, timestampMs };
   const json = { status: 200, transaction: { ...jsonOfTransaction(transaction), ...place } };
   return {
-    ...{ bytes: payload, certified, name: `The payload of ${id}`, json },
+    bytes: payload,
+    certified,
+    name: `The payload of ${id}`,
+    json,
     text: () => transactionView(transaction, place),
   };
 }
 
 export const fetchCommand = defineCommand({
   name: 'fetch',
-  summary: 'Fetch one block, or one transaction by its id, and verify it',
+  summary: 'Fetch and verify a block or a transaction',
   examples: [
-    ['cairn fetch newest -c mychannel', 'the newest block, as a table'],
-    ['cairn fetch order-17 -c mychannel', 'a transaction with its time; a number needs --id'],
-    ['cairn fetch 42 -c mychannel --json', 'as JSON'],
+    ['cairn fetch newest -c mychannel', 'show the latest block as a table'],
+    [
+      'cairn fetch payment-17 -c mychannel',
+      'show a transaction and its time; numeric ids need --id',
+    ],
+    ['cairn fetch 42 -c mychannel --json', 'print block 42 as JSON'],
     ['cairn fetch config -c mychannel --out config.block', 'save the canonical bytes to a file'],
   ],
   schema,
   run: async (input, session): Promise<Result> => {
     const { terminal } = session;
     const { out, orderer } = input;
-    const wanted = wantedIn(input);
+    const wanted = parseTarget(input);
     if (out === '-' && terminal.liveOutput) {
       throw usageError(
-        'Standard output is a terminal, which cannot show binary data: name a file with --out, or use a pipe.',
+        'Cannot write binary data to a terminal. Pass a file name to --out, or use a pipe.',
       );
     }
     const shown = await withConnection(input, session, async ({ client }) => {
       const channel = client.channel(input.channel);
-      if ('id' in wanted) return shownTransaction(await find(channel, wanted.id));
-      if (orderer !== undefined) return shownBlock(await channel.blockOf(orderer, wanted.block));
-      return await channel.block(wanted.block).then(shownBlock, async (error: unknown) => {
+      if ('id' in wanted) return transactionOutput(await find(channel, wanted.id));
+      if (orderer !== undefined) return blockOutput(await channel.blockOf(orderer, wanted.block));
+      return await channel.block(wanted.block).then(blockOutput, async (error: unknown) => {
         const isMissing = error instanceof CairnError && error.code === 'BLOCK_NOT_FOUND';
         if (isMissing) await noteIfId(channel, String(input.block), terminal);
         throw error;
@@ -153,7 +161,7 @@ export const fetchCommand = defineCommand({
     const notes = certified
       ? []
       : [
-          'No majority of the voters is known to have signed this block: it is new, or the channel was recovered.',
+          'This block is not known to be certified by a majority of the voters. It may be new, or the channel may have been recovered.',
         ];
     if (out === '-') {
       terminal.printBytes(bytes);

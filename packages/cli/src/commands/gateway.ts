@@ -1,7 +1,8 @@
 /**
- * `cairn gateway`: the REST API in a process of its own, in front of any cluster that NATS reaches.
+ * `cairn gateway`: runs the REST API as a standalone process for any cluster reachable over NATS.
  *
- * It keeps nothing on disk, so any number of them can run side by side. SIGTERM and SIGINT end event streams and stop it.
+ * The gateway is stateless, so any number can run side by side. SIGTERM and SIGINT close its event
+ * streams and stop it.
  */
 import type { Client } from '@cairn/client';
 import type { ClusterDirectory } from '@cairn/cluster';
@@ -24,41 +25,43 @@ const schema = z.object({
   host: option(z.string().min(1).default('127.0.0.1'), 'Address to listen on', variable('HOST')),
   port: option(
     wholeNumber(0, 65_535).default(8080),
-    'Port to listen on; 0 = any free',
+    'Port to listen on; 0 picks a free port',
     variable('PORT'),
   ),
   hosts: setting(
     list.pipe(hostNamesSchema).optional(),
-    'Host names to answer to, with commas between, besides localhost',
+    'Comma-separated host names to accept in addition to localhost',
   ),
   idleTimeoutMs: option(
     wholeNumber(1_000, 3_600_000).default(120_000),
-    'Time after which idle connections are closed; longer than load balancers keep them',
+    "Close idle connections after this time; must exceed the load balancer's idle timeout",
     variable('IDLE_TIMEOUT_MS'),
   ),
   controls: toggle('Let the console stop and start the orderers of the local cluster'),
   usersFile: text(
-    'Users of the REST API, as "cairn user add --http" writes them; default: those of the local cluster, otherwise callers need no token',
+    'REST API users file, written by "cairn user add --http"; default: the local cluster\'s file, or no authentication without a local cluster',
     variable('USERS_FILE'),
   ),
-  logLevel: setting(z.enum(logLevels).default('info'), 'Least severe log lines to write'),
+  logLevel: setting(z.enum(logLevels).default('info'), 'Minimum log level'),
   ...connection,
 });
 
 type Input = z.output<typeof schema>;
 
-/** Event streams served at the same time. */
+/** The maximum number of concurrent event streams. */
 const STREAMS_MAX = 1_000;
 
 async function serve(input: Input, session: Session): Promise<Result> {
-  // Loaded only here: no other command needs an HTTP server.
+  // Imported lazily, so that other commands do not load the HTTP server.
   const [{ AllowedHosts, Gateway, startServer }, { createLog }] = await Promise.all([
     import('@cairn/gateway'),
     import('@cairn/orderer/log'),
   ]);
   const { host, port, idleTimeoutMs, hosts = [], logLevel, controls } = input;
   if (controls && !/^(127\.|::1$|localhost$)/.test(host)) {
-    throw usageError('--controls needs a loopback address, so that only this machine has them.');
+    throw usageError(
+      '--controls requires a loopback --host, so that the controls are available only on this machine.',
+    );
   }
   const processLog = createLog({ name: 'gateway', log: { level: logLevel } });
   const log = processLog.channelLog(null);
@@ -66,9 +69,15 @@ async function serve(input: Input, session: Session): Promise<Result> {
     const { bus, servers, subjects, cluster, clusterDir, client } = connection;
     const localFile = cluster === null ? null : clusterDir.httpUsers;
     const gateway = new Gateway({
-      ...{ bus, subjects, name: 'gateway', natsServers: servers, orderer: null },
+      bus,
+      subjects,
+      name: 'gateway',
+      natsServers: servers,
+      orderer: null,
       ...(controls && { local: await localControls(clusterDir, client) }),
-      ...{ version: cairnVersion(), streamsMax: STREAMS_MAX, log },
+      version: cairnVersion(),
+      streamsMax: STREAMS_MAX,
+      log,
       usersFile: input.usersFile ?? localFile,
     });
     const listen = { host, port, idleTimeoutMs, setting: '--', hosts: new AllowedHosts(hosts) };
@@ -94,16 +103,16 @@ async function localControls(clusterDir: ClusterDirectory, client: Client): Prom
 
 export const gatewayCommand = defineCommand({
   name: 'gateway',
-  summary: 'Serve the REST API in front of a cluster, without an orderer',
+  summary: 'Run the REST API as a standalone process',
   examples: [
-    ['cairn gateway', 'for the local cluster, on http://127.0.0.1:8080, until SIGTERM or Ctrl-C'],
+    ['cairn gateway', 'serve the local cluster on http://127.0.0.1:8080, until SIGTERM or Ctrl-C'],
     [
       'cairn gateway --server nats://nats1:4222,nats://nats2:4222 --nkey web.nk --user web',
-      'for a cluster elsewhere, as the user that "cairn user add web" made',
+      'serve a remote cluster as the user created by "cairn user add web"',
     ],
     [
       'cairn gateway --host 0.0.0.0 --port 80 --hosts ledger.example.com',
-      'for other machines: list the names they use',
+      'accept remote clients; list the host names that they use',
     ],
   ],
   handlesInterrupt: true,

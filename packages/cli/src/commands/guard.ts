@@ -1,4 +1,4 @@
-/** `cairn guard` (hidden): stops a cluster in the foreground when the command that started it has ended. */
+/** `cairn guard` (hidden): stops a foreground cluster when the command that started it exits. */
 
 import { runGuard } from '@cairn/cluster';
 import { z } from 'zod';

@@ -1,4 +1,4 @@
-/** Every command. */
+/** The list of all commands. */
 import type { Command } from '../command.ts';
 import { adminCommand } from './admin.ts';
 import { archiveCommand } from './archive.ts';
@@ -34,11 +34,11 @@ import { versionCommand } from './version.ts';
 import { witnessCommand } from './witness.ts';
 import { writerCommand } from './writer.ts';
 
-/** What `--help` lists, in this order. */
+/** The commands that `--help` lists, in display order. */
 export const topics: Readonly<Record<string, readonly Command[]>> = {
   'A cluster on this machine': [initCommand, upCommand, downCommand, logsCommand],
   Transactions: [submitCommand, fetchCommand, followCommand, proveCommand, verifyCommand],
-  'What happens': [statusCommand, doctorCommand, configCommand, explainCommand, benchCommand],
+  Monitoring: [statusCommand, doctorCommand, configCommand, explainCommand, benchCommand],
   'Orderers and channels': [
     ordererCommand,
     startCommand,
@@ -55,7 +55,7 @@ export const topics: Readonly<Record<string, readonly Command[]>> = {
     writerCommand,
     recoverCommand,
   ],
-  'Users and other programs': [
+  'Users and integrations': [
     userCommand,
     gatewayCommand,
     postgresCommand,

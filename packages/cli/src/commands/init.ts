@@ -1,4 +1,4 @@
-/** `cairn init`: creates the keys and configuration of a local cluster, and starts nothing. */
+/** `cairn init`: creates the keys and configuration of a local cluster without starting it. */
 
 import { prepareCluster, runningNames } from '@cairn/cluster';
 import { clusterMismatch, formatCount } from '@cairn/toolkit';
@@ -7,22 +7,22 @@ import { defineCommand } from '../command.ts';
 import { clusterOptions, dirDefault } from '../options.ts';
 import { paint } from '../terminal.ts';
 
-/** A warning for each edited definition: it is no error, but the edit does not change the channel. */
+/** Warns about edited channel definitions, which have no effect on existing channels. */
 export const editNotes = (channels: readonly string[]): string[] =>
   channels.map((channel) =>
     paint(
       'yellow',
-      `The definition of channel ${channel} was edited. Its block 0 does not change, so the edit has no effect.`,
+      `The definition of channel ${channel} was edited, but its genesis block cannot change, so the edit has no effect.`,
     ),
   );
 
 export const initCommand = defineCommand({
   name: 'init',
-  summary: 'Create keys and the configuration of NATS and all orderers',
+  summary: 'Create keys and configuration for NATS and the orderers',
   examples: [
-    ['cairn init', 'five orderers in ./.cairn'],
-    ['cairn init --orderers 3 --dir /tmp/three', 'three, in another directory'],
-    ['cairn init --channels-dir ./my-channels', 'your own channels'],
+    ['cairn init', 'set up five orderers in ./.cairn'],
+    ['cairn init --orderers 3 --dir /tmp/three', 'set up three orderers in another directory'],
+    ['cairn init --channels-dir ./my-channels', 'use your own channel definitions'],
   ],
   schema: z.object(clusterOptions),
   run: async (input, { clusterDir }) => {
@@ -33,7 +33,7 @@ export const initCommand = defineCommand({
     }
     const report = await prepareCluster(clusterDir, input, { mustBeFree: false });
     const { cluster, keysMade, channelsEdited, spareAdministrator } = report;
-    const keys = keysMade === 0 ? 'all keys kept' : `${formatCount(keysMade, 'key')} made`;
+    const keys = keysMade === 0 ? 'all keys kept' : `${formatCount(keysMade, 'key')} created`;
     const command = input.dir === dirDefault ? 'cairn up' : `cairn up --dir ${input.dir}`;
     const text = [
       `${clusterDir.directory}: ${formatCount(cluster.orderers.length, 'orderer')}, ${keys}.`,
@@ -43,7 +43,7 @@ export const initCommand = defineCommand({
     if (spareAdministrator !== null) {
       text.push(
         `Move to a safe place: ${spareAdministrator}`,
-        '  It changes channels if the key of the administrator here is lost.',
+        '  This spare key can change channels if the main administrator key is lost.',
       );
     }
     return { json: report, text, notes: editNotes(channelsEdited) };

@@ -17,18 +17,23 @@ import { dirOption, option, toggle, wholeNumber } from '../options.ts';
 const schema = z.object({
   orderer: option(
     z.string().optional(),
-    'Name of the orderer, or nats-server; - for standard input; default all',
+    'Orderer name, nats-server, or - for standard input; default: all orderers',
     { words: 'orderers', positional: true },
   ),
   follow: toggle('Print new lines until Ctrl-C', { alias: 'f' }),
-  pretty: option(z.boolean().optional(), 'For people, not JSON; default on a terminal'),
-  lines: option(wholeNumber(0, 1_000_000).default(100), 'Number of old lines', { alias: 'n' }),
+  pretty: option(
+    z.boolean().optional(),
+    'Print readable lines instead of JSON; the default on a terminal',
+  ),
+  lines: option(wholeNumber(0, 1_000_000).default(100), 'Number of recent lines to print', {
+    alias: 'n',
+  }),
   dir: dirOption,
 });
 
 type Input = z.output<typeof schema>;
 
-const LOOK_EVERY_MS = 250;
+const POLL_INTERVAL_MS = 250;
 
 function pathsOf({ orderer }: Input, clusterDir: ClusterDirectory): string[] {
   if (orderer === natsServerName) return [clusterDir.log(natsServerName)];
@@ -53,7 +58,7 @@ async function printFiles(
   if (!input.follow) return;
   terminal.endWithReader(exitCodes.done);
   for (;;) {
-    await sleep(LOOK_EVERY_MS, undefined, { signal });
+    await sleep(POLL_INTERVAL_MS, undefined, { signal });
     for (const line of merged(logs.map((log) => log.next()))) print(line);
   }
 }
@@ -62,9 +67,9 @@ export const logsCommand = defineCommand({
   name: 'logs',
   summary: 'Print the logs of the local cluster',
   examples: [
-    ['cairn logs', 'the newest lines of all orderers, by time'],
-    ['cairn logs orderer1 --follow', 'one orderer, until Ctrl-C'],
-    ['kubectl logs orderer-1 | cairn logs - --pretty', 'logs from elsewhere, for people'],
+    ['cairn logs', 'print the latest lines of all orderers, merged by time'],
+    ['cairn logs orderer1 --follow', 'follow one orderer until Ctrl-C'],
+    ['kubectl logs orderer-1 | cairn logs - --pretty', 'format logs from another source'],
   ],
   schema,
   run: async (input, session) => {
@@ -72,7 +77,10 @@ export const logsCommand = defineCommand({
     const isPretty = input.pretty ?? terminal.liveOutput;
     const print = (line: string): void => terminal.print(isPretty ? prettyLine(line) : line);
     if (input.orderer !== '-') await printFiles(input, session, print);
-    else if (input.follow) throw usageError('Standard input ends by itself: leave --follow out.');
+    else if (input.follow)
+      throw usageError(
+        '--follow cannot be used with standard input, which is always read to its end.',
+      );
     else await printInput(print);
     return {};
   },

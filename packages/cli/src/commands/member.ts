@@ -1,4 +1,4 @@
-/** `cairn member`: changes the members of a channel. Ordering goes on meanwhile. */
+/** `cairn member`: changes the members of a channel without interrupting ordering. */
 
 import { leaveChannel } from '@cairn/client';
 import {
@@ -54,16 +54,16 @@ const ordererNames = { words: 'orderers', positional: true } as const;
 const schema = z.object({
   action: option(
     z.enum(['add', 'remove', 'replace', 'transfer-leader', 'leave']),
-    'add, remove, replace, transfer-leader or leave',
+    'Action: add, remove, replace, transfer-leader or leave',
     { positional: true },
   ),
-  orderers: option(names.optional(), 'Names of orderers, separated by commas', ordererNames),
-  by: option(names.optional(), 'For replace: who takes their places', ordererNames),
+  orderers: option(names.optional(), 'Comma-separated orderer names', ordererNames),
+  by: option(names.optional(), 'For replace: the replacement orderers', ordererNames),
   channel: optionalChannelOption,
   all: toggle(
-    'In every channel in which these orderers are members; for add, in which they are none yet',
+    'Apply to every channel that has these orderers as members; for add, to every channel that does not',
   ),
-  learner: toggle('For add: receives the blocks and has no vote'),
+  learner: toggle('For add: add as a learner, which replicates blocks but does not vote'),
   ...changeOptions,
   out: outOption,
   ...connectionOptions,
@@ -71,53 +71,56 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-interface Wish {
+interface MemberChange {
   readonly channel: string;
-  /** Members that leave it, or for `leave` and `transfer-leader` the named orderers. */
+  /** The members to remove, or the orderers named in `leave` and `transfer-leader`. */
   readonly leaving: readonly string[];
-  readonly coming: readonly string[];
+  readonly joining: readonly string[];
 }
 
-function wishOf({ action, orderers = [], by = [] }: Input, channel: string): Wish {
-  if (action === 'add') return { channel, leaving: [], coming: orderers };
-  if (action !== 'replace') return { channel, leaving: orderers, coming: [] };
-  if (by.length === orderers.length) return { channel, leaving: orderers, coming: by };
-  throw usageError('replace needs as many new orderers as old ones.');
+function parseChange({ action, orderers = [], by = [] }: Input, channel: string): MemberChange {
+  if (action === 'add') return { channel, leaving: [], joining: orderers };
+  if (action !== 'replace') return { channel, leaving: orderers, joining: [] };
+  if (by.length === orderers.length) return { channel, leaving: orderers, joining: by };
+  throw usageError('replace requires the same number of old and new orderers.');
 }
 
-/** The part of the wish that concerns a channel; null if none does. */
-function wishIn({ channel, members }: InfoReply, { leaving, coming }: Wish): Wish | null {
+/** Narrows a request to the part that applies to one channel. Returns null if nothing applies. */
+function narrowToChannel(
+  { channel, members }: InfoReply,
+  { leaving, joining }: MemberChange,
+): MemberChange | null {
   const isMember = (name: string): boolean => members.some((member) => member.name === name);
-  const wish =
+  const request =
     leaving.length === 0
-      ? { channel, leaving, coming: coming.filter((name) => !isMember(name)) }
+      ? { channel, leaving, joining: joining.filter((name) => !isMember(name)) }
       : {
           channel,
           leaving: leaving.filter(isMember),
-          coming: coming.filter((_, at) => isMember(leaving[at]!)),
+          joining: joining.filter((_, at) => isMember(leaving[at]!)),
         };
-  return wish.leaving.length + wish.coming.length === 0 ? null : wish;
+  return request.leaving.length + request.joining.length === 0 ? null : request;
 }
 
-/** The members after the change. A command that is repeated finds them as wanted. */
+/** Returns the members after the change. A repeated command leaves them unchanged. */
 function nextMembers(
   { channel, members }: ChannelSettings,
   { action, force }: Input,
-  { leaving, coming }: Wish,
+  { leaving, joining }: MemberChange,
   added: readonly Member[],
 ): readonly Member[] {
   const isMember = (name: string) => members.some((member) => member.name === name);
   const isGone = !leaving.some(isMember);
   if (action === 'replace') {
-    if (isGone && coming.every(isMember)) return members;
-    const present = coming.find(isMember);
+    if (isGone && joining.every(isMember)) return members;
+    const present = joining.find(isMember);
     if (present !== undefined) {
       throw refused(
-        `${present} is a member of ${channel} already and cannot take another place: name another orderer, or use "cairn member remove ${leaving.join(',')} -c ${channel}".`,
+        `${present} is already a member of ${channel}, so it cannot replace another member. Choose a different orderer, or run "cairn member remove ${leaving.join(',')} -c ${channel}".`,
       );
     }
   }
-  // The command is repeated, because its exchange of voters hangs.
+  // The user is repeating the command with --force because the membership change is stuck.
   if (action === 'remove' && force && isGone) return members;
   const missing = leaving.find((name) => !isMember(name));
   if (missing !== undefined) {
@@ -125,48 +128,49 @@ function nextMembers(
     const message = `${missing} is not a member of ${channel}; its members are ${known}.`;
     throw notFound(message);
   }
-  const kept = members.filter(({ name }) => ![...leaving, ...coming].includes(name));
-  if (kept.length + added.length === 0) throw usageError('A channel needs a member.');
+  const kept = members.filter(({ name }) => ![...leaving, ...joining].includes(name));
+  if (kept.length + added.length === 0)
+    throw usageError('A channel must have at least one member.');
   return sortedMembers([...kept, ...added]);
 }
 
 const WITHOUT_HANDOVER =
-  '! The exchange of voters no longer waits for its proof. If it ends without one, block 0 is not enough to verify newer transactions: give auditors a state with "cairn channel info --state FILE".';
+  '! The membership change is no longer waiting for its handover proof. If it completes without one, newer transactions cannot be verified from the genesis block alone. Give auditors a trusted state from "cairn channel info --state".';
 
 async function change(
   input: Input,
-  wish: Wish,
+  request: MemberChange,
   connection: Connection,
   session: Session,
 ): Promise<Result> {
   const { dryRun } = input;
   const { clusterDir, client } = connection;
   const { terminal } = session;
-  const channel = client.channel(wish.channel);
+  const channel = client.channel(request.channel);
   const role = input.learner ? 'learner' : 'voter';
   const added = await Promise.all(
-    wish.coming.map((name) => resolveMember(name, role, channel, connection)),
+    request.joining.map((name) => resolveMember(name, role, channel, connection)),
   );
   const sent = await sendChange(
     channel,
-    (settings) => ({ ...settings, members: nextMembers(settings, input, wish, added) }),
+    (settings) => ({ ...settings, members: nextMembers(settings, input, request, added) }),
     input,
     clusterDir,
   );
   const { config } = sent.before;
   const isNew = ({ name }: Member) => !config.members.some((member) => member.name === name);
-  for (const doubt of describeKeyMismatches(clusterDir, sent.settings.members.filter(isNew))) {
-    terminal.note(paint('yellow', `! ${doubt}`));
+  for (const warning of describeKeyMismatches(clusterDir, sent.settings.members.filter(isNew))) {
+    terminal.note(paint('yellow', `! ${warning}`));
   }
   if (sent.keptIn !== undefined) return keptResult(session, sent.keptIn);
-  const names = [...wish.leaving, ...wish.coming];
+  const names = [...request.leaving, ...request.joining];
   if (sent.receipt !== null) {
     if (sameSettings(config, sent.settings)) terminal.note(paint('yellow', WITHOUT_HANDOVER));
     if (!input.detach) {
       await waitForMembership(channel, observerOf(session), sent.receipt.block, names);
     }
   } else if (sent.isUnchanged) {
-    for (const lack of pendingMembershipSteps(config, names)) terminal.note(`  ${lack}`);
+    for (const pending of pendingMembershipSteps(config, names)) terminal.note(`  ${pending}`);
   }
   const members = sent.settings.members.map(({ name, role }) => ({ name, role }));
   const verb = sent.isUnchanged ? 'are already' : sent.receipt === null ? 'would be' : 'are';
@@ -180,7 +184,7 @@ async function change(
   };
 }
 
-/** Deletes the channel on a removed orderer, which may need a second to learn of its removal. */
+/** Deletes the channel on a removed orderer, which may take a moment to learn of its removal. */
 async function deleteOn(name: string, channel: string, connection: Connection): Promise<void> {
   const { timeoutMs } = connection.patient;
   const answer = await retryOnCode('STILL_A_MEMBER', timeoutMs, () =>
@@ -188,14 +192,16 @@ async function deleteOn(name: string, channel: string, connection: Connection): 
   );
   if (answer === null) throw noAnswerError(name);
   if (answer.left.length > 0) return;
-  const message = `${name} has no blocks of a channel ${channel}.`;
+  const message = `${name} has no blocks of channel ${channel}.`;
   throw notFound(message);
 }
 
-/** Members are asked, because a single orderer can wrongly believe that it was removed. */
+/**
+ * Confirms the removal with the members, because one orderer can wrongly believe it was removed.
+ */
 async function leave(
   input: Input,
-  { channel, leaving }: Wish,
+  { channel, leaving }: MemberChange,
   connection: Connection,
 ): Promise<Result> {
   const { dryRun } = input;
@@ -222,12 +228,15 @@ async function leave(
   };
 }
 
-async function transfer({ channel: name, leaving }: Wish, connection: Connection): Promise<Result> {
+async function transfer(
+  { channel: name, leaving }: MemberChange,
+  connection: Connection,
+): Promise<Result> {
   const leader = await transferLeadership(name, leaving[0] ?? null, connection);
   return { json: { channel: name, leader }, text: `${tick} ${leader} leads ${name}.` };
 }
 
-/** A channel in which the change fails does not keep the others from it. */
+/** Applies the change to every channel. A failure in one channel does not stop the others. */
 async function changeAll(input: Input, connection: Connection, session: Session): Promise<Result> {
   const { terminal } = session;
   const failures: unknown[] = [];
@@ -235,92 +244,101 @@ async function changeAll(input: Input, connection: Connection, session: Session)
     terminal.note(sentence);
     failures.push(unavailable('NO_LEADER', sentence));
   });
-  const wishes = infos.flatMap((info) => wishIn(info, wishOf(input, '')) ?? []);
-  const failed = await forEachConcurrently(wishes, async (wish) => {
+  const requests = infos.flatMap((info) => narrowToChannel(info, parseChange(input, '')) ?? []);
+  const failed = await forEachConcurrently(requests, async (request) => {
     try {
-      show(terminal, await change(input, wish, connection, session), input.json);
+      show(terminal, await change(input, request, connection, session), input.json);
     } catch (error) {
       if (error instanceof CairnError || error instanceof CommandError) {
-        terminal.note(`${wish.channel}: ${error.message}`);
+        terminal.note(`${request.channel}: ${error.message}`);
       }
       throw error;
     }
   });
   const [failure] = [...failed, ...failures];
   if (failure !== undefined) throw failure;
-  return wishes.length === 0 ? { text: 'No channel has to be changed.' } : {};
+  return requests.length === 0 ? { text: 'No channels need to be changed.' } : {};
 }
 
-/** A removed member may still need its key in other channels. */
+/** Reports whether each removed member still needs its key for other channels. */
 async function keyNotes(names: readonly string[], connection: Connection) {
   const infos = await describeAllChannels(connection, () => {});
   return names.map((name) => {
     const serving = infos.filter(({ members }) => members.some((member) => member.name === name));
     const channels = serving.map(({ channel }) => channel).join(', ');
     return channels === ''
-      ? `  ${name} no longer has a channel: "cairn orderer remove ${name}" destroys its signing key.`
+      ? `  ${name} is no longer in any channel. To destroy its signing key, run "cairn orderer remove ${name}".`
       : `  ${name} keeps its signing key, because it serves ${channels}.`;
   });
 }
 
-function requireSense({ action, orderers, dryRun, all, channel, out }: Input): void {
+function validateOptions({ action, orderers, dryRun, all, channel, out }: Input): void {
   const isTransfer = action === 'transfer-leader';
   if (orderers === undefined && !isTransfer) {
-    throw usageError(`${action} needs the name of an orderer. See "cairn member --help".`);
+    throw usageError(`${action} requires an orderer name. See "cairn member --help".`);
   }
   if (isTransfer && dryRun) {
-    throw usageError('transfer-leader has no --dry-run: it moves the leadership at once.');
+    throw usageError('transfer-leader does not support --dry-run.');
   }
   if (!all && channel === undefined) {
     throw usageError('--channel or --all is missing. See "cairn member --help".');
   }
   if (all && (isTransfer || action === 'leave')) {
-    throw usageError(`${action} has no --all: name the channel with --channel.`);
+    throw usageError(`${action} does not support --all. Specify a channel with --channel.`);
   }
   if (all && out !== undefined) {
-    throw usageError('--out is for one channel: name it with --channel.');
+    throw usageError('--out cannot be combined with --all. Specify a channel with --channel.');
   }
 }
 
 async function run(input: Input, session: CommandSession): Promise<Result> {
-  requireSense(input);
+  validateOptions(input);
   const { action, channel = '', all, dryRun, out } = input;
-  const wish = wishOf(input, channel);
+  const request = parseChange(input, channel);
   const act = (): Promise<Result> =>
     withAdministration(input, session, async (connection) => {
-      if (action === 'leave') return await leave(input, wish, connection);
-      if (action === 'transfer-leader') return await transfer(wish, connection);
+      if (action === 'leave') return await leave(input, request, connection);
+      if (action === 'transfer-leader') return await transfer(request, connection);
       const result = all
         ? await changeAll(input, connection, session)
-        : await change(input, wish, connection, session);
-      if (wish.leaving.length === 0 || dryRun || out !== undefined || input.json) return result;
-      const keys = await keyNotes(wish.leaving, connection);
+        : await change(input, request, connection, session);
+      if (request.leaving.length === 0 || dryRun || out !== undefined || input.json) return result;
+      const keys = await keyNotes(request.leaving, connection);
       const text = [result.text ?? []].flat();
       return { ...result, text: [...text, withTypedCommands(session.terminal, keys.join('\n'))] };
     });
   const { clusterDir } = session;
-  // No other command may stop an orderer while one leaves: together they could take away the majority.
+  // Take the cluster lock. Stopping one orderer while another leaves could cost the quorum.
   const takesVotes = ['remove', 'replace'].includes(action) && !dryRun && out === undefined;
   if (!takesVotes || readClusterFile(clusterDir) === null) return await act();
-  return await withProcessLock(clusterDir, act, { patienceMs: OTHERS_CHANGE_WITHIN_MS });
+  return await withProcessLock(clusterDir, act, { patienceMs: LOCK_TIMEOUT_MS });
 }
 
-const OTHERS_CHANGE_WITHIN_MS = 60_000;
+const LOCK_TIMEOUT_MS = 60_000;
 
 export const memberCommand = defineCommand({
   name: 'member',
-  summary: 'Add, remove or replace members of a channel; choose its leader',
+  summary: 'Change the members or the leader of a channel',
   examples: [
-    ['cairn member add orderer6 -c mychannel', 'it receives the blocks, then its vote'],
-    ['cairn member replace orderer2,orderer3 orderer6,orderer7 -c mychannel', 'in one change'],
-    ['cairn member replace orderer1 orderer6 --all', 'in every channel that has orderer1'],
-    ['cairn member remove orderer6 -c mychannel --dry-run', 'only says what would happen'],
+    ['cairn member add orderer6 -c mychannel', 'add a member, which votes once it has caught up'],
+    [
+      'cairn member replace orderer2,orderer3 orderer6,orderer7 -c mychannel',
+      'replace two members in one change',
+    ],
+    ['cairn member replace orderer1 orderer6 --all', 'replace orderer1 in all of its channels'],
+    ['cairn member remove orderer6 -c mychannel --dry-run', 'show what would happen'],
     [
       'cairn member add orderer6 -c mychannel --out change.yaml',
-      'for other administrators to sign; "cairn channel config apply -f" makes the change',
+      'write the change for other administrators to sign; apply it with "cairn channel config apply -f"',
     ],
-    ['cairn member leave orderer6 -c mychannel', 'after its removal: deletes the blocks it kept'],
-    ['cairn member transfer-leader orderer2 -c mychannel', 'without a name: to the best follower'],
+    [
+      'cairn member leave orderer6 -c mychannel',
+      'delete the blocks that a removed member still has',
+    ],
+    [
+      'cairn member transfer-leader orderer2 -c mychannel',
+      'make orderer2 the leader; omit the name to pick the best follower',
+    ],
   ],
   schema,
   run,

@@ -1,4 +1,4 @@
-/** `cairn orderer start`, which waits for all blocks and votes, `stop`, `restart` and `kill`. */
+/** `cairn orderer start`, `stop`, `restart` and `kill`. */
 
 import {
   type ClusterDirectory,
@@ -32,8 +32,8 @@ const stateOf: Readonly<Record<StopResult, string>> = {
   notRunning: 'was not running',
 };
 
-/** Null: it may stop, or nothing is ordered through it now. */
-async function whyKept(clusterDir: ClusterDirectory, orderer: string): Promise<string | null> {
+/** Returns why stopping the orderer would halt ordering, or null if it is safe to stop. */
+async function stopRisk(clusterDir: ClusterDirectory, orderer: string): Promise<string | null> {
   requireOrderer(clusterDir, orderer);
   const isUp = runningProcess(clusterDir, orderer) !== null && (await isNatsRunning(clusterDir));
   if (!isUp) return null;
@@ -46,15 +46,15 @@ async function whyKept(clusterDir: ClusterDirectory, orderer: string): Promise<s
   }
 }
 
-/** Longer than an orderer takes to stop: several commands at once stop one after the other. */
-const OTHERS_STOP_WITHIN_MS = 10_000;
+/** Longer than an orderer takes to stop, so that concurrent commands can run in turn. */
+const LOCK_TIMEOUT_MS = 10_000;
 
 const forceOption = toggle(
-  'Also if ordering stops in a channel, or another command changes orderers',
+  'Stop even if that halts ordering in a channel, or another command is changing orderers',
 );
 const startTimeout = setting(
   wholeNumber(1).default(60_000),
-  'Longest wait for the next block or vote, in milliseconds',
+  'Maximum time to wait for the next block or vote, in milliseconds',
 );
 
 interface Stopping {
@@ -67,16 +67,16 @@ async function stop({ orderer, force }: Stopping, clusterDir: ClusterDirectory):
   const stopNow = async (): Promise<Result> =>
     resultOf(orderer, stateOf[await stopOrderer(clusterDir, orderer)]);
   if (force) return await stopNow();
-  // No other command may take away a vote between the look at the votes and the end of the process.
+  // Hold the lock so that no other command stops a voter between the quorum check and the stop.
   return await withProcessLock(
     clusterDir,
     async () => {
-      const why = await whyKept(clusterDir, orderer);
+      const why = await stopRisk(clusterDir, orderer);
       if (why === null) return await stopNow();
       const advice = 'Wait until "cairn status" shows no problem, or add --force.';
       throw cairnError('QUORUM_AT_RISK', { message: `${why} ${advice}` });
     },
-    { patienceMs: OTHERS_STOP_WITHIN_MS, otherwise: ', or add --force' },
+    { patienceMs: LOCK_TIMEOUT_MS, otherwise: ', or add --force' },
   );
 }
 
@@ -93,7 +93,7 @@ async function start(
   requireOrderer(clusterDir, orderer);
   const wasRunning = runningProcess(clusterDir, orderer) !== null;
   if (!(await isNatsRunning(clusterDir))) {
-    const message = `The cluster in ${clusterDir.directory} is down; "cairn up" starts it.`;
+    const message = `The cluster in ${clusterDir.directory} is down. Start it with "cairn up".`;
     throw unavailable('NOT_RUNNING', message);
   }
   const progress = (step: string): void => {
@@ -103,17 +103,17 @@ async function start(
   const wait = { started, timeoutMs, progress };
   const { standing, stale } = await waitForCatchUp(clusterDir, orderer, wait);
   for (const sentence of stale) terminal.note(sentence);
-  return resultOf(orderer, `${wasRunning ? 'was running already' : 'started'}${standing}`);
+  return resultOf(orderer, `${wasRunning ? 'was already running' : 'started'}${standing}`);
 }
 
 export const stopCommand = defineCommand({
   name: 'orderer stop',
   formerly: 'stop',
-  summary: 'Stop one orderer; it transfers its leadership first',
+  summary: 'Stop an orderer after it hands over leadership',
   examples: [
-    ['cairn orderer stop orderer3', 'returns when its process has exited'],
-    ['cairn status', 'see who leads now'],
-    ['cairn orderer start orderer3', 'and let it rejoin'],
+    ['cairn orderer stop orderer3', 'stop it and wait for its process to exit'],
+    ['cairn status', 'show the new leader'],
+    ['cairn orderer start orderer3', 'let it rejoin'],
   ],
   stopsSomething: true,
   schema: z.object({ ...options, force: forceOption }),
@@ -123,16 +123,16 @@ export const stopCommand = defineCommand({
 export const killCommand = defineCommand({
   name: 'orderer kill',
   formerly: 'kill',
-  summary: 'Kill one orderer with SIGKILL, as in a crash',
+  summary: 'Kill an orderer with SIGKILL to simulate a crash',
   examples: [
-    ['cairn orderer kill orderer3', 'the others elect a leader at once'],
+    ['cairn orderer kill orderer3', 'kill it; the others elect a new leader immediately'],
     ['cairn status --watch', 'watch the election'],
-    ['cairn orderer start orderer3', 'and let it rejoin'],
+    ['cairn orderer start orderer3', 'let it rejoin'],
   ],
   stopsSomething: true,
   schema: z.object(options),
   run: async ({ json, orderer }, { clusterDir, terminal }) => {
-    const why = await whyKept(clusterDir, orderer);
+    const why = await stopRisk(clusterDir, orderer);
     if (why !== null && !json) terminal.note(paint('yellow', `! ${why}`));
     return resultOf(orderer, stateOf[await stopOrderer(clusterDir, orderer, true)]);
   },
@@ -141,14 +141,14 @@ export const killCommand = defineCommand({
 export const startCommand = defineCommand({
   name: 'orderer start',
   formerly: 'start',
-  summary: 'Start one orderer, and wait until it has all blocks and votes',
+  summary: 'Start an orderer and wait until it has caught up and votes',
   examples: [
     [
       'cairn orderer start orderer3',
-      'after "cairn orderer stop orderer3" or "cairn orderer kill orderer3"',
+      'start it after "cairn orderer stop orderer3" or "cairn orderer kill orderer3"',
     ],
-    ['cairn orderer start orderer3 --json', 'for programs'],
-    ['cairn up', 'starts the whole cluster instead'],
+    ['cairn orderer start orderer3 --json', 'print the result as JSON'],
+    ['cairn up', 'start the whole cluster instead'],
   ],
   schema: z.object({ ...options, timeoutMs: startTimeout }),
   run: start,
@@ -157,11 +157,11 @@ export const startCommand = defineCommand({
 export const restartCommand = defineCommand({
   name: 'orderer restart',
   formerly: 'restart',
-  summary: 'Stop one orderer and start it again, after a change of its settings',
+  summary: 'Restart an orderer, for example to apply new settings',
   examples: [
-    ['cairn orderer restart orderer3', 'returns when it has all blocks and votes again'],
-    ['cairn orderer restart orderer3 --json', 'for programs'],
-    ['cairn config print orderer1', 'the settings with which it runs now'],
+    ['cairn orderer restart orderer3', 'restart it and wait until it has caught up and votes'],
+    ['cairn orderer restart orderer3 --json', 'print the result as JSON'],
+    ['cairn config print orderer1', 'show the settings of an orderer'],
   ],
   stopsSomething: true,
   schema: z.object({ ...options, force: forceOption, timeoutMs: startTimeout }),

@@ -1,6 +1,7 @@
 /**
- * `cairn orderer`: runs one orderer in this process, as systemd, containers and `cairn up` do; or
- * adds one to a cluster, removes it, or replaces its key. SIGHUP opens the log file again.
+ * `cairn orderer`: runs an orderer in this process, which is how systemd, containers and `cairn up`
+ * start one. SIGHUP reopens the log file. The command can also add an orderer to a cluster, remove
+ * one, or rotate its key.
  */
 
 import {
@@ -38,32 +39,32 @@ import { tick } from '../present.ts';
 import type { Terminal } from '../terminal.ts';
 import { typedCommand, withTypedCommands } from '../typed-commands.ts';
 
-/** Nothing may run after this: the orderer could acknowledge what is not on disk. */
-function endAtOnce(terminal: Terminal, error: unknown): never {
+/** Exits without running any more code, which could acknowledge data that is not on disk. */
+function exitImmediately(terminal: Terminal, error: unknown): never {
   const { code, message, exitCode } = describeFailure(error);
   terminal.note(`cairn: ${message}`);
-  // SIGKILL, because any other exit waits for the thread that hangs in the write.
+  // Use SIGKILL, because any other exit would wait for the thread that is stuck in the write.
   if (code === 'WRITE_STALLED') process.kill(process.pid, 'SIGKILL');
   process.exit(exitCode);
 }
 
-/** Most are commands of their own, but a misspelt one arrives here. */
+/** Most of these actions are separate commands, but a misspelled one ends up here. */
 const ACTIONS =
   'start, stop, restart, kill, drain, undrain, backup, restore, add, remove or rotate-key';
 
 const schema = z.object({
   action: option(
     z.enum(['add', 'remove', 'rotate-key'], `must be ${ACTIONS}`).optional(),
-    'For the cluster in --dir: add or remove an orderer, or rotate-key: give it a new signing key',
+    'Action on the cluster in --dir: add, remove or rotate-key (replace a signing key)',
     { positional: true },
   ),
-  name: option(z.string().optional(), 'For these actions: its name', {
+  name: option(z.string().optional(), 'Name of the orderer to act on', {
     words: 'orderers',
     positional: true,
   }),
-  config: setting(optionalText, "To run it: the orderer's YAML file"),
+  config: setting(optionalText, 'Configuration file (YAML) of the orderer to run'),
   all: toggle(
-    'For rotate-key: all orderers, the named one first; without a name twice, because any key may be the stolen one',
+    'For rotate-key: rotate all keys, starting with the named orderer. Without a name, do two rounds, because any key could be the stolen one',
   ),
   ...commonOptions,
   prefix: connectionOptions.prefix,
@@ -83,9 +84,9 @@ async function add(input: Input, { clusterDir, terminal }: CommandSession): Prom
   const { addOrderer } = await import('@cairn/cluster/orderers');
   const added = await withProcessLock(clusterDir, () => addOrderer(clusterDir, { ...input, name }));
   const { configuration, usersFile, isRunning } = added;
-  const start = `  "cairn up" starts it; NATS servers elsewhere have to be given ${usersFile}.`;
+  const start = `  Start it with "cairn up". If you use external NATS servers, copy ${usersFile} to them.`;
   const lines = [
-    `${tick} ${name} ${isRunning ? 'runs' : 'is ready to be started'}.`,
+    `${tick} ${name} ${isRunning ? 'is running' : 'is ready to start'}.`,
     `  configuration  ${configuration}`,
     ...(isRunning ? [] : [start]),
     `  next           ${typedCommand(terminal, `cairn member add ${name} -c mychannel`)}`,
@@ -93,7 +94,7 @@ async function add(input: Input, { clusterDir, terminal }: CommandSession): Prom
   return { json: added, text: withTypedCommands(terminal, lines.join('\n')) };
 }
 
-async function asOnlyChange<T>(
+async function withClusterLock<T>(
   input: Input,
   session: CommandSession,
   work: (connection: Connection) => Promise<T>,
@@ -107,29 +108,29 @@ async function asOnlyChange<T>(
 async function remove(input: Input, session: CommandSession): Promise<Result> {
   const name = nameIn(input);
   const { removeOrderer } = await import('@cairn/cluster/orderers');
-  const removed = await asOnlyChange(input, session, (connection) =>
+  const removed = await withClusterLock(input, session, (connection) =>
     removeOrderer(name, connection, observerOf(session)),
   );
   const text = [`${tick} ${name} is no longer in the cluster.`, `  data  ${removed.kept}`];
   return { json: removed, text };
 }
 
-const onItsMachine = `  Stop it on its machine, run "cairn orderer rotate-key --config FILE" there, and start it.
-  Then repeat this command: the orderer joins them again.`;
+const remoteRotationSteps = `  Stop it on its machine, run "cairn orderer rotate-key --config FILE" there, and start it.
+  Then repeat this command to add the orderer back to its channels.`;
 
 async function rotate(input: Input, session: CommandSession): Promise<Result> {
   const { name, json, config, all } = input;
   const { terminal } = session;
   if (name === undefined && config !== undefined) {
     const { replaceKeyHere } = await import('@cairn/cluster/rotation');
-    // The unit of the orderer may name another data directory and other keys than its file.
+    // The orderer's systemd unit can override the data directory and keys in its file.
     const environment = ordererEnvironment(config, terminal.environment);
     const key = await replaceKeyHere(loadOrdererConfig(config, environment));
     return { json: { key }, text: `The signing key is ${key}.` };
   }
   if (!all) nameIn(input);
   const { checkRotation, rotateKey } = await import('@cairn/cluster/rotation');
-  return await asOnlyChange(input, session, async (connection) => {
+  return await withClusterLock(input, session, async (connection) => {
     const common = { connection, input, observer: observerOf(session) };
     const one = async (orderer: string): Promise<boolean> => {
       const rotated = await rotateKey({ ...common, name: orderer });
@@ -137,7 +138,7 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
       const where = channels.join(', ') || 'no channel';
       const text =
         key === null
-          ? `${tick} ${orderer} has left ${where}.\n${onItsMachine}`
+          ? `${tick} ${orderer} has left ${where}.\n${remoteRotationSteps}`
           : `${tick} ${orderer} signs with ${key}.\n  member of  ${where}`;
       terminal.print(json ? JSON.stringify(rotated) : withTypedCommands(terminal, text));
       return key !== null;
@@ -158,7 +159,9 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
 
 function noteUnfinished({ clusterDir, terminal }: CommandSession): void {
   for (const { names, command } of unfinishedRotations(clusterDir)) {
-    terminal.note(`The rotation is not finished: "${command}" goes on with ${names.join(', ')}.`);
+    terminal.note(
+      `The key rotation is incomplete. Run "${command}" to continue with ${names.join(', ')}.`,
+    );
   }
 }
 
@@ -166,11 +169,11 @@ async function runHere({ config: path }: Input, { terminal, signal }: Session): 
   if (path === undefined) throw usageError('--config is missing. See "cairn orderer --help".');
   let reopenLog = (): void => {};
   process.on('SIGHUP', () => reopenLog());
-  // Loaded only here: no other command should wait for all that an orderer needs.
+  // Imported lazily, so that other commands do not pay for loading the orderer.
   const { runOrderer } = await import('@cairn/orderer');
   const config = loadOrdererConfig(path, terminal.environment);
   requireAccess(config.directory);
-  const fatal = (error: Error): void => endAtOnce(terminal, error);
+  const fatal = (error: Error): void => exitImmediately(terminal, error);
   const running = await runOrderer(config, { fatal, signal }).catch((error: unknown) => {
     // A stop request during the data file check is a normal shutdown.
     if (signal.aborted && error === signal.reason) return null;
@@ -185,25 +188,34 @@ async function runHere({ config: path }: Input, { terminal, signal }: Session): 
 
 export const ordererCommand = defineCommand({
   name: 'orderer',
-  summary: 'Run, start, stop, drain, back up, add or remove one orderer',
+  summary: 'Run, start, stop, drain, back up, add or remove an orderer',
   examples: [
-    ['cairn orderer --config .cairn/orderers/orderer1.yaml', 'until SIGTERM or Ctrl-C'],
+    [
+      'cairn orderer --config .cairn/orderers/orderer1.yaml',
+      'run an orderer until SIGTERM or Ctrl-C',
+    ],
     [
       'CAIRN_LOG_LEVEL=debug cairn orderer --config orderer.yaml',
-      'every setting can be a variable',
+      'override any setting with an environment variable',
     ],
-    ['CAIRN_CONFIG=/etc/cairn/orderer.yaml cairn orderer', 'the file, too'],
-    ['cairn orderer add orderer6', 'makes its keys and configuration, and starts it'],
-    ['cairn member add orderer6 -c mychannel', 'then makes it a member of a channel'],
-    ['cairn orderer rotate-key orderer1', 'a new signing key, while its channels order'],
-    ['cairn orderer rotate-key orderer1 --all', 'after a theft of its key: then all others'],
+    [
+      'CAIRN_CONFIG=/etc/cairn/orderer.yaml cairn orderer',
+      'set the configuration file with a variable',
+    ],
+    ['cairn orderer add orderer6', 'create its keys and configuration, and start it'],
+    ['cairn member add orderer6 -c mychannel', 'add the new orderer to a channel'],
+    ['cairn orderer rotate-key orderer1', 'replace its signing key without interrupting ordering'],
+    [
+      'cairn orderer rotate-key orderer1 --all',
+      'replace its key after a theft, then all other keys',
+    ],
     [
       'cairn orderer rotate-key --config orderer.yaml',
-      'the same on its machine, after "cairn member remove" and while it is stopped',
+      'replace the key on the machine of a stopped orderer, after "cairn member remove"',
     ],
     [
       'cairn orderer remove orderer6',
-      'when it is no longer a member; destroys its signing key and keeps its data',
+      'destroy the signing key of an orderer that is in no channel; its data is kept',
     ],
   ],
   handlesInterrupt: true,

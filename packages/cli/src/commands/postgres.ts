@@ -1,7 +1,8 @@
 /**
- * `cairn postgres`: keeps a channel in tables of a PostgreSQL database, and orders what programs insert there. Runs until Ctrl-C.
+ * `cairn postgres`: mirrors a channel into PostgreSQL tables, and submits the rows that
+ * applications insert into the outbox. Runs until Ctrl-C.
  *
- * What passes by itself, such as a database that restarts, does not end it: it says so once, and goes on.
+ * Transient errors, such as a database restart, are reported once and then retried.
  */
 
 import { authorFile } from '@cairn/cluster';
@@ -25,15 +26,13 @@ import { namingState, stateIn } from '../verify/given-file.ts';
 
 const schema = z.object({
   database: option(
-    z
-      .string()
-      .regex(/^postgres(ql)?:\/\//, 'must be an address like postgres://shop@127.0.0.1/shop'),
-    'Address of the database; the password comes from PGPASSWORD or ~/.pgpass',
+    z.string().regex(/^postgres(ql)?:\/\//, 'must be a URL like postgres://shop@127.0.0.1/shop'),
+    'Database URL; the password is read from PGPASSWORD or ~/.pgpass',
     { positional: true },
   ),
   channel: channelOption,
   schema: schemaOption,
-  author: text('Sign as this author: a file with a signing seed, or a user in --dir'),
+  author: text('Sign as this author: a signing seed file, or a user in --dir'),
   state: stateOption,
   operationsHost: option(
     z.string().min(1).default('127.0.0.1'),
@@ -42,7 +41,7 @@ const schema = z.object({
   ),
   operationsPort: option(
     wholeNumber(0, 65_535).optional(),
-    'Port of /metrics, /readyz and /livez; 0 = any free; default: none',
+    'Port for /metrics, /readyz and /livez; 0 picks a free port; default: disabled',
     { variables: ['CAIRN_OPERATIONS_PORT'] },
   ),
   ...connectionOptions,
@@ -50,32 +49,35 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-/** Says each state of the work once. */
-function tellingOf(input: Input, { terminal }: Session): Pick<RunOptions, 'onWork' | 'onProblem'> {
+/** Returns callbacks that report each change of state once. */
+function createReporter(
+  input: Input,
+  { terminal }: Session,
+): Pick<RunOptions, 'onWork' | 'onProblem'> {
   const { channel, json } = input;
-  let said = '';
-  const say = (event: string, sentence: string, more: object = {}): void => {
-    if (said === event) return;
-    said = event;
+  let lastReported = '';
+  const report = (event: string, sentence: string, more: object = {}): void => {
+    if (lastReported === event) return;
+    lastReported = event;
     terminal.print(json ? JSON.stringify({ event, channel, ...more }) : sentence);
   };
   return {
     onWork: (blocks) => {
       if (blocks === null) {
-        say(
+        report(
           'waiting',
-          `Another command keeps ${channel} in this schema. This one takes over when it ends.`,
+          `Another process is mirroring ${channel} into this schema. This one will take over when it stops.`,
         );
       } else {
-        const sentence = `${channel}: ${formatCount(blocks, 'block')} in the schema ${input.schema}; new ones follow, and the outbox is ordered, until Ctrl-C.`;
-        say('working', sentence, { blocks });
+        const sentence = `${channel}: ${formatCount(blocks, 'block')} in the schema ${input.schema}; mirroring new blocks and submitting the outbox until Ctrl-C.`;
+        report('working', sentence, { blocks });
       }
     },
     onProblem: (error) => {
       if (error === null) return;
       const { code, message } = describeFailure(error);
-      if (said !== code) terminal.note(`cairn: ${message} The command tries again.`);
-      said = code;
+      if (lastReported !== code) terminal.note(`cairn: ${message} Retrying.`);
+      lastReported = code;
     },
   };
 }
@@ -90,7 +92,7 @@ async function keep(input: Input, session: CommandSession, database: Database): 
     const channel = client.channel(input.channel, { author, ...(state && { state }) });
     const isSigned = author !== undefined;
     const operations = await listen(input, session, { database, client });
-    const work = { channel, database, isSigned, signal, ...tellingOf(input, session) };
+    const work = { channel, database, isSigned, signal, ...createReporter(input, session) };
     await runPostgres(work).finally(() => operations?.close());
   });
   return {};
@@ -111,19 +113,19 @@ async function listen(
 
 export const postgresCommand = defineCommand({
   name: 'postgres',
-  summary: 'Keep a channel in tables of PostgreSQL; order what is inserted',
+  summary: 'Mirror a channel into PostgreSQL and submit outbox rows',
   examples: [
     [
       'cairn postgres postgres://shop@127.0.0.1/shop -c mychannel',
-      'makes the schema cairn, and goes on until Ctrl-C',
+      'create the schema cairn and keep it up to date until Ctrl-C',
     ],
     [
       'cairn postgres postgres://shop@127.0.0.1/shop -c mychannel --author shop',
-      'signs what is inserted into the outbox as the user shop',
+      'sign outbox rows as the user shop',
     ],
     [
       'cairn verify --postgres postgres://shop@127.0.0.1/shop --genesis mychannel.genesis',
-      'anyone verifies the rows, without a connection to the cluster',
+      'verify the rows without connecting to the cluster',
     ],
   ],
   handlesInterrupt: true,

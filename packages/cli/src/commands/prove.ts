@@ -1,5 +1,6 @@
 /**
- * `cairn prove`: the file that proves a transaction to anyone who has block 0, offline and years later.
+ * `cairn prove`: writes a transaction proof that anyone with the genesis block can verify offline,
+ * even years later.
  */
 
 import type { ChannelClient } from '@cairn/client';
@@ -22,16 +23,16 @@ import type { Terminal } from '../terminal.ts';
 import { typedCommand } from '../typed-commands.ts';
 import { genesisSourceOf, namingState, stateIn } from '../verify/given-file.ts';
 
-/** How often witnesses look at a channel, unless told otherwise. */
-const LOOK_MS = 10_000;
+/** The default interval at which a witness polls a channel. */
+const WITNESS_INTERVAL_MS = 10_000;
 
 const schema = z.object({
-  id: option(z.string().min(1), 'Id of the transaction', { positional: true }),
+  id: option(z.string().min(1), 'Transaction id', { positional: true }),
   channel: channelOption,
   out: text('Write the proof to this file'),
   witness: option(
     httpAddress.optional(),
-    'Address of a "cairn witness" whose signature the proof contains, too',
+    'Include the signature of the "cairn witness" at this URL',
   ),
   state: stateOption,
   ...connectionOptions,
@@ -43,15 +44,18 @@ export const proveCommand = defineCommand({
   name: 'prove',
   summary: 'Get the proof that a transaction is in a channel',
   examples: [
-    ['cairn prove order-17 -c mychannel --out order-17.tlog-proof', 'a file to keep or to send'],
-    ['cairn prove order-17 -c mychannel', 'print it'],
     [
-      'cairn prove order-17 -c mychannel --state mychannel.state --out order-17.tlog-proof',
-      'for a reader who has this state of the channel',
+      'cairn prove payment-17 -c mychannel --out payment-17.tlog-proof',
+      'write the proof to a file',
+    ],
+    ['cairn prove payment-17 -c mychannel', 'print the proof'],
+    [
+      'cairn prove payment-17 -c mychannel --state mychannel.state --out payment-17.tlog-proof',
+      'write a proof for a verifier that has this trusted state',
     ],
     [
-      'cairn verify --proof order-17.tlog-proof --genesis mychannel.genesis --state mychannel.state',
-      'anyone verifies it, without a connection',
+      'cairn verify --proof payment-17.tlog-proof --genesis mychannel.genesis --state mychannel.state',
+      'verify the proof offline',
     ],
   ],
   schema,
@@ -59,7 +63,7 @@ export const proveCommand = defineCommand({
     const state = stateIn(input.state);
     const { id, channel, out } = input;
     const proof = await withConnection(input, session, ({ client }) =>
-      sayingWhatIsMissing(client.channel(channel), input, session.terminal, () =>
+      withWaitNotice(client.channel(channel), input, session.terminal, () =>
         prove(client.channel(channel), input, state),
       ),
     ).catch((error: unknown) => {
@@ -81,19 +85,21 @@ async function prove(
   if (witness === undefined) return await proveOnce();
   const fetch = (request: string) => reader.readTree(request);
   const proof = await proveWithWitness({
-    ...{ url: witness, prove: proveOnce, fetch },
-    timeoutMs: timeoutMs + LOOK_MS,
+    url: witness,
+    prove: proveOnce,
+    fetch,
+    timeoutMs: timeoutMs + WITNESS_INTERVAL_MS,
   });
   if (state === undefined) return proof;
-  // The checkpoint of the witness is newer than the state.
+  // The witness's checkpoint is newer than the state, so add the handovers between them.
   const { bytes: genesis } = await reader.block(0);
   return await addHandovers(proof, { genesis, state, fetch, crypto: nodeCrypto });
 }
 
-/** A block is certified some 50 ms after its receipt, unless too few voters run. */
-const USUAL_MS = 2_000;
+/** A block is normally certified about 50 ms after its receipt, unless too few voters are up. */
+const WAIT_NOTICE_MS = 2_000;
 
-async function sayingWhatIsMissing<T>(
+async function withWaitNotice<T>(
   reader: ChannelClient,
   { id, witness }: Input,
   terminal: Terminal,
@@ -106,7 +112,7 @@ async function sayingWhatIsMissing<T>(
     const signer = witness === undefined ? 'a majority of the voters' : 'the witness';
     terminal.note(`${id} is in block ${block}. Waiting until ${signer} has signed the block.`);
   };
-  const timer = setTimeout(() => void explainWait().catch(() => {}), USUAL_MS);
+  const timer = setTimeout(() => void explainWait().catch(() => {}), WAIT_NOTICE_MS);
   try {
     return await work();
   } finally {
@@ -123,19 +129,19 @@ function howToVerify(
   const { file, command } = genesisSourceOf(dir, channel);
   const verify = `cairn verify --proof ${out} --genesis ${file}`;
   const writeGenesis = command === null ? [] : [typed(command)];
-  const done = `The proof of ${id} is in ${out}.`;
+  const done = `Wrote the proof of ${id} to ${out}.`;
   if (state !== undefined) {
     return [
-      `${done} With block 0 and this state, anyone verifies it offline:`,
+      `${done} Anyone with the genesis block and this state can verify it offline:`,
       ...writeGenesis,
       typed(`${verify} --state ${state}`),
     ];
   }
   return [
-    `${done} Anyone verifies it offline, with block 0 of the channel:`,
+    `${done} Anyone with the genesis block can verify it offline:`,
     ...writeGenesis,
     typed(verify),
-    'If signing keys of orderers were ever replaced, add a state, so that the old keys can forge nothing:',
+    'If any orderer key has ever been replaced, also pass a trusted state, so that old keys cannot forge a proof:',
     typed(`cairn channel info -c ${channel} --state > ${channel}.state`),
     typed(`${verify} --state ${channel}.state`),
   ];

@@ -1,6 +1,7 @@
 /**
- * `cairn recover`: a channel whose majority is lost goes on with the orderer that has most of it.
- * Endpoints that members share are not used: after a restore, no orderer may serve them.
+ * `cairn recover`: restarts a channel that has lost its majority, from the orderer with the most
+ * complete log. It addresses orderers individually, because after a restore the channel's shared
+ * endpoints may have no responder.
  */
 import { administer, channelStatus, discoverChannels, surveyChannel } from '@cairn/client';
 import {
@@ -33,14 +34,18 @@ import { connectionOptions, option, optionalChannelOption, toggle } from '../opt
 import { columns, tick } from '../present.ts';
 
 const schema = z.object({
-  orderer: option(z.string().optional(), 'The one to go on with; default: that with most blocks', {
-    words: 'orderers',
-    positional: true,
-  }),
+  orderer: option(
+    z.string().optional(),
+    'Orderer to recover from; default: the one with the most blocks',
+    {
+      words: 'orderers',
+      positional: true,
+    },
+  ),
   channel: optionalChannelOption,
-  all: toggle('Every channel that has lost its majority'),
-  yes: toggle('Do not ask'),
-  force: toggle('Also with an orderer that has fewer blocks, or a channel that was removed'),
+  all: toggle('Recover every channel that has lost its majority'),
+  yes: toggle('Skip the confirmation prompt'),
+  force: toggle('Allow an orderer that has fewer blocks, or a channel that was removed'),
   signWith: changeOptions.signWith,
   ...connectionOptions,
 });
@@ -53,7 +58,7 @@ interface Recovery {
   readonly chosen: RecoverReply;
 }
 
-/** The orderers that have data of the channel, the most complete log first. */
+/** Returns the orderers that have data for the channel, most complete log first. */
 async function survivorsOf(channel: string, connection: Connection): Promise<RecoverReply[]> {
   const asked = (await ordererNames(connection)).map(async (name) => {
     try {
@@ -70,7 +75,7 @@ async function survivorsOf(channel: string, connection: Connection): Promise<Rec
   );
 }
 
-async function recoveryOf(
+async function planRecovery(
   channel: string,
   { orderer, force }: Input,
   connection: Connection,
@@ -78,28 +83,28 @@ async function recoveryOf(
   const survivors = await survivorsOf(channel, connection);
   const [best] = survivors;
   if (best === undefined) {
-    throw cairnError('NO_ANSWER', { message: `No orderer that runs has blocks of ${channel}.` });
+    throw cairnError('NO_ANSWER', { message: `No running orderer has blocks of ${channel}.` });
   }
   const chosen = survivors.find((each) => each.orderer === (orderer ?? best.orderer));
   if (chosen === undefined) {
-    const message = `${orderer} does not answer, or has no blocks of ${channel}.`;
+    const message = `${orderer} did not respond or has no blocks of ${channel}.`;
     throw notFound(message);
   }
   if (force) return { channel, survivors, chosen };
   if (chosen.lastTerm !== best.lastTerm || chosen.lastIndex !== best.lastIndex) {
     throw refused(
-      `${best.orderer} has a longer log than ${chosen.orderer}: what only it has would be lost. Add --force to accept that.`,
+      `${best.orderer} has a longer log than ${chosen.orderer}, and the extra entries would be lost. Add --force to proceed anyway.`,
     );
   }
   const { stale } = await findChannelCopies(channel, connection, [chosen.orderer]);
   if (stale.length === 0) return { channel, survivors, chosen };
   throw refused(
-    `${channel} was removed after the copy on ${chosen.orderer} was made: "cairn channel remove -c ${channel}" deletes that, too. Add --force to bring the channel back.`,
+    `${channel} was removed after the copy on ${chosen.orderer} was made. Delete that copy with "cairn channel remove -c ${channel}", or add --force to bring the channel back.`,
   );
 }
 
-/** With `--all`, a channel that cannot be recovered does not keep the others from it. */
-async function recoveriesOf(
+/** Plans the recoveries. With `--all`, a channel that cannot be recovered is skipped. */
+async function planRecoveries(
   input: Input,
   connection: Connection,
   { terminal }: Session,
@@ -117,17 +122,17 @@ async function recoveriesOf(
     const { leader, up, quorum } = channelStatus(asked);
     try {
       if (!input.all) {
-        // The orderer decides about all other cases.
+        // The orderer itself checks all other cases.
         if (leader !== null && up >= quorum) {
-          const message = `${leader} leads ${channel}, and a majority of its voters is up: it needs no recovery.`;
+          const message = `${leader} leads ${channel} and a majority of the voters is up, so it needs no recovery.`;
           throw cairnError('MAJORITY_ANSWERS', { message });
         }
       } else if (leader !== null || asked.answers.length === 0) continue;
-      recoveries.push(await recoveryOf(channel, input, connection));
+      recoveries.push(await planRecovery(channel, input, connection));
     } catch (error) {
       const isKnown = error instanceof CommandError || error instanceof CairnError;
       if (!input.all || !isKnown) throw error;
-      terminal.note(`${channel} is left as it is: ${error.message}`);
+      terminal.note(`Skipping ${channel}: ${error.message}`);
     }
   }
   return recoveries;
@@ -151,14 +156,16 @@ async function approvalsFor(
     .sort(byKey);
   const lacking = checkRecoveryApprovals(nodeCrypto, config, place, approvals);
   if (lacking === null) return approvals;
-  throw refused(`Nothing was recovered, because of ${channel}: ${lacking.message}. ${howToSign}.`);
+  throw refused(
+    `Nothing was recovered, because ${channel} lacks approval: ${lacking.message}. ${howToSign}.`,
+  );
 }
 
-/** An orderer that has just stopped counts as answering until two election timeouts have passed. */
-const JUST_ENDED_MS = 5_000;
+/** An orderer that has just stopped still counts as active for two election timeouts. */
+const RECENTLY_STOPPED_MS = 5_000;
 
-/** Returns once the chosen orderer leads the channel and says so to all. */
-async function carryOut(
+/** Recovers one channel, and waits until the chosen orderer is visible as its leader. */
+async function recoverChannel(
   { channel, chosen }: Recovery,
   approvals: readonly Approval[],
   connection: Connection,
@@ -166,7 +173,7 @@ async function carryOut(
 ): Promise<void> {
   const body = { channel, hash: chosen.hash, approvals };
   const request = () => administer(chosen.orderer, 'recover', body, connection.patient);
-  await retryOnCode('MAJORITY_ANSWERS', JUST_ENDED_MS, request, { signal });
+  await retryOnCode('MAJORITY_ANSWERS', RECENTLY_STOPPED_MS, request, { signal });
   const led = await until(
     connection.patient.timeoutMs,
     async () => {
@@ -180,7 +187,7 @@ async function carryOut(
   if (led === null) throw cairnError('NO_LEADER', { channel });
 }
 
-async function askFirst(
+async function confirmRecovery(
   recoveries: readonly Recovery[],
   { yes, all }: Input,
   session: Session,
@@ -194,10 +201,12 @@ async function askFirst(
   );
   session.terminal.note(columns(rows));
   const what = recoveries
-    .map(({ channel, chosen }) => `${chosen.orderer} will go on alone in ${channel}.`)
+    .map(
+      ({ channel, chosen }) => `${chosen.orderer} will continue as the only voter in ${channel}.`,
+    )
     .join(' ');
   await confirm(session, {
-    loss: `${what} Blocks that only other orderers have are lost for good, and those orderers must never start again on their old data.`,
+    loss: `${what} Blocks that exist only on other orderers will be lost permanently, and those orderers must never be restarted with their old data.`,
     word: all ? 'all' : recoveries[0]!.channel,
     yes,
   });
@@ -210,18 +219,18 @@ async function run(input: Input, session: Session): Promise<Result> {
     throw usageError('--channel or --all is missing. See "cairn recover --help".');
   }
   return await withAdministration(input, session, async (connection) => {
-    const recoveries = await recoveriesOf(input, connection, session);
-    if (recoveries.length === 0) return { text: 'No channel needs a recovery.' };
-    // All of them, before the first channel is changed.
+    const recoveries = await planRecoveries(input, connection, session);
+    if (recoveries.length === 0) return { text: 'No channels need recovery.' };
+    // Collect the approvals for all channels before changing any of them.
     const approvals = await Promise.all(
       recoveries.map((recovery) => approvalsFor(input, recovery, connection)),
     );
-    await askFirst(recoveries, input, session);
+    await confirmRecovery(recoveries, input, session);
     let failure: CairnError | null = null;
     for (const [at, recovery] of recoveries.entries()) {
       const { channel, chosen } = recovery;
       try {
-        await carryOut(recovery, approvals[at]!, connection, session);
+        await recoverChannel(recovery, approvals[at]!, connection, session);
         const text = `${tick} ${chosen.orderer} leads ${channel}.`;
         terminal.print(json ? JSON.stringify({ ...chosen, recovered: true }) : text);
       } catch (error) {
@@ -232,19 +241,22 @@ async function run(input: Input, session: Session): Promise<Result> {
     }
     if (failure !== null) throw failure;
     return {
-      text: '  Start the other members on empty data directories: they follow it, then vote.',
+      text: '  Start the other members with empty data directories. They will catch up and then vote.',
     };
   });
 }
 
 export const recoverCommand = defineCommand({
   name: 'recover',
-  summary: 'Let a channel go on after the loss of most of its data',
+  summary: 'Recover a channel that has permanently lost its majority',
   examples: [
-    ['cairn recover -c mychannel', 'with the orderer that has most of it; asks first'],
-    ['cairn recover orderer4 -c mychannel --yes', 'with this one, without a question'],
-    ['cairn recover --all', 'every channel that has lost its majority'],
-    ['cairn orderer restore PATH orderer4', 'before, if only a backup is left of it'],
+    [
+      'cairn recover -c mychannel',
+      'recover from the orderer with the most blocks, after confirmation',
+    ],
+    ['cairn recover orderer4 -c mychannel --yes', 'recover from orderer4 without confirmation'],
+    ['cairn recover --all', 'recover every channel that has lost its majority'],
+    ['cairn orderer restore PATH orderer4', 'restore first if only a backup remains'],
   ],
   schema,
   run,

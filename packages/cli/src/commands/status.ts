@@ -32,17 +32,15 @@ import { paint } from '../terminal.ts';
 import { withTypedCommands } from '../typed-commands.ts';
 
 const schema = z.object({
-  channel: setting(nameSchema.optional(), 'Only this channel', { alias: 'c' }),
+  channel: setting(nameSchema.optional(), 'Show only this channel', { alias: 'c' }),
   watch: toggle('Refresh continuously, until Ctrl-C', { alias: 'w' }),
-  postgres: text(
-    'Also look at the tables that "cairn postgres" keeps in the database at this address',
-  ),
+  postgres: text('Also show the state of the "cairn postgres" tables in the database at this URL'),
   schema: schemaOption,
   ...connectionOptions,
 });
 
 const WATCH_EVERY_MS = 500;
-const SECOND_LOOK_MS = 1_000;
+const SAMPLE_INTERVAL_MS = 1_000;
 
 export function statusOf(
   connection: Connection,
@@ -79,10 +77,10 @@ function channelView(status: ChannelStatus, catchingUp: CatchingUp): string {
     ...(certifiedHeight === undefined ? [] : [`certified ${certifiedHeight}`]),
     ...(archivedHeight === undefined ? [] : [`archived ${archivedHeight}`]),
     `${up} of ${voters} voters up, ${quorum} needed`,
-    ...(status.frozen ? [paint('yellow', 'frozen: takes no transactions')] : []),
+    ...(status.frozen ? [paint('yellow', 'frozen: not accepting transactions')] : []),
   ];
-  const standing = voters === 0 ? [paint('red', 'no orderer serves it now')] : facts;
-  // A lagging member has a progress bar, or has stopped, which is a problem of its own.
+  const standing = voters === 0 ? [paint('red', 'no orderer is serving it')] : facts;
+  // Lag is shown as a progress bar. A member that has stopped is reported as a separate problem.
   const others = status.problems.filter(
     (problem) => !isFork(problem) && problem.code !== 'MEMBER_LAGS',
   );
@@ -100,10 +98,10 @@ function diskView({ orderers }: ClusterStatus): string[] {
   const { daysLeft, growth, sentence } = first;
   if (daysLeft < DISK_DAYS_WANTED) return [paint('yellow', `! ${sentence}`)];
   const span = daysLeft > 365 ? 'over a year' : formatCount(daysLeft, 'day');
-  return [paint('dim', `Disks last ${span}${growth}.`)];
+  return [paint('dim', `Disk space will last ${span}${growth}.`)];
 }
 
-/** Forks come first, because receipts may not hold after one. */
+/** Forks are shown first, because a fork can invalidate receipts. */
 export function statusView(status: ClusterStatus, catchingUp = new CatchingUp()): string {
   const { nats, orderers, channels } = status;
   const forks = channels
@@ -121,7 +119,7 @@ export function statusView(status: ClusterStatus, catchingUp = new CatchingUp())
   ].join('\n\n');
 }
 
-/** The rest of what "cairn doctor" finds about the archives of a local cluster. */
+/** Returns the archive warnings from `cairn doctor` that the orderers do not report themselves. */
 async function archiveNotes({ clusterDir, cluster }: Connection, { channels }: ClusterStatus) {
   const files = cluster?.orderers.map(({ name }) => clusterDir.ordererFile(name)) ?? [];
   const configs = files.flatMap((file) => examineOrdererFiles(file, {}).config ?? []);
@@ -140,12 +138,12 @@ async function silentOrdererNotes({ clusterDir }: Connection, status: ClusterSta
   return (await Promise.all(problems)).flat();
 }
 
-/** What the status itself cannot show, because no channel misses these orderers or hears them. */
+/** Returns local warnings that are not visible in any channel's status. */
 async function localNotes(connection: Connection, status: ClusterStatus): Promise<string[]> {
   const { clusterDir } = connection;
   const rotations = unfinishedRotations(clusterDir).map(
     ({ names, command }) =>
-      `! New signing keys are not in force yet (${names.join(', ')}): repeat "${command}" if that was interrupted.`,
+      `! New signing keys are not in effect yet (${names.join(', ')}). If the rotation was interrupted, repeat "${command}".`,
   );
   const notes = [...rotations, ...(await archiveNotes(connection, status))];
   const silent = await silentOrdererNotes(connection, status);
@@ -157,24 +155,24 @@ function exitCodeFor({ channels }: ClusterStatus): number {
   return led ? exitCodes.done : exitCodes.unavailable;
 }
 
-/** A terminal shows one view that is redrawn; any other output gets each, with its time. */
+/** Redraws the view on a terminal. For other output, prints each update with a timestamp. */
 async function watch(
   { terminal, signal }: Session,
   json: boolean,
-  look: () => Promise<ClusterStatus>,
+  sample: () => Promise<ClusterStatus>,
   notesFor: (status: ClusterStatus) => Promise<string[]>,
 ): Promise<number> {
   terminal.endWithReader(exitCodes.done);
   const catchingUp = new CatchingUp();
   try {
     for (;;) {
-      const status = await unlessInterrupted(signal, look());
+      const status = await unlessInterrupted(signal, sample());
       catchingUp.add(status, performance.now());
       const notes = json ? [] : await unlessInterrupted(signal, notesFor(status));
       const lines = [statusView(status, catchingUp), ...notes];
       const view = withTypedCommands(terminal, lines.join('\n'));
       if (json) terminal.print(JSON.stringify(status));
-      else if (terminal.liveOutput) terminal.redraw(`${view}\n\nCtrl-C ends.`);
+      else if (terminal.liveOutput) terminal.redraw(`${view}\n\nPress Ctrl-C to exit.`);
       else terminal.print(`${new Date().toISOString()}  ${view}\n`);
       await sleep(WATCH_EVERY_MS, undefined, { signal });
     }
@@ -188,10 +186,13 @@ export const statusCommand = defineCommand({
   name: 'status',
   summary: 'Show leaders, terms, heights, lag and problems',
   examples: [
-    ['cairn status', 'exit code 4 if a channel has no leader'],
-    ['cairn status --watch', 'live; Ctrl-C ends it'],
-    ['cairn status --postgres postgres://shop@127.0.0.1/shop', 'and how far its tables are'],
-    ['cairn status -c mychannel --json', 'one object, for programs; with --watch two per second'],
+    ['cairn status', 'show the status; the exit code is 4 if a channel has no leader'],
+    ['cairn status --watch', 'refresh continuously until Ctrl-C'],
+    [
+      'cairn status --postgres postgres://shop@127.0.0.1/shop',
+      'also show how far the PostgreSQL tables lag',
+    ],
+    ['cairn status -c mychannel --json', 'print one JSON object, or two per second with --watch'],
   ],
   handlesInterrupt: true,
   schema,
@@ -199,19 +200,21 @@ export const statusCommand = defineCommand({
     withConnection(input, session, async (connection) => {
       const { terminal, signal } = session;
       const { channel: only, json } = input;
-      const look = async (): Promise<ClusterStatus> => {
+      const sample = async (): Promise<ClusterStatus> => {
         const status = await statusOf(connection, only === undefined ? [] : [only]);
         const channels = status.channels.filter(({ channel }) => channel === (only ?? channel));
         return { ...status, channels };
       };
       if (input.watch) {
-        return await watch(session, json, look, (status) => silentOrdererNotes(connection, status));
+        return await watch(session, json, sample, (status) =>
+          silentOrdererNotes(connection, status),
+        );
       }
-      let status = await look();
+      let status = await sample();
       const isAnyUp = status.orderers.some(({ up }) => up);
       if (only !== undefined && isAnyUp && status.channels[0]?.channelId === null) {
         throw cairnError('CHANNEL_NOT_FOUND', {
-          message: `No orderer serves a channel named ${only}; "cairn status" lists the channels.`,
+          message: `No orderer serves a channel named ${only}. Run "cairn status" to list the channels.`,
         });
       }
       const { postgres: address, schema } = input;
@@ -225,11 +228,11 @@ export const statusCommand = defineCommand({
         return { json: { ...status, ...(tables && { tables }) }, exitCode: exitCodeFor(status) };
       }
       const catchingUp = new CatchingUp();
-      // A second look shows how fast.
+      // Take a second sample to measure the catch-up rate.
       if (status.channels.some(({ members }) => members.some(isCatchingUp))) {
         catchingUp.add(status, performance.now());
-        await unlessInterrupted(signal, sleep(SECOND_LOOK_MS));
-        status = await unlessInterrupted(signal, look());
+        await unlessInterrupted(signal, sleep(SAMPLE_INTERVAL_MS));
+        status = await unlessInterrupted(signal, sample());
         catchingUp.add(status, performance.now());
       }
       const lines = [

@@ -1,5 +1,6 @@
 /**
- * `cairn submit`: one transaction from the command line or standard input, or one for each line of a file.
+ * `cairn submit`: submits one transaction from an argument or standard input, or one transaction
+ * per line of a file.
  */
 
 import { statSync } from 'node:fs';
@@ -55,60 +56,58 @@ const schema = z.object({
   }),
   channel: channelOption,
   lines: text(
-    'A text file (- for standard input) with one transaction per line that is not blank: its text in UTF-8, spaces included, without line end and byte order mark',
+    'Submit each non-blank line of this text file (- for standard input) as a transaction. The payload is the line in UTF-8, including spaces but without the line ending or byte order mark',
   ),
   records: option(
     z.enum(['lines', 'csv', 'json']).optional(),
-    'With --lines: what a transaction is. "csv": a record, whose cells may have several lines, unless all are empty; "json": a value, or one of an array, without the spaces between; "lines": each line, whatever it has',
+    'With --lines: how to split the input. "csv": one record each, allowing multi-line cells and skipping empty records; "json": one value or array element each, without the whitespace between tokens; "lines": one line each, whatever it contains',
   ),
-  titles: option(
-    wholeNumber(0).optional(),
-    'With --lines: number of rows at the beginning that are titles and stay out',
-  ),
+  titles: option(wholeNumber(0).optional(), 'With --lines: number of header rows to skip'),
   id: option(z.string().optional(), 'Transaction id; the same id is ordered at most once'),
-  author: setting(
-    optionalText,
-    'Sign as this author: a file with a signing seed, or a user in --dir',
-  ),
+  author: setting(optionalText, 'Sign as this author: a signing seed file, or a user in --dir'),
   idPrefix: option(
     idPrefixSchema.optional(),
-    'With --lines: the id of a line is this prefix, "-" and the line number; default: for a file ids from the records themselves, for a pipe a new prefix in each run, which orders the same input again',
+    'With --lines: use PREFIX-LINENUMBER as the id. By default, ids for a file are derived from its records, and a pipe gets a new prefix on each run, so the same input would be ordered again',
   ),
   idColumn: text(
-    'With --lines and a file: take the ids from this column, given by its title or number, or from this property of JSON objects. With --id-prefix, the prefix and "-" come first',
+    'With --lines and a file: take ids from this column (by header or number) or JSON property. With --id-prefix, the id is PREFIX-VALUE',
   ),
   newerVersion: toggle(
-    'With --lines: the file replaces an earlier one, although most of its records are new; only these are ordered',
+    'With --lines: treat the file as a newer version of an earlier one, even though most of its records are new; only new records are ordered',
   ),
   ...connectionOptions,
 });
 
 type Input = z.output<typeof schema>;
 
-/** A name instead of what the file has would be in the ledger for ever. `curl` takes `@name` for the file. */
-function refuseFileName(payload: string): void {
+/**
+ * Rejects a payload that names a file, since the name would stay in the ledger forever instead of
+ * the content. Also catches curl's `@name` syntax.
+ */
+function rejectFileName(payload: string): void {
   const name = payload.replace(/^@/, '');
   if (!/^\S{1,255}$/.test(name) || !/[./]/.test(name)) return;
   if (!statSync(name, { throwIfNoEntry: false })?.isFile()) return;
   const file = shellWord(name);
   throw usageError(
-    `${payload} is a file, and nothing was submitted. To submit its content as one transaction, write - < ${file}; one per line: --lines ${file}. To submit only the name: printf %s ${shellWord(payload)} | cairn submit -`,
+    `${payload} is a file, so nothing was submitted. To submit its content as one transaction, use - < ${file}. For one transaction per line, use --lines ${file}. To submit the name itself: printf %s ${shellWord(payload)} | cairn submit -`,
   );
 }
 
 function requireOneSource(input: Input): void {
   const { payload, lines, id, idPrefix, idColumn, newerVersion, records, titles } = input;
   if (payload === undefined && lines === undefined) {
-    throw usageError('Give a payload, - for standard input, or --lines with a file.');
+    throw usageError('Specify a payload, - for standard input, or --lines with a file.');
   }
   if (payload !== undefined && lines !== undefined) {
-    throw usageError('Give either a payload or --lines, not both.');
+    throw usageError('Specify either a payload or --lines, not both.');
   }
-  if (payload !== undefined && payload !== '-') refuseFileName(payload);
-  // Node.js puts this character in place of bytes that are not UTF-8, so they are lost by now.
+  if (payload !== undefined && payload !== '-') rejectFileName(payload);
+  // Node.js replaces invalid UTF-8 in arguments with U+FFFD, so the original bytes are already
+  // lost.
   if (payload?.includes('\ufffd')) {
     throw usageError(
-      'The payload has bytes that are not UTF-8, so nothing was submitted. Set the terminal or the script to UTF-8, or give - and pass the bytes on standard input.',
+      'The payload is not valid UTF-8, so nothing was submitted. Set your terminal or script to UTF-8, or use - and pass the bytes on standard input.',
     );
   }
   if (lines !== undefined && id !== undefined) {
@@ -121,10 +120,10 @@ function requireOneSource(input: Input): void {
     throw usageError('--id-column requires --lines; use --id for one transaction.');
   }
   if (lines === undefined && newerVersion) {
-    throw usageError('--newer-version says what a file is, so it requires --lines.');
+    throw usageError('--newer-version requires --lines.');
   }
   if (lines === undefined && (records !== undefined || titles !== undefined)) {
-    throw usageError('--records and --titles say what a file has, so they require --lines.');
+    throw usageError('--records and --header-rows require --lines.');
   }
 }
 
@@ -134,16 +133,16 @@ async function submitOne(channel: ChannelClient, input: Input, session: Session)
   const bytes = payload === '-' ? await buffer(process.stdin) : payload;
   const receipt = await channel.submit(bytes, { id, signal }).catch((error) => {
     if (payload === '-' && process.stdin.isTTY) {
-      terminal.note(`The payload that you typed is kept in ${saveToTempFile('payload', bytes)}.`);
+      terminal.note(`The payload that you typed is saved in ${saveToTempFile('payload', bytes)}.`);
     }
     throw error;
   });
-  const again = receipt.duplicate ? paint('yellow', ' (it was ordered before)') : '';
+  const again = receipt.duplicate ? paint('yellow', ' (already ordered)') : '';
   const place = `transaction ${receipt.index} of block ${receipt.block}`;
   return { json: receipt, text: `${tick} ${receipt.id} is ${place}${again}` };
 }
 
-/** `--lines` with a file or a pipe, and how far it has got. */
+/** Submits the `--lines` input and reports progress. */
 class LineSubmission {
   readonly #input: Input;
   readonly #lines: LineInput;
@@ -162,12 +161,12 @@ class LineSubmission {
     if (json) terminal.endWithReader(exitCodes.unavailable);
     else for (const note of this.#ids.notes) terminal.note(note);
     const bar = progressBar(terminal, 'submitting', this.#lines.lineCount ?? 0);
-    const sayHowFar = (): void => {
+    const reportInterruption = (): void => {
       bar.stop();
       terminal.note(`${this.#summary()} Interrupted: ${this.#remainder()}.`);
-      terminal.note(`The same input again completes the run: ${this.#commandAgain(terminal)}`);
+      terminal.note(`To resume, run this with the same input: ${this.#resumeCommand(terminal)}`);
     };
-    signal.addEventListener('abort', sayHowFar);
+    signal.addEventListener('abort', reportInterruption);
     try {
       for await (const { line, outcome } of this.#run.outcomes(channel, patienceMs)) {
         if (json) terminal.print(JSON.stringify(outcome));
@@ -178,13 +177,13 @@ class LineSubmission {
       }
     } finally {
       bar.stop();
-      signal.removeEventListener('abort', sayHowFar);
+      signal.removeEventListener('abort', reportInterruption);
     }
     const { isRead, unknown, exitCode } = this.#run;
     if (isRead && unknown === 0) {
-      return { text: this.#summary(), notes: this.#whatFollows(terminal), exitCode };
+      return { text: this.#summary(), notes: this.#nextSteps(terminal), exitCode };
     }
-    const sentence = `The run is not complete: ${this.#remainder()}. The same input again completes it, and no line is ordered twice: ${this.#commandAgain(terminal)}`;
+    const sentence = `The run is incomplete: ${this.#remainder()}. To resume without ordering any line twice, run this with the same input: ${this.#resumeCommand(terminal)}`;
     return { text: this.#summary(), failure: unavailable('INCOMPLETE', sentence) };
   }
 
@@ -194,50 +193,49 @@ class LineSubmission {
     const where = ordered === 0 ? '' : ` in ${formatRange('block', firstBlock, lastBlock)}`;
     const before =
       duplicates === 0 ? '' : `, ${formatNumber(duplicates)} of them by an earlier attempt`;
-    const empty = emptyRows === 0 ? '' : `; ${formatCount(emptyRows, 'empty row')} left out`;
-    return `${formatCount(ordered, 'transaction')} ordered${where}${before}; ${formatNumber(refused)} refused${empty}.`;
+    const empty = emptyRows === 0 ? '' : `; ${formatCount(emptyRows, 'empty row')} skipped`;
+    return `${formatCount(ordered, 'transaction')} ordered${where}${before}; ${formatNumber(refused)} rejected${empty}.`;
   }
 
-  /** The lines that a second run of the command has to complete. */
+  /** Describes the lines that a second run has to complete. */
   #remainder(): string {
     const { unknown, open, lastRead, isRead } = this.#run;
     const without = unknown + open.length;
-    const sent = `${formatCount(without, 'line')} without an outcome may be in a block`;
+    const sent = `${formatCount(without, 'line')} with an unknown outcome may have been ordered`;
     const rest = `lines after ${formatNumber(lastRead)} were not sent`;
     return [...(without === 0 ? [] : [sent]), ...(isRead ? [] : [rest])].join('; ');
   }
 
-  #whatFollows(terminal: Terminal): string[] {
+  #nextSteps(terminal: Terminal): string[] {
     const { ordered, duplicates, refused } = this.#run;
     if (refused > 0) {
-      const command = this.#commandAgain(terminal);
-      return [
-        ...this.#whatWasKnown(),
-        `Correct the refused lines where they stand, then submit them with: ${command}`,
-      ];
+      const command = this.#resumeCommand(terminal);
+      return [...this.#duplicateNotes(), `Fix the rejected lines in place, then run: ${command}`];
     }
     if (ordered === 0) {
       return [
-        'The input has nothing to submit: it is empty, or has only titles and blank rows. Is it the right file?',
+        'Nothing to submit: the input is empty or has only header rows and blank rows. Check that it is the right file.',
       ];
     }
-    if (this.#lines.lineCount === null || duplicates < ordered) return this.#whatWasKnown();
+    if (this.#lines.lineCount === null || duplicates < ordered) return this.#duplicateNotes();
     return [
-      'Every line was in a block already, and no line is ordered twice. To order the file once more, choose a new --id-prefix.',
+      'Every line was already in a block, so nothing was ordered again. To submit the file a second time, choose a new --id-prefix.',
     ];
   }
 
-  /** Another payment of the same amount reads like one that was repeated by mistake. */
-  #whatWasKnown(): string[] {
+  /**
+   * Lists skipped duplicates, because a genuine second payment looks the same as a repeated row.
+   */
+  #duplicateNotes(): string[] {
     const { duplicates, duplicateLines } = this.#run;
     if (duplicates === 0) return [];
     return [
-      `Already in a block, so not ordered again: ${formatCount(duplicates, 'record')} (${duplicateLines}). For a new order that reads the same, submit only its line, with a new --id-prefix.`,
+      `Already in a block, so not ordered again: ${formatCount(duplicates, 'record')} (${duplicateLines}). If an identical line is a new transaction, submit that line alone with a new --id-prefix.`,
     ];
   }
 
-  /** Each line gets the same id again. */
-  #commandAgain(terminal: Terminal): string {
+  /** Returns the command that repeats this run with the same id for each line. */
+  #resumeCommand(terminal: Terminal): string {
     const server = this.#input.server?.split(',').map(withoutSecrets).join();
     const values = { ...this.#input, server, idPrefix: this.#lines.idPrefix ?? undefined };
     return typedCommand(terminal, `cairn submit ${flagsFor(submitCommand.options, values)}`);
@@ -256,13 +254,15 @@ async function submitLines(
   return await new LineSubmission(input, lines, ids).run(channel, session);
 }
 
-/** Throws `INCOMPLETE` while nobody can say what the channel has: to go on could order lines twice. */
+/**
+ * Throws `INCOMPLETE` if earlier imports cannot be looked up, since lines could be ordered twice.
+ */
 async function knownOrFail<T>(known: Promise<T>): Promise<T> {
   try {
     return await known;
   } catch (error) {
     if (!(error instanceof CairnError && error.retryable)) throw error;
-    const message = `No line was sent, because it is not known whether the channel has the file already: ${error.message}`;
+    const message = `No lines were sent, because the check for an earlier import of this file failed: ${error.message}`;
     throw unavailable('INCOMPLETE', `${message} Run the same command again.`);
   }
 }
@@ -271,27 +271,27 @@ export const submitCommand = defineCommand({
   name: 'submit',
   summary: 'Submit transactions; wait until a majority has them on disk',
   examples: [
-    ["cairn submit -c mychannel 'hello'", 'one transaction'],
-    ['cairn submit -c mychannel --id order-17 - < order.json', 'from standard input, exactly once'],
+    ["cairn submit -c mychannel 'hello'", 'submit one transaction'],
     [
-      "cairn submit -c mychannel --author billing 'hello'",
-      'signed with the key of the user billing',
+      'cairn submit -c mychannel --id payment-17 - < payment.json',
+      'submit standard input exactly once',
+    ],
+    ["cairn submit -c mychannel --author billing 'hello'", 'sign with the key of the user billing'],
+    [
+      'cairn submit -c mychannel --lines payments.txt',
+      'submit each line exactly once; safe to repeat after an interruption',
     ],
     [
-      'cairn submit -c mychannel --lines orders.txt',
-      'one per line, each exactly once; repeat the command after an interruption',
+      'cairn submit -c mychannel --lines - --id-prefix may < payments.txt',
+      'read lines from standard input; use the same prefix to repeat safely',
     ],
     [
-      'cairn submit -c mychannel --lines - --id-prefix may < orders.txt',
-      'the same from standard input; a pipe needs the prefix to be repeated',
+      'cairn submit -c mychannel --lines payments.csv --records csv --header-rows 1',
+      'submit each CSV record, skipping the header row',
     ],
     [
-      'cairn submit -c mychannel --lines orders.csv --records csv --titles 1',
-      'one per record of a table, without the row of titles',
-    ],
-    [
-      'cairn submit -c mychannel --lines orders.csv --id-column number',
-      'with the ids that the column number has',
+      'cairn submit -c mychannel --lines payments.csv --id-column number',
+      'take the ids from the column named "number"',
     ],
   ],
   schema,

@@ -1,4 +1,4 @@
-/** `cairn tour`, run by `npm start`: starts a cluster and shows what it does. */
+/** `cairn tour`, run by `npm start`: starts a cluster and demonstrates it. */
 
 import { bringUp, runningCluster, stopCluster } from '@cairn/cluster';
 import { unlessInterrupted } from '@cairn/toolkit';
@@ -16,9 +16,9 @@ export const tourCommand = defineCommand({
   hidden: true,
   handlesInterrupt: true,
   examples: [
-    ['npm start', 'the tour, then keep running until Ctrl-C'],
-    ['npm start -- --exit', 'the tour, then stop'],
-    ['npm start -- --nats-port 0 --http-port 0 --operations-port 0', 'on any free ports'],
+    ['npm start', 'run the tour, then keep running until Ctrl-C'],
+    ['npm start -- --exit', 'run the tour, then stop'],
+    ['npm start -- --nats-port 0 --http-port 0 --operations-port 0', 'use any free ports'],
   ],
   schema: z.object({
     ...clusterOptions,
@@ -29,7 +29,7 @@ export const tourCommand = defineCommand({
     const { clusterDir, terminal, signal } = session;
     const running = await runningCluster(clusterDir);
     if (running?.missing.length === 0) {
-      heading(session, `The cluster in ${clusterDir.directory} is already up; it stays up`);
+      heading(session, `The cluster in ${clusterDir.directory} is already up and will stay up`);
       await walk(clusterDir, session);
       return exitCodes.done;
     }
@@ -37,7 +37,7 @@ export const tourCommand = defineCommand({
     const progress = (step: string): void => terminal.print(`  ${step}`);
     const up = await bringUp(clusterDir, input, { foreground: true, signal, progress });
     for (const note of problemNotes(up)) terminal.note(note);
-    /** Unless a part of the cluster ran before this command. */
+    /** Stops the cluster, unless part of it was already running before this command. */
     const stopAll = async (): Promise<void> => {
       if (up.releaseGuard === null) return;
       await stopCluster(clusterDir);

@@ -1,4 +1,4 @@
-/** `cairn up`: the local cluster, in the foreground until Ctrl-C, or detached. */
+/** `cairn up`: runs the local cluster, in the foreground until Ctrl-C or detached. */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { localClusterDirectory } from '@cairn/client';
@@ -44,32 +44,32 @@ export const problemNotes = (up: RunningCluster): string[] => [
   ].map((problem) => paint('yellow', `! ${problem}`)),
 ];
 
-const LOOK_AGAIN_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
 
-/** Stays until Ctrl-C or SIGTERM, then stops everything; or until `cairn down` has done that. */
+/** Waits for Ctrl-C or SIGTERM and then stops the cluster. Also returns after `cairn down`. */
 export async function stayUntilInterrupted(
   clusterDir: ClusterDirectory,
   { releaseGuard }: RunningCluster,
   { terminal, signal }: Session,
 ): Promise<void> {
   const gone = new AbortController();
-  const looking = setInterval(() => {
+  const pollTimer = setInterval(() => {
     if (runningNames(clusterDir).length === 0) gone.abort();
-  }, LOOK_AGAIN_MS);
+  }, POLL_INTERVAL_MS);
   await untilInterrupted(AbortSignal.any([signal, gone.signal]));
-  clearInterval(looking);
+  clearInterval(pollTimer);
   terminal.note(gone.signal.aborted ? '\nThe cluster was stopped.' : '\nStopping.');
-  // One that is started meanwhile belongs to another command.
+  // If the cluster was already stopped, any process running now belongs to another command.
   if (!gone.signal.aborted) await stopCluster(clusterDir);
   await releaseGuard?.();
 }
 
-/** Other commands use the nearest cluster above; this one makes another ledger. */
+/** Warns when creating a cluster below an existing one, which other commands have been using. */
 function noteClusterAbove({ terminal }: Session, clusterDir: ClusterDirectory): void {
   const above = resolve(localClusterDirectory({}));
   const isChosen = clusterDir.directory !== resolve('.cairn');
   if (isChosen || above === clusterDir.directory || existsSync(clusterDir.clusterFile)) return;
-  const text = `! This is a new cluster with ledgers of its own. There is another one in ${above}: to start that, run "cairn up" in its directory.`;
+  const text = `! Creating a new cluster with its own ledgers. To start the existing cluster in ${above} instead, run "cairn up" in its directory.`;
   terminal.note(paint('yellow', text));
 }
 
@@ -77,9 +77,12 @@ export const upCommand = defineCommand({
   name: 'up',
   summary: 'Start NATS and the orderers on this machine, until Ctrl-C',
   examples: [
-    ['cairn up', 'the console on http://127.0.0.1:8080, orderers on 8081 to 8085, until Ctrl-C'],
+    [
+      'cairn up',
+      'run the console on http://127.0.0.1:8080 and orderers on 8081 to 8085, until Ctrl-C',
+    ],
     ['cairn up --detach', 'return when ready; stop it with "cairn down"'],
-    ['cairn up -d --nats-port 0 --http-port 0 --operations-port 0', 'any free ports'],
+    ['cairn up -d --nats-port 0 --http-port 0 --operations-port 0', 'use any free ports'],
   ],
   handlesInterrupt: true,
   schema: z.object({
@@ -87,7 +90,7 @@ export const upCommand = defineCommand({
     ...natsDownloadOptions,
     detach: setting(
       z.boolean().default(false),
-      'Return when the cluster is ready; "cairn down" stops it',
+      'Run in the background and return when the cluster is ready; stop it with "cairn down"',
       { alias: 'd' },
     ),
   }),
@@ -97,11 +100,13 @@ export const upCommand = defineCommand({
     const ordererCount = running?.cluster.orderers.length;
     if (running !== null && (input.orderers ?? ordererCount) !== ordererCount) {
       throw clusterMismatch(
-        `The cluster in ${clusterDir.directory} runs with ${ordererCount} orderers. Stop it with "cairn down", or choose another --dir.`,
+        `The cluster in ${clusterDir.directory} is running with ${ordererCount} orderers. Stop it with "cairn down", or choose another --dir.`,
       );
     }
     if (running?.missing.length === 0) {
-      terminal.note(`The cluster in ${clusterDir.directory} is already up; "cairn down" stops it.`);
+      terminal.note(
+        `The cluster in ${clusterDir.directory} is already up. Stop it with "cairn down".`,
+      );
       return { json: running.cluster, text: addressLines(clusterDir, running.cluster) };
     }
     noteClusterAbove(session, clusterDir);

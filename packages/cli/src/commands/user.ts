@@ -1,6 +1,6 @@
 /**
- * `cairn user`: one user for each application, with a key or token of its own. Without a cluster in
- * the directory, the entry for the NATS server's list of users is printed.
+ * `cairn user`: manages one user per application, each with its own key or token. If the directory
+ * has no cluster, prints the entry to add to the NATS server's user list.
  */
 
 import {
@@ -28,17 +28,17 @@ import { paint } from '../terminal.ts';
 import { typedCommand, withTypedCommands } from '../typed-commands.ts';
 
 const schema = z.object({
-  action: option(z.enum(['add', 'list', 'remove']), 'What to do: add, list or remove', {
+  action: option(z.enum(['add', 'list', 'remove']), 'Action: add, list or remove', {
     positional: true,
   }),
   name: option(z.string().optional(), 'Name of the user', { positional: true }),
-  readOnly: toggle('For add: the user may not submit'),
+  readOnly: toggle('For add: do not allow the user to submit transactions'),
   channels: option(
     names.optional(),
-    'For add: the channels it may use, separated by commas; default all',
+    'For add: comma-separated channels that the user can access; default: all',
   ),
-  http: toggle('For add: a token for the REST API, no NATS user'),
-  yes: toggle('For the first --http: do not ask before', { alias: 'y' }),
+  http: toggle('For add: create a REST API token instead of a NATS user'),
+  yes: toggle('For the first --http user: skip the confirmation prompt', { alias: 'y' }),
   ...commonOptions,
   prefix: connectionOptions.prefix,
 });
@@ -47,10 +47,10 @@ const factLines = (facts: Readonly<Record<string, string>>): string[] =>
   Object.entries(facts).map(([name, value]) => `  ${name.padEnd(5)} ${value}`);
 
 const added = (name: string, isNew: boolean): string =>
-  `${tick} ${isNew ? `User ${name} is added` : `User ${name} was there already`}.`;
+  `${tick} ${isNew ? `Added user ${name}` : `User ${name} already exists`}.`;
 
-const elsewhereText = ({ natsUsers }: ClusterDirectory): string =>
-  `NATS servers elsewhere have to be given ${natsUsers} and reloaded.`;
+const externalNatsNote = ({ natsUsers }: ClusterDirectory): string =>
+  `If you use external NATS servers, copy ${natsUsers} to them and reload them.`;
 
 async function addNatsUser(
   { clusterDir, terminal }: CommandSession,
@@ -77,17 +77,21 @@ async function addNatsUser(
     const channel = access.channels?.[0] ?? 'mychannel';
     const what = access.maySubmit ? `submit -c ${channel} 'hello'` : `fetch newest -c ${channel}`;
     text.push(...factLines({ try: typedCommand(terminal, `cairn ${what} --user ${name}`) }));
-    if (place === 'stopped') text.push(`  "cairn up" takes it over; ${elsewhereText(clusterDir)}`);
+    if (place === 'stopped')
+      text.push(`  "cairn up" will load the user. ${externalNatsNote(clusterDir)}`);
   }
   return { json: { ...user, place }, text };
 }
 
-/** The first token closes the REST API to everybody else. A script has no terminal, and goes on as it always did. */
+/**
+ * The first token makes authentication mandatory for everyone, so ask for confirmation. Scripts
+ * have no terminal and proceed without a prompt.
+ */
 async function confirmFirstToken(yes: boolean, session: CommandSession): Promise<void> {
   const isOpen = !readHttpUsers(session.clusterDir).tokensRequired;
   if (!isOpen || !canAsk(session.terminal)) return;
   const loss =
-    'So far, the REST API and the console are open. From the first token on, they refuse everybody who has none.';
+    'The REST API and the console are currently open to everyone. Once the first token exists, they reject requests without a token.';
   await confirm(session, { loss, word: 'yes', yes });
 }
 
@@ -112,7 +116,7 @@ async function addTokenUser(
   return { json: user, text };
 }
 
-function listed(clusterDir: ClusterDirectory): Result {
+function listUsersResult(clusterDir: ClusterDirectory): Result {
   const users = listUsers(clusterDir);
   const kinds = { nats: 'NATS', http: 'REST API' };
   const rows = users.map(({ name, kind, access }) => [
@@ -120,7 +124,7 @@ function listed(clusterDir: ClusterDirectory): Result {
     kinds[kind],
     `may ${describeAccess(access)}`,
   ]);
-  const none = 'No users; "cairn user add NAME" adds one for an application.';
+  const none = 'No users. Add one for an application with "cairn user add NAME".';
   return { json: users, text: users.length === 0 ? none : columns(rows) };
 }
 
@@ -131,19 +135,19 @@ async function remove(
   const { name } = wish;
   const removed = await removeUser(clusterDir, wish);
   const { kind, isCutOff, signingKey } = removed;
-  const text = [`${tick} User ${name} is removed.`];
+  const text = [`${tick} Removed user ${name}.`];
   if (signingKey !== undefined) {
     text.push(
       `  Its signing key is kept in ${clusterDir.removedSigningSeed(signingKey)}.`,
-      `  Where a channel names it: "cairn writer remove ${signingKey} -c CHANNEL"`,
+      `  If a channel lists it as a writer, run "cairn writer remove ${signingKey} -c CHANNEL"`,
     );
   }
-  if (!isCutOff) text.push(`  ${elsewhereText(clusterDir)}`);
+  if (!isCutOff) text.push(`  ${externalNatsNote(clusterDir)}`);
   const isLast = kind === 'http' && !listUsers(clusterDir).some((user) => user.kind === 'http');
   const notes = [
-    '  No user of the REST API is left, and it still needs a token:',
-    '  "cairn user add NAME --http" lets a caller in.',
-    `  "tokensRequired": false in ${clusterDir.httpUsers} opens it to all.`,
+    '  No REST API users remain, but a token is still required.',
+    '  To grant access, run "cairn user add NAME --http".',
+    `  To open the API to everyone, set "tokensRequired": false in ${clusterDir.httpUsers}.`,
   ];
   return { json: { name, ...removed }, text, notes: isLast ? notes : [] };
 }
@@ -151,7 +155,7 @@ async function remove(
 async function run(input: z.output<typeof schema>, session: CommandSession): Promise<Result> {
   const { clusterDir, terminal } = session;
   const { action, name, channels = null, readOnly, prefix } = input;
-  if (action === 'list') return listed(clusterDir);
+  if (action === 'list') return listUsersResult(clusterDir);
   if (name === undefined) throw usageError('<name> is missing. See "cairn user --help".');
   if (action === 'remove') return await remove(clusterDir, { name, prefix });
   const cluster = readClusterFile(clusterDir);
@@ -167,16 +171,19 @@ async function run(input: z.output<typeof schema>, session: CommandSession): Pro
 
 export const userCommand = defineCommand({
   name: 'user',
-  summary: 'Add, list and remove the users of applications',
+  summary: 'Add, list and remove application users',
   examples: [
-    ['cairn user add billing', 'a NATS user with a key of its own; harmless if the user exists'],
+    ['cairn user add billing', 'add a NATS user with its own key; safe to repeat'],
     ["cairn submit -c mychannel 'hello' --user billing", 'submit as this user'],
-    ['cairn user add auditor --read-only --channels mychannel,audit', 'reads two channels'],
+    [
+      'cairn user add auditor --read-only --channels mychannel,audit',
+      'grant read-only access to two channels',
+    ],
     [
       'cairn user add web --http',
-      'a token for the REST API, which then refuses callers without one',
+      'create a REST API token; the API then rejects requests without one',
     ],
-    ['cairn user remove billing', 'its connections end at once'],
+    ['cairn user remove billing', 'remove the user and close its connections immediately'],
   ],
   schema,
   run: async (input, session) => {

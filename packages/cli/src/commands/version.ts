@@ -1,4 +1,4 @@
-/** `cairn version`: which Cairn and which Node.js. */
+/** `cairn version`: prints the Cairn and Node.js versions. */
 import { commit, version } from '@cairn/orderer/settings';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
@@ -11,9 +11,9 @@ export const versionCommand = defineCommand({
   name: 'version',
   summary: 'Print the versions of cairn and Node.js',
   examples: [
-    ['cairn version', 'for people'],
-    ['cairn version --json', 'for programs'],
-    ['cairn --version', 'the number alone'],
+    ['cairn version', 'print both versions'],
+    ['cairn version --json', 'print them as JSON'],
+    ['cairn --version', 'print only the Cairn version'],
   ],
   schema: z.object({ json: jsonOption }),
   run: async () => {

@@ -1,9 +1,9 @@
 /**
- * `cairn witness`: signs the checkpoints of channels from outside the cluster, after it has verified that
- * each continues the one before. Runs until SIGTERM or Ctrl-C.
+ * `cairn witness`: cosigns channel checkpoints from outside the cluster, after verifying that each
+ * is consistent with the previous one. Runs until SIGTERM or Ctrl-C.
  *
- * A fork or another problem does not end it: it goes on serving what it signed before, says so once, and
- * `/healthz` answers 503.
+ * A fork or other problem does not stop the witness. It reports the problem once, keeps serving the
+ * last checkpoint that it signed, and returns 503 from `/healthz`.
  */
 import { existsSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
@@ -43,42 +43,44 @@ const variable = (name: string) => ({ variables: [`CAIRN_WITNESS_${name}`] });
 const schema = z.object({
   genesis: option(
     list,
-    'File with block 0 of the channel; several with commas between',
+    'Genesis block file of the channel; separate several with commas',
     variable('GENESIS'),
   ),
   from: option(
     list.pipe(z.array(httpAddress)).optional(),
-    'Orderers or gateways to read from, such as http://127.0.0.1:8081, with commas between; default: over NATS',
+    'Comma-separated orderer or gateway URLs to read from, such as http://127.0.0.1:8081; default: use NATS',
     variable('FROM'),
   ),
   tokenFile: text(
-    'File with the token for --from, if the REST API needs one',
+    'File with the token for --from, if the REST API requires one',
     variable('TOKEN_FILE'),
   ),
   data: option(
     z.string().min(1).default('./witness'),
-    'Directory for the key of the witness and for what it has signed; services name it, because it depends on where they start',
+    'Directory for the witness key and signed checkpoints; set this for a service, because a relative path depends on the working directory',
     variable('DATA'),
   ),
   name: option(
     z.string().min(1).max(200).optional(),
-    'Name in its signatures, chosen at the first start; default: the name of this machine',
+    'Witness name used in signatures, fixed at the first start; default: the host name',
     variable('NAME'),
   ),
   state: option(
     list.optional(),
-    'For the first start, if the channel has exchanged voters: file that "cairn channel info --state" wrote; several with commas between',
+    'Comma-separated trusted state files from "cairn channel info --state"; needed at the first start if the voters have changed',
   ),
-  checkpoint: text('Instead of --state: a checkpoint that an administrator vouches for'),
+  checkpoint: text(
+    'Start from this checkpoint, vouched for by an administrator, instead of --state',
+  ),
   host: option(z.string().min(1).default('127.0.0.1'), 'Address to listen on', variable('HOST')),
   port: option(
     wholeNumber(0, 65_535).default(8070),
-    'Port to listen on; 0 = any free',
+    'Port to listen on; 0 picks a free port',
     variable('PORT'),
   ),
   intervalMs: option(
     wholeNumber(100, 3_600_000).default(10_000),
-    'Time between two looks at a channel',
+    'Interval between polls of a channel',
     variable('INTERVAL_MS'),
   ),
   ...connectionOptions,
@@ -86,54 +88,58 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-/** Where a light client begins: at the state of an earlier one, at a checkpoint, or at block 0. */
-interface Beginning {
+/**
+ * Where a light client starts: a saved state, a checkpoint, or the genesis block if both are null.
+ */
+interface TrustAnchor {
   readonly state: string | null;
   readonly checkpoint: string | null;
 }
 
-type OpenLight = (genesis: GivenGenesis, begin: Beginning) => LightClient | Promise<LightClient>;
+type OpenLight = (genesis: GivenGenesis, anchor: TrustAnchor) => LightClient | Promise<LightClient>;
 
 function overHttp({ from = [], tokenFile, timeoutMs }: Input): OpenLight {
   let token = tokenFile && withoutSpaces(readTextOrFail(tokenFile));
   const get = (url: string): Promise<Response> => {
-    // A witness runs for longer than most tokens are used. While the file is exchanged, it may be missing.
+    // Reread the token, because a witness outlives most tokens. The file can be briefly missing
+    // while it is replaced.
     if (tokenFile && existsSync(tokenFile)) token = withoutSpaces(readTextOrFail(tokenFile));
     return boundedGet(url, timeoutMs, { ...(token && { Authorization: `Bearer ${token}` }) });
   };
-  return ({ bytes, channel, channelId }, begin) => {
+  return ({ bytes, channel, channelId }, anchor) => {
     const logs = from.map((url) => {
       const base = url.replace(/\/+$/, '').replace(/\/v1$/, '');
       return fetchFromLog(`${base}/v1/channels/${channel}/log/${channelId}`, get);
     });
     const fetch = fetchFromAny(logs);
-    return new LightClient({ ...begin, genesis: bytes, fetch, crypto: nodeCrypto });
+    return new LightClient({ ...anchor, genesis: bytes, fetch, crypto: nodeCrypto });
   };
 }
 
-/** What an administrator gives for the first start of a witness, by channel id. */
-function beginningsOf(
+/** Returns the trust anchors given for the witness's first start, keyed by channel id. */
+function readTrustAnchors(
   { state = [], checkpoint }: Input,
   all: readonly GivenGenesis[],
-): ReadonlyMap<string, Beginning> {
-  const beginnings = new Map<string, Beginning>();
+): ReadonlyMap<string, TrustAnchor> {
+  const anchors = new Map<string, TrustAnchor>();
   for (const file of state) {
     const text = stateIn(file) ?? '';
     const owner = all.find(({ channelId }) => text.includes(channelId));
-    if (owner === undefined) throw usageError(`${file} belongs to no channel of --genesis.`);
-    beginnings.set(owner.channelId, { state: text, checkpoint: null });
+    if (owner === undefined)
+      throw usageError(`${file} does not belong to any channel in --genesis.`);
+    anchors.set(owner.channelId, { state: text, checkpoint: null });
   }
-  if (checkpoint === undefined) return beginnings;
+  if (checkpoint === undefined) return anchors;
   const [only, ...others] = all;
-  if (others.length > 0) throw usageError('--checkpoint needs a single --genesis.');
+  if (others.length > 0) throw usageError('--checkpoint requires a single --genesis.');
   const text = readTextOrFail(checkpoint);
-  // Earlier releases had no --state here.
+  // Earlier releases had no --state, so --checkpoint also accepts a state file.
   const isState = text.trimStart().startsWith('{');
   const given = { state: isState ? text : null, checkpoint: isState ? null : text };
-  return beginnings.set(only!.channelId, given);
+  return anchors.set(only!.channelId, given);
 }
 
-/** A channel and the reason why it is not signed now. */
+/** A witnessed channel, and the problem that currently prevents signing, if any. */
 interface Watched {
   readonly genesis: GivenGenesis;
   readonly witnessed: WitnessedChannel;
@@ -145,34 +151,39 @@ async function witness(input: Input, session: Session, openLight: OpenLight): Pr
   const { host, port, json, data: directory } = input;
   const all = input.genesis.map(readGenesis);
   if (new Set(all.map(({ channelId }) => channelId)).size < all.length) {
-    throw usageError('--genesis names a channel twice.');
+    throw usageError('--genesis lists the same channel twice.');
   }
-  const beginnings = beginningsOf(input, all);
+  const anchors = readTrustAnchors(input, all);
   const key = openWitnessKey(directory, input.name);
   const watched: Watched[] = [];
   for (const genesis of all) {
     const { channel, channelId } = genesis;
-    const given = beginnings.get(channelId);
+    const given = anchors.get(channelId);
     const witnessed = await WitnessedChannel.open({
-      ...{ channel, channelId, directory, key, now: Date.now },
+      channel,
+      channelId,
+      directory,
+      key,
+      now: Date.now,
       beginsAtGenesis: given === undefined,
-      // The signed history must be continued, so what is given cannot replace it.
+      // A saved state takes precedence, because the witness must stay consistent with what it
+      // signed.
       openLight: (state) =>
         openLight(genesis, (state === null && given) || { state, checkpoint: null }),
     });
-    const problem = { code: 'STARTING', message: 'No checkpoint was verified since the start.' };
+    const problem = { code: 'STARTING', message: 'No checkpoint has been verified since startup.' };
     watched.push({ genesis, witnessed, problem });
   }
-  const server = await serveWitness({ host, port }, (path) => answerTo(path, watched));
+  const server = await serveWitness({ host, port }, (path) => handleRequest(path, watched));
   const { port: bound } = server.address() as AddressInfo;
   const url = urlOf(host, bound);
   const { vkey, isNew } = key;
   const data = resolve(directory);
-  const newness = `\nThis key is new. Clients that have an earlier key of this witness refuse what it signs: then start it with the --data of that key. This one is kept in ${data}.`;
+  const newKeyNotice = `\nThis is a new key, stored in ${data}. Clients that have an earlier key of this witness will reject its signatures. To keep the earlier key, restart with its --data directory.`;
   if (json) terminal.print(JSON.stringify({ event: 'started', vkey, url, data, isNew }));
   else
     terminal.print(
-      `The witness serves ${url}. Its key for clients:\n${vkey}${isNew ? newness : ''}`,
+      `The witness is listening on ${url}. Its public key for clients:\n${vkey}${isNew ? newKeyNotice : ''}`,
     );
   for (const each of watched) void watch(each, input, session, url);
   await untilInterrupted(signal);
@@ -181,20 +192,20 @@ async function witness(input: Input, session: Session, openLight: OpenLight): Pr
   return {};
 }
 
-function answerTo(path: string, watched: readonly Watched[]): Answer | null {
+function handleRequest(path: string, watched: readonly Watched[]): Answer | null {
   if (path === '/healthz') {
-    const isWell = watched.every(({ problem }) => problem === null);
+    const isHealthy = watched.every(({ problem }) => problem === null);
     const channels = watched.map(({ genesis: { channel, channelId }, witnessed, problem }) => {
       return { channel, channelId, height: witnessed.signed?.size ?? 0, problem };
     });
-    return jsonAnswer(isWell ? 200 : 503, { channels });
+    return jsonAnswer(isHealthy ? 200 : 503, { channels });
   }
   const signed = watched.map(({ witnessed }) => witnessed.signed);
   const found = signed.find((each) => each !== null && path === checkpointPath(each.origin));
   return found ? textAnswer(200, formatNote(found)) : null;
 }
 
-/** Says each change once: what it signs, or why it does not. */
+/** Polls and signs one channel, reporting each change of status once. */
 async function watch(watched: Watched, input: Input, session: Session, url: string) {
   const { intervalMs, json } = input;
   const { terminal, signal } = session;
@@ -214,7 +225,7 @@ async function watch(watched: Watched, input: Input, session: Session, url: stri
     } catch (error) {
       const { code, message: cause } = describeFailure(error);
       const isWithoutToken = code === 'NOT_AUTHENTICATED' && input.tokenFile === undefined;
-      const message = isWithoutToken ? `${cause} Name its file with --token-file.` : cause;
+      const message = isWithoutToken ? `${cause} Specify a token file with --token-file.` : cause;
       watched.problem = { code, message };
       if (before !== code && !signal.aborted) {
         if (json) terminal.print(JSON.stringify({ event: 'problem', channel, code, message }));
@@ -231,25 +242,28 @@ export const witnessCommand = defineCommand({
   examples: [
     [
       'cairn witness --genesis mychannel.genesis --from http://127.0.0.1:8081',
-      'until SIGTERM or Ctrl-C; it prints the key that clients need',
+      'run until SIGTERM or Ctrl-C, and print the key that clients need',
     ],
     [
       'cairn witness --genesis mychannel.genesis --server nats1 --creds auditor.creds',
-      'over NATS, with a login that may only read',
+      'read over NATS with a read-only login',
     ],
     [
       'cairn witness --genesis mychannel.genesis --state mychannel.state --from http://10.0.0.1:8080',
-      'a channel that has exchanged voters',
+      'witness a channel whose voters have changed',
     ],
-    ['cairn witness --genesis a.genesis,b.genesis --from http://10.0.0.1:8080', 'two channels'],
+    [
+      'cairn witness --genesis a.genesis,b.genesis --from http://10.0.0.1:8080',
+      'witness two channels',
+    ],
   ],
   handlesInterrupt: true,
   schema,
   run: async (input, session) => {
     if (input.from !== undefined) return await witness(input, session, overHttp(input));
     return await withConnection(input, session, ({ client }) =>
-      witness(input, session, ({ bytes: genesis, channel, channelId }, begin) =>
-        client.channel(channel, { genesis, channelId }).light(begin),
+      witness(input, session, ({ bytes: genesis, channel, channelId }, anchor) =>
+        client.channel(channel, { genesis, channelId }).light(anchor),
       ),
     );
   },

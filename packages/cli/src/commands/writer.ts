@@ -1,4 +1,4 @@
-/** `cairn writer`: the authors whose transactions a channel takes. */
+/** `cairn writer`: manages which authors can submit transactions to a channel. */
 import { existsSync } from 'node:fs';
 import { type ClusterDirectory, publicKeyOf, readUsers, resolveSigningKeys } from '@cairn/cluster';
 import type { Policies, WriterPolicy } from '@cairn/ledger';
@@ -11,12 +11,12 @@ import { channelOption, connectionOptions, list, option } from '../options.ts';
 const { signWith, dryRun } = changeOptions;
 
 const schema = z.object({
-  action: option(z.enum(['add', 'remove', 'list']), 'What to do: add, remove or list', {
+  action: option(z.enum(['add', 'remove', 'list']), 'Action: add, remove or list', {
     positional: true,
   }),
   writers: option(
     list.optional(),
-    'Users in --dir or public keys (U...), separated by commas; "remove all" lets every client write',
+    'Comma-separated users in --dir or public keys (U...); "remove all" lets any client write',
     { positional: true },
   ),
   channel: channelOption,
@@ -28,18 +28,18 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-/** The keys that the command line names; null for all. */
+/** Returns the keys given on the command line, or null for "remove all". */
 function keysIn({ writers = [], action }: Input, clusterDir: ClusterDirectory): string[] | null {
   if (action === 'list') return [];
   if (writers.length === 0) {
-    throw usageError(`${action} needs a user or a public key. See "cairn writer --help".`);
+    throw usageError(`${action} requires a user or a public key. See "cairn writer --help".`);
   }
   if (action === 'remove' && writers.join() === 'all') return null;
   return resolveSigningKeys(
     clusterDir,
     writers,
     (name) =>
-      `${name} is neither the public key of an author (U and 55 letters and digits) nor a user with a signing key in ${clusterDir.directory}; "cairn user add" makes one.`,
+      `${name} is neither a public key (U followed by 55 letters and digits) nor a user with a signing key in ${clusterDir.directory}. Create a user with "cairn user add".`,
   );
 }
 
@@ -51,15 +51,15 @@ function nextPolicy(
   if (keys === null) return undefined;
   const present = before?.keys ?? [];
   if (action === 'add') return { keys: [...new Set([...present, ...keys])].sort() };
-  const stranger = keys.find((key) => !present.includes(key));
-  if (stranger !== undefined) {
-    const message = `${stranger} is not a writer of ${channel}; "cairn writer list -c ${channel}" names them.`;
+  const unknownKey = keys.find((key) => !present.includes(key));
+  if (unknownKey !== undefined) {
+    const message = `${unknownKey} is not a writer of ${channel}. Run "cairn writer list -c ${channel}" to list the writers.`;
     throw notFound(message);
   }
   const left = present.filter((key) => !keys.includes(key));
   if (left.length > 0) return { keys: left };
   throw usageError(
-    `${channel} would have no writer: "cairn writer remove all" lets every client write, "cairn channel freeze" none.`,
+    `${channel} would have no writers. Use "cairn writer remove all" to allow any client, or "cairn channel freeze" to allow none.`,
   );
 }
 
@@ -71,13 +71,13 @@ function namesIn(clusterDir: ClusterDirectory): ReadonlyMap<string, string> {
 
 function resultOf({ channel, dryRun }: Input, policies: Policies, clusterDir: ClusterDirectory) {
   const writers = policies.writers?.keys ?? null;
-  const takes = dryRun ? 'would take' : 'takes';
+  const accepts = dryRun ? 'would accept' : 'accepts';
   const names = namesIn(clusterDir);
   const text =
     writers === null
-      ? `${channel} ${takes} transactions of every client.`
+      ? `${channel} ${accepts} transactions from any client.`
       : [
-          `${channel} ${takes} only transactions that one of these keys has signed:`,
+          `${channel} ${accepts} only transactions signed by one of these keys:`,
           ...writers.map((key) => `  ${key}  ${names.get(key) ?? ''}`.trimEnd()),
         ];
   return { json: { channel, writers, dryRun }, text };
@@ -85,12 +85,15 @@ function resultOf({ channel, dryRun }: Input, policies: Policies, clusterDir: Cl
 
 export const writerCommand = defineCommand({
   name: 'writer',
-  summary: 'Let only certain authors write to a channel',
+  summary: 'Restrict which authors can write to a channel',
   examples: [
-    ['cairn writer add billing -c mychannel', 'only what this user signs is ordered from now on'],
-    ['cairn writer add UCHS...,UDX4... -c mychannel', 'authors with keys from elsewhere, too'],
-    ['cairn writer list -c mychannel', 'their keys'],
-    ['cairn writer remove all -c mychannel', 'every client may write again, signed or not'],
+    ['cairn writer add billing -c mychannel', 'accept only transactions signed by this user'],
+    ['cairn writer add UCHS...,UDX4... -c mychannel', 'add authors by public key'],
+    ['cairn writer list -c mychannel', 'list the keys of the writers'],
+    [
+      'cairn writer remove all -c mychannel',
+      'let any client write again, with or without a signature',
+    ],
   ],
   schema,
   run: async (input, session) => {

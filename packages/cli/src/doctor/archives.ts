@@ -1,4 +1,4 @@
-/** Archives of old blocks: whether they can be read, whether there are two, and who has the blocks on disk. */
+/** Checks that archives are readable and redundant, and which orderers still have old blocks. */
 import type { ChannelStatus } from '@cairn/client';
 import { HttpArchive, type OrdererConfig } from '@cairn/orderer/settings';
 import { type Cause, type Trouble, trouble } from '@cairn/platform';
@@ -8,30 +8,30 @@ import { judgeExpiry } from './nats.ts';
 
 export interface OrdererArchives {
   readonly orderer: string;
-  /** Whether its configuration lets old blocks leave its disk. */
+  /** True if the orderer is configured to prune old blocks. */
   readonly mayCut: boolean;
-  /** Whether its configuration names an archive. */
+  /** True if the orderer has an archive configured. */
   readonly canRead: boolean;
-  /** Names that archives give themselves; several addresses can lead to one. */
+  /** The ids that the archives report. Several URLs can point to the same archive. */
   readonly places: ReadonlySet<string>;
   readonly findings: readonly Finding[];
 }
 
-/** A younger channel has no complete file yet, or an archiver that has only begun. */
+/** Below this height, the channel may not fill a file yet or the archiver may have just started. */
 const BLOCKS_WITHOUT_ARCHIVE_MAX = 1_000;
 
-const START = 'Start its web server, or correct "archive" in the configuration.';
+const START = 'Start its web server, or fix "archive" in the configuration.';
 
 const remedies: Partial<Record<Cause, string>> = {
   notTrusted:
-    'If a company signs its own certificates: name the file of its authority in NODE_EXTRA_CA_CERTS, in the environment of each orderer.',
-  redirected: 'Write the address to which it leads into "archive".',
+    'If you use a private CA, set NODE_EXTRA_CA_CERTS to its certificate file in the environment of each orderer.',
+  redirected: 'Set "archive" to the URL that it redirects to.',
   notAllowed:
-    'Let the orderers read the files: see who owns them and the user of the web server, or the rules of the bucket.',
+    'Give the orderers read access: check the file ownership and the web server user, or the bucket policy.',
   noRanges:
-    'See whether the address leads to the files of the archive. If it does, serve them with nginx or "cairn archive --serve", for example.',
-  missing: 'See whether the address leads to the directory to which "cairn archive" writes.',
-  failed: 'Read the log of the web server.',
+    'Check that the URL points to the archive files. If it does, use a server that supports range requests, such as nginx or "cairn archive --serve".',
+  missing: 'Check that the URL points to the directory that "cairn archive" writes to.',
+  failed: 'Check the log of the web server.',
 };
 
 export async function lookAtArchives({
@@ -40,22 +40,22 @@ export async function lookAtArchives({
   keep,
 }: Pick<OrdererConfig, 'name' | 'archive' | 'keep'>): Promise<OrdererArchives> {
   const reader = new HttpArchive();
-  const endings = Promise.all(archive.map(endingOf));
-  const named = await Promise.all(archive.map((address) => placeAt(reader, address)));
+  const expiries = Promise.all(archive.map(checkCertificateExpiry));
+  const named = await Promise.all(archive.map((address) => readArchiveId(reader, address)));
   const faults = archive.flatMap((address, at) => {
     const why = named[at]!;
     if (typeof why === 'string') return [];
-    const text = `The archive ${address} cannot be read: ${why.text}. So ${name} shows no old blocks from there, and none leaves its disk.`;
+    const text = `The archive ${address} cannot be read: ${why.text}. ${name} cannot serve old blocks from it and will not prune any.`;
     return finding('archive', name, 'warning', text, remedies[why.cause] ?? START);
   });
   const places = new Set(named.filter((place) => typeof place === 'string'));
   const canRead = archive.length > 0;
-  const findings = [...faults, ...(await endings).flat()];
+  const findings = [...faults, ...(await expiries).flat()];
   return { orderer: name, mayCut: keep !== undefined, canRead, places, findings };
 }
 
-/** Whether the certificate of an archive ends soon: then nobody could read old blocks there any more. */
-async function endingOf(subject: string): Promise<Finding[]> {
+/** Warns if the archive's certificate expires soon, which would make its old blocks unreadable. */
+async function checkCertificateExpiry(subject: string): Promise<Finding[]> {
   const certificate = await certificateOfWebServer(subject);
   if (certificate === null) return [];
   const what = `The certificate "${certificate.name}" of the archive ${subject}`;
@@ -65,8 +65,9 @@ async function endingOf(subject: string): Promise<Finding[]> {
 }
 
 /**
- * What `cairn status` adds to what the orderers say of their old blocks: those that let them leave tell themselves why an
- * archive cannot be read, and those without an archive that they need one.
+ * Returns the archive findings that `cairn status` adds to the orderers' own reports. Orderers that
+ * prune already report unreadable archives, and orderers without an archive report that they need
+ * one.
  */
 export async function unsaidOfArchives(
   configs: readonly Parameters<typeof lookAtArchives>[0][],
@@ -82,8 +83,10 @@ export async function unsaidOfArchives(
   ];
 }
 
-/** Reads a part of the name of the archive as an orderer reads blocks, so that it meets the same. */
-function placeAt(reader: HttpArchive, address: string): Promise<string | Trouble> {
+/**
+ * Reads the archive's id with a range request, so that it hits the same errors as an orderer would.
+ */
+function readArchiveId(reader: HttpArchive, address: string): Promise<string | Trouble> {
   return new Promise((resolve) =>
     reader.read({ address, path: 'place', from: 1, to: 64, question: null }, (answer) => {
       if ('cause' in answer) return resolve(answer);
@@ -93,7 +96,7 @@ function placeAt(reader: HttpArchive, address: string): Promise<string | Trouble
   );
 }
 
-/** What the configurations and the disks say together. */
+/** Checks the orderers' configurations against the blocks that they have on disk. */
 export function judgeOldBlocks(
   {
     channel,
@@ -107,23 +110,23 @@ export function judgeOldBlocks(
     const kept = members.find(({ name }) => name === orderer)?.kept;
     if (mayCut || kept === undefined) return [];
     const text = canRead
-      ? `${orderer} is to keep all blocks, but began with data that lacks those before ${kept}.`
-      : `${orderer} lacks the blocks before ${kept}, and its configuration names no archive where it can read them.`;
+      ? `${orderer} is configured to keep all blocks, but started from data that lacks the blocks before ${kept}.`
+      : `${orderer} lacks the blocks before ${kept} and has no archive configured to read them from.`;
     const remedy = canRead
-      ? 'If it should keep all, and all other members are up, empty its data directory and start it: it receives them from the others.'
-      : 'Add "archive" to its configuration, as the others have it, and restart it.';
+      ? 'To restore all blocks, make sure that all other members are up, then empty its data directory and start it. It will fetch the blocks from the others.'
+      : 'Add the same "archive" setting that the other orderers use, and restart it.';
     return finding('archive', `${orderer}, ${channel}`, 'warning', text, remedy);
   });
   const places = new Set(archives.flatMap((each) => [...each.places]));
   if (places.size > 0 && archivedHeight === 0 && height > BLOCKS_WITHOUT_ARCHIVE_MAX) {
-    const text = `An archive has nothing of ${channel}, so its blocks stay on the disks.`;
-    const remedy = `Copy this channel, too: "cairn archive -c ${channel} --to DIRECTORY"`;
+    const text = `An archive has no blocks of ${channel}, so they cannot be pruned.`;
+    const remedy = `Archive this channel too: "cairn archive -c ${channel} --to DIRECTORY"`;
     return [...incomplete, finding('archive', channel, 'warning', text, remedy)];
   }
   const oldest = Math.min(...members.map(({ kept = 0 }) => kept));
   if (members.length === 0 || oldest === 0 || places.size !== 1) return incomplete;
-  const text = `One archive alone has the blocks before ${oldest}: no member has them on disk.`;
+  const text = `The blocks before ${oldest} exist in only one archive, and no member has them on disk.`;
   const remedy =
-    'Write a second archive elsewhere and add its address, or let one member keep all.';
+    'Create a second archive in another location and add its URL, or have one member keep all blocks.';
   return [...incomplete, finding('archive', channel, 'warning', text, remedy)];
 }

@@ -1,4 +1,4 @@
-/** What the orderers say of their channels, disks and clocks. */
+/** Checks the channels, disks and clocks that the orderers report. */
 import {
   type ChannelStatus,
   type ClusterStatus,
@@ -36,18 +36,18 @@ export async function examineCluster(
         status.orderers.some(({ up }) => up),
         'warning',
         'No orderer serves a channel.',
-        'Create one with "cairn channel create". If there was one, mount the data directories first.',
+        'Create one with "cairn channel create". If a channel should already exist, check that the data directories are mounted first.',
       ],
       [
         true,
         'problem',
-        'No orderer answers.',
+        'No orderer is responding.',
         'Start the orderers, or check the address of the NATS server.',
       ],
     );
     return [without];
   }
-  // Every orderer that is up, with a channel in which it can be asked.
+  // Map each running orderer to a channel through which it can be queried.
   const places = new Map(
     status.channels.flatMap(({ channel, members }) =>
       members
@@ -66,14 +66,22 @@ export async function examineCluster(
 }
 
 const severe: ReadonlySet<ProblemCode> = new Set<ProblemCode>([
-  ...(['NO_ANSWER', 'NO_LEADER', 'NO_QUORUM', 'CHANNEL_ID_DIFFERS'] as const),
-  ...(['CHANNEL_FORKED', 'CHANNEL_STOPPED', 'DATA_DAMAGED', 'DISK_FULL'] as const),
-  ...(['NOT_FOUNDED', 'DATA_LOST', 'MAJORITY_LOST'] as const),
+  'NO_ANSWER',
+  'NO_LEADER',
+  'NO_QUORUM',
+  'CHANNEL_ID_DIFFERS',
+  'CHANNEL_FORKED',
+  'CHANNEL_STOPPED',
+  'DATA_DAMAGED',
+  'DISK_FULL',
+  'NOT_FOUNDED',
+  'DATA_LOST',
+  'MAJORITY_LOST',
 ]);
 
 export function judgeChannel(status: ChannelStatus): Finding[] {
   const { channel, leader, up, voters, quorum, height, frozen } = status;
-  // Clocks belong to machines, and are judged once for all channels.
+  // Clock skew is a property of machines, so it is checked once rather than per channel.
   const problems = status.problems.filter(({ code }) => code !== 'CLOCK_OFF');
   const found = problems.map(({ code, message }) =>
     finding('channel', channel, severe.has(code) ? 'problem' : 'warning', message, remedies[code]),
@@ -83,8 +91,9 @@ export function judgeChannel(status: ChannelStatus): Finding[] {
     found.push(finding('channel', channel, 'ok', `${leader} leads; ${facts}.`));
   }
   if (frozen) {
-    const text = 'An administrator has frozen it: it serves blocks but takes no transactions.';
-    const remedy = `To end this: "cairn channel unfreeze -c ${channel}".`;
+    const text =
+      'An administrator has frozen the channel: it serves blocks but rejects transactions.';
+    const remedy = `To unfreeze it, run "cairn channel unfreeze -c ${channel}".`;
     found.push(finding('channel', channel, 'warning', text, remedy));
   }
   return found;
@@ -92,7 +101,7 @@ export function judgeChannel(status: ChannelStatus): Finding[] {
 
 interface ClockReading {
   readonly orderer: string;
-  /** The orderer's clock minus that of this machine, wrong by at most half the round trip. */
+  /** The orderer's clock minus this machine's clock, accurate to half the round-trip time. */
   readonly offsetMs: number;
   readonly errorMs: number;
 }
@@ -117,7 +126,7 @@ function readClock(
   });
 }
 
-/** The disk that will be full first. Null while no orderer knows how fast its data grows. */
+/** Returns the disk that will fill up first, or null if no orderer has a growth estimate yet. */
 export function firstFullDisk(orderers: ClusterStatus['orderers']) {
   const known = orderers.flatMap(({ name, disk }) =>
     disk?.daysLeft == null ? [] : [{ name, ...disk, daysLeft: disk.daysLeft }],
@@ -127,16 +136,21 @@ export function firstFullDisk(orderers: ClusterStatus['orderers']) {
   const { name, roomBytes, bytesPerDay, daysLeft } = first;
   const growth = bytesPerDay === null ? '' : ` at ${formatBytes(bytesPerDay)} a day`;
   const when = roomBytes === 0 ? '' : ` in ${formatCount(daysLeft, 'day')}${growth}`;
-  return { name, daysLeft, growth, sentence: `The disk of ${name} is full${when}.` };
+  return {
+    name,
+    daysLeft,
+    growth,
+    sentence: `The disk of ${name} ${roomBytes === 0 ? 'is' : 'will be'} full${when}.`,
+  };
 }
 
 export function judgeDisks(orderers: ClusterStatus['orderers']): Finding {
   const first = firstFullDisk(orderers);
   if (first === null) {
-    const text = 'No data grows, or has been growing for less than an hour.';
+    const text = 'The data is not growing, or has been growing for less than an hour.';
     return finding('disk', 'orderers', 'ok', text);
   }
-  const remedy = 'Let old blocks leave it: see docs/operations/archive.md. Or enlarge it.';
+  const remedy = 'Prune old blocks (see docs/operations/archive.md), or enlarge the disk.';
   return judge(
     'disk',
     first.name,
@@ -145,7 +159,7 @@ export function judgeDisks(orderers: ClusterStatus['orderers']): Finding {
   );
 }
 
-/** Names the clock that is furthest from the median. Readings must not be empty. */
+/** Reports the clock that is furthest from the median. `readings` must not be empty. */
 export function judgeClocks(readings: readonly ClockReading[]): Finding {
   const medianMs = medianClock(readings.map(({ offsetMs }) => offsetMs));
   const middle = readings.find(({ offsetMs }) => offsetMs === medianMs)!;
@@ -157,11 +171,11 @@ export function judgeClocks(readings: readonly ClockReading[]): Finding {
   const apartMs = Math.abs(differenceOf(worst)) - worst.errorMs - middle.errorMs;
   const apart = `The clock of ${worst.orderer} is ${spanText(apartMs)} ${side} that of ${middle.orderer}.`;
   const remedy = 'Run a time service (chrony, systemd-timesyncd) on all machines.';
-  const well = `The clocks of ${readings.length} orderers agree within a second.`;
+  const inSync = `The clocks of ${readings.length} orderers agree within a second.`;
   return judge(
     'clocks',
     'orderers',
-    [apartMs <= SKEW_MS_WANTED, 'ok', well],
+    [apartMs <= SKEW_MS_WANTED, 'ok', inSync],
     [apartMs <= CLOCK_OFF_MS_MAX, 'warning', apart, remedy],
     [true, 'problem', `${apart} Block timestamps are the median of the clocks.`, remedy],
   );

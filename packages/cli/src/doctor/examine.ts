@@ -1,6 +1,6 @@
 /**
- * The checks of `cairn doctor` in their order. One is left out if an earlier one that it depends on
- * has failed, because its finding would only repeat the first.
+ * Runs the `cairn doctor` checks in order. A check is skipped if one of its prerequisites failed,
+ * because it would only report the same cause again.
  */
 import { existsSync } from 'node:fs';
 import { discoverChannels } from '@cairn/client';
@@ -30,7 +30,7 @@ export interface DoctorInput extends ConnectionInput {
   readonly config?: string | undefined;
 }
 
-/** One group of findings after the other, so that a waiting user sees progress. */
+/** Yields findings in groups, so that the user sees progress. */
 export async function* examine(
   input: DoctorInput,
   session: Session,
@@ -39,18 +39,18 @@ export async function* examine(
   const cluster = readClusterFile(clusterDir);
   const files = filesOf(input, clusterDir, cluster);
   const isLocal = input.config === undefined && files.length > 0;
-  // Too old a release has ended the command before.
+  // An unsupported Node.js version would already have stopped the command.
   yield [finding('node', 'Node.js', 'ok', `${process.versions.node}.`)];
   if (isLocal) yield [examineNatsProgram(process.env, clusterDir)];
   if (files.length === 0 && input.server === undefined && input.context === undefined) {
     const remedy =
-      'Create one with "cairn up", choose another with --dir, or an orderer with --config.';
+      'Create one with "cairn up", select another with --dir, or check a single orderer with --config.';
     yield [
       finding('cluster', clusterDir.directory, 'problem', 'There is no cluster here.', remedy),
     ];
     return;
   }
-  // An orderer of the local cluster gets no variables.
+  // Orderers in a local cluster do not inherit environment variables.
   const { config } = input;
   const environment =
     config === undefined ? {} : ordererEnvironment(config, session.terminal.environment);
@@ -71,21 +71,21 @@ export async function* examine(
     if (isRunning) running.push(config.name);
     if (isLocal) yield localFindings(clusterDir, config.name, { isRunning, hasNats });
     const isSilent = isLocal && !isRunning && runningProcess(clusterDir, config.name) !== null;
-    // Its ports are in use by itself, and without NATS its readiness says nothing more.
+    // An unresponsive orderer holds its own ports, and readiness adds nothing while NATS is down.
     if (!isSilent) yield listeners.filter(({ check }) => hasNats || check !== 'readiness');
   }
   if (hasNats) {
     if (isLocal && running.length > 0) yield consoleFindings(clusterDir, cluster);
     yield* examineLogins(input, session, configs, channelsOf(cluster, configs));
   } else if (running.length > 0) {
-    const runs = running.length === 1 ? 'runs' : 'run';
-    const message = `${running.join(', ')} ${runs} without NATS: no channel orders transactions until it is back.`;
-    const remedy = 'Nothing more: orderers reconnect by themselves.';
+    const verb = running.length === 1 ? 'is' : 'are';
+    const message = `${running.join(', ')} ${verb} running without NATS, so no channel can order transactions until NATS is back.`;
+    const remedy = 'The orderers reconnect automatically once NATS is available.';
     yield [finding('readiness', 'orderers', 'warning', message, remedy)];
   }
 }
 
-/** What only the directory of a local cluster tells of an orderer. */
+/** Returns findings about an orderer that come from the local cluster directory. */
 function localFindings(
   clusterDir: ClusterDirectory,
   name: string,
@@ -95,19 +95,19 @@ function localFindings(
   const unfinished = unfinishedRotations(clusterDir).find(({ names }) => names.includes(name));
   if (unfinished !== undefined) {
     const text = existsSync(clusterDir.rotation(name))
-      ? 'Its signing key is being replaced: until that is finished, channels go on without it.'
-      : 'Its signing key is still to be replaced, as those of all orderers after a theft.';
+      ? 'Its signing key is being replaced. Its channels run without it until the rotation completes.'
+      : 'Its signing key has not been replaced yet. After a key theft, the keys of all orderers must be replaced.';
     found.push(finding('keys', name, 'warning', text, `Repeat "${unfinished.command}".`));
   }
   const own = runningProcess(clusterDir, name);
   if (own !== null && !isRunning) {
     const text =
-      'Its process runs and does not answer: it has just started, is paused, or has far too much to do.';
-    const remedy = `Wait a moment. If it is paused: "kill -CONT ${own.pid}". If it hangs: "cairn orderer kill ${name}", then "cairn orderer start ${name}".`;
+      'Its process is running but not responding. It may be starting, paused or overloaded.';
+    const remedy = `Wait a moment. If it is paused, run "kill -CONT ${own.pid}". If it is hung, run "cairn orderer kill ${name}", then "cairn orderer start ${name}".`;
     found.push(finding('readiness', name, 'problem', text, remedy));
   } else if (!isRunning && hasNats) {
-    // No channel may name the orderer as a member that is down.
-    const text = 'It does not run, while the cluster does.';
+    // Report it here, because an orderer that is in no channel would otherwise go unnoticed.
+    const text = 'The cluster is up, but this orderer is not running.';
     found.push(
       finding('readiness', name, 'warning', text, `Start it with "cairn orderer start ${name}".`),
     );
@@ -118,7 +118,7 @@ function localFindings(
 function consoleFindings(clusterDir: ClusterDirectory, cluster: ClusterFile | null): Finding[] {
   const url = cluster?.console ?? null;
   if (url === null || runningProcess(clusterDir, consoleName) !== null) return [];
-  const text = 'The web console does not run, while the cluster does.';
+  const text = 'The cluster is up, but the web console is not running.';
   return [finding('console', url, 'warning', text, 'Start it with "cairn up".')];
 }
 
@@ -128,7 +128,7 @@ function filesOf(
   cluster: ClusterFile | null,
 ): string[] {
   if (config !== undefined) return [config];
-  // A variable may name the server of the local cluster.
+  // `server` can come from an environment variable and still refer to the local cluster.
   const isElsewhere = server !== undefined && server !== cluster?.nats;
   if (isElsewhere || context !== undefined) return [];
   return cluster?.orderers.map(({ name }) => clusterDir.ordererFile(name)) ?? [];
@@ -137,7 +137,10 @@ function filesOf(
 const isOfCluster = (cluster: ClusterFile | null, { directory }: OrdererConfig): boolean =>
   cluster?.orderers.some(({ data }) => data === directory) === true;
 
-/** Those in its configuration, and those created from this home with the orderer as a member. */
+/**
+ * Returns the orderer's configured channels, plus locally created channels that list it as a
+ * member.
+ */
 function expectedChannels(
   clusterDir: ClusterDirectory,
   cluster: ClusterFile | null,
@@ -168,7 +171,7 @@ async function examineServers(
   const servers = [...new Set([...configs.flatMap(({ nats }) => nats.servers), ...given])];
   const remedy = isLocal
     ? 'Start the cluster with "cairn up".'
-    : 'Start the NATS server there, or correct the address ("nats.servers", --server).';
+    : 'Start the NATS server, or fix the address ("nats.servers" or --server).';
   const { tlsCaFile: caFile, tlsCertFile: certFile, tlsKeyFile: keyFile } = input;
   const tls = { caFile, certFile, keyFile, ...configs[0]?.nats.tls };
   const found = await Promise.all(servers.map((server) => examineNatsServer(server, remedy, tls)));
@@ -182,8 +185,8 @@ async function* examineLogins(
   known: readonly string[],
 ): AsyncGenerator<readonly Finding[]> {
   for (const config of configs) yield await examineLogin(config, known, session.signal);
-  // An orderer's key may send requests as a client does, and an operator who checks one orderer may
-  // have no other key.
+  // Use the orderer's own key, which is allowed to send client requests. An operator who checks a
+  // single orderer may have no other key.
   const asked = input.config === undefined ? input : asOrderer(input, configs[0]!);
   const orderers = configs.map(({ name }) => name);
   const archives = await Promise.all(configs.map(lookAtArchives));

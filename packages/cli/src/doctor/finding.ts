@@ -1,14 +1,14 @@
-/** A finding of `cairn doctor`: one sentence, and a remedy if there is a problem. */
+/** A `cairn doctor` finding: a message, and a remedy if something is wrong. */
 
 export type FindingState = 'ok' | 'warning' | 'problem';
 
 export interface Finding {
-  /** Name of the check; stable, because programs read it. */
+  /** The name of the check. Scripts depend on these names, so they must not change. */
   readonly check: CheckName;
   readonly subject: string;
   readonly state: FindingState;
   readonly message: string;
-  /** What to do; null where nothing has to be done. */
+  /** The suggested fix, or null if no action is needed. */
   readonly remedy: string | null;
 }
 
@@ -33,32 +33,34 @@ export type CheckName =
   | 'channel'
   | 'clocks';
 
-type Judgement = readonly [state: FindingState, message: string, remedy?: string];
+type Verdict = readonly [state: FindingState, message: string, remedy?: string];
 
 export const finding = (
   check: CheckName,
   subject: string,
-  ...[state, message, remedy]: Judgement
+  ...[state, message, remedy]: Verdict
 ): Finding => ({ check, subject, state, message, remedy: remedy ?? null });
 
-/** The first of these cases that is so. The last one always is. */
+/** Returns a finding for the first case whose condition is true. At least one must be true. */
 export function judge(
   check: CheckName,
   subject: string,
-  ...cases: readonly (readonly [isSo: boolean, ...judgement: Judgement])[]
+  ...cases: readonly (readonly [condition: boolean, ...verdict: Verdict])[]
 ): Finding {
-  const [, ...judgement] = cases.find(([isSo]) => isSo)!;
-  return finding(check, subject, ...judgement);
+  const [, ...verdict] = cases.find(([condition]) => condition)!;
+  return finding(check, subject, ...verdict);
 }
 
 export interface FoldedFinding extends Finding {
   readonly others: readonly string[];
 }
 
-/** So few are listed one by one. */
+/** Groups up to this size are listed individually. */
 const ALIKE_MAX = 3;
 
-/** Hundreds of channels with the same problem would hide every other finding. */
+/**
+ * Collapses similar findings, so that hundreds of channels with one problem do not hide the rest.
+ */
 export function folded(findings: readonly Finding[]): FoldedFinding[] {
   const groups = new Map<string, Finding[]>();
   for (const each of findings) {

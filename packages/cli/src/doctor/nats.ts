@@ -1,7 +1,7 @@
 /**
- * The NATS servers, and the login and permissions of an orderer. Running orderers are not
- * disturbed: messages go to a member that does not exist, and each subscription is closed in the
- * same write.
+ * Checks the NATS servers and an orderer's login and permissions. The probes do not disturb running
+ * orderers: messages go to a nonexistent member, and each subscription is closed in the same write
+ * that opens it.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
@@ -38,7 +38,9 @@ const greetingSchema = z.object({
 
 export type Greeting = z.output<typeof greetingSchema>;
 
-/** `server`: its address, which may hold a password. `remedy`: what to do if no server answers there. */
+/**
+ * Checks one server. `server` may include a password. `remedy` is the advice if it is unreachable.
+ */
 export async function examineNatsServer(
   server: string,
   remedy: string,
@@ -57,13 +59,13 @@ export async function examineNatsServer(
       subject: address,
       what: `The certificate "${certificate.name}"`,
       remedy:
-        'Renew it on the server, then restart nats-server: where systemd gives it copies of its files, a reload keeps the old one.',
+        'Renew it on the server, then restart nats-server. If systemd provides the file as a credential, a reload keeps the old certificate.',
     };
     return [judgeGreeting(address, greeting), ...(served ? judgeExpiry(served, Date.now()) : [])];
   } catch (error) {
     const { name } = error as Error;
     if (name === 'TimeoutError') return fault(`No reply from ${host}:${port} within 2 s.`);
-    return fault(`No NATS server answers at ${host}:${port}: ${troubleOf(error).text}.`);
+    return fault(`Cannot reach a NATS server at ${host}:${port}: ${troubleOf(error).text}.`);
   }
 }
 
@@ -76,13 +78,13 @@ export function judgeGreeting(address: string, greeting: Greeting): Finding {
     [
       !headers,
       'problem',
-      `The server (${version}) does not carry headers.`,
+      `The server (${version}) does not support headers.`,
       'Install a newer nats-server, and do not set no_header_support.',
     ],
     [
       payloadBytesMax < BLOCK_BYTES_MAX + HEADER_BYTES,
       'problem',
-      `The server takes messages up to ${limit}, and a block can have ${formatBytes(BLOCK_BYTES_MAX)}: large blocks could not be read.`,
+      `The server accepts messages up to ${limit}, but a block can be up to ${formatBytes(BLOCK_BYTES_MAX)}, so large blocks would be unreadable.`,
       'Set max_payload to 1048576, which is its default.',
     ],
     [
@@ -104,7 +106,7 @@ interface Expiring {
   readonly remedy: string;
 }
 
-/** Nothing for what never expires. */
+/** Returns no finding for a credential that never expires. */
 export function judgeExpiry(
   { subject, what, expiresMs, remedy }: Expiring,
   nowMs: number,
@@ -126,7 +128,7 @@ export function judgeExpiry(
       [
         days < EXPIRY_DAYS_WANTED,
         'warning',
-        `${text}: then no orderer or client can connect with it.`,
+        `${text}. After that, no orderer or client can connect with it.`,
         remedy,
       ],
       [true, 'ok', `${text}.`],
@@ -148,7 +150,7 @@ export function examineOwnExpiry(config: OrdererConfig): Finding[] {
     what: `The client certificate ${certFile}`,
     expiresMs:
       certFile === undefined ? Number.POSITIVE_INFINITY : certificateFileExpiresMs(certFile),
-    remedy: 'Renew the file: the orderer reads it again at its next connection.',
+    remedy: 'Renew the file. The orderer rereads it the next time it connects.',
   };
   return [login, certificate].flatMap((each) => judgeExpiry(each, Date.now()));
 }
@@ -186,7 +188,7 @@ export async function examineLogin(
   }
 }
 
-/** `refused`: what to do about a login that the server refuses and that has not expired. */
+/** `refused` is the advice for a login that was rejected for a reason other than expiry. */
 export function loginRemedy({ code, message }: CairnError, refused: string): string {
   if (/expired/.test(message)) {
     return 'Renew it: see "expiry" above, and CairnCertificateExpires in docs/operations/alerts.md.';
@@ -194,12 +196,15 @@ export function loginRemedy({ code, message }: CairnError, refused: string): str
   return code === 'NOT_AUTHENTICATED' ? refused : 'See the findings about the NATS servers.';
 }
 
-/** Names that no orderer has. */
+/** Placeholder names that no real orderer uses. */
 const NOBODY = 'nobody';
 const ANOTHER = 'somebody-else';
 const NOTHING = new Uint8Array(0);
 
-/** Example subjects that an orderer needs permission for. Those to publish on have no receiver. */
+/**
+ * Returns sample subjects that an orderer needs access to. The publish subjects have no
+ * subscribers.
+ */
 function probesOf({ prefix, name }: OrdererConfig, channels: readonly string[]) {
   const subjects = subjectsOf(prefix);
   // An orderer has the same permissions in all channels.
@@ -253,7 +258,7 @@ async function examinePermissions(
       denied !== '',
       'problem',
       `The server denies permissions that an orderer needs: ${denied}.`,
-      'Give it the permissions of an orderer: "cairn init" writes them to nats/users.conf.',
+      'Grant it the orderer permissions that "cairn init" writes to nats/users.conf.',
     ],
     [
       refused.length === 0,
@@ -261,14 +266,17 @@ async function examinePermissions(
       'The server allows it to publish under the names of other orderers.',
       'Give every orderer its own login and permissions, as in nats/users.conf.',
     ],
-    [true, 'ok', 'It has the permissions of an orderer, under its own name only.'],
+    [true, 'ok', 'It has orderer permissions, restricted to its own name.'],
   );
 }
 
 const ROUND_TRIP_MS = 2_000;
-const LIBRARY_MS = 25;
+const ERROR_DELAY_MS = 25;
 
-/** A refusal comes before any later message, but the library passes it on a little later. */
+/**
+ * Sends a message to this connection's own inbox. Permission errors for earlier messages arrive
+ * before it, but the NATS library reports them slightly later, hence the extra delay.
+ */
 async function roundTrip(bus: Bus): Promise<boolean> {
   const inbox = bus.createInbox();
   const heard = new Promise<true>((resolve) => {
@@ -280,6 +288,6 @@ async function roundTrip(bus: Bus): Promise<boolean> {
   bus.publish(inbox, NOTHING);
   bus.flush();
   const isHeard = await Promise.race([heard, sleep(ROUND_TRIP_MS, false)]);
-  await sleep(LIBRARY_MS);
+  await sleep(ERROR_DELAY_MS);
   return isHeard;
 }

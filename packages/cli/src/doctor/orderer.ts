@@ -1,6 +1,6 @@
 /**
- * One orderer on this machine: its files, data directory and listeners. Nothing is changed; if no
- * orderer uses the data, its lock is taken for a moment.
+ * Checks the files, data directory and listeners of an orderer on this machine. Nothing is
+ * modified, but the data directory is briefly locked if no orderer is using it.
  */
 import { accessSync, constants, existsSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -24,7 +24,10 @@ import { defaultSubjectPrefix } from '@cairn/transport';
 import { z } from 'zod';
 import { type Finding, finding, judge } from './finding.ts';
 
-/** Without a configuration the orderer cannot start. */
+/**
+ * Checks the configuration, keys and genesis files. `config` is null if the orderer could not
+ * start.
+ */
 export function examineOrdererFiles(path: string, environment: NodeJS.ProcessEnv) {
   try {
     const config = loadOrdererConfig(path, environment);
@@ -38,24 +41,24 @@ export function examineOrdererFiles(path: string, environment: NodeJS.ProcessEnv
     if (!(error instanceof StartError)) throw error;
     const isKey = error.code.startsWith('SEED_');
     const remedy = isKey
-      ? 'Give this process its own key files, readable only by its user; a lost signing key cannot be replaced.'
-      : 'Correct the file or the variable; every key is listed in docs/reference/configuration.md.';
+      ? 'Give this process its own key files, readable only by its user. A lost signing key cannot be recovered.'
+      : 'Fix the file or the environment variable. All settings are listed in docs/reference/configuration.md.';
     const check = isKey ? 'keys' : 'configuration';
     return { config: null, findings: [finding(check, path, 'problem', error.message, remedy)] };
   }
 }
 
-/** Releases have taken any spelling, so another one may be meant. */
+/** Only warns, because releases have always accepted any case and the prefix may be intentional. */
 function examinePrefix(path: string, { name, prefix }: OrdererConfig): Finding {
-  const isSlip = prefix !== defaultSubjectPrefix && prefix.toLowerCase() === defaultSubjectPrefix;
+  const isTypo = prefix !== defaultSubjectPrefix && prefix.toLowerCase() === defaultSubjectPrefix;
   return judge(
     'configuration',
     name,
     [
-      isSlip,
+      isTypo,
       'warning',
-      `Its subjects begin with "${prefix}", and NATS tells capitals apart: it does not hear orderers and clients that use "${defaultSubjectPrefix}".`,
-      `Correct "prefix" in ${path}, unless all orderers and clients have it so.`,
+      `Its subject prefix is "${prefix}". NATS subjects are case-sensitive, so it cannot communicate with orderers and clients that use "${defaultSubjectPrefix}".`,
+      `Fix "prefix" in ${path}, unless all orderers and clients use this spelling.`,
     ],
     [true, 'ok', `${path} is complete.`],
   );
@@ -77,14 +80,17 @@ function examineKeys({ name, keys, nats }: OrdererConfig): Finding {
     [
       login !== undefined && publicKeyOf(login) === signing,
       'warning',
-      'Login and signing key are the same: a broker can make the login key sign any bytes.',
-      'Create another key for the login; the signing key is in block 0 and does not change.',
+      'The login key is also the signing key, so a NATS server could make it sign arbitrary bytes.',
+      'Create a separate login key. The signing key is recorded in the genesis block and must stay the same.',
     ],
     [true, 'ok', `It signs as ${signing}; the login has its own key.`],
   );
 }
 
-/** Compares with block 0. Members added later are not in it, so a missing member is only a warning. */
+/**
+ * Compares the orderer with the genesis block. It may have joined later, so absence is only a
+ * warning.
+ */
 function examineGenesis(
   { name, keys }: OrdererConfig,
   channel: OrdererConfig['channels'][number],
@@ -102,26 +108,26 @@ function examineGenesis(
     [
       genesis.channel !== channel.name,
       'problem',
-      `${channel.genesis} is block 0 of ${genesis.channel}, not of ${channel.name}.`,
-      'Correct the name or the file; a genesis file is named after its channel.',
+      `${channel.genesis} is the genesis block of ${genesis.channel}, not of ${channel.name}.`,
+      'Fix the channel name or the file path. A genesis file is named after its channel.',
     ],
     [
       member === undefined,
       'warning',
-      `${name} is not a member in block 0 of ${channel.name}.`,
+      `${name} is not a member in the genesis block of ${channel.name}.`,
       'If it was not added later, remove the channel from its configuration.',
     ],
     [
       member?.key !== own,
       'problem',
-      `${name} signs as ${own}, but block 0 of ${channel.name} has the key ${member?.key}: the other members reject its messages.`,
-      'Use the signing key of this name, or the genesis file that contains this key.',
+      `${name} signs as ${own}, but the genesis block of ${channel.name} has the key ${member?.key}, so the other members will reject its messages.`,
+      'Use the signing key that belongs to this orderer, or the genesis file that contains this key.',
     ],
-    [true, 'ok', `Block 0 contains it as ${member?.role} with this key.`],
+    [true, 'ok', `The genesis block lists it as a ${member?.role} with this key.`],
   );
 }
 
-/** The configuration in the genesis file, or a sentence about what is wrong with the file. */
+/** Returns the configuration in a genesis file, or an error message if the file is invalid. */
 export function genesisIn(path: string): ReturnType<typeof readGenesisConfig> | string {
   try {
     return readGenesisConfig(path);
@@ -158,11 +164,15 @@ export async function examineData(
         missing.length > 0,
         'problem',
         `${directory} does not hold ${missing.join(', ')}: this orderer has lost its data, or the volume is not mounted.`,
-        'Mount its volume. If the data is gone for good, start the orderer: it receives the blocks from the other members if a majority of the voters has its data.',
+        'Mount its volume. If the data is permanently lost, start the orderer anyway: it fetches the blocks from the other members, provided that a majority of the voters still has its data.',
       ],
       [present !== directory, 'ok', `${directory} will be created at the first start.`],
-      [!held?.length, 'ok', `${directory} holds no channel: "cairn channel create" creates one.`],
-      [true, 'ok', `${directory} holds ${held?.join(', ')}; no orderer runs on it.`],
+      [
+        !held?.length,
+        'ok',
+        `${directory} holds no channel. Create one with "cairn channel create".`,
+      ],
+      [true, 'ok', `${directory} holds ${held?.join(', ')}; no orderer is using it.`],
     );
     return [content, space];
   } catch (error) {
@@ -205,14 +215,14 @@ export function judgeSpace(orderer: string, directory: string, freeBytes: number
     [
       freeBytes < FREE_BYTES_NEEDED,
       'problem',
-      `Only ${free}: below its reserve the orderer takes no transactions.`,
-      'Free space or enlarge the disk: the orderer resumes by itself.',
+      `Only ${free}. The orderer rejects transactions when free space falls below its reserve.`,
+      'Free up space or enlarge the disk. The orderer resumes automatically.',
     ],
     [
       freeBytes < FREE_BYTES_WANTED,
       'warning',
       `Only ${free}.`,
-      'Free space before it runs out, or let old blocks leave the disk: see docs/operations/archive.md.',
+      'Free up space before it runs out, or prune old blocks (see docs/operations/archive.md).',
     ],
     [true, 'ok', `${free}.`],
   );
@@ -222,11 +232,11 @@ const REQUEST_TIMEOUT_MS = 2_000;
 
 const versionSchema = z.object({ name: z.string() });
 
-/** What `/readyz` says if the orderer runs; if not, whether its ports are free. */
+/** Reports `/readyz` if the orderer is running, and otherwise checks that its ports are free. */
 export async function examineListeners(config: OrdererConfig): Promise<Finding[]> {
   const { name, http, operations } = config;
-  const base = `http://${hostToAsk(operations.host)}:${operations.port}`;
-  const version = await answerOf(`${base}/version`).then((response) =>
+  const base = `http://${connectableHost(operations.host)}:${operations.port}`;
+  const version = await tryFetch(`${base}/version`).then((response) =>
     response?.json().catch(() => null),
   );
   const isRunning = versionSchema.safeParse(version).data?.name === name;
@@ -238,16 +248,16 @@ export async function examineListeners(config: OrdererConfig): Promise<Finding[]
   return await Promise.all(ports.map(([setting, place]) => examinePort(name, setting, place)));
 }
 
-const answerOf = (url: string): Promise<Response | null> =>
+const tryFetch = (url: string): Promise<Response | null> =>
   fetch(url, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) }).catch(() => null);
 
-/** Whether other machines may use the REST API without a token. */
+/** Warns if other machines can use the REST API without a token. */
 export async function examineAccess({
   name,
   http: { host, port },
 }: Pick<OrdererConfig, 'name' | 'http'>): Promise<Finding[]> {
   if (/^(127\..*|::1|localhost)$/.test(host)) return [];
-  const answer = await answerOf(`http://${hostToAsk(host)}:${port}/v1/channels`);
+  const answer = await tryFetch(`http://${connectableHost(host)}:${port}/v1/channels`);
   if (!answer?.ok) return [];
   const message = `The REST API listens on ${host} and needs no token, so every machine that reaches port ${port} can submit.`;
   const remedy =
@@ -255,33 +265,33 @@ export async function examineAccess({
   return [finding('access', name, 'warning', message, remedy)];
 }
 
-/** The address for requests to a listener: loopback if it listens on all addresses. */
-function hostToAsk(host: string): string {
+/** Returns the address at which to reach a listener: loopback if it listens on all addresses. */
+function connectableHost(host: string): string {
   if (host === '0.0.0.0') return '127.0.0.1';
   return host.includes(':') ? (host === '::' ? '[::1]' : `[${host}]`) : host;
 }
 
 const remedies: Readonly<Record<ReadinessCode, string>> = {
   STOPPING: 'Wait until it has exited, then start it.',
-  DISCONNECTED: 'See the findings about NATS; the orderer reconnects by itself.',
+  DISCONNECTED: 'See the NATS findings. The orderer reconnects automatically.',
   NOT_FOUNDED:
-    'Wait a few seconds if the channel has a leader, which sends it. Otherwise see the findings about the channel.',
-  DISK_FULL: 'Free some space on its disk, or enlarge it: it goes on by itself.',
-  NOT_OPEN: 'Wait a moment; if it persists, read the end of its log.',
+    'If the channel has a leader, wait a few seconds for it to send the genesis block. Otherwise, see the findings about the channel.',
+  DISK_FULL: 'Free up space or enlarge the disk. The orderer resumes automatically.',
+  NOT_OPEN: 'Wait a moment. If the problem persists, check the end of its log.',
   CHANNEL_FAILED: 'Keep its "evidence" directory and compare the members with "cairn verify".',
   CHANNEL_FORKED:
     'Keep its data directory, and read CairnChannelForked in docs/operations/alerts.md.',
   NO_LEADER: 'See the findings about the channel.',
-  CATCHING_UP: 'Wait: it catches up by itself.',
+  CATCHING_UP: 'Wait for it to catch up.',
 };
 
-/** An orderer of another release may name a code that is unknown here. */
+/** An orderer from another release can report a code that this release does not know. */
 const remedyOf = (code = ''): string =>
-  remedies[code as ReadinessCode] ?? 'Read the end of its log.';
+  remedies[code as ReadinessCode] ?? 'Check the end of its log.';
 
-/** The findings about a channel say why it has no leader: here that would be a symptom before its cause. */
+/** Skips NO_LEADER, which is only a symptom. The channel findings that follow report its cause. */
 function judgeReadiness(name: string, { ready, channels, ...own }: Readiness): Finding[] {
-  if (ready) return [finding('readiness', name, 'ok', 'It runs and is ready.')];
+  if (ready) return [finding('readiness', name, 'ok', 'It is running and ready.')];
   if (own.problem != null) {
     return [finding('readiness', name, 'warning', own.problem, remedyOf(own.code))];
   }
@@ -290,7 +300,7 @@ function judgeReadiness(name: string, { ready, channels, ...own }: Readiness): F
     const state = code === 'CATCHING_UP' ? 'warning' : 'problem';
     return [finding('readiness', `${name}, ${channel}`, state, problem, remedyOf(code))];
   });
-  const waits = finding('readiness', name, 'ok', 'It runs, and waits for a leader.');
+  const waits = finding('readiness', name, 'ok', 'It is running and waiting for a leader.');
   return found.length > 0 ? found : [waits];
 }
 
@@ -304,7 +314,7 @@ async function examinePort(
     'ports',
     `${name}, ${setting}`,
     [port === 0, 'ok', 'Any free port is used.'],
-    [typeof bound === 'number', 'ok', `Port ${port} is free; the orderer does not run here.`],
+    [typeof bound === 'number', 'ok', `Port ${port} is free; the orderer is not running here.`],
     [
       typeof bound !== 'number' && bound.code === 'EADDRINUSE',
       'problem',
@@ -314,8 +324,8 @@ async function examinePort(
     [
       true,
       'problem',
-      `Nothing can listen on ${host}:${port}: ${systemReason(bound)}.`,
-      `Correct "${setting}.host" and "${setting}.port".`,
+      `Cannot listen on ${host}:${port}: ${systemReason(bound)}.`,
+      `Check "${setting}.host" and "${setting}.port".`,
     ],
   );
 }

@@ -1,4 +1,4 @@
-/** The program nats-server, which a local cluster needs. */
+/** Checks for the nats-server executable, which a local cluster needs. */
 import { spawnSync } from 'node:child_process';
 import { type ClusterDirectory, findNatsServer } from '@cairn/cluster';
 import { type Finding, finding, judge } from './finding.ts';
@@ -12,8 +12,8 @@ export function examineNatsProgram(
 ): Finding {
   try {
     const program = findNatsServer(environment, clusterDir);
-    const said = program && spawnSync(program, ['--version'], { encoding: 'utf8' }).stdout;
-    const version = /v?(\d+\.\d+\.\d+)/.exec(`${said}`)?.[1] ?? 'of an unknown version';
+    const output = program && spawnSync(program, ['--version'], { encoding: 'utf8' }).stdout;
+    const version = /v?(\d+\.\d+\.\d+)/.exec(`${output}`)?.[1] ?? 'unknown version';
     return judge(
       'nats-program',
       'nats-server',
@@ -21,12 +21,12 @@ export function examineNatsProgram(
       [
         true,
         'problem',
-        'There is no nats-server on this machine, but a local cluster needs one.',
+        'nats-server was not found on this machine, and a local cluster needs it.',
         'Install it ("apt install nats-server", "brew install nats-server") or set NATS_SERVER_BIN.',
       ],
     );
   } catch (error) {
-    const remedy = 'Correct or unset NATS_SERVER_BIN.';
+    const remedy = 'Fix or unset NATS_SERVER_BIN.';
     return finding('nats-program', 'nats-server', 'problem', (error as Error).message, remedy);
   }
 }

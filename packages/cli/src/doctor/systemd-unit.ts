@@ -1,7 +1,7 @@
 /**
- * The variables that systemd gives to an orderer of this machine (`deploy/systemd/cairn@.service`):
- * without them, its file names other directories, ports and keys than the process has. Credentials
- * are read where the unit copies them from.
+ * Reads the environment that systemd sets for an orderer (`deploy/systemd/cairn@.service`). These
+ * variables override the directories, ports and keys in its configuration file. Credentials are
+ * read from the source paths that the unit copies them from.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -12,7 +12,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 const TIMEOUT_MS = 5_000;
 
-/** With the variables of the unit that starts an orderer with this file, if there is one. */
+/** Adds the variables of the unit that runs an orderer with this file, if such a unit exists. */
 export function ordererEnvironment(configFile: string, environment: Environment): Environment {
   const instance = basename(configFile).replace(/\.ya?ml$/, '');
   const unit = `cairn@${instance}.service`;
@@ -31,7 +31,7 @@ export function ordererEnvironment(configFile: string, environment: Environment)
 
 type Settings = (key: string) => readonly string[];
 
-/** The values of a key in order; an empty one takes back those before it. */
+/** Returns a lookup for the values of a key, in order. An empty value resets the list. */
 function settingsIn(text: string, instance: string): Settings {
   const lines = text.replace(/\\\n/g, ' ').split('\n');
   return (key) => {
@@ -60,7 +60,7 @@ function variablesIn(settings: Settings): Environment {
   );
 }
 
-/** The assignments in a file of variables. A "-" before its path: the file may be missing. */
+/** Reads the assignments in an environment file. A leading "-" marks the file as optional. */
 function linesOf(value: string): string[] {
   const path = value.replace(/^-/, '');
   if (!existsSync(path)) return [];

@@ -1,7 +1,7 @@
 /**
- * Reads the last lines of a log file and the lines that follow, also after the file was rotated.
+ * Tails a log file, following it across rotation.
  *
- * Invariants: a line is returned whole or not at all; memory is bounded by the lines that are asked for.
+ * Partial lines are never returned, and memory use is bounded by the number of lines requested.
  */
 import { closeSync, fstatSync, openSync, readSync, statSync } from 'node:fs';
 
@@ -12,7 +12,7 @@ export class LogFile {
   readonly #path: string;
   #descriptor: number | null = null;
   #position = 0;
-  /** The beginning of a line whose end is not written yet. */
+  /** The start of a line that has not been completely written yet. */
   #rest: Buffer<ArrayBufferLike> = Buffer.alloc(0);
 
   constructor(path: string) {
@@ -32,7 +32,7 @@ export class LogFile {
       readSync(this.#descriptor!, bytes, 0, bytes.length, start);
       const end = bytes.lastIndexOf(LINE_FEED) + 1;
       const lines = bytes.toString('utf8', 0, end).split('\n').slice(0, -1);
-      // The first one may be cut off.
+      // The first line may be truncated, so read one more than needed.
       if (start > 0 && lines.length <= count) continue;
       this.#position = start + end;
       if (lines.length >= count) return lines.slice(lines.length - count);
@@ -59,7 +59,7 @@ export class LogFile {
     this.#rest = Buffer.alloc(0);
   }
 
-  /** False if there is no file yet. */
+  /** Returns false if the file does not exist yet. */
   #open(): boolean {
     if (this.#descriptor !== null) return true;
     try {

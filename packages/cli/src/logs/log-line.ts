@@ -1,4 +1,4 @@
-/** A line of an orderer's log (pino's JSON), and how people read it. */
+/** Parses and formats the lines of an orderer's log (pino JSON). */
 import { parseJson } from '@cairn/transport';
 import { paint, type Style } from '../terminal.ts';
 
@@ -12,15 +12,18 @@ const levels: ReadonlyMap<unknown, readonly [name: string, style: Style]> = new 
 ]);
 
 /**
- * The time of a record in milliseconds since 1970; null for other lines, such as a stack trace or
- * another program's log.
+ * Returns a record's Unix time in milliseconds, or null for any other line, such as a stack trace
+ * or another program's output.
  */
 export function timeOf(line: string): number | null {
   const digits = /"time":(\d{1,15})[,}]/.exec(line)?.[1];
   return digits === undefined ? null : Number(digits);
 }
 
-/** Time, severity, orderer, channel, message, and the other fields. Other lines stay as they are. */
+/**
+ * Formats a record as time, level, orderer, channel, message and remaining fields. Other lines are
+ * returned unchanged.
+ */
 export function prettyLine(line: string): string {
   const record = line.startsWith('{') ? parseJson(line) : undefined;
   const timeMs = timeOf(line);
@@ -50,7 +53,7 @@ function textOf(value: unknown): string {
   return typeof value === 'string' && /^[^\s"=]+$/.test(value) ? value : JSON.stringify(value);
 }
 
-/** Merges several logs by time; a line without a time stays behind the one before it. */
+/** Merges logs by time. A line without a timestamp stays with the line before it. */
 export function merged(logs: readonly (readonly string[])[]): string[] {
   const lines = logs.flatMap((log) => {
     let timeMs = 0;

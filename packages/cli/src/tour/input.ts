@@ -1,8 +1,8 @@
 /**
- * The transactions of the tour: the git history of this checkout, one commit each, or the lines of
- * a bundled text if there is no history.
+ * The tour's transactions: one per commit in this checkout's git history, or one per line of a
+ * bundled text if there is no history.
  *
- * Ids follow from the content, so that a second tour orders nothing twice.
+ * Ids are derived from the content, so repeating the tour orders nothing twice.
  */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -32,11 +32,11 @@ function submissionOf(commit: string): TourInput['submissions'][number] {
 }
 
 /**
- * The commits, oldest first: message, author and time as the payload, the hash as the id. Null if
- * there is no history.
+ * Returns the commits, oldest first, with the hash as the id and the message, author and time as
+ * the payload. Returns null if there is no history.
  */
 export function gitHistory(folder: string): TourInput | null {
-  // Nothing leads up to the root of a repository; a folder inside one has no history of its own.
+  // Use only a repository root. A subdirectory would pick up the enclosing repository's history.
   if (git(folder, ['rev-parse', '--show-cdup'])?.toString('utf8').trim() !== '') return null;
   const format = '--format=tformat:%H%n%B%nAuthor: %an%nDate: %aI';
   const log = git(folder, ['log', '--reverse', '-z', '--no-show-signature', format]);
@@ -46,7 +46,7 @@ export function gitHistory(folder: string): TourInput | null {
   return { description: 'commits of this repository', submissions };
 }
 
-/** Every line that is not empty. */
+/** Returns one transaction per non-empty line. */
 export function sampleText(path: string): TourInput {
   const lines = readTextOrFail(path)
     .split('\n')

@@ -1,6 +1,6 @@
 /**
- * The tour: what a new user sees first. Real input is ordered, a block is fetched and shown, the whole chain is verified on
- * every orderer, and the next commands are named.
+ * The tour for new users. It orders real input, fetches and shows a block, verifies the whole chain
+ * on every orderer, and suggests commands to try next.
  */
 
 import { existsSync } from 'node:fs';
@@ -34,12 +34,12 @@ export function heading({ terminal }: Session, text: string): void {
   terminal.print(`\n${paint('cyan', '▸')} ${paint('bold', text)}`);
 }
 
-/** The channel of the examples if it is there, otherwise the first. */
+/** Returns `mychannel` if it exists, and otherwise the first channel. */
 function channelOf({ channels }: ClusterFile): string {
   return channels.includes('mychannel') ? 'mychannel' : (channels[0] ?? 'mychannel');
 }
 
-/** The settings of a channel may keep the tour from writing; the rest of it goes on. */
+/** Errors from a channel whose settings forbid the tour's writes. The tour continues anyway. */
 const CLOSED = ['NOT_SIGNED', 'NOT_A_WRITER', 'FROZEN'];
 
 /** Orders the input and returns the newest block that contains a part of it. */
@@ -56,7 +56,7 @@ async function orderInput(session: Session, channel: ChannelClient): Promise<Blo
   try {
     for await (const { outcome } of channel.submitMany(submissions)) {
       if (isReceipt(outcome)) blocks.add(outcome.block);
-      // An earlier version of the tour may have ordered other bytes under this id.
+      // An earlier version of the tour may have ordered a different payload with this id.
       else if (outcome.error.code !== 'ID_CONFLICT') throw new CairnError(outcome);
       if (!isReceipt(outcome) || outcome.duplicate) before++;
       bar.update(++done);
@@ -93,15 +93,15 @@ function showNext(
   };
   if (existsSync(join(bin, 'cairn'))) {
     // npx takes two seconds each time.
-    show(`export PATH="$PWD/${bin}:$PATH"`, 'once in each terminal: then the command is `cairn`');
+    show(`export PATH="$PWD/${bin}:$PATH"`, 'run this once per terminal to use `cairn` directly');
     reader.environment = { PATH: join(process.cwd(), bin) };
   }
   show(
-    `cairn submit -c ${channel} --id order-17 'pay 5 to alice'${dir}`,
+    `cairn submit -c ${channel} --id payment-17 'pay 5 to alice'${dir}`,
     'submit your own transaction',
   );
   show(
-    `cairn prove order-17 -c ${channel} --out order-17.tlog-proof${dir}`,
+    `cairn prove payment-17 -c ${channel} --out payment-17.tlog-proof${dir}`,
     'prove to anyone, offline, that it is in the ledger',
   );
   show(`cairn orderer stop ${leader}${dir}`, 'stop the leader; another takes over');
@@ -126,7 +126,7 @@ async function walkOn(connection: Connection, session: Session): Promise<void> {
   const { text = [], failure } = await verifyMembers(connection, { channel, genesis }, session);
   if (failure !== undefined) throw failure;
   terminal.print(indented([text].flat().join('\n')));
-  heading(session, 'Who leads');
+  heading(session, 'Cluster status');
   const status = await statusOf(connection);
   terminal.print(indented(statusView(status)));
   heading(session, 'Addresses and files');

@@ -1,4 +1,4 @@
-/** `cairn verify --archive`: what an archive shows to anyone who has block 0. */
+/** `cairn verify --archive`: verifies an archive against the genesis block. */
 
 import { auditArchive, directorySource, httpSource, UNREADABLE } from '@cairn/archiver';
 import { formatCount, usageError, verificationFailed } from '@cairn/toolkit';
@@ -12,14 +12,14 @@ export interface ArchiveInput {
   readonly state?: string | undefined;
 }
 
-/** `address`: what `cairn archive --to` names, or where a web server serves it. */
+/** `address` is the directory given to `cairn archive --to`, or the URL at which it is served. */
 export async function judgeArchive(
   address: string,
   input: ArchiveInput,
   { terminal, signal }: Session,
 ): Promise<Result> {
   if (input.genesis === undefined) {
-    throw usageError('--genesis is missing: an archive is verified from block 0.');
+    throw usageError('--genesis is missing. An archive is verified against the genesis block.');
   }
   const genesis = readGenesis(input.genesis);
   const state = stateIn(input.state);
@@ -37,13 +37,13 @@ export async function judgeArchive(
     const command = `cairn archive -c ${channel} --to DIRECTORY --once --check`;
     const isClosed = faults.some(({ message }) => message.startsWith(UNREADABLE));
     const advice = isClosed
-      ? 'See first whether the server and its user may read all files.'
-      : `Run "${command}" where the archive is written.`;
+      ? 'First check that the server and its user can read all of the files.'
+      : `To repair the archive, run "${command}" on the machine that writes it.`;
     return { json: audit, failure: verificationFailed(`${shown} ${advice}`) };
   }
   if (verified === 0) {
-    const sentence = `The archive has no block of ${channel}, but a checkpoint over ${formatCount(certified, 'block')}.`;
-    const advice = `"cairn archive -c ${channel} --to DIRECTORY --once" copies the newest ones, too, as long as the channel exists.`;
+    const sentence = `The archive has no blocks of ${channel}, although its checkpoint covers ${formatCount(certified, 'block')}.`;
+    const advice = `While the channel exists, you can archive the latest blocks with "cairn archive -c ${channel} --to DIRECTORY --once".`;
     return { json: audit, failure: verificationFailed(`${sentence} ${advice}`) };
   }
   const text = [
@@ -51,7 +51,7 @@ export async function judgeArchive(
   ];
   if (verified < certified) {
     text.push(
-      `- Without the newest ${formatCount(certified - verified, 'block')} of its checkpoint: they come when their file is full, or with --once.`,
+      `- Not archived yet: the latest ${formatCount(certified - verified, 'block')} of the checkpoint. Blocks are written when their file is full, or with --once.`,
     );
   }
   return { json: audit, text };

@@ -1,9 +1,9 @@
 /**
- * The audit of a stopped orderer's data directory: every record against its checksum, every channel's chain from the bytes,
- * and the tree over it with its roots and handovers.
+ * Audits the data directory of a stopped orderer: every record's checksum, every channel's chain,
+ * and the Merkle tree with its stored roots and handovers.
  *
- * The store checks the records; this module checks hashes, signatures, the chain and the tree. The audit continues after
- * damage, but verifies the chain of a channel only up to its first bad block.
+ * The store checks the records, and this module checks hashes, signatures, the chain and the tree.
+ * The audit continues after finding damage, but verifies each chain only up to its first bad block.
  */
 
 import { checkHandover, parseHandover } from '@cairn/archiver';
@@ -25,15 +25,15 @@ import { type StoreFinding, verifyStore } from '@cairn/store';
 export interface ChannelAudit {
   readonly channel: string;
   readonly channelId: string;
-  /** Blocks in the log, committed or not. */
+  /** The number of blocks in the log, committed or not. */
   readonly height: number;
   readonly verified: number;
-  /** Blocks among them whose bytes have left this disk: only their hashes were verified. */
+  /** How many of the verified blocks were pruned. Only their hashes were checked. */
   readonly elsewhere: number;
 }
 
 export interface DataFinding {
-  /** Null if the finding concerns no single channel or block. */
+  /** Null if the finding is not specific to one channel or block. */
   readonly channel: string | null;
   readonly number: number | null;
   readonly message: string;
@@ -46,13 +46,13 @@ export interface DataAudit {
 
 type Stored<Type extends StoreFinding['type']> = Extract<StoreFinding, { readonly type: Type }>;
 
-/** A config block that exchanges voters. */
-interface Exchange {
+/** A config block that changes the set of voters. */
+interface VoterChange {
   readonly hash: Hash;
   readonly before: readonly Node[];
 }
 
-/** One channel, as far as its blocks were verified. What stands above a bad one is not judged. */
+/** The verification state of one channel. Nothing after the first bad block is checked. */
 class ChannelWalk {
   readonly height: number;
   verified = 0;
@@ -62,7 +62,7 @@ class ChannelWalk {
   #state: ChainState | null = null;
   readonly #frontier = new Frontier();
   readonly #roots = new Map<string, Hash>();
-  readonly #exchanges = new Map<number, Exchange>();
+  readonly #voterChanges = new Map<number, VoterChange>();
 
   constructor({ channel, view }: Stored<'channel'>) {
     this.#channel = channel;
@@ -75,19 +75,22 @@ class ChannelWalk {
     return { channel, channelId: toHex(channelId), height, verified, elsewhere };
   }
 
-  /** The fault in the next block; null if there is none, or if the chain was broken before. */
-  judgeBlock({ bytes, hash }: Stored<'block'>): string | null {
+  /** Checks the next block. Returns null if it is valid or the chain is already broken. */
+  checkBlock({ bytes, hash }: Stored<'block'>): string | null {
     if (this.isBroken) return null;
     const verdict = verifyNext(crypto, this.#state, bytes);
     this.isBroken = !verdict.ok;
     if (!verdict.ok) return `${verdict.message} (${verdict.reason})`;
     this.#append(verdict.state);
     if (hash === null || equalBytes(hash, verdict.state.hash)) return null;
-    return 'the hash that the tree has of it is wrong';
+    return 'its hash in the Merkle tree is wrong';
   }
 
-  /** The next block that is here has to name this hash. Config blocks are here, so the configuration stays known. */
-  stepOver({ number, hash }: Stored<'elsewhere'>): void {
+  /**
+   * Skips a pruned block. The next stored block must link to its hash. Config blocks are never
+   * pruned, so the configuration stays known.
+   */
+  skipPruned({ number, hash }: Stored<'elsewhere'>): void {
     if (this.#state === null || this.isBroken) return;
     this.#append({ ...this.#state, number: parseBlockNumber(number), hash: hash as Hash });
     this.elsewhere += 1;
@@ -103,30 +106,30 @@ class ChannelWalk {
     const { nodes, outgoing } = config.config;
     if (config.number !== number || outgoing.length === 0) return;
     const before = nodes.filter(({ id }) => outgoing.includes(id));
-    this.#exchanges.set(number, { hash, before });
+    this.#voterChanges.set(number, { hash, before });
   }
 
-  judgeRoot({ level, index, root }: Stored<'subtree'>): string | null {
+  checkRoot({ level, index, root }: Stored<'subtree'>): string | null {
     const right = this.#roots.get(`${level}/${index}`);
     if (right === undefined || equalBytes(right, root)) return null;
     const width = TILE_WIDTH ** level;
     return `the stored root of blocks ${index * width} to ${(index + 1) * width - 1} is wrong`;
   }
 
-  judgeHandover({ number, text }: Stored<'handover'>): string | null {
+  checkHandover({ number, text }: Stored<'handover'>): string | null {
     if (number >= this.verified) return null;
-    const exchange = this.#exchanges.get(number);
+    const change = this.#voterChanges.get(number);
     const fault =
-      exchange === undefined
-        ? 'that block exchanges no voters'
-        : checkHandover(parseHandover(text), exchange.hash, exchange.before);
+      change === undefined
+        ? 'that block does not change the voters'
+        : checkHandover(parseHandover(text), change.hash, change.before);
     return fault && `the handover of block ${number} is wrong: ${fault}`;
   }
 }
 
 type Walks = Map<string, ChannelWalk>;
 
-function judge(walks: Walks, finding: StoreFinding): DataFinding | null {
+function checkFinding(walks: Walks, finding: StoreFinding): DataFinding | null {
   if (finding.type === 'damage') {
     const { channel = null, number = null, record } = finding.error.details;
     const walk = walks.get(channel ?? '');
@@ -141,22 +144,22 @@ function judge(walks: Walks, finding: StoreFinding): DataFinding | null {
     message === null ? null : { channel, number, message };
   switch (finding.type) {
     case 'block':
-      return found(finding.number, walk.judgeBlock(finding));
+      return found(finding.number, walk.checkBlock(finding));
     case 'elsewhere':
-      walk.stepOver(finding);
+      walk.skipPruned(finding);
       return null;
     case 'subtree':
-      return found(null, walk.judgeRoot(finding));
+      return found(null, walk.checkRoot(finding));
     case 'handover':
-      return found(null, walk.judgeHandover(finding));
+      return found(null, walk.checkHandover(finding));
     default:
       return null;
   }
 }
 
 /**
- * Throws a `StoreError`: the directory is in use (the orderer runs), holds no store, or is damaged before anything in it
- * can be read.
+ * Throws a `StoreError` if a running orderer holds the directory, if it contains no store, or if it
+ * is too damaged to read at all.
  */
 export const auditData = (
   directory: string,
@@ -169,7 +172,7 @@ export const auditData = (
       const walks: Walks = new Map();
       const findings: DataFinding[] = [];
       for (const finding of verifyStore(disk)) {
-        const fault = judge(walks, finding);
+        const fault = checkFinding(walks, finding);
         if (fault !== null) findings.push(fault);
         if (finding.type !== 'block') continue;
         const { verified, height } = walks.get(finding.channel.name)!;

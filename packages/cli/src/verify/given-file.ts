@@ -1,6 +1,6 @@
 /**
- * The files of `cairn verify` are easily mixed up. Their content tells which one was given, even where
- * it is damaged.
+ * Reads the input files of `cairn verify`. They are easy to mix up, so each file's kind is detected
+ * from its content, even if it is damaged.
  */
 
 import { existsSync } from 'node:fs';
@@ -23,22 +23,22 @@ import { z } from 'zod';
 import { wholeNumber } from '../options.ts';
 
 const kinds = {
-  genesis: 'block 0',
-  proof: 'the proof of a transaction',
+  genesis: 'a genesis block',
+  proof: 'a transaction proof',
   evidence: 'evidence',
   receipt: 'a receipt',
-  state: 'the state of a channel',
+  state: 'a trusted state',
 } as const;
 
 type FileKind = keyof typeof kinds;
 
-/** Blocks begin with this byte, and no text does. */
+/** Every block starts with this byte, and no text file does. */
 const FIRST_BYTE_OF_BLOCKS = 0x01;
 
 function kindOf(content: Uint8Array): FileKind | null {
   const genesis = decodeGenesis(nodeCrypto, genesisIn(content));
   if (content[0] === FIRST_BYTE_OF_BLOCKS || !(genesis instanceof LedgerError)) return 'genesis';
-  // UTF-16 has two bytes for a letter, and a mark before the first.
+  // Drop zero bytes to read UTF-16 as ASCII. The patterns below skip any byte order mark.
   const text = Buffer.from(content.filter((byte) => byte !== 0)).toString('latin1');
   if (/^[^a-z]*c2sp\.org\/tlog-proof@/.test(text)) return 'proof';
   if (/^[^a-z]*cairn\/evidence@/.test(text)) return 'evidence';
@@ -46,12 +46,12 @@ function kindOf(content: Uint8Array): FileKind | null {
   return /^[^a-z]*\{.*"blockHash"/s.test(text) ? 'receipt' : null;
 }
 
-/** Throws if the file belongs to another option than `--wanted`. */
+/** Throws if the file is of a different kind than the `wanted` option expects. */
 export function requireKind(path: string, wanted: FileKind): void {
   const given = kindOf(readFileOrFail(path));
   if (given === null || given === wanted) return;
   throw verificationFailed(
-    `--${wanted} takes ${kinds[wanted]}, but ${path} is ${kinds[given]}: give it as --${given}.`,
+    `--${wanted} expects ${kinds[wanted]}, but ${path} is ${kinds[given]}. Pass it as --${given}.`,
   );
 }
 
@@ -61,27 +61,27 @@ export function readGenesis(path: string): GivenGenesis {
   const bytes = genesisIn(content);
   const genesis = decodeGenesis(nodeCrypto, bytes);
   if (genesis instanceof LedgerError) {
-    const mistake = mistakeIn(content) ?? `${genesis.message}. Get the file again`;
-    throw verificationFailed(`${path} is not a valid block 0: ${mistake}.`);
+    const mistake = detectSaveMistake(content) ?? `${genesis.message}. Get the file again`;
+    throw verificationFailed(`${path} is not a valid genesis block: ${mistake}.`);
   }
   const { block, config } = genesis;
   return { bytes, channel: config.channel, channelId: toHex(channelIdOf(block)) };
 }
 
-/** Byte order marks of UTF-8 and UTF-16, which no block begins with. */
-const MARKS = /^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)/;
+/** The UTF-8 and UTF-16 byte order marks. No block starts with one. */
+const BYTE_ORDER_MARKS = /^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)/;
 
-/** What went wrong when the file was saved. */
-function mistakeIn(content: Uint8Array): string | null {
+/** Detects common mistakes in saving a block to a file. */
+function detectSaveMistake(content: Uint8Array): string | null {
   const beginning = Buffer.from(content.subarray(0, 64)).toString('latin1');
-  if (/^[\s\0]*\{/.test(beginning.replace(MARKS, ''))) {
-    return 'it is JSON, which lacks the bytes of the block: request them with "Accept: application/octet-stream"';
+  if (/^[\s\0]*\{/.test(beginning.replace(BYTE_ORDER_MARKS, ''))) {
+    return 'it is JSON, not the raw block. Request the block with "Accept: application/octet-stream"';
   }
-  if (!MARKS.test(beginning)) return null;
-  return 'a program has saved it as text, which changes its bytes: let the program that fetches it write the file';
+  if (!BYTE_ORDER_MARKS.test(beginning)) return null;
+  return 'it was saved as text, which changed its bytes. Have the tool that downloads it write the file directly';
 }
 
-/** What `--state` names: the text that `cairn channel info --state` wrote. */
+/** Reads the `--state` file, as written by `cairn channel info --state`. */
 export function stateIn(path: string | undefined): string | undefined {
   if (path === undefined) return undefined;
   requireKind(path, 'state');
@@ -97,7 +97,7 @@ const hash = z.string().regex(/^[0-9a-f]{64}$/, 'must be a hash in hex');
 const receiptSchema = z.looseObject({
   status: z.literal(
     200,
-    'is not 200, so this is no receipt, but the answer to a transaction that was refused or whose outcome is unknown',
+    'is not 200, so this is not a receipt: the transaction was rejected or its outcome is unknown',
   ),
   channel: everyNameSchema,
   channelId: hash,
@@ -110,29 +110,29 @@ const receiptSchema = z.looseObject({
   proof: z.string().exactOptional(),
 });
 
-/** What `cairn submit --json` has printed, in a file or on standard input for `-`. */
+/** Reads the output of `cairn submit --json` from a file, or from standard input for `-`. */
 export async function readReceipt(path: string): Promise<Receipt> {
   if (path !== '-') requireKind(path, 'receipt');
   const source = path === '-' ? 'Standard input' : path;
   const text =
     path === '-' ? decodeText(await buffer(process.stdin), source) : readTextOrFail(path);
   return parseJsonFile(source, text, receiptSchema, (fault) =>
-    usageError(`${fault} A receipt is what "cairn submit --json" prints.`),
+    usageError(`${fault} A receipt is the output of "cairn submit --json".`),
   );
 }
 
 export const isOfState = (error: unknown): error is Error =>
   error instanceof Error && error.cause instanceof LedgerError && error.cause.code === 'BAD_STATE';
 
-/** The error with the name of the file, if the state is to blame. */
+/** Adds the file name to an error that was caused by the trusted state. */
 export function namingState(error: unknown, path: string | undefined): unknown {
   if (path === undefined || !isOfState(error)) return error;
   return verificationFailed(error.message.replace(/^.*the given state/i, path));
 }
 
 /**
- * A local cluster keeps block 0 of each channel; elsewhere the orderers have it. `command` writes the file;
- * null: it is there.
+ * Locates a channel's genesis file. A local cluster already has one, and `command` is null.
+ * Otherwise, `command` fetches it from the orderers.
  */
 export function genesisSourceOf(directory: string, channel: string) {
   const kept = clusterDirectoryAt(directory).genesis(channel);

@@ -1,4 +1,6 @@
-/** Blocks that `cairn recover` has lost: a receipt for one of them was true when it was given. */
+/**
+ * Detects blocks lost in `cairn recover`. A receipt for such a block was valid when it was issued.
+ */
 import type { ChannelClient } from '@cairn/client';
 import { decodeBlock, documentOf, LedgerError } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
@@ -11,8 +13,9 @@ function isRecovery(bytes: Uint8Array): boolean {
 }
 
 /**
- * The newest recovery at or below block `number`: what stood from there on before may be lost. Null: there was none, so
- * that no block of this number was ever lost.
+ * Returns the latest recovery block at or below `number`. Blocks that were at that position or
+ * later before the recovery may be lost. Returns null if there is none, in which case no block with
+ * this number was ever lost.
  */
 export async function recoveryBelow(
   reader: Pick<ChannelClient, 'block'>,
@@ -27,7 +30,7 @@ export async function recoveryBelow(
   return null;
 }
 
-/** Null if the channel does not have the block, although an orderer with all of its blocks was asked. */
+/** Returns null only if an up-to-date orderer confirms that the block does not exist. */
 export async function blockOrNull(reader: Pick<ChannelClient, 'block'>, number: number) {
   try {
     return await reader.block(number);

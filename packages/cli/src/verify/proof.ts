@@ -1,6 +1,4 @@
-/**
- * `cairn verify --proof` and `--evidence`: texts that others sent, judged without a connection.
- */
+/** `cairn verify --proof` and `--evidence`: offline verification of files from other parties. */
 import { type VerifiedProof, verifyEvidence, verifyProof } from '@cairn/client/verification';
 import { basisText, LedgerError } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
@@ -17,7 +15,7 @@ import { clip, readableText, tick } from '../present.ts';
 import { genesisSourceOf, namingState, readGenesis, requireKind, stateIn } from './given-file.ts';
 
 export interface ProofInput {
-  /** Of the local cluster, if there is one. */
+  /** The directory of the local cluster, if there is one. */
   readonly dir: string;
   readonly genesis?: string | undefined;
   readonly state?: string | undefined;
@@ -25,17 +23,17 @@ export interface ProofInput {
   readonly witnesses?: readonly string[] | undefined;
 }
 
-/** The channel is what the proof says, so only a name that no shell takes for more is repeated. */
+/** The channel name comes from an untrusted proof, so it is echoed only if it is shell-safe. */
 function genesisMissing(proof: string, directory: string): CommandError {
   const [, channel = 'CHANNEL'] = /^cairn\/([\w.-]+)\/[0-9a-f]{64}$/m.exec(proof) ?? [];
   const { file, command } = genesisSourceOf(directory, channel);
-  const source = command === null ? '' : `; "${command}" writes it`;
+  const source = command === null ? '' : `; create that file with "${command}"`;
   return usageError(
-    `--genesis is missing: a proof is verified from block 0. Add "--genesis ${file}"${source}.`,
+    `--genesis is missing. A proof is verified against the genesis block. Add "--genesis ${file}"${source}.`,
   );
 }
 
-/** The error with what the reader can do about it, if that depends on the files that were given. */
+/** Adds advice to a verification error if different input files could resolve it. */
 function explained(
   error: unknown,
   path: string,
@@ -45,16 +43,17 @@ function explained(
   if (!(error instanceof Error && error.cause instanceof LedgerError)) return error;
   const { message, cause } = error;
   switch (cause.code) {
-    // After a recovery, checkpoints name another history, and block 0 alone leads to no voter of it.
+    // After a recovery, checkpoints belong to a new history whose voters cannot be derived from the
+    // genesis block alone.
     case 'OTHER_HISTORY':
       return verificationFailed(
-        `${message} If "cairn recover" was used on the channel, give --state the newest file that an administrator's "cairn channel info --state" wrote.`,
+        `${message} If "cairn recover" was used on the channel, ask an administrator for the latest output of "cairn channel info --state" and pass it with --state.`,
       );
     case 'OLD_KEYS': {
       const files = `--state ${shellWord(state ?? 'FILE')} --out ${shellWord(path)}`;
       return verificationFailed(message.replace('--state FILE --out FILE', files));
     }
-    // A proof only leads to the first voters of whom a majority has signed.
+    // A proof establishes only the earliest set of voters of which a majority has signed.
     case 'TOO_FEW_SIGNATURES': {
       if (signatures === undefined) return error;
       const signed = new Set(proof.match(/^\u2014 cairn\/[^/\s]+ /gm)).size;
@@ -65,7 +64,7 @@ function explained(
       }
       if (state !== undefined) return error;
       return verificationFailed(
-        `${message} Voters that joined later count if you give --state a newer file of "cairn channel info --state".`,
+        `${message} To count voters that joined later, pass --state with newer output from "cairn channel info --state".`,
       );
     }
     default:
@@ -98,7 +97,10 @@ export function judgeProof(path: string, input: ProofInput): Result {
   };
 }
 
-/** The first false statement of the proof that a receipt contains, or null: its owner relies on both. */
+/**
+ * Checks the proof embedded in a receipt, which its owner also relies on. Returns the first fault,
+ * or null.
+ */
 export function faultOfOwnProof(receipt: Receipt, genesis: Uint8Array): string | null {
   const { id, block, index, blockHash, proof } = receipt;
   try {
@@ -106,10 +108,10 @@ export function faultOfOwnProof(receipt: Receipt, genesis: Uint8Array): string |
     const isSame = found.id === id && found.blockHash === blockHash && found.index === index;
     return isSame
       ? null
-      : `its proof is one of ${found.id}, transaction ${found.index} of block ${found.block}, not ${index} of ${block}`;
+      : `its proof is for ${found.id}, transaction ${found.index} of block ${found.block}, not transaction ${index} of block ${block}`;
   } catch (error) {
     const { cause, message } = error as Error;
-    // After a recovery, only a state leads to the voters that signed.
+    // After a recovery, the signers can be verified only with a trusted state.
     if (cause instanceof LedgerError && cause.code === 'OTHER_HISTORY') return null;
     return message.replace(/^The proof/, 'its proof').replace(/\.$/, '');
   }
@@ -126,7 +128,7 @@ function factsOf(proof: VerifiedProof): readonly (readonly [name: string, value:
     ...(author === null ? [] : [['author', author] as const]),
     ['time', timeText(proof)],
     ['signed by', names.join(', ') || 'nobody'],
-    ['rests on', basisText(proof)],
+    ['based on', basisText(proof)],
     ['channel id', channelId],
   ];
 }
@@ -136,17 +138,17 @@ const PAYLOAD_SHOWN_MAX = 2_000;
 function payloadText(payload: Uint8Array): string {
   const text = readableText(payload)?.replaceAll('\r\n', '\n');
   if (text === undefined)
-    return `${formatCount(payload.length, 'byte')} that are no text: --json has them`;
+    return `${formatCount(payload.length, 'byte')} of binary data; use --json to get the payload`;
   if (text.length <= PAYLOAD_SHOWN_MAX) return text;
-  return `${clip(text, PAYLOAD_SHOWN_MAX)}\n(${formatCount(payload.length, 'byte')}: --json has all)`;
+  return `${clip(text, PAYLOAD_SHOWN_MAX)}\n(${formatCount(payload.length, 'byte')}; use --json for the full payload)`;
 }
 
-/** Clocks of honest orderers may differ so much. */
+/** The clock skew that is tolerated between honest orderers. */
 const TOLERANCE_MS = 10_000;
 
-/** One orderer dated the block. The signatures only say when it existed. */
+/** A single orderer sets the block timestamp. The signatures prove only an upper bound. */
 function timeText({ timestampMs, existedAtMs }: VerifiedProof): string {
-  const dated = `${new Date(timestampMs).toISOString()}, on the word of one orderer`;
+  const dated = `${new Date(timestampMs).toISOString()}, according to a single orderer`;
   if (existedAtMs === null) return dated;
   const proved = `before ${new Date(existedAtMs).toISOString()}, by the clocks of the voters`;
   return timestampMs < existedAtMs + TOLERANCE_MS ? `${proved}\n${dated}` : proved;
@@ -157,7 +159,7 @@ export function judgeEvidence(path: string, input: ProofInput): Result {
   requireKind(path, 'evidence');
   const state = stateIn(input.state);
   if (!isKnown && state !== undefined) {
-    throw usageError('--genesis is missing: --state continues from block 0.');
+    throw usageError('--genesis is missing. --state requires the genesis block.');
   }
   const genesis = isKnown && { genesis: readGenesis(input.genesis).bytes };
   const options = { crypto: nodeCrypto, ...genesis, ...(state && { state }) };
@@ -168,8 +170,8 @@ export function judgeEvidence(path: string, input: ProofInput): Result {
     throw namingState(error, input.state);
   }
   const { kind, of, height, liars, others } = found;
-  const what = kind === 'fork' ? 'two histories' : 'two blocks of one number';
-  const verdict = isKnown ? 'The evidence holds' : 'These keys contradict themselves';
+  const what = kind === 'fork' ? 'two histories' : 'two blocks at the same height';
+  const verdict = isKnown ? 'The evidence is valid' : 'These keys signed conflicting statements';
   const lineOf = (side: string) => (signer: { readonly name: string; readonly key: string }) =>
     isKnown
       ? `  ${signer.name.replace(/^cairn\//, '')} ${side} (${signer.key})`
@@ -181,7 +183,7 @@ export function judgeEvidence(path: string, input: ProofInput): Result {
     ...others.map(lineOf('signed one')),
   ];
   if (!isKnown) {
-    text.push('Anyone can make such keys. Add "--genesis FILE" to see whose they are.');
+    text.push('Anyone can generate such keys. Add "--genesis FILE" to identify their owners.');
   }
   return { json: { valid: true, ...found }, text };
 }

@@ -6,7 +6,7 @@ import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
 
 export function noAnswerError(orderer: string): CairnError {
-  const message = `${orderer} does not answer: start it first. "cairn status" names all orderers.`;
+  const message = `${orderer} did not respond. Start it first, or run "cairn status" to list all orderers.`;
   return cairnError('NO_ANSWER', { message });
 }
 
@@ -21,7 +21,10 @@ export async function requestFrom(
   throw noAnswerError(orderer);
 }
 
-/** As one orderer of each describes it. `onSilence` gets a sentence where nobody answers. */
+/**
+ * Returns each channel's info from one of its orderers. Calls `onSilence` for each known channel
+ * for which no orderer responds.
+ */
 export async function describeAllChannels(
   connection: Connection,
   onSilence = (sentence: string): void => {
@@ -32,25 +35,25 @@ export async function describeAllChannels(
   const infos = await listChannels(connection, known);
   for (const name of known) {
     if (infos.some(({ channel }) => channel === name)) continue;
-    onSilence(`No orderer answers for ${name}: "cairn status" says why.`);
+    onSilence(`No orderer responded for ${name}. Run "cairn status" for details.`);
   }
   return infos;
 }
 
-/** Each channel waits for its orderers most of the time. */
-const CHANNELS_AT_ONCE = 8;
+/** Channels are processed concurrently, because most of the time is spent waiting for orderers. */
+const CONCURRENCY = 8;
 
-/** A failure in one channel does not keep the others from the work. Returns all failures. */
+/** Runs `work` on all items with bounded concurrency. Continues after failures and returns them. */
 export async function forEachConcurrently<Item>(
   items: readonly Item[],
   work: (item: Item) => Promise<void>,
-  atOnce = CHANNELS_AT_ONCE,
+  concurrency = CONCURRENCY,
 ): Promise<readonly unknown[]> {
   const failures: unknown[] = [];
   const waiting = items.values();
-  const workOn = async (): Promise<void> => {
+  const runWorker = async (): Promise<void> => {
     for (const item of waiting) await work(item).catch((error) => failures.push(error));
   };
-  await Promise.all(Array.from({ length: atOnce }, workOn));
+  await Promise.all(Array.from({ length: concurrency }, runWorker));
   return failures;
 }

@@ -1,7 +1,7 @@
 /**
- * A change of settings as a file: people edit it, administrators sign it one after the other, and
- * one of them sends it. It names its channel and the block that settled the present settings, so it
- * can be signed without a connection.
+ * A settings change stored as a file. Users edit it, administrators sign it in turn, and one of
+ * them applies it. The file identifies its channel and the block that finalized the current
+ * settings, so it can be signed offline.
  */
 import type { Configuration } from '@cairn/client';
 import {
@@ -35,7 +35,10 @@ const hash = z.string().regex(/^[0-9a-f]{64}$/, 'must be a hash in hex');
 
 const keys = z.array(keySchema);
 
-/** The ledger judges the settings; their kinds are named here, so that a slip of an editor is read as it is meant. */
+/**
+ * The ledger validates the settings. This schema gives only their types, so that lenient parsing
+ * can repair typos.
+ */
 const schema = z.strictObject({
   channelId: hash,
   settledBy: hash,
@@ -61,19 +64,19 @@ export function changeFileOf({ config, settledBy }: Configuration, channelId: st
   return { channelId, settledBy, approvals: [], settings: settingsOf(config) };
 }
 
-/** `ownKey`: key of the administrator who edits the file, shown there because a policy needs it. */
+/** `ownKey` is the editing administrator's key, which the header shows for use in a policy. */
 export function formatChangeFile(
   { channelId, settledBy, approvals, settings }: ChangeFile,
   ownKey?: string,
 ): string {
   const heading = `# Settings of ${settings.channel}. Edit "config" below, then:
-#   cairn channel config diff -f FILE     what would change
-#   cairn channel config sign -f FILE     only if the channel has a policy for administrators
+#   cairn channel config diff -f FILE     show what would change
+#   cairn channel config sign -f FILE     sign, if the channel has an admin policy
 #   cairn channel config apply -f FILE
 # With "policies: {admins: {keys: [U...], required: 1}}" only signed changes are accepted.${
     ownKey === undefined ? '' : ` Your key is ${ownKey}.`
   }
-# With "policies: {writers: {keys: [U...]}}" only transactions that these authors signed are ordered.
+# With "policies: {writers: {keys: [U...]}}" only transactions signed by these authors are ordered.
 `;
   return (
     heading + stringify({ channelId, settledBy, approvals, config: settings }, { lineWidth: 0 })

@@ -1,7 +1,7 @@
 /**
- * A change of a channel's settings: signed on this machine, sent again if another change came
- * first, and followed to the last node. The orderers adapt by themselves, so the command can be
- * interrupted.
+ * Changes a channel's settings: signs the change locally, retries if a concurrent change wins, and
+ * waits until all nodes have applied it. The orderers complete the change on their own, so the
+ * command is safe to interrupt.
  */
 
 import { existsSync } from 'node:fs';
@@ -36,11 +36,11 @@ import { administratorName, type ClusterDirectory } from '../directory/paths.ts'
 import type { Observer } from '../observer.ts';
 import { formatChangeFile } from './change-file.ts';
 
-/** The end of a refusal that has named the missing signatures. */
-export const howToSign = 'Name the files with their seeds: --sign-with FILE,FILE';
+/** Advice appended to an error that lists missing signatures. */
+export const howToSign = 'Pass the seed files with --sign-with FILE,FILE';
 
 export interface ChangeInput {
-  /** Null: the command cannot write its change to a file. */
+  /** Null if the command does not support writing its change to a file. */
   readonly out?: string | null | undefined;
   readonly signWith?: string | undefined;
   readonly dryRun?: boolean;
@@ -50,14 +50,14 @@ export interface ChangeInput {
 export interface SentChange {
   readonly before: Configuration;
   readonly settings: ChannelSettings;
-  /** Null for a dry run, and if there was nothing to change. */
+  /** Null for a dry run, or if there was nothing to change. */
   readonly receipt: Receipt | null;
-  /** Whether the settings were in force already: no failure, because scripts repeat their steps. */
+  /** True if the settings were already in effect. This is not an error, so scripts can be rerun. */
   readonly isUnchanged: boolean;
   readonly keptIn?: string;
 }
 
-/** As `ChannelClient.configure`, but settings that are already in force are no failure. */
+/** Like `ChannelClient.configure`, but succeeds if the settings are already in effect. */
 export async function configureIfChanged(
   channel: ChannelClient,
   settings: ChannelSettings,
@@ -65,9 +65,9 @@ export async function configureIfChanged(
 ): Promise<Pick<SentChange, 'receipt' | 'isUnchanged'>> {
   try {
     const receipt = await channel.configure(settings, options);
-    // Its removal ends the channel, and the command asks every member about it.
+    // A removal ends the channel, so the caller confirms it with each member instead.
     if (receipt !== null && settings.removed !== true) {
-      await requireInForce(channel, settings, receipt);
+      await verifyChangeReceipt(channel, settings, receipt);
     }
     return { receipt, isUnchanged: false };
   } catch (error) {
@@ -77,17 +77,18 @@ export async function configureIfChanged(
 }
 
 /** Longer than an orderer takes to receive a committed block. */
-const IN_FORCE_WITHIN_MS = 5_000;
+const BLOCK_WAIT_MS = 5_000;
 
 /**
- * Another program with the login of an orderer can answer, but only a member can sign the block.
+ * Verifies the receipt against the signed block. Anything with an orderer's NATS login could forge
+ * a reply, but only a member can sign the block.
  */
-async function requireInForce(
+async function verifyChangeReceipt(
   channel: ChannelClient,
   settings: ChannelSettings,
   { id, block: number, blockHash }: Receipt,
 ): Promise<void> {
-  const block = await until(IN_FORCE_WITHIN_MS, () =>
+  const block = await until(BLOCK_WAIT_MS, () =>
     channel.block(number).catch((error: unknown) => {
       if (error instanceof CairnError && error.code === 'BLOCK_NOT_FOUND') return null;
       throw error;
@@ -100,11 +101,11 @@ async function requireInForce(
   throw cairnError('FALSE_RECEIPT', {
     channel: channel.name,
     id,
-    message: `An orderer answers that the change is in block ${number} of ${channel.name}, which is not so: "cairn channel info -c ${channel.name}" shows the settings in force.`,
+    message: `An orderer reported that the change is in block ${number} of ${channel.name}, but it is not. Run "cairn channel info -c ${channel.name}" to see the current settings.`,
   });
 }
 
-/** As many as there may be commands at once: each time, the change of one is accepted. */
+/** One concurrent change wins each round, so this is how many commands can run at the same time. */
 const ATTEMPTS_MAX = 100;
 
 export async function sendChange(
@@ -134,7 +135,7 @@ export async function sendChange(
     } catch (error) {
       if (!(error instanceof CairnError)) throw error;
       if (error.code === 'NOT_APPROVED') {
-        const other = ', or have others sign it: --out change.yaml writes it to a file';
+        const other = ', or use --out change.yaml to write the change to a file for others to sign';
         const message = `${error.message} ${howToSign}${out === null ? '' : other}.`;
         throw cairnError('NOT_APPROVED', { channel: channel.name, message });
       }
@@ -175,7 +176,7 @@ const hashesOf = ({ channelId, settledBy }: ChangePlace) => ({
   settledBy: hashOf(settledBy),
 });
 
-/** In the order in which a block holds them. */
+/** Signs a change and returns the approvals in the order that a block requires. */
 export const signApprovals = (
   signers: readonly Signer[],
   place: ChangePlace,
@@ -195,10 +196,13 @@ export const findOutdatedApprovals = (
 export const byKey = (left: Approval, right: Approval): number => (left.key < right.key ? -1 : 1);
 
 const POLL_MS = 250;
-/** Usually a change is followed within a second or two. */
-const LONG_MS = 20_000;
+/** Nodes usually apply a change within a second or two, so a wait this long is reported. */
+const SLOW_NOTICE_MS = 20_000;
 
-/** Returns once every member has its node and vote, and others have left. `names`: only these. */
+/**
+ * Waits until every member has its node and role, and removed members have left. `names` limits the
+ * wait to those orderers.
+ */
 export async function waitForMembership(
   channel: ChannelClient,
   observer: Observer,
@@ -207,31 +211,31 @@ export async function waitForMembership(
 ): Promise<void> {
   const { signal } = observer;
   let last = '';
-  let tellAtMs = performance.now() + LONG_MS;
+  let noticeAtMs = performance.now() + SLOW_NOTICE_MS;
   for (;;) {
     const { config, block: newest } = await channel
       .configuration({ signal })
       .catch((error: unknown) => {
         if (!(error instanceof CairnError)) throw error;
-        const message = `The change of ${channel.name} is in block ${block}, but whether all follow it is not known: ${error.message}`;
+        const message = `The change to ${channel.name} is in block ${block}, but it is unknown whether all members have applied it: ${error.message}`;
         throw cairnError(error.code, { channel: channel.name, message }, error);
       });
     const waiting = pendingMembershipSteps(config, names);
-    // The orderer that answers may not have applied the change yet.
+    // The responding orderer may not have applied the change yet.
     if (waiting.length + config.outgoing.length === 0 && newest >= block) return;
-    const said = waiting.join('; ');
-    if (said !== last && said !== '') observer.onProgress(`${channel.name}: ${said}`);
-    last = said;
-    if (performance.now() > tellAtMs) {
-      const why = `"cairn status -c ${channel.name}" says why`;
-      observer.onProgress(`${channel.name}: this takes long: ${why}`);
-      tellAtMs = Number.POSITIVE_INFINITY;
+    const progress = waiting.join('; ');
+    if (progress !== last && progress !== '') observer.onProgress(`${channel.name}: ${progress}`);
+    last = progress;
+    if (performance.now() > noticeAtMs) {
+      const why = `run "cairn status -c ${channel.name}" for details`;
+      observer.onProgress(`${channel.name}: this is taking longer than usual; ${why}`);
+      noticeAtMs = Number.POSITIVE_INFINITY;
     }
     await sleep(POLL_MS, undefined, { signal });
   }
 }
 
-/** What these orderers lack, or who of them has not left yet, a few words for each. By default all. */
+/** Describes what each orderer is still waiting for. Covers all orderers unless `given` is set. */
 export function pendingMembershipSteps(config: ChannelConfig, given?: readonly string[]): string[] {
   const { members, nodes } = config;
   const known = new Set<string>([...members, ...nodes].map(({ name }) => name));
@@ -239,9 +243,9 @@ export function pendingMembershipSteps(config: ChannelConfig, given?: readonly s
   return names.flatMap((name) => {
     const role = members.find((member) => member.name === name)?.role;
     const node = nodeOf(config, name);
-    if (role === undefined) return [`${name} leaves`];
+    if (role === undefined) return [`${name} is leaving`];
     if (node === undefined) return [`waiting for ${name}`];
     if (node.votes === (role === 'voter')) return [];
-    return [node.votes ? `${name} gives up its vote` : `${name} receives the blocks`];
+    return [node.votes ? `${name} is giving up its vote` : `${name} is catching up`];
   });
 }

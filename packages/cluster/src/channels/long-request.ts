@@ -1,6 +1,6 @@
 /**
- * A request on which an orderer works for as long as it needs. The command waits while that process runs, and no longer: the
- * reply of a process that has ended never comes.
+ * Requests that an orderer can take arbitrarily long to complete. The caller waits only while the
+ * orderer's process is alive, because a process that has exited will never reply.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { administer } from '@cairn/client';
@@ -9,29 +9,29 @@ import { cairnError, jsonIn } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { requestFrom } from './administration.ts';
 
-const LONGEST_MS = 24 * 60 * 60 * 1000;
-const LOOK_EVERY_MS = 1_000;
-/** A busy orderer may take longer than usual to say under which id it runs. */
-const FOUND_WITHIN_MS = 10_000;
+const REQUEST_TIMEOUT_MS = 24 * 60 * 60 * 1000;
+const PING_INTERVAL_MS = 1_000;
+/** A busy orderer can be slow to report its service id. */
+const DISCOVERY_TIMEOUT_MS = 10_000;
 const ALL_SERVICES = '$SRV.PING.cairn';
 const NOTHING = new Uint8Array(0);
 
-/** `timeoutMs` of the connection: for how long the orderer may be silent. */
+/** The connection's timeout limits how long the orderer can go without responding to pings. */
 export async function requestLong(
   orderer: string,
   verb: Parameters<typeof administer>[1],
   connection: Connection,
 ): Promise<unknown> {
   const { patient } = connection;
-  const process = await processOf(orderer, connection);
-  const request = requestFrom(orderer, verb, {}, { ...patient, timeoutMs: LONGEST_MS });
-  // Without permission for service discovery nobody knows whether it still runs.
+  const process = await findServiceId(orderer, connection);
+  const request = requestFrom(orderer, verb, {}, { ...patient, timeoutMs: REQUEST_TIMEOUT_MS });
+  // Without permission for service discovery, there is no way to tell if the orderer is alive.
   if (process === null) return await request;
   const answered = new AbortController();
   const ended = async (): Promise<never> => {
     await untilSilent(process, connection, answered.signal);
     const seconds = patient.timeoutMs / 1000;
-    const message = `${orderer} has ended or lost its connection before it was done: it has been silent for ${seconds} s. See "cairn status", then repeat this command.`;
+    const message = `${orderer} stopped or lost its connection before finishing: it has not responded for ${seconds} s. Check "cairn status", then repeat this command.`;
     throw cairnError('NO_ANSWER', { message });
   };
   try {
@@ -41,8 +41,8 @@ export async function requestLong(
   }
 }
 
-/** The id under which the running process of an orderer answers, and no later one. */
-async function processOf(orderer: string, { bus }: Connection): Promise<string | null> {
+/** Returns the service id of the orderer's current process. The id changes on every restart. */
+async function findServiceId(orderer: string, { bus }: Connection): Promise<string | null> {
   const found: string[] = [];
   const inbox = bus.createInbox();
   const subscription = bus.subscribe(inbox, (message) => {
@@ -55,7 +55,7 @@ async function processOf(orderer: string, { bus }: Connection): Promise<string |
   });
   bus.publish(ALL_SERVICES, NOTHING, { reply: inbox });
   bus.flush();
-  const id = await until(FOUND_WITHIN_MS, async () => found[0] ?? null, { everyMs: 10 });
+  const id = await until(DISCOVERY_TIMEOUT_MS, async () => found[0] ?? null, { everyMs: 10 });
   subscription.close();
   return id;
 }
@@ -67,10 +67,10 @@ async function untilSilent(
 ): Promise<void> {
   let heardMs = performance.now();
   while (performance.now() - heardMs < patient.timeoutMs) {
-    await sleep(Math.min(LOOK_EVERY_MS, patient.timeoutMs), undefined, { signal });
+    await sleep(Math.min(PING_INTERVAL_MS, patient.timeoutMs), undefined, { signal });
     const isHeard = await new Promise<boolean>((resolve) => {
       const done = ({ kind }: { readonly kind: string }) => resolve(kind === 'reply');
-      bus.request(`${ALL_SERVICES}.${process}`, NOTHING, { timeoutMs: LOOK_EVERY_MS }, done);
+      bus.request(`${ALL_SERVICES}.${process}`, NOTHING, { timeoutMs: PING_INTERVAL_MS }, done);
       bus.flush();
     });
     if (isHeard) heardMs = performance.now();

@@ -1,4 +1,4 @@
-/** Members of a channel as administrators name them, and who leads it. */
+/** Resolves channel members by name, and transfers leadership. */
 import { existsSync } from 'node:fs';
 import { announceChannel, type ChannelClient } from '@cairn/client';
 import { type Member, type MemberRole, parseOrdererName } from '@cairn/ledger';
@@ -9,7 +9,9 @@ import { publicKeyOf } from '../directory/keys.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { requestFrom } from './administration.ts';
 
-/** With the key that it reports itself. It must run, and expects the channel from now on. */
+/**
+ * Announces the channel to a running orderer, and returns a member with the key that it reports.
+ */
 export async function resolveMember(
   name: string,
   role: MemberRole,
@@ -24,11 +26,11 @@ export async function resolveMember(
   );
   if (answer !== null) return { name: parseOrdererName(name), key: answer.key, role };
   throw cairnError('NO_ANSWER', {
-    message: `${name} does not answer: start it first. "cairn orderer add ${name}" makes a new one.`,
+    message: `${name} did not respond. Start it first, or create it with "cairn orderer add ${name}".`,
   });
 }
 
-/** A sentence for each member that reports another signing key than this home has of it. */
+/** Returns a warning for each member whose reported key differs from the cluster directory's. */
 export function describeKeyMismatches(
   clusterDir: ClusterDirectory,
   members: readonly Member[],
@@ -36,8 +38,8 @@ export function describeKeyMismatches(
   return members.flatMap(({ name, key }) => {
     const seed = clusterDir.signingSeed(name);
     if (!existsSync(seed) || publicKeyOf(seed) === key) return [];
-    const what = `${name} reports the signing key ${key}, which is not that of ${seed}.`;
-    return `${what} Unless its key was replaced, another program answers in its name: remove it again with "cairn member remove".`;
+    const what = `${name} reports the signing key ${key}, which does not match ${seed}.`;
+    return `${what} Unless its key was rotated, another process is impersonating it. Remove it again with "cairn member remove".`;
   });
 }
 
@@ -61,6 +63,6 @@ export async function transferLeadership(
   });
   if (after !== null) return after;
   throw cairnError('NO_ANSWER', {
-    message: `${before} still leads ${name}: ${to ?? 'no other voter'} has not caught up, or does not answer.`,
+    message: `${before} still leads ${name}: ${to === null ? 'no other voter is caught up and responding' : `${to} has not caught up or is not responding`}.`,
   });
 }

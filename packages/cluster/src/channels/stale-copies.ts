@@ -1,7 +1,7 @@
 /**
- * The ledgers that orderers hold under the name of a channel. An orderer that was restored or down
- * for long can have one that was removed since: it finds no majority there and never learns of the
- * end, so an administrator has it deleted.
+ * Finds stale copies of a channel. An orderer that was restored from a backup, or was down for a
+ * long time, can hold a ledger that has since been removed. It cannot reach a quorum and never
+ * learns of the removal, so an administrator must delete the copy.
  */
 import { askOrderer, discoverOrderers, leaveChannel } from '@cairn/client';
 import { type ChannelConfig, orThrow, parseConfig, settingsOf } from '@cairn/ledger';
@@ -16,7 +16,10 @@ export async function ordererNames(connection: Connection): Promise<string[]> {
   return [...new Set([...known, ...(await discoverOrderers(connection))])];
 }
 
-/** The orderers that have data of the channel, and those for which it has ended. `names`: only these are judged. */
+/**
+ * Returns the orderers that have data for the channel, and which of those copies are stale. `names`
+ * limits the result to those orderers.
+ */
 export async function findChannelCopies(
   channel: string,
   connection: Connection,
@@ -34,8 +37,9 @@ export async function findChannelCopies(
 }
 
 /**
- * A ledger without a leader is stale if this home has removed it, if all its other members that
- * answer have left it or hold another one, or if it goes on and no longer names the orderer.
+ * A leaderless copy is stale if the channel was removed from this cluster directory, if all other
+ * responding members have left it or hold a different ledger, or if the channel is still running
+ * but no longer lists the orderer.
  */
 async function isStale(
   holder: JoinReply,
@@ -52,12 +56,12 @@ async function isStale(
   );
   const isGone = ({ state, left }: JoinReply) => state === 'active' || left.includes(channelId);
   if (others.length > 0 && others.every(isGone)) return true;
-  const living = names.includes(orderer) ? await livingInfo(channel, connection) : null;
-  return living?.channelId === channelId && !living.members.some(({ name }) => name === orderer);
+  const active = names.includes(orderer) ? await activeChannelInfo(channel, connection) : null;
+  return active?.channelId === channelId && !active.members.some(({ name }) => name === orderer);
 }
 
-/** What a member says of the channel that has a leader; null if there is none. */
-async function livingInfo(
+/** Returns the channel info if the channel has a leader, and null otherwise. */
+async function activeChannelInfo(
   channel: string,
   { client, timeoutMs }: Connection,
 ): Promise<InfoReply | null> {
@@ -72,7 +76,10 @@ async function livingInfo(
 
 export type Holder = Pick<JoinReply, 'orderer' | 'channel' | 'channelId'>;
 
-/** Not verified: other orderers may not have its blocks, and this one judges what is made of it. */
+/**
+ * Reads an orderer's own copy without verifying it. Other orderers may not have its blocks, and
+ * this orderer validates any request that is built from the result.
+ */
 export async function readOwnCopy(
   { orderer, channel: name, channelId }: Holder,
   { client, timeoutMs }: Connection,
@@ -83,7 +90,7 @@ export async function readOwnCopy(
   return { info, config: orThrow(parseConfig(block.transactions[0]!.payload)).config };
 }
 
-/** Deletes a stale copy. Null if the orderer does not answer. */
+/** Deletes a stale copy. Returns null if the orderer does not respond. */
 export async function deleteCopy(
   holder: Holder,
   input: Pick<ChangeInput, 'signWith'>,

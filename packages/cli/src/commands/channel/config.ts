@@ -1,4 +1,4 @@
-/** `cairn channel config`, `freeze` and `unfreeze`: the settings of a channel that runs. */
+/** `cairn channel config`, `freeze` and `unfreeze`: change the settings of a running channel. */
 
 import type { ChannelClient, Configuration } from '@cairn/client';
 import {
@@ -34,7 +34,7 @@ import { tick } from '../../present.ts';
 export interface ChannelInput extends ConnectionInput, ChangeInput {
   readonly file?: string | undefined;
   readonly channel?: string | undefined;
-  /** What `config set` changes. */
+  /** The assignments for `config set`. */
   readonly numbers?: string | undefined;
   readonly detach: boolean;
 }
@@ -46,7 +46,9 @@ export function channelIn({ channel }: Pick<ChannelInput, 'channel'>): string {
 
 function fileIn({ file }: ChannelInput): string {
   if (file !== undefined) return file;
-  throw usageError('--file is missing: "cairn channel config show" prints one to begin with.');
+  throw usageError(
+    '--file is missing. Use "cairn channel config show" to print a file that you can edit.',
+  );
 }
 
 const onChannel = <T>(
@@ -59,7 +61,7 @@ const onChannel = <T>(
 const read = (input: ChannelInput, session: CommandSession) =>
   onChannel(input, channelIn(input), session, async (channel) => {
     const configuration = await channel.configuration();
-    // A policy needs the key of the administrator who writes it.
+    // Show the administrator's own key, which is needed to write a policy.
     const [ownKey] = loadSigners(input, session.clusterDir).map(keyOf);
     const text = formatChangeFile(changeFileOf(configuration, channel.channelId!), ownKey);
     return { configuration, text };
@@ -77,17 +79,17 @@ function changeResult(
   { receipt, isUnchanged }: Pick<SentChange, 'receipt' | 'isUnchanged'>,
 ): Result {
   const differences = isUnchanged ? [] : differencesOf(before, after);
-  const done = receipt === null ? 'would be accepted' : `is in force since block ${receipt.block}`;
+  const done = receipt === null ? 'would be accepted' : `took effect in block ${receipt.block}`;
   const text = isUnchanged
-    ? `${tick} The settings of ${after.channel} are so already: nothing was changed.`
+    ? `${tick} ${after.channel} already has these settings, so nothing was changed.`
     : [
         ...differences.map((line) => `  ${line}`),
-        `${tick} The change of ${after.channel} ${done}.`,
+        `${tick} The change to ${after.channel} ${done}.`,
       ];
   return { json: { ...receipt, dryRun, differences }, text };
 }
 
-/** Refuses a change that was edited after a signature, which holds only for its content. */
+/** Collects the approvals for a change. Throws if the change was edited after someone signed it. */
 function allApprovals(
   change: ChangeFile,
   before: Configuration,
@@ -98,16 +100,16 @@ function allApprovals(
   const [outdated] = findOutdatedApprovals(approvals, change, settings);
   if (outdated !== undefined) {
     throw refused(
-      `The change was edited after ${outdated.key} signed it. Let it be signed again with "cairn channel config sign".`,
+      `The change was edited after ${outdated.key} signed it. Have it signed again with "cairn channel config sign".`,
     );
   }
-  // A channel without a policy refuses every signature, and its change needs none.
+  // A channel without an admin policy needs no signatures and rejects any that are sent.
   if (approversOf(before.config, settings).length === 0) return [];
   const signers = loadApprovers(input, session.clusterDir, before, settings);
   return merged(signApprovals(signers, change, settings), approvals);
 }
 
-/** Refused if the settings it was based on are no longer in force. */
+/** Applies a change. Fails if the settings have changed since the file was written. */
 async function apply(
   change: ChangeFile,
   channel: ChannelClient,
@@ -142,7 +144,7 @@ export async function applyConfig(input: ChannelInput, session: CommandSession):
     } catch (error) {
       if (!isNotApproved(error)) throw error;
       const sign = `"cairn channel config sign -f ${input.file}"`;
-      const message = `${error.message} ${howToSign}, or let each of them run ${sign} first.`;
+      const message = `${error.message} ${howToSign}, or have each administrator run ${sign} first.`;
       throw cairnError('NOT_APPROVED', { channel: channel.name, message });
     }
   });
@@ -155,20 +157,20 @@ export async function diffConfig(input: ChannelInput, session: CommandSession): 
     const differences = differencesOf(config, settings);
     return {
       json: { differences },
-      text: differences.length === 0 ? 'No difference.' : differences,
+      text: differences.length === 0 ? 'No differences.' : differences,
     };
   });
 }
 
-/** Short, because signing works without a cluster. */
-const LOOK_TIMEOUT_MS = 2_000;
+/** The timeout is short because signing also works offline. */
+const DIFF_TIMEOUT_MS = 2_000;
 
 async function signedDifferences(
   { settings, settledBy }: ChangeFile,
   input: ChannelInput,
   session: CommandSession,
 ): Promise<string[] | null> {
-  const timeoutMs = Math.min(input.timeoutMs, LOOK_TIMEOUT_MS);
+  const timeoutMs = Math.min(input.timeoutMs, DIFF_TIMEOUT_MS);
   try {
     return await onChannel({ ...input, timeoutMs }, settings.channel, session, async (channel) => {
       const before = await channel.configuration();
@@ -181,20 +183,20 @@ async function signedDifferences(
   }
 }
 
-/** Adds our signatures to the file, and drops those made before it was edited. */
+/** Adds the local signatures to the file, and drops any that predate the last edit. */
 export async function signConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
   const file = fileIn(input);
   const change = readChangeFile(file);
   const signers = loadSigners(input, session.clusterDir);
   if (signers.length === 0)
-    throw usageError('--sign-with is missing: the seed of an administrator.');
+    throw usageError('--sign-with is missing: specify the seed file of an administrator.');
   const differences = await signedDifferences(change, input, session);
   const outdated = findOutdatedApprovals(change.approvals, change, change.settings);
   const given = change.approvals.filter((approval) => !outdated.includes(approval));
   const approvals = merged(given, signApprovals(signers, change, change.settings));
   writeFileAtomically(file, formatChangeFile({ ...change, approvals }));
   const dropped = outdated.filter((old) => !approvals.some(({ key }) => key === old.key));
-  const unknown = `No orderer answers, so the differences are not known: read ${file}.`;
+  const unknown = `No orderer responded, so the differences cannot be shown. Review ${file} yourself.`;
   const keys = signers.map(keyOf).join(', ');
   return {
     json: { file, approvals, differences },
@@ -205,7 +207,7 @@ export async function signConfig(input: ChannelInput, session: CommandSession): 
     notes: [
       ...(differences === null ? [unknown] : []),
       ...dropped.map(
-        ({ key }) => `The change was edited after ${key} signed it: this signature is dropped.`,
+        ({ key }) => `The change was edited after ${key} signed it, so that signature was dropped.`,
       ),
     ],
   };
@@ -213,7 +215,7 @@ export async function signConfig(input: ChannelInput, session: CommandSession): 
 
 export async function editConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
   const name = channelIn(input);
-  // No connection stays open while the person edits, which may take long.
+  // Editing can take a long time, so no connection is kept open.
   const { configuration: before, text } = await read(input, session);
   const file = {
     name: `${name}.yaml`,
@@ -230,8 +232,8 @@ export async function editConfig(input: ChannelInput, session: CommandSession): 
         const kept = `${name}.change.yaml`;
         const approvals = allApprovals(change, before, input, session);
         writeFileAtomically(kept, formatChangeFile({ ...change, approvals }));
-        const message = `${error.message} The change is kept in ${kept}: let others sign it with "cairn channel config sign", then apply it.`;
-        // A result, because the person has nothing to correct.
+        const message = `${error.message} The change is saved in ${kept}. Have the others sign it with "cairn channel config sign", then apply it.`;
+        // Return the error instead of throwing it, because there is nothing to fix in the editor.
         return { failure: refused(message) };
       }
     }),
@@ -239,17 +241,19 @@ export async function editConfig(input: ChannelInput, session: CommandSession): 
 }
 
 export const setFrozen = (input: ChannelInput, session: CommandSession, frozen: boolean) =>
-  changeAtOnce(input, session, (settings) => ({ ...settings, frozen }));
+  changeSettings(input, session, (settings) => ({ ...settings, frozen }));
 
 export async function setNumbers(input: ChannelInput, session: CommandSession): Promise<Result> {
   const { numbers } = input;
   if (numbers !== undefined) {
-    return await changeAtOnce(input, session, (settings) => withNumbers(settings, numbers));
+    return await changeSettings(input, session, (settings) => withNumbers(settings, numbers));
   }
-  throw usageError('The change is missing: "cairn channel config set batch.maxTransactions=500".');
+  throw usageError(
+    'Specify a setting to change, for example "cairn channel config set batch.maxTransactions=500".',
+  );
 }
 
-async function changeAtOnce(
+async function changeSettings(
   input: ChannelInput,
   session: CommandSession,
   change: (settings: ChannelSettings) => ChannelSettings,

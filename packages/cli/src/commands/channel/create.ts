@@ -1,4 +1,6 @@
-/** `cairn channel create`: an existing channel is finished, but not changed. */
+/**
+ * `cairn channel create`. Completes an interrupted creation, but never changes an existing channel.
+ */
 import { existsSync, statSync } from 'node:fs';
 import {
   askOrderer,
@@ -51,39 +53,44 @@ export interface CreateInput extends ConnectionInput {
   readonly json: boolean;
 }
 
-interface Wish extends ChannelWish {
-  /** The definition leaves the members open: those in force are no difference. */
-  readonly isForAny: boolean;
+interface ChannelPlan extends ChannelWish {
+  /**
+   * True if the definition lists no members, so the current members never count as a difference.
+   */
+  readonly acceptsAnyMembers: boolean;
 }
 
-async function wishesOf(
+async function planChannels(
   { file: path, replicas, members }: CreateInput,
   connection: Connection,
-): Promise<Wish[]> {
+): Promise<ChannelPlan[]> {
   const { clusterDir } = connection;
   const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
   const files = isDirectory ? readChannelFiles(path) : [readChannelFile(path)];
   const own = readClusterFile(clusterDir)?.orderers.map(({ name }) => name) ?? [];
   if (replicas !== undefined) {
-    if (members !== undefined) throw usageError('--members names them all: leave --replicas out.');
+    if (members !== undefined) throw usageError('--members cannot be combined with --replicas.');
     const orderers = new Set([...own, ...(await discoverOrderers(connection))]);
-    const places = await placed(files, [...orderers], replicas, connection);
-    return places.map((file) => ({ ...resolveDefinition(clusterDir, file, []), isForAny: true }));
+    const places = await assignMembers(files, [...orderers], replicas, connection);
+    return places.map((file) => ({
+      ...resolveDefinition(clusterDir, file, []),
+      acceptsAnyMembers: true,
+    }));
   }
   return files.map((file) => {
     const wish = resolveDefinition(clusterDir, file, members ?? own);
-    const isForAny = file.members === 'all' && members === undefined;
-    if (wish.members.length > 0) return { ...wish, isForAny };
-    const how = 'name them in its definition or with --members, or say how many with --replicas';
-    throw usageError(`The members of ${file.channel} are not known here: ${how}.`);
+    const acceptsAnyMembers = file.members === 'all' && members === undefined;
+    if (wish.members.length > 0) return { ...wish, acceptsAnyMembers };
+    const how = 'list them in its definition or with --members, or set a count with --replicas';
+    throw usageError(`Cannot determine the members of ${file.channel}: ${how}.`);
   });
 }
 
 /**
- * Members for channels whose definition names none: the orderers that hold the fewest. A channel
- * that exists keeps its members, so repeating a command creates nothing twice.
+ * Assigns members to channels whose definitions list none, choosing the orderers with the fewest
+ * channels. An existing channel keeps its members, so the command is idempotent.
  */
-async function placed(
+async function assignMembers(
   files: readonly ChannelFile[],
   orderers: readonly string[],
   replicas: number,
@@ -97,7 +104,7 @@ async function placed(
   const first = open.length === 0 ? [] : await answersFor(open[0]!.channel, orderers);
   const held = new Map(first.map(({ orderer, channels }) => [orderer, channels]));
   const names = [...held.keys()];
-  /** Null for a channel that does not exist. */
+  /** Returns null if the channel does not exist. */
   const presentMembers = async (channel: string) => {
     const kept = connection.clusterDir.genesis(channel);
     if (existsSync(kept)) return readGenesisConfig(kept).members;
@@ -113,25 +120,28 @@ async function placed(
       return { ...file, members: members.map(({ name, role, key }) => ({ name, role, key })) };
     }
     if (names.length >= replicas) return { ...file, members: placeChannel(held, replicas) };
-    const who = names.length === 0 ? 'No orderer answers' : `Only ${names.join(', ')} answer`;
-    const message = `${who}, and --replicas asks for ${replicas}: start more orderers, or ask for fewer.`;
+    const who = names.length === 0 ? 'No orderer responded' : `Only ${names.join(', ')} responded`;
+    const message = `${who}, but --replicas requires ${replicas}. Start more orderers or lower --replicas.`;
     throw cairnError('NO_ANSWER', { message });
   });
 }
 
-/** Two channels of one name would share their subjects. */
-async function refuseOther({ channel, members }: Wish, connection: Connection): Promise<void> {
+/** Rejects a name that another channel uses, because the two would share NATS subjects. */
+async function rejectNameConflict(
+  { channel, members }: ChannelPlan,
+  connection: Connection,
+): Promise<void> {
   const status = channelStatus(await surveyChannel(connection, channel, []));
   const voters = status.members.filter(({ role }) => role === 'voter').map(({ name }) => name);
   if (voters.length === 0 || members.some(({ name }) => voters.includes(name))) return;
   const wanted = members.map(({ name }) => name).join(', ');
   throw cairnError('CHANNEL_EXISTS', {
     channel,
-    message: `Another channel is named ${channel}: its voters are ${voters.join(', ')}, and not one of ${wanted}. Choose another name.`,
+    message: `A different channel named ${channel} already exists: its voters are ${voters.join(', ')}, which include none of ${wanted}. Choose another name.`,
   });
 }
 
-function differencesFrom(config: ChannelConfig, wish: Wish): string[] {
+function differencesFrom(config: ChannelConfig, wish: ChannelPlan): string[] {
   const keyOf = (name: string) => config.members.find((member) => member.name === name)?.key;
   const members = wish.members.map(({ name, role, key }) => ({
     name,
@@ -143,7 +153,7 @@ function differencesFrom(config: ChannelConfig, wish: Wish): string[] {
     batch: { ...defaultBatch, ...wish.batch },
     raft: { ...defaultRaft, ...wish.raft },
     policies: { ...config.policies, ...wish.policies },
-    members: wish.isForAny ? config.members : (members as Member[]),
+    members: wish.acceptsAnyMembers ? config.members : (members as Member[]),
   });
 }
 
@@ -151,14 +161,14 @@ function resultOf(report: FoundingReport): Result {
   const { genesis, outcome, silent } = report;
   const { channel, members } = genesis.config;
   const channelId = toHex(genesis.block.hash);
-  // A channel that exists has other members by now, and `cairn status` says which of them are down.
+  // An existing channel may have different members now. `cairn status` reports any that are down.
   const notes = (outcome === 'existed' ? [] : silent).map(
     (name) =>
-      `${name} does not answer; if it is prepared, it begins when it receives a message from another member.`,
+      `${name} did not respond. If it was prepared for the channel, it will start when another member contacts it.`,
   );
   if (outcome !== 'existed' && members.filter(({ role }) => role === 'voter').length === 1) {
     notes.push(
-      'This key can prove anything to a reader who has only block 0. Give auditors a state once there are three voters.',
+      'With a single voter, that one key can forge proofs for anyone who trusts only the genesis block. Once the channel has three voters, give auditors a trusted state.',
     );
   }
   return {
@@ -168,12 +178,12 @@ function resultOf(report: FoundingReport): Result {
   };
 }
 
-/** Channels created at once: enough for orderers to write the first steps of several together. */
-const AT_ONCE = 16;
+/** How many channels to create concurrently. This lets orderers batch their initial writes. */
+const CONCURRENCY = 16;
 
-async function noteState(
+async function warnAboutState(
   report: FoundingReport,
-  wish: Wish,
+  wish: ChannelPlan,
   connection: Connection,
   { terminal }: Session,
 ): Promise<void> {
@@ -187,25 +197,25 @@ async function noteState(
   const { config } = await connection.client.channel(channel).configuration();
   const lines = differencesFrom(config, wish);
   if (lines.length === 0) return;
-  terminal.note(paint('yellow', `! ${channel} runs with other settings than its definition:`));
+  terminal.note(paint('yellow', `! The settings of ${channel} differ from its definition:`));
   for (const line of lines) terminal.note(`  ${line}`);
   terminal.note(
-    `  A definition is used only once. "cairn channel config edit -c ${channel}" changes the settings, "cairn member" the members.`,
+    `  A definition applies only at creation. Use "cairn channel config edit -c ${channel}" to change settings and "cairn member" to change members.`,
   );
 }
 
 export const createChannels = (input: CreateInput, session: Session): Promise<Result> =>
   withAdministration(input, session, async (connection) => {
     const { terminal } = session;
-    const wishes = await wishesOf(input, connection);
+    const wishes = await planChannels(input, connection);
     const bar = wishes.length > 1 ? progressBar(terminal, 'channels', wishes.length) : null;
-    const reports = new Map<Wish, FoundingReport>();
+    const reports = new Map<ChannelPlan, FoundingReport>();
     let hasFailed = false;
-    const create = async (wish: Wish): Promise<void> => {
-      // After a failure, no further channel is begun.
+    const create = async (wish: ChannelPlan): Promise<void> => {
+      // After a failure, do not start creating any more channels.
       if (hasFailed) return;
       try {
-        await refuseOther(wish, connection);
+        await rejectNameConflict(wish, connection);
         reports.set(wish, await createChannel(wish, connection));
         bar?.update(reports.size);
       } catch (error) {
@@ -213,13 +223,15 @@ export const createChannels = (input: CreateInput, session: Session): Promise<Re
         throw error;
       }
     };
-    const [failure] = await forEachConcurrently(wishes, create, AT_ONCE).finally(() => bar?.stop());
+    const [failure] = await forEachConcurrently(wishes, create, CONCURRENCY).finally(() =>
+      bar?.stop(),
+    );
     for (const wish of wishes) {
       const report = reports.get(wish);
       if (report === undefined) continue;
       show(terminal, resultOf(report), input.json);
       await setChannelListed(connection.clusterDir, wish.channel, true);
-      await noteState(report, wish, connection, session);
+      await warnAboutState(report, wish, connection, session);
     }
     if (failure !== undefined) throw failure;
     return {};

@@ -1,7 +1,8 @@
 /**
- * `cairn channel remove`: a last config block, then every orderer deletes what it has. Not before
- * all members know of it, because one that was down can learn of it only from the others. The
- * answers show what is left to do.
+ * `cairn channel remove`: commits a final config block, then has every orderer delete its data.
+ * Deletion waits until all members know about the removal, because a member that was down can only
+ * learn of it from the others. The orderers' replies show which steps remain, so the command is
+ * safe to repeat.
  */
 import { askOrderer, leaveChannel } from '@cairn/client';
 import {
@@ -47,18 +48,18 @@ async function remove(removal: Removal): Promise<Result> {
   const { clusterDir, client } = connection;
   const { holders, stale } = await findChannelCopies(channel, connection);
   if (holders.length === 0) {
-    // An earlier run has removed the channel.
+    // An earlier run already removed the channel.
     if (isRemovedHere(clusterDir, channel)) return resultOf(removal, 'is removed');
     throw cairnError('CHANNEL_NOT_FOUND', {
-      message: `No orderer that answers has a channel named ${channel}; "cairn channel list" names those there are.`,
+      message: `No responding orderer has a channel named ${channel}. Run "cairn channel list" to list the channels.`,
     });
   }
   const names = holders.map(({ orderer }) => orderer);
-  // The members have deleted the channel: only orderers that missed the removal still have it.
+  // The members have deleted the channel. Only orderers that missed the removal still have it.
   if (stale.length === holders.length) {
     if (dryRun) return resultOf(removal, 'would be removed');
     if (!stale.every(({ channelId }) => channelId === removedId(clusterDir, channel))) {
-      const loss = `${channel} was removed, and blocks of it are left on ${names.join(', ')}, which will be deleted.`;
+      const loss = `${channel} was already removed. Its remaining blocks on ${names.join(', ')} will be deleted.`;
       await confirm(session, { loss, word: channel, yes });
     }
     return await deleteAll(removal, names, stale);
@@ -68,7 +69,7 @@ async function remove(removal: Removal): Promise<Result> {
   if (before.config.removed !== true) {
     if (!dryRun && input.out === undefined) {
       const { height, archivedHeight } = await client.channel(channel).info();
-      const rest = `"cairn archive -c ${channel} --to DIRECTORY --once" copies the newest ones to the archive first.`;
+      const rest = `To archive the latest blocks first, run "cairn archive -c ${channel} --to DIRECTORY --once".`;
       const loss =
         `${formatCount(height, 'block')} of ${channel} will be deleted on ${members.join(', ')}. This cannot be undone.` +
         (archivedHeight === undefined ? '' : ` ${rest}`);
@@ -85,18 +86,18 @@ async function remove(removal: Removal): Promise<Result> {
   }
   markChannelRemoved(clusterDir, channel);
   await setChannelListed(clusterDir, channel, false);
-  if (input.detach) return resultOf(removal, 'takes no more transactions; its blocks are kept');
+  if (input.detach) return resultOf(removal, 'no longer accepts transactions; its blocks are kept');
   await waitUntilKnown(removal, members);
   return await deleteAll(removal, [...new Set([...members, ...names])], stale);
 }
 
-/** Returns once each member has the removal on its disk, or nothing of the channel. */
+/** Waits until every member has either stored the removal or deleted the channel. */
 async function waitUntilKnown(
   { channel, input, session: { signal }, connection }: Removal,
   members: readonly string[],
 ): Promise<void> {
   let late: readonly string[] = members;
-  const lookAgain = async () => {
+  const poll = async () => {
     const asked = members.map(async (name) => {
       const answer = await askOrderer(name, channel, connection);
       const isLate = answer === null || (answer.state === 'active' && !answer.removed);
@@ -105,13 +106,15 @@ async function waitUntilKnown(
     late = (await Promise.all(asked)).flat();
     return late.length === 0 ? true : null;
   };
-  if (await until(input.timeoutMs, lookAgain, { everyMs: 250, signal })) return;
+  if (await until(input.timeoutMs, poll, { everyMs: 250, signal })) return;
   const [names, does] = [late.join(', '), late.length === 1 ? 'does' : 'do'];
-  const message = `${channel} takes no more transactions, but ${names} ${does} not know of the removal yet, so all orderers keep the blocks until then. Start ${names} and repeat the command, or take a lost machine out first: "cairn member remove ${late.join(',')} -c ${channel}".`;
+  const message = `${channel} no longer accepts transactions, but ${names} ${does} not know about the removal yet, so no blocks have been deleted. Start ${names} and repeat the command. If a machine is lost, first run "cairn member remove ${late.join(',')} -c ${channel}".`;
   throw cairnError('NO_ANSWER', { channel, message });
 }
 
-/** A stale one cannot learn of the removal any more: administrators' signatures tell it. */
+/**
+ * A stale copy can no longer learn of the removal, so it is sent administrator signatures instead.
+ */
 async function deleteAll(
   removal: Removal,
   names: readonly string[],
@@ -127,7 +130,7 @@ async function deleteAll(
           ? await leaveChannel(name, channel, connection)
           : await deleteCopy(copy, input, connection);
       if (answer !== null) return [name];
-      terminal.note(`${name} does not answer.`);
+      terminal.note(`${name} did not respond.`);
     } catch (error) {
       if (!(error instanceof CairnError) || error.code !== 'STILL_A_MEMBER') throw error;
       terminal.note(`${name} keeps its blocks: ${error.message}`);
@@ -137,7 +140,7 @@ async function deleteAll(
   const deleted = (await Promise.all(asked)).flat();
   const others = names.filter((name) => !deleted.includes(name));
   if (others.length === 0) return resultOf(removal, 'is removed', deleted);
-  const message = `Blocks of ${channel} are left on ${others.join(', ')}: repeat the command.`;
+  const message = `Blocks of ${channel} remain on ${others.join(', ')}. Repeat the command.`;
   throw cairnError('NO_ANSWER', { channel, message });
 }
 

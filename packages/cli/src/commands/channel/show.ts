@@ -1,4 +1,4 @@
-/** `cairn channel list` and `info`: all channels, and the settings and members of one. */
+/** `cairn channel list` and `cairn channel info`. */
 
 import type { ChannelStatus } from '@cairn/client';
 import { type ChannelConfig, formatPolicy, type Node, nodeOf } from '@cairn/ledger';
@@ -56,7 +56,7 @@ export async function showChannel(input: ChannelInput, session: Session): Promis
     const members = config.members.map((member) => [
       `  ${member.name}`,
       member.role,
-      standingOf(nodeOf(config, member.name)),
+      describeNode(nodeOf(config, member.name)),
       paint('dim', member.key),
     ]);
     const all = [
@@ -76,8 +76,8 @@ export async function showChannel(input: ChannelInput, session: Session): Promis
 function factsOf({ channel, createdMs, batch, raft, policies, ...config }: ChannelConfig) {
   const { admins, writers } = policies;
   const closed = config.removed
-    ? 'none: the channel was removed; repeat "cairn channel remove"'
-    : 'none: the channel is frozen';
+    ? 'rejected: the channel was removed; repeat "cairn channel remove"'
+    : 'rejected: the channel is frozen';
   const isClosed = config.removed || config.frozen;
   return [
     ['created', new Date(createdMs).toISOString()],
@@ -101,7 +101,7 @@ function factsOf({ channel, createdMs, batch, raft, policies, ...config }: Chann
   ] as const;
 }
 
-/** The keys of the present voters, verified from block 0, for verifiers of others. */
+/** Prints the current voters' keys, verified from the genesis block, for third-party verifiers. */
 export async function showPolicy(input: ChannelInput, session: Session): Promise<Result> {
   const channel = channelIn(input);
   return await withConnection(input, session, async ({ client }) => {
@@ -112,7 +112,7 @@ export async function showPolicy(input: ChannelInput, session: Session): Promise
   });
 }
 
-function standingOf(node: Node | undefined): string {
-  if (node === undefined) return 'does not answer yet';
+function describeNode(node: Node | undefined): string {
+  if (node === undefined) return 'has not responded yet';
   return node.votes ? `votes as node ${node.id}` : `node ${node.id}`;
 }

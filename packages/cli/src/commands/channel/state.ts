@@ -1,6 +1,7 @@
 /**
- * `cairn channel info --state`: what verifiers, light clients and witnesses begin with. The next
- * state continues the one beside block 0, which only a proved one replaces.
+ * `cairn channel info --state`: prints the trusted state that verifiers, light clients and
+ * witnesses start from. Each new state extends the one saved next to the genesis block, and
+ * replaces that file only if the new state is proved.
  */
 import { existsSync } from 'node:fs';
 import type { FoundState } from '@cairn/client';
@@ -23,7 +24,7 @@ export async function showState(input: ChannelInput, session: Session): Promise<
   return await withConnection(input, session, async ({ client, cluster, clusterDir }) => {
     const genesisFile = clusterDir.genesis(name);
     const known = existsSync(genesisFile) ? readGenesis(genesisFile) : null;
-    // Another cluster may have a channel with this name.
+    // A different cluster may have a channel with the same name.
     const isOwn =
       known !== null &&
       (cluster !== null || (await client.channel(name).info()).channelId === known.channelId);
@@ -34,14 +35,17 @@ export async function showState(input: ChannelInput, session: Session): Promise<
     if (isOwn && isProved) writeFileAtomically(clusterDir.state(name), `${found.state}\n`);
     const notes = found.lost === null ? [] : [lossText(found.lost)];
     if (!isProved) notes.push(...comparison(found, isOwn ? clusterDir.state(name) : null));
-    // Also with --json: it is JSON.
+    // The state is already JSON, so the output is the same with --json.
     for (const note of notes) session.terminal.note(note);
     session.terminal.print(found.state);
     return {};
   });
 }
 
-/** Null for a file that the shell has just emptied, and for a ledger that had the name before. */
+/**
+ * Returns the saved state, or null if a shell redirect has just truncated the file or it belongs to
+ * an earlier ledger with the same name.
+ */
 function stateBefore(clusterDir: ClusterDirectory, name: string, channelId: string): string | null {
   const file = clusterDir.state(name);
   const text = existsSync(file) ? readTextOrFail(file).trim() : '';
@@ -50,12 +54,12 @@ function stateBefore(clusterDir: ClusterDirectory, name: string, channelId: stri
     return JSON.stringify(parseEditedJson(text));
   } catch (error) {
     const { message } = error as SyntaxError;
-    const sentence = `${file} ${message}. Remove it: the next state then begins with block 0.`;
+    const sentence = `${file} ${message}. Delete the file to rebuild the state from the genesis block.`;
     throw verificationFailed(sentence);
   }
 }
 
-/** In a local cluster, the keys of the orderers are at hand. */
+/** A local cluster has the orderers' seeds, so their keys can be compared directly. */
 function areOwnKeys(clusterDir: ClusterDirectory, { voters }: FoundState): boolean {
   return voters.every(({ name, key }) => {
     const seed = clusterDir.signingSeed(name);
@@ -64,14 +68,19 @@ function areOwnKeys(clusterDir: ClusterDirectory, { voters }: FoundState): boole
 }
 
 const lossText = ([first, last]: readonly [first: number, last: number]): string =>
-  `A recovery has lost ${formatRange('block', first, last)} of the state before. The new state refuses proofs of what was lost.`;
+  `A recovery lost ${formatRange('block', first, last)} of the previous state. The new state rejects proofs of the lost blocks.`;
 
-/** `file`: where the state belongs once the keys were compared; null if it is not kept here. */
+/**
+ * Returns instructions for checking the keys by hand. `file` is where to save the state afterward,
+ * or null if it is not stored on this machine.
+ */
 function comparison({ voters }: FoundState, file: string | null): string[] {
   const next =
-    file === null ? '' : ` If all are right, write it to ${file}: the next one continues it.`;
+    file === null
+      ? ''
+      : ` If they all match, save the state as ${file} so that later states build on it.`;
   return [
-    'No handover leads to the voters, and no administrators approved them. Compare their keys with those of the orderers:',
+    'These voters are not backed by a handover or by administrator approval. Compare their keys with the keys of the orderers:',
     columns(voters.map(({ name, key }) => [`  ${name}`, key])),
     `If a key differs, do not use this state.${next}`,
   ];
