@@ -49,7 +49,9 @@ afterAll(async () => {
 describe('members', () => {
   test('a new orderer is added, and takes the place of another one', async () => {
     await done('submit', '-c', 'mychannel', 'before', '--id', 'before');
-    expect(await done('orderer', 'add', 'spare')).toMatch(/spare runs.*cairn member add spare/s);
+    expect(await done('orderer', 'add', 'spare')).toMatch(
+      /spare is running.*cairn member add spare/s,
+    );
     expect(await done('member', 'add', 'spare', '-c', 'mychannel')).toMatch(
       /members of mychannel are orderer1, orderer2, orderer3, spare/,
     );
@@ -57,7 +59,7 @@ describe('members', () => {
 
     expect(await done('orderer', 'add', 'orderer5')).toMatch(/orderer5 runs/);
     const words = ['member', 'replace', 'orderer1,orderer2', 'orderer5', '-c', 'mychannel'];
-    expect((await here(...words)).stderr).toMatch(/as many new orderers as old ones/);
+    expect((await here(...words)).stderr).toMatch(/same number of old and new orderers/);
     await done('member', 'replace', 'orderer1', 'orderer5', '-c', 'mychannel');
     // Every step can be repeated.
     for (const words of [
@@ -75,7 +77,7 @@ describe('members', () => {
     await done(...removal);
     const file = join(directory.path, 'addition.yaml');
     expect(await done('member', 'add', 'spare', '-c', 'mychannel', '--out', file)).toMatch(
-      /contains the change/,
+      /Wrote the change/,
     );
     const everywhere = ['member', 'replace', 'orderer2', 'spare', '--all', '--dry-run'];
     expect(await done(...everywhere)).toMatch(/members of mychannel would be .*spare/);
@@ -107,15 +109,18 @@ describe('members', () => {
     );
     expect((await statusNow()).leader).toBe(next);
     const tried = await here('member', 'transfer-leader', next, '-c', 'mychannel', '--dry-run');
-    expect(tried).toMatchObject({ exitCode: 2, stderr: expect.stringMatching(/has no --dry-run/) });
+    expect(tried).toMatchObject({
+      exitCode: 2,
+      stderr: expect.stringMatching(/does not support --dry-run/),
+    });
     const refused = await here('member', 'transfer-leader', 'spare', '-c', 'mychannel');
     expect(refused).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/Only a voter/) });
   }, 30_000);
 
   test.each([
-    [['add', 'nobody'], 4, /nobody does not answer/],
+    [['add', 'nobody'], 4, /nobody (does not answer|did not respond)/],
     [['remove', 'nobody'], 3, /nobody is not a member of mychannel; its members are orderer2/],
-    [['add'], 2, /needs the name of an orderer/],
+    [['add'], 2, /requires an orderer name/],
     [['add', 'Bad_Name'], 2, /must be lower-case letters/],
   ])('%j is refused in one sentence', async (words, exitCode, sentence) => {
     const refused = await here('member', ...words, '-c', 'mychannel', '--timeout-ms', '1000');
@@ -130,11 +135,11 @@ test('only certain administrators may change a channel, and one can leave again'
   const spareSeed = join(dir, 'keys', 'admin.spare.signing.nk');
   const list = await done('admin', 'list', ...channel);
   expect(list).toMatch(/needs 1 of these 2 signatures/);
-  expect(list).toContain(`${own}  (this one)`);
+  expect(list).toContain(`${own}  (yours)`);
   const file = join(directory.path, 'administrators.yaml');
   const other = publicKeyOf(join(dir, 'keys', 'orderer1.signing.nk'));
   const both = [`${own},${other}`, ...channel, '--required', '2'];
-  expect(await done('admin', 'add', ...both, '--out', file)).toMatch(/contains the change/);
+  expect(await done('admin', 'add', ...both, '--out', file)).toMatch(/Wrote the change/);
   await done('channel', 'freeze', ...channel);
   await done('channel', 'unfreeze', ...channel, '--sign-with', spareSeed);
   // A login alone is not enough.
@@ -148,7 +153,7 @@ test('only certain administrators may change a channel, and one can leave again'
   );
   expect(await here('admin', 'add', 'U123', ...channel)).toMatchObject({ exitCode: 2 });
   expect(await done('admin', 'remove', own, ...channel)).toMatch(/Every administrator/);
-  expect(await done('admin', 'add', own, ...channel)).toContain(`${own}  (this one)`);
+  expect(await done('admin', 'add', own, ...channel)).toContain(`${own}  (yours)`);
   expect(await done('admin', 'remove', own, ...channel)).toMatch(/Every administrator/);
   expect(await here('admin', 'remove', own, ...channel)).toMatchObject({ exitCode: 3 });
 }, 60_000);
@@ -196,7 +201,7 @@ describe('settings', () => {
     expect(await done(...set)).toMatch(/nothing was changed/);
     const text = await done('channel', 'config', 'show', '-c', 'mychannel');
     writeFileSync(file, text);
-    expect(await done('channel', 'config', 'diff', '-f', file)).toBe('No difference.\n');
+    expect(await done('channel', 'config', 'diff', '-f', file)).toBe('No differences.\n');
     expect(await done('channel', 'config', 'apply', '-f', file)).toMatch(/nothing was changed/);
     writeFileSync(file, text.replace(/timeoutMs: \d+/, 'timeoutMs: 42'));
     const line = /batch\.timeoutMs: \d+ -> 42/;
@@ -337,7 +342,7 @@ describe('channels whose definitions name no members', () => {
     for (const name of names) writeFileSync(join(definitions, `${name}.yaml`), `channel: ${name}`);
     expect(await here(...create, '--replicas', '9')).toMatchObject({
       exitCode: 4,
-      stderr: expect.stringMatching(/Only .* answer, and --replicas asks for 9/),
+      stderr: expect.stringMatching(/Only .* responded, but --replicas requires 9/),
     });
     const first = await done(...create, '--replicas', '3', '--json');
     const channels = first.split('\n').flatMap((line) => (line === '' ? [] : JSON.parse(line)));
@@ -356,7 +361,7 @@ describe('channels whose definitions name no members', () => {
 test('a channel with a leader and a majority needs no recovery, and no question is asked', async () => {
   expect(await here('recover', '-c', 'mychannel')).toMatchObject({
     exitCode: 1,
-    stderr: expect.stringMatching(/leads mychannel, .*: it needs no recovery\.\n$/),
+    stderr: expect.stringMatching(/leads mychannel and .*, so it needs no recovery\.\n$/),
   });
 });
 
@@ -375,7 +380,7 @@ describe('an orderer that is drained', () => {
     expect((await here('status')).stdout).not.toContain('drained');
     expect(await here('drain', 'nobody')).toMatchObject({
       exitCode: 4,
-      stderr: expect.stringMatching(/nobody does not answer/),
+      stderr: expect.stringMatching(/nobody (does not answer|did not respond)/),
     });
   }, 60_000);
 });
@@ -400,7 +405,9 @@ describe('a channel', () => {
     writeFileSync(file, 'channel: terms\nmembers: [spare]\n');
     expect(await here(...create)).toMatchObject({
       exitCode: 1,
-      stderr: expect.stringMatching(/Another channel is named terms.*orderer2, orderer3, orderer5/),
+      stderr: expect.stringMatching(
+        /A different channel named terms.*orderer2, orderer3, orderer5/,
+      ),
     });
   }, 30_000);
 
@@ -422,7 +429,7 @@ describe('a channel', () => {
     const waiting = await here(...remove, '--yes', '--timeout-ms', '2000');
     expect(waiting).toMatchObject({
       exitCode: 4,
-      stderr: expect.stringMatching(new RegExp(`${name} does not know of the removal yet`)),
+      stderr: expect.stringMatching(new RegExp(`${name} does not know about the removal yet`)),
     });
     expect(await here('submit', '-c', 'brief', 'y')).toMatchObject({
       exitCode: 1,

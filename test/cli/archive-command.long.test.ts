@@ -199,7 +199,7 @@ test('lost and damaged files are named, and written again as they were', async (
   const repaired = [at('blocks', '000'), at('blocks', '001'), at('tile', '0', '001')];
   expect(await archive('--check')).toMatchObject({
     exitCode: 0,
-    text: expect.stringContaining(`whole again: ${repaired.join(', ')}\n`),
+    text: expect.stringContaining(`Repaired missing or damaged files: ${repaired.join(', ')}\n`),
   });
   const note = readFileSync(at('checkpoint'), 'utf8').split('\n');
   writeFileSync(at('checkpoint'), [...note.slice(0, 5), 'damaged', ...note.slice(6)].join('\n'));
@@ -207,7 +207,7 @@ test('lost and damaged files are named, and written again as they were', async (
     exitCode: 5,
     text: expect.stringContaining('checkpoint'),
   });
-  expect((await archive('--check')).text).not.toContain('whole again');
+  expect((await archive('--check')).text).not.toContain('Repaired missing or damaged files');
   expect(contents()).toEqual(before);
   expect(await verify()).toMatchObject({ exitCode: 0 });
 });
@@ -227,7 +227,9 @@ test('a lost file without a copy is named, and the files behind it are written a
   writeFileSync(at('blocks', '002'), blocks);
   expect(await archive('--check')).toMatchObject({
     exitCode: 5,
-    text: expect.stringContaining(`${at('blocks', '001')}. All other files are whole.`),
+    text: expect.stringContaining(
+      `${at('blocks', '001')}: no orderer or other archive has all of the blocks. All other files are intact.`,
+    ),
   });
   const { '/blocks/001': _lost, ...others } = before;
   expect(contents()).toEqual(others);
@@ -272,7 +274,7 @@ test('the files are served while no NATS server answers', async () => {
     signal: AbortSignal.timeout(8_000),
   });
   expect(exitCode).toBe(130);
-  expect(stderr).toContain('The archiver tries again.');
+  expect(stderr).toContain('Retrying.');
 });
 
 test('an archiver waits while the file system of its directory is not mounted', async () => {
@@ -314,7 +316,7 @@ test('valid blocks of another history stop the archiver, and stay', async () => 
     signal: AbortSignal.timeout(5_000),
   });
   expect(exitCode).toBe(130);
-  expect(stderr).toContain('Nothing more is copied; the files are served.');
+  expect(stderr).toContain('Archiving has stopped, but the files are still being served.');
 });
 
 test('only the last two copies of the newest blocks stay, and none of them is missing unnoticed', async () => {
@@ -364,14 +366,14 @@ test('--once waits until the newest blocks are signed, and says which of them ar
   unsigned = 1;
   const { exitCode, text } = await archive('--timeout-ms', '200');
   expect(exitCode).toBe(4);
-  expect(text).toContain('No majority of the voters has signed block 282 yet.');
+  expect(text).toContain('A majority of the voters has not signed block 282 yet.');
   expect(Object.keys(contents())).toContain('/blocks/001.p/26');
   expect(await verify()).toMatchObject({ exitCode: 0 });
 });
 
 test.each([
   ['s3://bucket', '127.0.0.1:0', 'must be a directory'],
-  ['archive', '127.0.0.1:99999', 'has no such port'],
+  ['archive', '127.0.0.1:99999', 'has an invalid port'],
 ])('--to %s --serve %s is refused', async (to, serve, why) => {
   const { exitCode, stderr } = await cairnHere(['archive', '--to', to, '--serve', serve]);
   expect(exitCode).toBe(2);

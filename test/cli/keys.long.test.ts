@@ -118,10 +118,10 @@ test('a rotation that was killed after any step is finished by the same command'
   const next = join(cluster.dir, 'keys', 'orderer2.next.nk');
   const steps: readonly [string, (notes: string) => boolean][] = [
     ['recorded', () => existsSync(recordOf('orderer2'))],
-    ['leaving', (notes) => notes.includes('orderer2 leaves')],
+    ['leaving', (notes) => notes.includes('orderer2 is leaving')],
     ['replaced', () => existsSync(recordOf('orderer2')) && !existsSync(next)],
     ['joining', (notes) => notes.includes('joins')],
-    ['receiving', (notes) => notes.includes('receives the blocks')],
+    ['receiving', (notes) => notes.includes('is catching up')],
   ];
   for (const [step, isReached] of steps) {
     const before = readFileSync(keyFile('orderer2'), 'utf8').trim();
@@ -192,7 +192,9 @@ test('no channel is recovered before the signatures for all are there', async ()
   const recover = ['recover', '--all', '--yes'];
   expect(await cluster.run(recover)).toMatchObject({
     exitCode: 1,
-    stderr: expect.stringMatching(/Nothing was recovered, because of two: .*--sign-with/),
+    stderr: expect.stringMatching(
+      /Nothing was recovered, because two lacks approval: .*--sign-with/,
+    ),
   });
   const { channels } = JSON.parse((await cluster.run(['status', '--json'])).stdout);
   expect(channels).toContainEqual(expect.objectContaining({ channel: 'one', leader: null }));

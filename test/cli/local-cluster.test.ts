@@ -108,7 +108,7 @@ describe('a cluster that is up', () => {
   test('"up" with another number of orderers is refused while it runs', async () => {
     const { exitCode, stderr } = await cluster.run(['up', '--detach', '--orderers', '7']);
     expect(exitCode).toBe(1);
-    expect(stderr).toMatch(/runs with \d orderers\. Stop it with "cairn down --dir /);
+    expect(stderr).toMatch(/is running with \d orderers\. Stop it with "cairn down --dir /);
   });
 
   test('answers a stock NATS client that has the seed and the inbox of its user', async () => {
@@ -366,7 +366,7 @@ describe('submitting and reading', () => {
       input: 'a\nb\n',
     });
     expect(people.stdout).toMatch(
-      /^2 transactions ordered in blocks? \d+( to \d+)?; 0 refused\.\n$/,
+      /^2 transactions ordered in blocks? \d+( to \d+)?; 0 rejected\.\n$/,
     );
   });
 
@@ -548,7 +548,7 @@ describe('the story of the leader', () => {
     expect(await json(['start', first])).toEqual({ orderer: first, state: 'started' });
     const [after] = (await json(['status', '-c', 'mychannel'])).channels;
     expect(after).toMatchObject({ leader: led.leader, term: led.term, up: 3 });
-    expect(await json(['start', first])).toMatchObject({ state: 'was running already' });
+    expect(await json(['start', first])).toMatchObject({ state: 'was already running' });
   });
 
   test('kill it: the others elect one and go on', async () => {

@@ -114,7 +114,7 @@ test('a channel whose majority is lost goes on with the orderer that is left', a
     await done('kill', orderer);
     rmSync(data(orderer), { recursive: true });
   }
-  expect((await here('recover', '-c', 'mychannel')).stderr).toMatch(/lost for good.*--yes/s);
+  expect((await here('recover', '-c', 'mychannel')).stderr).toMatch(/lost permanently.*--yes/s);
   for (const channel of ['mychannel', 'audit']) {
     expect(await done('recover', '-c', channel, '--yes')).toContain(`orderer3 leads ${channel}`);
   }
@@ -141,7 +141,7 @@ test('a channel whose majority is lost goes on with the orderer that is left', a
     '--genesis',
     join(dir, 'channels', 'mychannel.genesis'),
   ];
-  expect((await here(...verify)).stderr).toMatch(/give --state the newest file/);
+  expect((await here(...verify)).stderr).toMatch(/the latest output of .* pass it with --state/);
   expect(await done(...verify, '--state', state)).toMatch(/late is transaction 0/);
 }, 180_000);
 

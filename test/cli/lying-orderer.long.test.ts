@@ -250,7 +250,9 @@ describe('the command', () => {
       });
       expect(await cairn('channel', 'freeze')).toMatchObject({
         exitCode: 5,
-        text: expect.stringContaining(`the change is in block ${block} of mychannel, which is not`),
+        text: expect.stringContaining(
+          `the change is in block ${block} of mychannel, but it is not`,
+        ),
       });
       subscription.close();
     }

@@ -84,7 +84,7 @@ test.each([1, 3])(
       return channels.every(({ up }: { up: number }) => up === count);
     };
     await until('all orderers vote', isWhole, 60_000);
-    expect(await done('recover', '--all', '--yes')).toMatch(/No channel needs a recovery/);
+    expect(await done('recover', '--all', '--yes')).toMatch(/No channels need recovery/);
   },
   300_000,
 );
@@ -137,7 +137,7 @@ test('a restored orderer holds channels that were removed, or created again, sin
   for (const channel of ['again', 'audit']) {
     await done('member', 'leave', 'orderer3', '-c', channel);
   }
-  expect(await done('start', 'orderer3')).toMatch(/was running already/);
+  expect(await done('start', 'orderer3')).toMatch(/was already running/);
   expect(await submit('new', 'again')).toMatchObject({ duplicate: true });
   expect(await done('verify', '-c', 'again')).toMatch(/orderer3/);
 }, 300_000);
@@ -243,9 +243,9 @@ test('a change waits in a file until enough administrators have signed it', asyn
     ['channel', 'freeze', '-c', 'mychannel'],
     ['admin', 'remove', key, '-c', 'mychannel', '--required', '1'],
   ]) {
-    expect(await done(...change, '--out', file)).toMatch(/contains the change/);
+    expect(await done(...change, '--out', file)).toMatch(/Wrote the change/);
     await done(...sign);
-    expect(await done(...apply)).toMatch(/is in force/);
+    expect(await done(...apply)).toMatch(/took effect in block/);
   }
   expect(JSON.parse(await done('admin', 'list', '-c', 'mychannel', '--json'))).toMatchObject({
     administrators: expect.arrayContaining([own]),

@@ -50,7 +50,7 @@ async function serve(): Promise<void> {
     environment: environmentWithoutSettings(),
   });
   port = await until('the archive is served', () => {
-    return Number(/served on port (\d+)/.exec(readFileSync(outputFile, 'utf8'))?.[1]) || null;
+    return Number(/Serving .* on port (\d+)/.exec(readFileSync(outputFile, 'utf8'))?.[1]) || null;
   });
 }
 

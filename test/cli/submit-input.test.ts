@@ -16,17 +16,17 @@ test('a pipe says that it is ordered again, and the prefix that it names prevent
   const submit = (...more: readonly string[]) =>
     cluster.run(['submit', '-c', 'mychannel', '--lines', '-', ...more], { input: 'a\nb\n' });
   const first = await submit();
-  expect(first.stdout).toMatch(/^2 transactions ordered in block \d+; 0 refused\.\n$/);
+  expect(first.stdout).toMatch(/^2 transactions ordered in block \d+; 0 rejected\.\n$/);
   const option = /ordered twice\. .* add (--id-prefix) (\S+)\n/.exec(first.stderr)?.slice(1) ?? [];
   const again = await submit(...option);
-  expect(again.stdout).toMatch(/, 2 of them by an earlier attempt; 0 refused/);
+  expect(again.stdout).toMatch(/, 2 of them by an earlier attempt; 0 rejected/);
   expect(again.stderr).not.toMatch(/twice\. /);
 });
 
 test('a payload that the terminal gave in another encoding is not ordered without its letters', async () => {
   // Node.js reads "café" in Latin-1 so.
   const { exitCode, stderr } = await cluster.run(['submit', '-c', 'mychannel', 'caf\ufffd']);
-  expect(stderr).toMatch(/not UTF-8.*nothing was submitted.*standard input/);
+  expect(stderr).toMatch(/not valid UTF-8.*nothing was submitted.*standard input/);
   expect(exitCode).toBe(2);
 });
 
@@ -42,7 +42,7 @@ describe('a file', () => {
       const { stdout, stderr } = await submit(file);
       const before = known === 0 ? '' : `, ${known} of them by an earlier attempt`;
       expect(stdout, stderr).toMatch(
-        new RegExp(`^${ordered} transactions ordered in blocks? [\\d to]+${before}; 0 refused`),
+        new RegExp(`^${ordered} transactions ordered in blocks? [\\d to]+${before}; 0 rejected`),
       );
     };
     await expected('pay 1 to bob\npay 2 to bob\n', 2, 0);
@@ -66,7 +66,7 @@ describe('a file', () => {
     expect([exitCode, stdout]).toEqual([2, '']);
     expect(stderr).toMatch(/has 1 of the 4 records .*see line 2.* --id-prefix.* --newer-version/);
     const ownFile = await submit(ofMonth('june'), '--id-prefix', 'june');
-    expect(ownFile.stdout).toMatch(/^4 transactions ordered in blocks? [\d to]+; 0 refused/);
+    expect(ownFile.stdout).toMatch(/^4 transactions ordered in blocks? [\d to]+; 0 rejected/);
     const newer = await submit(ofMonth('july'), '--newer-version');
     expect(newer.stdout).toMatch(/^4 transactions ordered .*, 1 of them by an earlier attempt/);
   });
@@ -87,7 +87,9 @@ describe('a file', () => {
     expect((await submit('rent 700\nwages 900\nbuy 1\n')).exitCode).toBe(0);
     const { stdout, stderr } = await submit('rent 700\nbuy 2\nwages 900\n');
     expect(stdout).toMatch(/^3 transactions .*, 2 of them by an earlier attempt/);
-    expect(stderr).toMatch(/2 records \(line 1, line 3\)\. .* only its line, .* --id-prefix\.\n$/);
+    expect(stderr).toMatch(
+      /2 records \(line 1, line 3\)\. .* that line alone with a new --id-prefix\.\n$/,
+    );
   });
 
   test('that release 0.4 has imported has only its new records ordered', async () => {
@@ -96,7 +98,7 @@ describe('a file', () => {
     expect((await submit(text, '--id-prefix', prefix)).exitCode).toBe(0);
     const { stdout, stderr } = await submit(`${text}old 4\n`);
     expect(stdout).toMatch(
-      /^4 transactions ordered .*, 3 of them by an earlier attempt; 0 refused/,
+      /^4 transactions ordered .*, 3 of them by an earlier attempt; 0 rejected/,
     );
     expect(stderr).toMatch(/3 records .* by an earlier release .* up to 3 stay as they are/);
   });
@@ -105,7 +107,7 @@ describe('a file', () => {
     const first = await submit('Nr,Pay\n901,5.50\n902,6.00\n', '--id-column', 'Nr');
     expect(first.stdout).toMatch(/^2 transactions ordered/);
     const again = await submit('Nr;Pay\r\n901;5.5\r\n902;7\r\n903;8\r\n', '--id-column', 'Nr');
-    expect(again.stdout).toMatch(/^2 transactions .*, 1 of them by an earlier attempt; 1 refused/);
+    expect(again.stdout).toMatch(/^2 transactions .*, 1 of them by an earlier attempt; 1 rejected/);
     expect(again.stderr).toMatch(/^line 3: .*other bytes/m);
   });
 });
@@ -117,9 +119,9 @@ describe('a table', () => {
     return cluster.run(['submit', '-c', 'mychannel', '--lines', path, ...more]);
   };
 
-  test('has its empty rows left out and counted', async () => {
+  test('has its empty rows skipped and counted', async () => {
     const { stdout } = await submit('item,pay\n17,5\n,\n18,6\n"",\n', '--titles', '1');
-    expect(stdout).toMatch(/^2 transactions ordered .*; 0 refused; 2 empty rows left out\.\n$/);
+    expect(stdout).toMatch(/^2 transactions ordered .*; 0 rejected; 2 empty rows skipped\.\n$/);
   });
 
   test.each(['csv', 'lines'])('once submitted with --records %s is not mixed', async (first) => {
@@ -139,7 +141,7 @@ describe('a table', () => {
       ['item,pay\n', '1'],
     ] as const) {
       const { exitCode, stderr } = await submit(text, '--titles', titles);
-      expect([exitCode, stderr]).toEqual([0, expect.stringMatching(/has nothing to submit/)]);
+      expect([exitCode, stderr]).toEqual([0, expect.stringMatching(/Nothing to submit/)]);
     }
   });
 });

@@ -63,7 +63,7 @@ describe('submit --lines', () => {
     const { stdout, exitCode } = await submit(path);
     expect(exitCode).toBe(0);
     expect(stdout).toMatch(
-      /^20,000 transactions ordered .*, [\d,]+ of them by an earlier attempt; 0 refused/,
+      /^20,000 transactions ordered .*, [\d,]+ of them by an earlier attempt; 0 rejected/,
     );
     expect(await payloadsOf('audit', 'killed')).toEqual(content.toSorted());
   });
@@ -82,10 +82,12 @@ describe('submit --lines', () => {
       for (const { pid } of paused) process.kill(pid!, 'SIGCONT');
     });
     expect(unsure).toMatchObject({ exitCode: 4, stdout: '' });
-    expect(unsure.stderr).toMatch(/No line was sent, because it is not known whether/);
+    expect(unsure.stderr).toMatch(/No lines were sent, because the check for an earlier import/);
     expect(cut.exitCode).toBe(4);
-    expect(cut.stdout).toMatch(/^0 transactions ordered; 0 refused\.\n$/);
-    expect(cut.stderr).toMatch(/8,000 lines without an outcome may be in a block; lines after/);
+    expect(cut.stdout).toMatch(/^0 transactions ordered; 0 rejected\.\n$/);
+    expect(cut.stderr).toMatch(
+      /8,000 lines with an unknown outcome may have been ordered; lines after/,
+    );
     const command = /cairn (submit --channel audit --lines \S+ .*)\n$/.exec(cut.stderr)?.[1] ?? '';
     expect(command).toMatch(/ --id-prefix paused/);
     await until('the channel has a leader again', async () => {
@@ -120,7 +122,7 @@ describe('submit --lines', () => {
         ...prefix,
       );
       expect(first.exitCode).toBe(1);
-      expect(first.stdout).toMatch(/^2 transactions ordered .*; 1 refused\.\n$/);
+      expect(first.stdout).toMatch(/^2 transactions ordered .*; 1 rejected\.\n$/);
       expect(first.stderr).toMatch(/^line 2: /m);
       const all = [1, 2, 3, 4].map((number) => `${word} ${number}`);
       const path = fileWith('edited.txt', all);

@@ -179,7 +179,7 @@ describe.skipIf(obstacle !== null)(
       const send = `tar -C cluster -c tls/nats.pem tls/nats.key |
         ssh root@$name 'tar -C /etc/cairn -x --no-same-owner'`;
       await administer(`${renew}\nfor name in ${orderers.join(' ')}; do ${send}; done`);
-      expect(await administer(user)).toContain('User billing is added');
+      expect(await administer(user)).toContain('Added user billing');
     });
 
     test('a copy is fetched, verified and put back', async () => {

@@ -22,7 +22,7 @@ const pages = [
 const examples = commands
   .filter(({ hidden }) => !hidden)
   .flatMap((command) => command.examples)
-  .filter(([, meaning]) => meaning !== 'for programs')
+  .filter(([, meaning]) => !/^print (it|them|the \w+) as JSON$/.test(meaning))
   .map(([text]) => text);
 const shown = new Set([
   ...pages.flatMap((page) => shellCommandsIn(readFileSync(page, 'utf8'))),

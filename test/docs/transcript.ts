@@ -35,7 +35,7 @@ const changing: readonly (readonly [RegExp, string])[] = [
   [/\b(term +)\d+/g, '$1<term>'],
   [/\b(proposer +)orderer\d+/g, '$1<orderer>'],
   [/\b(signed by +)orderer\d.*/g, '$1<orderers>'],
-  [/\b(rests on +)\d+ keys?, .*/g, '$1<keys>'],
+  [/\b(based on +)\d+ keys?, .*/g, '$1<keys>'],
 ];
 
 export function withoutWhatChanges(output: string): string {

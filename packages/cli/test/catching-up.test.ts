@@ -106,10 +106,10 @@ describe('the disks', () => {
   };
 
   test('have one line, about the one that is full first', () => {
-    expect(viewWith(140, 90, null)).toContain('\nDisks last 90 days at 1.5 GiB a day.\n');
-    expect(viewWith(900)).toContain('\nDisks last over a year at 1.5 GiB a day.\n');
+    expect(viewWith(140, 90, null)).toContain('\nDisk space will last 90 days at 1.5 GiB a day.\n');
+    expect(viewWith(900)).toContain('\nDisk space will last over a year at 1.5 GiB a day.\n');
     expect(viewWith(90, 13)).toContain(
-      '\n! The disk of orderer2 is full in 13 days at 1.5 GiB a day.\n',
+      '\n! The disk of orderer2 will be full in 13 days at 1.5 GiB a day.\n',
     );
   });
 

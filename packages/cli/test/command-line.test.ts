@@ -19,7 +19,7 @@ describe('the command line', () => {
       if (hidden) expect(text).not.toMatch(new RegExp(`cairn ${name} `));
       else if (name !== 'version') expect(text).toContain(`cairn ${name}`);
     }
-    expect(out).toContain('0 done, 1 refused, 2 usage');
+    expect(out).toContain('0 success, 1 rejected, 2 usage');
   });
 
   test('shows the most used commands if none is named, and has not done anything', async () => {
@@ -55,7 +55,7 @@ describe('the command line', () => {
 
   test('shows what holds if an option is not given', async () => {
     const { out } = await cairn(['submit', '--help']);
-    expect(out).toMatch(/State directory of the local cluster; default \.\/\.cairn/);
+    expect(out).toMatch(/Cluster directory; default: \.cairn/);
     expect(out).toMatch(/Timeout in milliseconds; default 10000/);
     expect((await cairn(['follow', '--help'])).out).toMatch(/a number; default next/);
   });
@@ -77,7 +77,7 @@ describe('the command line', () => {
     const { exitCode, notes } = await cairn([...text.split(' '), '--dry-run']);
     expect({ exitCode, notes }).toEqual({
       exitCode: 2,
-      notes: expect.stringMatching(/has no --dry-run/),
+      notes: expect.stringMatching(/does not support --dry-run/),
     });
   });
 
@@ -85,9 +85,7 @@ describe('the command line', () => {
     const { terminal } = recordingTerminal();
     const line = { commands, topics, version: '0', terminal, names: () => [] };
     const words = 'verify --proof a --proof b --genesis g'.split(' ');
-    expect(() => parseCommandLine(line, words)).toThrow(
-      '--proof takes one value, and was given 2.',
-    );
+    expect(() => parseCommandLine(line, words)).toThrow('--proof can be given only once.');
   });
 
   test.each([
@@ -188,16 +186,16 @@ describe('the command line', () => {
   });
 
   test.each([
-    [['--dir', 'there'], /A command is missing/],
-    [['sumbit'], /There is no command sumbit; did you mean submit\?/],
-    [['stat'], /There is no command stat; did you mean (start|status)\?/],
-    [['frobnicate'], /There is no command frobnicate; "cairn --help" lists/],
+    [['--dir', 'there'], /Missing command/],
+    [['sumbit'], /Unknown command sumbit; did you mean submit\?/],
+    [['stat'], /Unknown command stat; did you mean (start|status)\?/],
+    [['frobnicate'], /Unknown command frobnicate\. Run "cairn --help" to list/],
     [['up', '--frobnicate'], /Unknown argument: frobnicate\. See "cairn up --help"/],
     [['up', '--orderers', 'many'], /--orderers must be a whole number/],
     [['up', '--orderers', '0'], /--orderers must be at least 1/],
     [['up', '--nats-port', '70000'], /--nats-port must be at most/],
     [['stop'], /<orderer> is missing\. See "cairn orderer stop --help"/],
-    [['status', '--user', 'admin'], /--user names an application's user.*--nkey \S+admin\.nk/],
+    [['status', '--user', 'admin'], /--user must be an application user.*--nkey \S+admin\.nk/],
     [['stop', 'Orderer 1'], /<orderer> must be lower-case letters/],
     [['fetch', '-c', 'mychannel'], /<block> is missing/],
     [['submit', '--channel'], /--channel needs a value\. See/],
@@ -205,14 +203,17 @@ describe('the command line', () => {
     [['status', '--server', 'not a url'], /--server must be NATS addresses/],
     [['status', '--server', 'http://127.0.0.1:1'], /--server must be NATS addresses/],
     [['fetch', '-1', '-c', 'mychannel'], /./],
-    [['fetch', '1.5', '-c', 'mychannel'], /<block> must be newest, oldest, config or a number/],
+    [
+      ['fetch', '1.5', '-c', 'mychannel'],
+      /<block> must be newest, oldest, config or a non-negative integer/,
+    ],
     [['fetch', '7'], /--channel is missing/],
-    [['submit', '-c', 'mychannel'], /Give a payload/],
+    [['submit', '-c', 'mychannel'], /Specify a payload/],
     [['submit', '-c', 'mychannel', 'x', '--lines', 'y'], /not both/],
     [['submit', '-c', 'mychannel', 'package.json'], /is a file.* - < package\.json.* --lines /],
     [['submit', '-c', 'mychannel', '@package.json'], /is a file.* - < package\.json/],
     [['submit', '-c', 'mychannel', '--lines', 'y', '--id', 'z'], /with --lines use --id-prefix/],
-    [['channel', 'remove', 'mychannel'], /channels are named with -c/],
+    [['channel', 'remove', 'mychannel'], /use -c to name the channel/],
     [['submit', '-c', 'my.channel', 'x'], /--channel must be lower-case letters/],
     [['submit', '-c', 'raft', 'x'], /--channel is a reserved word/],
     [['verify'], /Choose what to verify/],
@@ -220,7 +221,10 @@ describe('the command line', () => {
     [['verify', '--genesis', 'a', '--state', 'b'], /--state is for -c, --proof/],
     [['verify', '-c', 'a', '--signatures', '2'], /are for --proof/],
     [['orderer'], /--config is missing/],
-    [['config', 'show'], /<action> must be print; "cairn channel config" has the settings/],
+    [
+      ['config', 'show'],
+      /<action> must be print; for the settings of a channel, use "cairn channel config"/,
+    ],
     [['follow', '-c', 'mychannel', '--from', 'yesterday'], /--from must be next/],
   ])('answers %j with one sentence and exit code 2', async (words, sentence) => {
     const { exitCode, out, notes } = await cairn(words);
@@ -252,7 +256,7 @@ test('a command that stops something is never suggested', async () => {
   for (const word of typed) {
     const { exitCode, notes } = await cairn([word, 'rotate']);
     expect(exitCode).toBe(2);
-    expect(notes).toMatch(new RegExp(`^cairn: There is no command ${word}[;?]`));
+    expect(notes).toMatch(new RegExp(`^cairn: Unknown command ${word}[;.]`));
     for (const name of names) expect(notes).not.toContain(`did you mean ${name}?`);
   }
 });
@@ -277,11 +281,11 @@ test.each([
 test('behind "--" everything is a value, also what begins with a dash', async () => {
   const { exitCode, notes } = await cairn(['explain', '--', '--nope']);
   expect(exitCode).toBe(3);
-  expect(notes).toContain('There is no error code --NOPE');
+  expect(notes).toContain('Unknown error code --NOPE');
 });
 
 test('a lone "-" is a value', async () => {
-  expect((await cairn(['explain', '-'])).notes).toContain('There is no error code -;');
+  expect((await cairn(['explain', '-'])).notes).toContain('Unknown error code -.');
 });
 
 test('"help" is a payload behind submit, and a command before another one', async () => {

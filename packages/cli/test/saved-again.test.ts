@@ -244,7 +244,7 @@ describe('a value that is gone or wrong is refused with its key and its line', (
     [
       'receipt.json',
       pretty({ ...receipt, status: 409 }),
-      /line 2: "status" is not 200, so this is no receipt/,
+      /line 2: "status" is not 200, so this is not a receipt/,
     ],
     ['receipt.json', pretty({ ...receipt, block: 'n/a' }), /line 6: "block" must be a number/],
   ])('%s (%#)', async (file, text, sentence) => {

@@ -132,7 +132,7 @@ test('a front without an author says so', async () => {
 test('a second front cannot write the same blocks', async () => {
   const { exitCode, stderr } = await cairn(words());
   expect({ exitCode, stderr }).toMatchObject({
-    ...{ exitCode: 4, stderr: expect.stringContaining('uses the blocks in') },
+    ...{ exitCode: 4, stderr: expect.stringContaining('is using the blocks in') },
   });
 });
 
@@ -155,7 +155,7 @@ test('a key that is not that of the certificate is refused', async () => {
   const mixed = words().map((word) => (word === inside('tls') ? inside('mixed') : word));
   const { exitCode, stderr } = await cairn(mixed);
   expect({ exitCode, stderr }).toMatchObject({
-    ...{ exitCode: 2, stderr: expect.stringContaining('the key that belongs to it') },
+    ...{ exitCode: 2, stderr: expect.stringContaining('a certificate and its private key') },
   });
 });
 

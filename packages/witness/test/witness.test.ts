@@ -100,7 +100,7 @@ test('a witness says that its key is new, and no later start does', async () => 
     await ended;
     return out[0]!;
   };
-  expect(await started('one')).toContain(`This key is new.`);
+  expect(await started('one')).toContain(`This is a new key`);
   expect(await started('one')).not.toContain('new');
   expect(await started('other')).toContain(`kept in ${join(folder, 'other')}.`);
 });

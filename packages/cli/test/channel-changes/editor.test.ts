@@ -57,7 +57,7 @@ test('an edit that is given up is kept, and named', async () => {
   const { result, kept, keptPath, notes } = await edit(['echo "size: ten" > "$1"'], onlyNumbers);
   expect(result).toBe('size must be\na number.');
   expect(kept).toEqual(['# Not accepted: size must be a number.\nsize: ten\n']);
-  expect(notes).toContain(`Your edit is kept in ${keptPath}: correct it, then apply ${keptPath}.`);
+  expect(notes).toContain(`Your edit is saved in ${keptPath}: correct it, then apply ${keptPath}.`);
 });
 
 test('an edit is kept if the cluster does not answer, the editor fails, or the encoding is wrong', async () => {

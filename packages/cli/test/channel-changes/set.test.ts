@@ -29,13 +29,13 @@ test('changes the named numbers and nothing else', () => {
 
 test.each([
   ['batch.maxTransaction=500', 'did you mean batch.maxTransactions?'],
-  ['members=orderer1', '"cairn channel config edit" changes everything else'],
+  ['members=orderer1', '"cairn channel config edit" for all other settings'],
   ['__proto__.x=1', 'set takes batch.maxTransactions'],
   [
     'batch.maxTransactions',
-    'batch.maxTransactions needs a whole number: batch.maxTransactions=500.',
+    'batch.maxTransactions must be a whole number, for example batch.maxTransactions=500.',
   ],
-  ['batch.maxTransactions=many', 'needs a whole number'],
+  ['batch.maxTransactions=many', 'must be a whole number'],
   ['batch.maxTransactions=0', 'maxTransactions'],
 ])('refuses %s, and names the way', (text, sentence) => {
   expect(() => withNumbers(channelSettings(), text)).toThrow(sentence);

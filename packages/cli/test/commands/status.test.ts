@@ -36,5 +36,5 @@ test('status --watch writes one object after the other into a pipe, and Ctrl-C e
 test('status --watch gives each picture its time when nobody sees the screen', async () => {
   const { out } = await watch(1, []);
   expect(out[0]).toMatch(/^\d{4}-\d\d-\d\dT[\d:.]+Z {2}NATS nats:/);
-  expect(out[0]).toContain('No channels. No orderer has answered');
+  expect(out[0]).toContain('No channels found, because no orderer responded');
 });

@@ -141,7 +141,7 @@ test('NATS that is down comes first, and what follows from it for 100 channels i
   const [cause, ...others] = findings.filter(({ state }) => state !== 'ok');
   expect(cause).toMatchObject({ check: 'nats', state: 'problem' });
   expect(others).toMatchObject([{ check: 'readiness', state: 'warning' }]);
-  expect(others[0]?.message).toMatch(/^orderer1 runs without NATS: no channel orders/);
+  expect(others[0]?.message).toMatch(/^orderer1 is running without NATS, so no channel can order/);
 });
 
 test('an orderer of systemd is checked with the variables of its unit', async () => {
@@ -187,7 +187,9 @@ describe('the files of an orderer', () => {
     copyFileSync(clusterDir.signingSeed('orderer2'), clusterDir.signingSeed('orderer1'));
     const [finding] = found(await one(), 'genesis');
     expect(finding).toMatchObject({ state: 'problem', subject: 'orderer1, mychannel' });
-    expect(finding?.message).toMatch(/signs as U\w+, but block 0 of mychannel has the key U\w+/);
+    expect(finding?.message).toMatch(
+      /signs as U\w+, but the genesis block of mychannel has the key U\w+/,
+    );
   });
 
   test('with one key for two purposes are worth a warning', async () => {
@@ -241,7 +243,7 @@ describe('the data directory', () => {
   test('of a stopped orderer says what it holds', async () => {
     await withStore(async () => {});
     const [finding] = found(await one(), 'data');
-    expect(finding?.message).toMatch(/holds mychannel; no orderer runs on it/);
+    expect(finding?.message).toMatch(/holds mychannel; no orderer is using it/);
   });
 
   test('with a damaged file is a problem', async () => {
@@ -259,7 +261,9 @@ describe('the data directory', () => {
       {
         state: 'problem',
         message: expect.stringMatching(sentence),
-        remedy: expect.stringMatching(/if a majority of the voters has its data\.$/),
+        remedy: expect.stringMatching(
+          /provided that a majority of the voters still has its data\.$/,
+        ),
       },
     ]);
   });
@@ -267,7 +271,7 @@ describe('the data directory', () => {
   test('that is empty waits for a founding', async () => {
     mkdirSync(place(), { recursive: true });
     const [finding] = found(await one(), 'data');
-    expect(finding?.message).toContain('holds no channel: "cairn channel create" creates one');
+    expect(finding?.message).toContain('holds no channel. Create one with "cairn channel create"');
     rmSync(place(), { recursive: true });
   });
 });
@@ -287,7 +291,7 @@ test('a prefix that differs from that of others in its capitals alone is worth a
   const path = clusterDir.ordererFile('orderer1');
   writeFileSync(path, readFileSync(path, 'utf8').replace('prefix: cairn', 'prefix: CAIRN'));
   expect(found(await one(), 'configuration')).toMatchObject([
-    { state: 'warning', message: expect.stringContaining('tells capitals apart') },
+    { state: 'warning', message: expect.stringContaining('case-sensitive') },
   ]);
 });
 

@@ -12,7 +12,7 @@ test.each([
     5,
     [
       'warning',
-      'It expires on 2026-01-15, in 5 days: then no orderer or client can connect with it.',
+      'It expires on 2026-01-15, in 5 days. After that, no orderer or client can connect with it.',
     ],
   ],
   [30, ['ok', 'It expires on 2026-02-09, in 30 days.']],

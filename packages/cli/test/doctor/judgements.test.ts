@@ -108,7 +108,7 @@ describe('the time until a disk is full', () => {
   test('is a warning below two weeks, and names the disk that is full first', () => {
     const found = judgeDisks([lasting('a', 30), lasting('b', 13), lasting('c', null)]);
     expect(found).toMatchObject({ check: 'disk', subject: 'b', state: 'warning' });
-    expect(found.message).toBe('The disk of b is full in 13 days at 1.0 GiB a day.');
+    expect(found.message).toBe('The disk of b will be full in 13 days at 1.0 GiB a day.');
   });
 
   test('is well above that, and while it is not known', () => {
@@ -224,14 +224,16 @@ describe('old blocks', () => {
     const [found] = judgeOldBlocks({ channel: 'mychannel', members, height: 2_000 }, [blind]);
     expect(found).toMatchObject({
       state: 'warning',
-      message: expect.stringContaining('names no archive'),
-      remedy: expect.stringMatching(/^Add "archive"/),
+      message: expect.stringContaining('no archive configured'),
+      remedy: expect.stringMatching(/^Add the same "archive"/),
     });
   });
 
-  test('that an orderer lacks although it is to keep all are a warning', () => {
+  test('that an orderer lacks although it is configured to keep all are a warning', () => {
     const members = [member('orderer1', 512), member('orderer2')];
     const looks = [look('orderer1', false, 'here'), look('orderer2', false, 'here')];
-    expect(judged(members, looks)).toEqual([expect.stringContaining('orderer1 is to keep all')]);
+    expect(judged(members, looks)).toEqual([
+      expect.stringContaining('orderer1 is configured to keep all'),
+    ]);
   });
 });

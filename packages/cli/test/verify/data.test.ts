@@ -112,9 +112,9 @@ test('hashes, roots and handovers that do not are named', async () => {
     await new Promise<void>((done) => tree.keepHandover(200, text, done));
   });
   expect(findings).toEqual([
-    '17: the hash that the tree has of it is wrong',
+    '17: its hash in the Merkle tree is wrong',
     'null: the stored root of blocks 0 to 255 is wrong',
     `null: the handover of block ${exchange} is wrong: it contains another block`,
-    'null: the handover of block 200 is wrong: that block exchanges no voters',
+    'null: the handover of block 200 is wrong: that block does not change the voters',
   ]);
 });

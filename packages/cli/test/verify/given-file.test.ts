@@ -34,25 +34,25 @@ test('a file that was given as another one is named, however it was saved', asyn
   expect(right.exitCode).toBe(exitCodes.done);
   for (const block of blocks) {
     const { exitCode, notes } = await cairn(['verify', '--proof', block, '--genesis', proofs[0]!]);
-    expect(notes).toContain(`${block} is block 0: give it as --genesis.`);
+    expect(notes).toContain(`${block} is a genesis block. Pass it as --genesis.`);
     expect(exitCode).toBe(exitCodes.verificationFailed);
   }
   for (const proof of proofs) {
     const { notes } = await cairn(['verify', '--proof', proofs[0]!, '--genesis', proof]);
-    expect(notes).toContain(`${proof} is the proof of a transaction: give it as --proof.`);
+    expect(notes).toContain(`${proof} is a transaction proof. Pass it as --proof.`);
     const evidence = await cairn(['verify', '--evidence', proof]);
     expect(evidence.notes).toContain('--evidence takes evidence, but');
   }
 });
 
 test.each([
-  ['JSON, which lacks the bytes of the block', () => '{"header": {"number": 0}}'],
+  ['JSON, not the raw block', () => '{"header": {"number": 0}}'],
   [
     'a block has at least 206 bytes',
     (genesis: Uint8Array) => Buffer.from([0x01, 0x7b, ...genesis.subarray(2, 100)]),
   ],
-  ['saved it as text', (genesis: Uint8Array) => Buffer.from(`\ufeff${genesis}`, 'utf16le')],
-  ['saved it as text', (genesis: Uint8Array) => Buffer.from([0xef, 0xbb, 0xbf, ...genesis])],
+  ['saved as text', (genesis: Uint8Array) => Buffer.from(`\ufeff${genesis}`, 'utf16le')],
+  ['saved as text', (genesis: Uint8Array) => Buffer.from([0xef, 0xbb, 0xbf, ...genesis])],
 ])('a block 0 that cannot be read, and why: %s', async (cause, spoil) => {
   const path = join(temporaryFolder(), 'block0');
   writeFileSync(path, spoil(new ModelChannel().genesis));

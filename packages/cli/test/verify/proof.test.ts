@@ -58,7 +58,7 @@ test('the proof in a receipt is one of the same transaction, or the receipt is f
   const { genesis } = channel;
   expect(faultOfOwnProof(receipt, genesis)).toBe(null);
   expect(faultOfOwnProof({ ...receipt, id: 'tx-3-b', index: 1 }, genesis)).toBe(
-    'its proof is one of tx-3-a, transaction 0 of block 3, not 1 of 3',
+    'its proof is for tx-3-a, transaction 0 of block 3, not transaction 1 of block 3',
   );
   const cut = { ...receipt, proof: receipt.proof!.slice(0, -20) };
   expect(faultOfOwnProof(cut, genesis)).toMatch(/^its proof is not valid: /);
@@ -84,7 +84,7 @@ test('after a recovery, --state names the voters that block 0 does not lead to',
     out: expect.stringContaining('signed by   orderer4, orderer5, orderer6'),
   });
   const { notes } = await cairn([...words, '--state', genesisFile]);
-  expect(notes).toContain(`${genesisFile} is block 0: give it as --genesis.`);
+  expect(notes).toContain(`${genesisFile} is a genesis block. Pass it as --genesis.`);
 });
 
 test('the output shows what was proved, when, and on whose keys it rests', async () => {
@@ -107,12 +107,12 @@ test('the output shows what was proved, when, and on whose keys it rests', async
   payload     one
               two
   time        before 2026-11-18T11:06:41.000Z, by the clocks of the voters
-              2026-11-18T11:06:40.001Z, on the word of one orderer
+              2026-11-18T11:06:40.001Z, according to a single orderer
   signed by   orderer1, orderer2, orderer3
-  rests on    2 keys, a majority of the 3 voters of block 0
+  based on    2 keys, a majority of the 3 voters of block 0
   channel id  ${channel.channelId}`);
-  expect(await shown(1)).toContain('1 byte that are no text');
-  expect(await shown(2)).toContain('(5,000 bytes: --json has all)');
+  expect(await shown(1)).toContain('1 byte of binary data');
+  expect(await shown(2)).toContain('(5,000 bytes; use --json for the full payload)');
 });
 
 test('a refusal that only the state causes names the command that renews the proof', async () => {

@@ -17,5 +17,7 @@ test('a change that is not followed for long names the command that says why', a
   const { signal } = new AbortController();
   await waitForMembership(channel, { signal, onProgress: keep, onWarning: keep }, 7);
   clock.mockRestore();
-  expect(notes).toEqual(['audit: this takes long: "cairn status -c audit" says why']);
+  expect(notes).toEqual([
+    'audit: this is taking longer than usual; run "cairn status -c audit" for details',
+  ]);
 });

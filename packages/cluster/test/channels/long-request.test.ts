@@ -59,7 +59,7 @@ test('the wait ends with the process, also if another one of that name follows',
   });
   await expect(request('orderer2')).rejects.toMatchObject({
     code: 'NO_ANSWER',
-    message: expect.stringMatching(/^orderer2 has ended or lost its connection .* 1\.5 s/),
+    message: expect.stringMatching(/^orderer2 stopped or lost its connection .* 1\.5 s/),
   });
   await next!.close();
 });

@@ -222,7 +222,7 @@ describe('the command init', () => {
     const words = ['init', '--dir', clusterDir.directory, '--channels-dir', channelsDirectory];
     const first = await cairn([...words, '--orderers', '3']);
     expect(first).toMatchObject({ exitCode: 0, notes: '' });
-    expect(first.out).toMatch(/3 orderers, 10 keys made\.\nNext, on this machine: cairn up/);
+    expect(first.out).toMatch(/3 orderers, 10 keys created\.\nNext, on this machine: cairn up/);
     const second = await cairn([...words, '--json']);
     expect(JSON.parse(second.out)).toMatchObject({
       keysMade: 0,

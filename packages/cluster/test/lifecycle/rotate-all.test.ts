@@ -98,7 +98,7 @@ test('Ctrl-C says which command finishes the round', async () => {
     const exitCode = await run(words, { terminal, signal: AbortSignal.abort() });
     expect(exitCode).toBe(exitCodes.interrupted);
     expect(notes.join('\n')).toMatch(
-      /not finished: "cairn orderer rotate-key orderer1 --all.*" goes on with orderer2, orderer3/,
+      /incomplete\. Run "cairn orderer rotate-key orderer1 --all.*" to continue with orderer2, orderer3/,
     );
     expect((await cairn(words)).notes).toContain('changing the orderers');
   });

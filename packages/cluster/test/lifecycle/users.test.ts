@@ -47,7 +47,7 @@ describe('cairn user add', () => {
       const { terminal, notes } = recordingTerminal({}, true);
       const words = ['user', 'add', 'web', '--http', '--dir', clusterDir.directory];
       expect(await run(words, { terminal, signal: new AbortController().signal })).toBe(exitCode);
-      expect(notes[0]).toContain('they refuse everybody who has none');
+      expect(notes[0]).toContain('they reject requests without a token');
       expect(readHttpUsers(clusterDir).tokensRequired).toBe(isClosed);
     },
   );
@@ -79,7 +79,7 @@ describe('cairn user add', () => {
     const before = files.map((file) => readFileSync(file, 'utf8'));
     const again = await cairn(words);
     expect(again).toMatchObject({ exitCode: 0 });
-    expect(again.out).toContain('was there already');
+    expect(again.out).toContain('already exists');
     expect(files.map((file) => readFileSync(file, 'utf8'))).toEqual(before);
   });
 
