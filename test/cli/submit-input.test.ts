@@ -120,7 +120,7 @@ describe('a table', () => {
   };
 
   test('has its empty rows skipped and counted', async () => {
-    const { stdout } = await submit('item,pay\n17,5\n,\n18,6\n"",\n', '--titles', '1');
+    const { stdout } = await submit('item,pay\n17,5\n,\n18,6\n"",\n', '--header-rows', '1');
     expect(stdout).toMatch(/^2 transactions ordered .*; 0 rejected; 2 empty rows skipped\.\n$/);
   });
 
@@ -131,7 +131,7 @@ describe('a table', () => {
     const mixed = await submit(text, '--titles', '1', '--records', other);
     expect(mixed).toMatchObject({ exitCode: 2, stdout: '' });
     expect(mixed.stderr).toMatch(`Complete that import with --records ${first}`);
-    const again = await submit(text, '--titles', '1', '--records', first);
+    const again = await submit(text, '--header-rows', '1', '--records', first);
     expect(again.stdout).toMatch(/^(\d) transactions .*, \1 of them by an earlier attempt; 0 ref/);
   });
 

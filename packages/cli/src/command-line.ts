@@ -70,7 +70,7 @@ function commandIn({ commands }: CommandLine, words: readonly string[]): Found |
     if (!flag.startsWith('-')) return false;
     const kinds = commands
       .flatMap(({ options }) => options)
-      .filter((option) => [`--${option.flag}`, `-${option.alias}`].includes(flag))
+      .filter((each) => [`--${each.flag}`, `--${each.formerly}`, `-${each.alias}`].includes(flag))
       .map(({ kind }) => kind);
     return kinds.length > 0 && !kinds.includes('boolean');
   };
@@ -118,9 +118,10 @@ const NUMBER = '\u0000';
 function wordsOf({ options }: Command, args: readonly string[]): Word[] {
   const flags = options.filter(({ positional }) => !positional);
   const places = options.filter(({ positional }) => positional);
-  const config = flags.map(({ flag, alias, kind }) => {
+  const config = flags.flatMap(({ flag, formerly, alias, kind }) => {
     const type = kind === 'boolean' ? ('boolean' as const) : ('string' as const);
-    return [flag, { type, ...(alias && { short: alias }) }] as const;
+    const current = [flag, { type, ...(alias && { short: alias }) }] as const;
+    return formerly === undefined ? [current] : [current, [formerly, { type }] as const];
   });
   const { tokens } = parseArgs({
     args: args.map((word) => (/^-\d/.test(word) ? NUMBER + word : word)),
@@ -146,7 +147,7 @@ function wordsOf({ options }: Command, args: readonly string[]): Word[] {
       continue;
     }
     const { name, rawName, inlineValue } = token;
-    const option = flags.find(({ flag }) => flag === name);
+    const option = flags.find(({ flag, formerly }) => flag === name || formerly === name);
     const negated = flags.find(({ flag, kind }) => kind === 'boolean' && name === `no-${flag}`);
     if (negated !== undefined) words.push({ option: negated, name, value: false });
     else if (option?.kind === 'boolean') words.push({ option, name, value: value ?? true });

@@ -61,6 +61,8 @@ export function show(terminal: Terminal, result: Result, asJson: boolean): numbe
 export interface OptionMeta {
   readonly description?: string;
   readonly alias?: string;
+  /** An earlier name of the flag, which is still accepted but not shown in the help. */
+  readonly formerly?: string;
   /** True for a positional argument rather than a flag. */
   readonly positional?: boolean;
   /** Environment variables to read instead of CAIRN_<NAME>. The first one that is set wins. */

@@ -62,7 +62,9 @@ const schema = z.object({
     z.enum(['lines', 'csv', 'json']).optional(),
     'With --lines: how to split the input. "csv": one record each, allowing multi-line cells and skipping empty records; "json": one value or array element each, without the whitespace between tokens; "lines": one line each, whatever it contains',
   ),
-  titles: option(wholeNumber(0).optional(), 'With --lines: number of header rows to skip'),
+  headerRows: option(wholeNumber(0).optional(), 'With --lines: number of header rows to skip', {
+    formerly: 'titles',
+  }),
   id: option(z.string().optional(), 'Transaction id; the same id is ordered at most once'),
   author: setting(optionalText, 'Sign as this author: a signing seed file, or a user in --dir'),
   idPrefix: option(
@@ -95,7 +97,7 @@ function rejectFileName(payload: string): void {
 }
 
 function requireOneSource(input: Input): void {
-  const { payload, lines, id, idPrefix, idColumn, newerVersion, records, titles } = input;
+  const { payload, lines, id, idPrefix, idColumn, newerVersion, records, headerRows } = input;
   if (payload === undefined && lines === undefined) {
     throw usageError('Specify a payload, - for standard input, or --lines with a file.');
   }
@@ -122,7 +124,7 @@ function requireOneSource(input: Input): void {
   if (lines === undefined && newerVersion) {
     throw usageError('--newer-version requires --lines.');
   }
-  if (lines === undefined && (records !== undefined || titles !== undefined)) {
+  if (lines === undefined && (records !== undefined || headerRows !== undefined)) {
     throw usageError('--records and --header-rows require --lines.');
   }
 }
@@ -248,8 +250,8 @@ async function submitLines(
   session: Session,
 ): Promise<Result> {
   const { signal } = session;
-  const { lines: path = '-', idColumn } = input;
-  const lines = await openLines(path, { ...input, titled: headerNameIn(idColumn) });
+  const { lines: path = '-', idColumn, headerRows: titles } = input;
+  const lines = await openLines(path, { ...input, titles, titled: headerNameIn(idColumn) });
   const ids = await knownOrFail(chooseIds(channel, lines, { ...input, signal }));
   return await new LineSubmission(input, lines, ids).run(channel, session);
 }
