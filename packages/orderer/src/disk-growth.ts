@@ -1,13 +1,13 @@
 /**
- * How many bytes a day the data of this orderer takes.
+ * Estimates how many bytes per day this orderer's data grows.
  *
- * Every committed block counts in the hour of its timestamp, over the last seven days. So a weekend
- * without work is averaged out, and an orderer that receives a year of blocks in an hour does not
- * seem to need that much space every hour. Index and file overhead count in proportion: data files
- * grow by more than the bytes of their blocks. Blocks that leave the disk for an archive are subtracted in the
- * hour since which they may leave, so the first cut of old blocks does not hide how fast new ones come.
+ * Each committed block is counted in the hour of its timestamp, over the last seven days. This
+ * averages out idle weekends, and an orderer that catches up on a year of blocks in one hour does
+ * not appear to grow at that rate. The total is scaled to include index and file overhead. Pruned
+ * blocks are subtracted in the hour in which they became eligible for pruning, so that pruning a
+ * large backlog does not hide the rate of new blocks.
  *
- * The counts are stored every ten minutes and at a stop, so a restart forgets at most ten minutes.
+ * The counters are saved every ten minutes and at shutdown, so a crash loses at most ten minutes.
  */
 import type { Store } from '@cairn/store';
 import type { Clock } from './ports.ts';
@@ -20,21 +20,21 @@ export interface DiskGrowthNeeds {
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 const HOURS_MAX = 7 * 24;
-/** A shorter time says too little about a day. */
+/** A shorter observation period is too little to extrapolate to a day. */
 const KNOWN_AFTER_MS = HOUR_MS;
 const STORE_EVERY_MS = 600_000;
 
 export class DiskGrowth {
   readonly #needs: DiskGrowthNeeds;
-  /** Size of the data files before the first block was counted. */
+  /** The size of the data file before the first block was counted. */
   readonly #emptyBytes: number;
-  /** Bytes of blocks by hour since 1970. */
+  /** The bytes of committed blocks, keyed by hours since the Unix epoch. */
   readonly #hours: Map<number, number>;
   #blockBytes: number;
-  /** The same of blocks that have left the disk. */
+  /** The bytes of pruned blocks, with the same keys. */
   readonly #leftHours: Map<number, number>;
   #leftBytes: number;
-  /** Timestamp of the oldest block counted. */
+  /** The timestamp of the oldest counted block. */
   #sinceMs: number;
   #storedAtMs: number;
   #isStored = true;
@@ -51,7 +51,7 @@ export class DiskGrowth {
     this.#storedAtMs = needs.clock.monotonicMs();
   }
 
-  /** A block was committed here. Its timestamp may be ahead of this orderer's clock. */
+  /** Counts a committed block. Its timestamp may be ahead of this orderer's clock. */
   committed(timestampMs: number, bytes: number): void {
     count(this.#hours, timestampMs, bytes);
     this.#blockBytes += bytes;
@@ -59,22 +59,25 @@ export class DiskGrowth {
     this.#isStored = false;
   }
 
-  /** Blocks that may leave since this time have left. */
+  /** Counts pruned blocks that became eligible for pruning at `sinceMs`. */
   left(sinceMs: number, bytes: number): void {
     count(this.#leftHours, sinceMs, bytes);
     this.#leftBytes += bytes;
     this.#isStored = false;
   }
 
-  /** The average of the last seven days, or since the first block. Null while that is under an hour. */
+  /**
+   * The average daily growth over the last seven days, or since the first block if that is more
+   * recent. It is null during the first hour.
+   */
   get bytesPerDay(): number | null {
     const nowMs = this.#needs.clock.wallMs();
     const oldestHour = Math.floor(nowMs / HOUR_MS) - HOURS_MAX + 1;
     const elapsedMs = nowMs - Math.max(this.#sinceMs, oldestHour * HOUR_MS);
     if (elapsedMs < KNOWN_AFTER_MS) return null;
-    const came = countedSince(this.#hours, oldestHour) * this.#overhead;
+    const addedBytes = countedSince(this.#hours, oldestHour) * this.#overhead;
     const left = countedSince(this.#leftHours, oldestHour);
-    return Math.round((Math.max(0, came - left) * DAY_MS) / elapsedMs);
+    return Math.round((Math.max(0, addedBytes - left) * DAY_MS) / elapsedMs);
   }
 
   tick(): void {
@@ -95,7 +98,7 @@ export class DiskGrowth {
     });
   }
 
-  /** Bytes on disk for each byte of a block, if none had left. */
+  /** The ratio of disk usage to block bytes, calculated as if nothing had been pruned. */
   get #overhead(): number {
     const { store } = this.#needs;
     const usedBytes = store.diskBytes() - store.reusableBytes() + this.#leftBytes;

@@ -1,42 +1,43 @@
 /**
- * Free space that is kept on the disk, so that no write ever fails for want of it.
+ * Keeps a reserve of free disk space, so that a write never fails because the disk is full.
  *
- *   free space         | this orderer
- *   -----------------  | ---------------------------------------------------------------------------
- *   reserve or more    | works
- *   below the reserve  | notifies the other members, and hands leadership to one with free space
- *   below half of it   | ignores Raft messages, as if it were cut off, and only serves its blocks
+ *   free space         | behavior of this orderer
+ *   ------------------ | ------------------------------------------------------------------------
+ *   reserve or more    | operates normally
+ *   below the reserve  | notifies the other members, and transfers leadership to one with space
+ *   below half of it   | ignores Raft messages as if it were partitioned, and only serves reads
  *
- * A leader takes submissions only while a majority of the voters has its reserve. Invariant: each
- * state ends by itself once the free space exceeds its limit by a quarter.
+ * A leader accepts submissions only while a quorum of voters has its reserve. Each degraded state
+ * ends automatically once free space exceeds its threshold by 25%.
  *
- * Pages that old blocks have left free in the data file count, because new blocks use them. But a quarter of the reserve
- * has to be free on the disk itself: a backup keeps pages from being used again.
+ * Free pages that pruning left in the data file count as free space, because new blocks reuse them.
+ * However, a quarter of the reserve must be free on the file system itself, because pages cannot be
+ * reused while a backup is running.
  */
 import type { Clock } from './ports.ts';
 
 export interface DiskReserveNeeds {
   readonly reserveBytes: number;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** On the disk. */
+  /** Returns the free space on the file system. */
   freeBytes(): number;
-  /** Within the data file. */
+  /** Returns the size of the free pages within the data file. */
   reusableBytes(): number;
-  /** Called when the state of the table above has changed. */
+  /** Called when the state changes (see the table above). */
   readonly changed?: (state: DiskState, freeBytes: number) => void;
 }
 
 export type DiskState = 'free' | 'low' | 'spent';
 
-/** At 200 MB/s a disk loses less than half of the smallest sensible reserve in this time. */
-const LOOK_EVERY_MS = 100;
+/** At 200 MB/s, writes consume less than half of the smallest sensible reserve in this interval. */
+const POLL_INTERVAL_MS = 100;
 const SPENT_SHARE = 0.5;
 const ON_DISK_SHARE = 0.25;
 const RECOVERY_SHARE = 1.25;
 
 export class DiskReserve {
   readonly #needs: DiskReserveNeeds;
-  /** Names of other orderers that are below their reserve. */
+  /** The names of other orderers that are below their reserve. */
   readonly #lowPeers = new Set<string>();
   #lookedAtMs = Number.NEGATIVE_INFINITY;
   #roomBytes = 0;
@@ -50,13 +51,13 @@ export class DiskReserve {
     return this.#look() !== 'free';
   }
 
-  /** Free bytes above the reserve. */
+  /** The free space in excess of the reserve. */
   get roomBytes(): number {
     this.#look();
     return this.#roomBytes;
   }
 
-  /** Whether half of the reserve is used up. Then nothing more may be written. */
+  /** Whether half of the reserve is used up, in which case nothing more may be written. */
   get isSpent(): boolean {
     return this.#look() === 'spent';
   }
@@ -70,7 +71,9 @@ export class DiskReserve {
     return this.#lowPeers.has(orderer);
   }
 
-  /** Whether any orderer is below its reserve. Cheap: each frame of submissions checks it. */
+  /**
+   * Whether any orderer is below its reserve. This runs for every submission frame, so it is cheap.
+   */
   get isAnyLow(): boolean {
     return this.#lowPeers.size > 0 || this.isLow;
   }
@@ -78,7 +81,7 @@ export class DiskReserve {
   #look(): DiskState {
     const before = this.#state;
     const nowMs = this.#needs.clock.monotonicMs();
-    if (nowMs - this.#lookedAtMs < LOOK_EVERY_MS) return before;
+    if (nowMs - this.#lookedAtMs < POLL_INTERVAL_MS) return before;
     this.#lookedAtMs = nowMs;
     const { reserveBytes } = this.#needs;
     const onDisk = this.#needs.freeBytes();

@@ -1,14 +1,13 @@
 /**
- * Chooses how much address space LMDB may map, because LMDB ends the process with SIGSEGV if the
- * system refuses it.
+ * Chooses how much address space LMDB may map. LMDB crashes with SIGSEGV if the mapping fails.
  *
- * It is limited by `ulimit -v`, by `LimitAS=` of systemd, and on many small ARM machines by the
- * kernel, which has 39 address bits.
+ * Address space is limited by `ulimit -v`, by systemd's `LimitAS=`, and on many small ARM machines
+ * by a kernel that uses only 39 address bits.
  */
 import { readFileSync } from 'node:fs';
 import { StoreError } from './errors.ts';
 
-/** The largest size that one more mapping can have, from the texts in `/proc/self`. */
+/** Returns the largest possible size of a new mapping, given the files in `/proc/self`. */
 export function mappableBytes({
   limits,
   status,
@@ -19,10 +18,10 @@ export function mappableBytes({
   return Math.min(limit - usedBytes, largestGapIn(maps));
 }
 
-/** Addresses above belong to the kernel. */
+/** Higher addresses belong to the kernel. */
 const ADDRESS_MAX = 2 ** 56;
 
-/** Between neighbouring mappings; they are in ascending order. */
+/** Returns the largest gap between adjacent mappings, which `maps` lists in ascending order. */
 function largestGapIn(maps: string): number {
   let largest = 0;
   let end = 0;
@@ -38,30 +37,30 @@ function largestGapIn(maps: string): number {
 /** The address space assumed on systems that do not report it. 64-bit systems have 128 TiB. */
 const ASSUMED_BYTES = 32 * 1024 ** 4;
 
-function mappableHere(): number {
+function availableAddressSpace(): number {
   if (process.platform !== 'linux') return ASSUMED_BYTES;
   const read = (name: string): string => readFileSync(`/proc/self/${name}`, 'utf8');
   try {
     return mappableBytes({ limits: read('limits'), status: read('status'), maps: read('maps') });
   } catch {
-    // A container may hide them.
+    // A container may hide `/proc/self`.
     return ASSUMED_BYTES;
   }
 }
 
 const MEBIBYTE = 1024 ** 2;
-/** Room to write, beside what the file has. */
+/** The minimum room for the file to grow within its map. */
 const GROWTH_BYTES_MIN = 64 * MEBIBYTE;
 
 /**
- * `wantedBytes`, or less if there is no room for so much: half of what is left, because the rest of
- * the process needs address space, too. `fileBytes`: what the data file has already. Throws
- * `DATA_FILE_UNUSABLE` if that does not fit.
+ * Returns `wantedBytes` if it fits in half of the available address space, since the rest of the
+ * process needs address space too. Otherwise returns that half, or more if the existing file of
+ * `fileBytes` requires it. Throws `DATA_FILE_UNUSABLE` if the file cannot be mapped.
  */
 export function fittingMapBytes(
   wantedBytes: number,
   fileBytes: number,
-  availableBytes = mappableHere(),
+  availableBytes = availableAddressSpace(),
 ): number {
   if (wantedBytes <= availableBytes / 2) return wantedBytes;
   const mostBytes = Math.floor((availableBytes * 3) / 4 / MEBIBYTE) * MEBIBYTE;

@@ -1,7 +1,7 @@
 /**
- * Opens the data of an orderer, whichever release wrote it. A damaged data file is set aside, and
- * the orderer receives its channels from their other members. The file is kept: if no other member
- * has the blocks, they exist only there.
+ * Opens an orderer's data directory, whichever release wrote it. A damaged data file is renamed,
+ * and the orderer then replicates its channels from the other members. The damaged file is kept
+ * because it may hold the only copy of some blocks.
  */
 import { readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,19 +23,19 @@ const NAME = /^damaged-(\d+)\.mdb$/;
 export interface DataDirectoryPorts {
   wallMs(): number;
   setAside(data: DataSetAside): void;
-  /** Asked for if the data has the format of the first release. */
+  /** Called only if the data has the format of release 0.1. */
   numbers(): DirectoryNumbers;
   migrated(): void;
 }
 
-/** As `openLmdbDisk`, but migrates data of the first release, and sets damaged data aside. */
+/** Like `openLmdbDisk`, but also migrates data from release 0.1 and sets a damaged file aside. */
 export async function openDataDirectory(
   options: LmdbDiskOptions,
   ports: DataDirectoryPorts,
 ): Promise<FileDisk> {
   const { wallMs, setAside } = ports;
   try {
-    return await openSound(options, ports);
+    return await openAndValidate(options, ports);
   } catch (error) {
     if (!isDamage(error)) throw error;
     const path = join(options.directory, `damaged-${wallMs()}.mdb`);
@@ -45,15 +45,22 @@ export async function openDataDirectory(
   }
 }
 
-/** When data was last set aside here, in ms since 1970; null: never, or the file was removed. */
+/**
+ * Returns when a damaged file was last set aside, in Unix milliseconds, or null if the directory
+ * contains no such file.
+ */
 export function dataSetAsideMs(directory: string): number | null {
   const times = readdirSync(directory).flatMap((name) => Number(NAME.exec(name)?.[1] ?? []));
   return times.length === 0 ? null : Math.max(...times);
 }
 
-/** Also reads the first record of the store, because nothing can be found without it. */
-async function openSound(options: LmdbDiskOptions, ports: DataDirectoryPorts): Promise<FileDisk> {
-  // Then the lock of the first release is taken when the directory is opened. Its orderer may start meanwhile.
+/** Opens the disk and validates the store record, without which no other record can be found. */
+async function openAndValidate(
+  options: LmdbDiskOptions,
+  ports: DataDirectoryPorts,
+): Promise<FileDisk> {
+  // If this is true, `openLmdbDisk` takes the 0.1 lock. Otherwise the migration must take it,
+  // because a 0.1 orderer could start in the meantime.
   const isLocked = mayHaveFirstLock(options.directory);
   const disk = await openLmdbDisk(options);
   try {
@@ -68,7 +75,7 @@ async function openSound(options: LmdbDiskOptions, ports: DataDirectoryPorts): P
   return disk;
 }
 
-/** Killed at any moment, the next start finds the data as it was, or migrated. */
+/** The migration is atomic: after a crash, the data is either unchanged or fully migrated. */
 async function migrate(
   disk: Disk,
   directory: string,

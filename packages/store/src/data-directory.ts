@@ -5,7 +5,10 @@ import { dirname, join, resolve } from 'node:path';
 import { StoreError } from './errors.ts';
 import { DATA_FILE } from './lmdb-file.ts';
 
-/** Returns the first directory that had to be created, if any. */
+/**
+ * Creates the directory, or checks that it contains data if `readOnly` is set. Returns the topmost
+ * directory that was created, if any.
+ */
 export function prepareDirectory(directory: string, readOnly: boolean): string | undefined {
   try {
     if (!readOnly) return mkdirSync(directory, { recursive: true, mode: 0o700 });
@@ -17,7 +20,7 @@ export function prepareDirectory(directory: string, readOnly: boolean): string |
   }
 }
 
-/** With an empty file, LMDB ends a process that only reads with SIGSEGV. */
+/** LMDB crashes with SIGSEGV if it opens an empty file in read-only mode. */
 function requireContent(directory: string): void {
   const file = openSync(join(directory, DATA_FILE), 'r');
   try {
@@ -34,7 +37,10 @@ function reasonOf(error: unknown): string {
   return message;
 }
 
-/** After a power cut, a file can be missing if the directory that contains it was not synced. */
+/**
+ * Syncs `directory` and its ancestors up to the parent of `created`. A new file can vanish in a
+ * power failure unless its directory has been synced.
+ */
 export function syncDirectories(directory: string, created: string | undefined): void {
   if (process.platform === 'win32') return;
   const top = created === undefined ? resolve(directory) : dirname(resolve(created));

@@ -1,20 +1,20 @@
 /**
- * Checks an LMDB data file before LMDB opens it.
+ * Checks the meta pages of an LMDB data file before LMDB opens it.
  *
- * LMDB maps the file and trusts it: a file that is shorter than its header says ends the process
- * with SIGBUS, and with a damaged header LMDB silently returns an older state. So both meta pages
- * are read here with plain file reads and compared:
+ * LMDB maps the file and trusts its content. A truncated file crashes the process with SIGBUS, and
+ * a damaged meta page makes LMDB silently return an older state. This module therefore reads both
+ * meta pages with ordinary file reads and checks these invariants:
  *
- * I1  Both are ours: magic, format, page size.
- * I2  Transaction n is described by meta page n mod 2, and the other describes n - 1: a changed
- *     number, which would roll the store back, breaks one or the other.
- * I3  The file reaches to the last page. LMDB itself allows less (pages allocated and freed again
- *     in one transaction are never written); our writer extends the file ahead of every transaction
- *     so that this can be demanded.
- * I4  Both roots are pages that the newest transaction wrote: every transaction replaces the data's
- *     root, and with the page freed by that the free list's.
+ * I1  Both meta pages have the expected magic number, format version and page size.
+ * I2  Meta page n mod 2 describes transaction n, and the other one describes transaction n - 1. A
+ *     corrupted transaction id, which would roll the store back, violates one of these conditions.
+ * I3  The file extends to its last allocated page. LMDB does not guarantee this, because it never
+ *     writes pages that were allocated and freed in the same transaction. Cairn extends the file
+ *     before every transaction so that the invariant holds.
+ * I4  The newest transaction wrote both root pages. Every transaction replaces the root of the
+ *     data tree, and freeing the old root page also replaces the root of the free list.
  *
- * Layout: LMDB data format 2 as in lmdb-js 3.5, 64-bit, in the byte order of the machine.
+ * The layout is LMDB data format 2 as used by lmdb-js 3.5: 64-bit, in native byte order.
  */
 
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
@@ -26,13 +26,13 @@ const DATA_VERSION = 2;
 export const PAGE_HEADER_BYTES = 24;
 const META_BYTES = 144;
 const META_FLAG = 0x08;
-/** The greatest u64, as it is read here. */
+/** The maximum u64 value, rounded the way `u64` rounds it. */
 const NO_PAGE = 2 ** 64;
 export const LITTLE_ENDIAN = endianness() === 'LE';
 
 export interface Meta {
   readonly pageBytes: number;
-  /** The tree of the free list, and that of the data. */
+  /** The free-list tree, followed by the data tree. */
   readonly trees: readonly TreeMeta[];
   readonly lastPage: number;
   readonly transactionId: number;
@@ -90,32 +90,30 @@ function checkContent(path: string, file: number, fileBytes: number): DataSizes 
   };
 }
 
-/** I1, I2. */
+/** Checks I1 and I2, and returns the newer meta page. */
 export function newestMeta(path: string, file: number): Meta {
   const first = readMeta(path, file, 0);
   const second = readMeta(path, file, first.pageBytes);
   if (second.pageBytes !== first.pageBytes) {
-    throw damagedFile(path, 'its two headers name different page sizes');
+    throw damagedFile(path, 'its two headers specify different page sizes');
   }
   return newestOf(path, first, second);
 }
 
-/** I1 for the meta page at `offset`. */
+/** Reads the meta page at `offset` and checks I1. */
 function readMeta(path: string, file: number, offset: number): Meta {
   const page = readAt(file, offset, PAGE_HEADER_BYTES + META_BYTES);
   if (page === null) throw damagedFile(path, 'it ends inside its header');
   const isMeta = (u16(page, 18) & META_FLAG) !== 0;
   if (!isMeta || u32(page, 24) !== MAGIC) {
     const what = 'it does not begin like a data file of Cairn';
-    throw offset === 0
-      ? unusable(path, what)
-      : damagedFile(path, 'its second header is not a header');
+    throw offset === 0 ? unusable(path, what) : damagedFile(path, 'its second header is invalid');
   }
   const version = u32(page, 28) & 0xffff;
   if (version !== DATA_VERSION) throw unusable(path, `its LMDB format is ${version}, not 2`);
   const pageBytes = u32(page, 48);
   if (pageBytes < 512 || pageBytes > 65_536 || (pageBytes & (pageBytes - 1)) !== 0) {
-    throw damagedFile(path, `its header names a page size of ${pageBytes} bytes`);
+    throw damagedFile(path, `its header specifies a page size of ${pageBytes} bytes`);
   }
   return {
     pageBytes,
@@ -132,12 +130,17 @@ function readTree(page: Buffer, at: number, isFreeList: boolean): TreeMeta {
   const root = u64(page, at + 40);
   const depth = u16(page, at + 6);
   return {
-    ...{ isFreeList, depth, branchPages, leafPages, overflowPages, entries },
+    isFreeList,
+    depth,
+    branchPages,
+    leafPages,
+    overflowPages,
+    entries,
     root: root === NO_PAGE ? null : root,
   };
 }
 
-/** I2. A file that was created and never written has 0 in both. */
+/** Checks I2. Both transaction ids are 0 in a file that has never been written. */
 function newestOf(path: string, first: Meta, second: Meta): Meta {
   const newest = first.transactionId > second.transactionId ? first : second;
   const older = newest === first ? second : first;
@@ -145,14 +148,15 @@ function newestOf(path: string, first: Meta, second: Meta): Meta {
   const consecutive =
     newest.transactionId === older.transactionId + 1 &&
     (newest === first) === (newest.transactionId % 2 === 0);
-  if (!fresh && !consecutive) throw damagedFile(path, 'its two headers do not follow one another');
+  if (!fresh && !consecutive)
+    throw damagedFile(path, 'its two headers are not from consecutive transactions');
   if (newest.lastPage < older.lastPage) {
-    throw damagedFile(path, 'its newer header names fewer pages than its older one');
+    throw damagedFile(path, 'its newer header specifies fewer pages than its older one');
   }
   return newest;
 }
 
-/** I3. */
+/** Checks I3. */
 function checkLength(path: string, fileBytes: number, newest: Meta): void {
   const needed = (newest.lastPage + 1) * newest.pageBytes;
   if (fileBytes < needed) {
@@ -160,7 +164,7 @@ function checkLength(path: string, fileBytes: number, newest: Meta): void {
   }
 }
 
-/** I4. */
+/** Checks I4. */
 function checkRoot(path: string, file: number, newest: Meta, root: number): void {
   const offset = root * newest.pageBytes;
   const header = root > newest.lastPage ? null : readAt(file, offset, PAGE_HEADER_BYTES);
@@ -180,7 +184,7 @@ export const u16 = (page: Buffer, at: number): number =>
 export const u32 = (page: Buffer, at: number): number =>
   LITTLE_ENDIAN ? page.readUInt32LE(at) : page.readUInt32BE(at);
 
-/** No comparison accepts a number beyond 2^53, which occurs only in damaged files. */
+/** Values above 2^53 lose precision, but they occur only in damaged files and fail every check. */
 export const u64 = (page: Buffer, at: number): number =>
   LITTLE_ENDIAN
     ? u32(page, at) + u32(page, at + 4) * 2 ** 32

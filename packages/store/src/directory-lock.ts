@@ -1,15 +1,16 @@
 /**
- * One orderer per data directory: two processes on one directory would be two voters with one
- * identity.
+ * Ensures that only one orderer uses a data directory. Two processes sharing a directory would be
+ * two voters with the same identity.
  *
- * The lock is that of the folder `lock/`, which only the directory's owner can open
- * (`folder-lock.ts`). Containers that share a volume exclude one another, too; machines do not.
+ * The main lock is on the `lock/` subdirectory, which only the directory's owner can open (see
+ * `folder-lock.ts`). It works across containers that share a volume, but not across machines.
  *
- * Earlier releases have other locks, which are taken as well: that of 0.1 in `first-release/lock.ts`, that of 0.2
- * and 0.3 here. It is a small LMDB environment in the same folder. A process registers there as a
- * reader, which LMDB backs with a file lock of the kernel, and a write transaction decides which process
- * holds the directory. Alone it is not enough: a process that closes the environment can take away the
- * mutex of another one that opens it at that moment, and then two hold the directory.
+ * The locks of earlier releases are acquired as well. `first-release/lock.ts` implements the lock
+ * of 0.1, and this file implements the lock of 0.2 and 0.3, which is a small LMDB environment in
+ * the same subdirectory. Each process registers there as a reader, which LMDB backs with a kernel
+ * file lock, and a write transaction decides which process owns the directory. That lock is not
+ * sufficient on its own: a process that closes the environment can destroy the mutex while another
+ * process is opening it, after which two processes can own the directory.
  */
 import { statSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -27,8 +28,8 @@ const HOLDER = 'holder';
 type LockFile = Database<string, string>;
 
 /**
- * Rejects with `DATA_DIRECTORY_IN_USE`, also if this process holds it. Removes copies that a killed
- * process has left. `readOnly`: a directory in which this process may not write is inspected without a lock.
+ * Rejects with `DATA_DIRECTORY_IN_USE` if any process, including this one, holds the lock. With
+ * `readOnly`, a directory that this process cannot write to is inspected without a lock.
  */
 export async function lockDirectory(directory: string, readOnly = false): Promise<FolderLock> {
   const releases: (() => Promise<void>)[] = [];
@@ -36,9 +37,9 @@ export async function lockDirectory(directory: string, readOnly = false): Promis
     for (const each of releases.splice(0).reverse()) await each();
   };
   try {
-    releases.push(await lockOfToday(directory));
+    releases.push(await acquireFolderLock(directory));
     if (mayHaveFirstLock(directory)) releases.push(await takeFirstLock(directory));
-    releases.push(await claim(directory));
+    releases.push(await acquireLmdbLock(directory));
     giveToOwner(directory);
     return { release };
   } catch (error) {
@@ -48,13 +49,14 @@ export async function lockDirectory(directory: string, readOnly = false): Promis
   }
 }
 
-/** The system refuses to write there: `ENOENT` is what Node.js says of a read-only file system. */
+/** Returns whether writing was denied. Node.js reports `ENOENT` for a read-only file system. */
 const isForbidden = (error: unknown): boolean =>
   ['EROFS', 'EACCES', 'EPERM', 'ENOENT'].includes((error as NodeJS.ErrnoException).code ?? '');
 
 /**
- * For a copy on a read-only medium, or data of another user. An orderer may still write there from
- * elsewhere, and what was read meanwhile is worthless: then the release rejects.
+ * Stands in for the lock on read-only media and on another user's data. An orderer could still be
+ * writing to the directory, which would invalidate everything read from it, so `release` rejects if
+ * the data file has changed.
  */
 function unlocked(directory: string): FolderLock {
   const path = join(directory, DATA_FILE);
@@ -66,27 +68,27 @@ function unlocked(directory: string): FolderLock {
   return {
     release: async () => {
       if (version() === before) return;
-      const message = `The data in ${directory} changed while it was read, so an orderer uses it: stop it, or read a copy of "cairn orderer backup".`;
+      const message = `The data in ${directory} changed while it was read, so an orderer is using it. Stop the orderer, or read a backup from "cairn orderer backup".`;
       throw new StoreError('DATA_DIRECTORY_IN_USE', message, { path: directory });
     },
   };
 }
 
-async function lockOfToday(directory: string): Promise<() => Promise<void>> {
+async function acquireFolderLock(directory: string): Promise<() => Promise<void>> {
   const path = join(directory, LOCK_DIRECTORY);
   const lock = await lockFolder(path, 0);
   if ('pid' in lock) throw inUse(directory, lock);
   return lock.release;
 }
 
-async function claim(directory: string): Promise<() => Promise<void>> {
+async function acquireLmdbLock(directory: string): Promise<() => Promise<void>> {
   const path = join(directory, LOCK_DIRECTORY);
   const { open } = await loadLmdb();
-  // Its content is not needed after a power cut, so no write is synced.
+  // The lock's content is irrelevant after a power failure, so writes are not synced.
   const options = { encoding: 'string', noSubdir: false, mapSize: 2 ** 20, noSync: true } as const;
   const file: LockFile = open(path, { ...options, permissionsMode: 0o600 } as typeof options);
   const reader = isListed(file, process.pid) ? null : register(file);
-  const holder = reader === null ? process.pid : take(file);
+  const holder = reader === null ? process.pid : tryAcquire(file);
   if (reader !== null && holder === null) {
     return async () => {
       reader.done();
@@ -98,7 +100,7 @@ async function claim(directory: string): Promise<() => Promise<void>> {
   throw inUse(directory, { pid: holder ?? process.pid, host: hostname() });
 }
 
-/** Null if a process of the same id, in another container, has registered. */
+/** Returns null if a process with the same pid in another container is already registered. */
 function register(file: LockFile): { done(): void } | null {
   try {
     return file.useReadTransaction();
@@ -107,8 +109,8 @@ function register(file: LockFile): { done(): void } | null {
   }
 }
 
-/** Null if this process now holds the directory, otherwise the id of the process that does. */
-function take(file: LockFile): number | null {
+/** Returns null if this process acquired the directory, and otherwise the pid of the holder. */
+function tryAcquire(file: LockFile): number | null {
   return file.transactionSync(() => {
     file.readerCheck();
     const holder = Number(file.get(HOLDER) ?? 0);
@@ -118,7 +120,7 @@ function take(file: LockFile): number | null {
   });
 }
 
-/** Whether a process is among the readers, whose lines begin with their ids. */
+/** Returns whether the process is a registered reader. Each line of the list starts with a pid. */
 function isListed(file: LockFile, pid: number): boolean {
   return new RegExp(`^ *${pid} `, 'm').test(file.readerList());
 }

@@ -1,38 +1,38 @@
-/** Errors of stored data: `code` is stable, and `message` tells an operator what to do. */
+/** Storage errors. `code` is stable, and `message` tells the operator what to do. */
 
 import type { ChannelPlace } from './types.ts';
 
 export type StoreErrorCode =
-  /** The directory is open here or in the process `details.pid`, if known. */
+  /** The directory is locked by this or another process. `details.pid` identifies it, if known. */
   | 'DATA_DIRECTORY_IN_USE'
-  /** The directory or its data file is missing, foreign, of another format, or not writable. */
+  /** The directory or data file is missing, not writable, or not in a format that Cairn reads. */
   | 'DATA_FILE_UNUSABLE'
   | 'DATA_FILE_EXISTS'
   | 'LMDB_MISSING'
-  /** The data file is shorter than its own header says, or its header contradicts itself. */
+  /** The data file is truncated, or its headers or pages are inconsistent. */
   | 'DATA_FILE_DAMAGED'
-  /** A record is missing or does not match its checksum. `details` names channel and number. */
+  /** A record is missing or fails its checksum. `details` has the channel and the number. */
   | 'RECORD_DAMAGED'
-  /** The bytes of the block have left this disk, because an archive has them. It is no damage. */
+  /** The block was pruned from this disk and is available from an archive. This is not damage. */
   | 'BLOCK_ELSEWHERE'
   | 'STORE_TOO_NEW'
-  /** The store has the format of an older version, which this one does not read. */
+  /** The store has an old format that this version cannot read. */
   | 'STORE_TOO_OLD'
   /** The disk has no store yet and was opened without permission to create one. */
   | 'STORE_MISSING'
   | 'CHANNEL_EXISTS'
   | 'CHANNEL_UNKNOWN'
-  /** A commit was refused by the disk, or did not end in time. The process has to end. */
+  /** A commit failed or timed out. The process must exit. */
   | 'WRITE_FAILED'
   | 'WRITE_STALLED'
-  /** The caller broke a rule that protects data: a bug, never an operating condition. */
+  /** The caller violated an invariant that protects data. This is always a bug. */
   | 'RULE_BROKEN';
 
 export interface StoreErrorDetails {
   readonly pid?: number | null;
   readonly path?: string;
   readonly channel?: string;
-  /** The block's number or, for records of the Raft log, the log index: `record` says which. */
+  /** A block number or a Raft log index, depending on `record`. */
   readonly number?: number;
   readonly record?: string;
 }
@@ -78,11 +78,11 @@ export function damagedRecord(
 export const blockElsewhere = ({ name }: ChannelPlace, number: number): StoreError =>
   new StoreError(
     'BLOCK_ELSEWHERE',
-    `Block ${number} of channel ${name} has left this disk; an archive has it.`,
+    `Block ${number} of channel ${name} was pruned from this disk; it is available from an archive.`,
     { channel: name, number },
   );
 
-/** Also checked in production, because every rule protects data. */
+/** Asserts an invariant. Assertions stay enabled in production because they protect data. */
 export function assert(condition: boolean, rule: string): asserts condition {
   if (!condition) throw new StoreError('RULE_BROKEN', `Store rule broken: ${rule}.`);
 }

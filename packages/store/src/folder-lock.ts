@@ -1,14 +1,14 @@
 /**
- * A lock on a folder, for commands and orderers on one machine, also in containers that share the
- * folder. It ends with the process that holds it, however that ends.
+ * A directory lock for CLI commands and orderers on one machine, including containers that share
+ * the directory. The lock is released when its process exits, even after a crash.
  *
- * A process that wants the folder listens on a socket of its own in it, and holds the folder if no
- * other socket there answers.
+ * A process listens on its own Unix socket in the directory, and holds the lock if no other socket
+ * there accepts connections.
  *
- * I1  A socket gets its lasting name after it listens. So one that refuses a connection belongs to a
- *     process that has ended, and may be removed.
- * I2  Of two processes that try at once, the one whose socket gets its name later finds the other.
- *     Both may find each other; then both try again.
+ * I1  A socket gets its final name only after it is listening. A socket that refuses connections
+ *     therefore belongs to a dead process and can be deleted.
+ * I2  If two processes compete, the one that renames its socket later sees the other's socket.
+ *     If both see each other, both retry.
  */
 import { randomBytes } from 'node:crypto';
 import {
@@ -33,24 +33,32 @@ export interface FolderLock {
 
 export interface Holder {
   readonly pid: number;
-  /** Name of its machine or container, where its id belongs. */
+  /** The name of the machine or container in which `pid` is valid. */
   readonly host: string;
 }
 
-const ENDING = '.socket';
-/** `PID-RANDOM-HOST.socket`. */
+const SUFFIX = '.socket';
+/** Matches `PID-RANDOM-HOST.socket`. */
 const NAME = /^(\d+)-[0-9a-f]+-(.*)\.socket$/;
 const HOST_LENGTH_MAX = 30;
 const RETRY_MS = 10;
-/** What file systems without sockets answer. There is no lock there. */
+/** The errors of file systems that do not support sockets. Locking is skipped on them. */
 const NO_SOCKETS: readonly (string | undefined)[] = [
-  ...['EPERM', 'EINVAL', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'ENXIO'],
+  'EPERM',
+  'EINVAL',
+  'ENOTSUP',
+  'EOPNOTSUPP',
+  'ENOSYS',
+  'ENXIO',
 ];
 
-/** Creates a missing folder. Resolves to its holder if another process keeps it for `patienceMs`. */
-export async function lockFolder(folder: string, patienceMs: number): Promise<FolderLock | Holder> {
-  makeFolder(folder);
-  const deadlineMs = performance.now() + patienceMs;
+/**
+ * Locks the directory, creating it if necessary. Resolves to the holder instead if another process
+ * still has the lock after `timeoutMs`.
+ */
+export async function lockFolder(folder: string, timeoutMs: number): Promise<FolderLock | Holder> {
+  createFolder(folder);
+  const deadlineMs = performance.now() + timeoutMs;
   for (;;) {
     const lock = (await holderOf(folder)) ?? (await tryToLock(folder));
     if (!('pid' in lock) || performance.now() >= deadlineMs) return lock;
@@ -58,24 +66,24 @@ export async function lockFolder(folder: string, patienceMs: number): Promise<Fo
   }
 }
 
-function makeFolder(folder: string): void {
+function createFolder(folder: string): void {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   giveTo(dirname(folder), folder);
 }
 
 async function tryToLock(folder: string): Promise<FolderLock | Holder> {
-  const own = `${process.pid}-${randomBytes(4).toString('hex')}-${hostname().slice(0, HOST_LENGTH_MAX)}${ENDING}`;
-  const way = shortWayTo(folder);
+  const own = `${process.pid}-${randomBytes(4).toString('hex')}-${hostname().slice(0, HOST_LENGTH_MAX)}${SUFFIX}`;
+  const alias = createShortPath(folder);
   const path = join(folder, own);
   let server: Server | null = null;
   const release = async (): Promise<void> => {
     rmSync(path, { force: true });
     await new Promise<void>((done) => (server === null ? done() : server.close(() => done())));
-    way.end();
+    alias.end();
   };
   try {
-    // Other users of a shared directory have to see that this process runs.
-    server = await listen({ path: join(way.path, `${own}.new`), writableAll: true });
+    // Other users of a shared directory must be able to connect, to see that this process is alive.
+    server = await listen({ path: join(alias.path, `${own}.new`), writableAll: true });
     renameSync(`${path}.new`, path);
     const holder = await holderOf(folder, own);
     if (holder === null) return { release };
@@ -89,8 +97,8 @@ async function tryToLock(folder: string): Promise<FolderLock | Holder> {
   }
 }
 
-/** The address of a socket has at most about 100 characters, so a long path is replaced. */
-function shortWayTo(folder: string): { readonly path: string; end(): void } {
+/** Returns a short alias for the directory, because socket paths are limited to about 100 bytes. */
+function createShortPath(folder: string): { readonly path: string; end(): void } {
   if (process.platform === 'linux') {
     const descriptor = openSync(folder, 'r');
     return { path: `/proc/self/fd/${descriptor}`, end: () => closeSync(descriptor) };
@@ -100,7 +108,7 @@ function shortWayTo(folder: string): { readonly path: string; end(): void } {
   return { path: join(place, 'f'), end: () => rmSync(place, { recursive: true }) };
 }
 
-/** Only shows that this process runs. */
+/** Starts a server that closes every connection. It only proves that this process is alive. */
 export function listen(options: ListenOptions): Promise<Server> {
   return new Promise((resolve, reject) => {
     const server = createServer((socket) => socket.destroy());
@@ -109,14 +117,14 @@ export function listen(options: ListenOptions): Promise<Server> {
   });
 }
 
-/** The first other process that answers, or null. Removes the sockets of those that have ended. */
+/** Returns the first other live process, or null. Deletes the sockets of dead processes. */
 async function holderOf(folder: string, own?: string): Promise<Holder | null> {
   const others = readdirSync(folder).filter((name) => NAME.test(name) && name !== own);
   if (others.length === 0) return null;
-  const way = shortWayTo(folder);
+  const alias = createShortPath(folder);
   try {
     for (const name of others) {
-      if (await answers(join(way.path, name))) {
+      if (await acceptsConnections(join(alias.path, name))) {
         const [, pid, host = ''] = NAME.exec(name)!;
         return { pid: Number(pid), host };
       }
@@ -124,19 +132,21 @@ async function holderOf(folder: string, own?: string): Promise<Holder | null> {
     }
     return null;
   } finally {
-    way.end();
+    alias.end();
   }
 }
 
-const ENDED: readonly (string | undefined)[] = ['ECONNREFUSED', 'ENOENT'];
+const DEAD_PROCESS_CODES: readonly (string | undefined)[] = ['ECONNREFUSED', 'ENOENT'];
 
-export function answers(path: string): Promise<boolean> {
+export function acceptsConnections(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(path);
     socket.once('connect', () => {
       socket.destroy();
       resolve(true);
     });
-    socket.once('error', ({ code }: NodeJS.ErrnoException) => resolve(!ENDED.includes(code)));
+    socket.once('error', ({ code }: NodeJS.ErrnoException) =>
+      resolve(!DEAD_PROCESS_CODES.includes(code)),
+    );
   });
 }

@@ -1,22 +1,23 @@
 /**
- * Free bytes at a directory.
+ * Measures the free space available in a directory.
  *
- * File systems count blocks of `frsize` bytes. `bsize` is the preferred size of a write, which is the
- * same on most disks, and up to 256 times as much on folders that a virtual machine shares. Older
- * versions of Node.js show only `bsize`; there `df` tells the size of a block, once per directory.
+ * File systems count blocks of `frsize` bytes, whereas `bsize` is the preferred write size. The two
+ * are equal on most disks, but `bsize` can be 256 times larger on a folder shared with a virtual
+ * machine. Older versions of Node.js expose only `bsize`, so there the block size is derived from
+ * the output of `df`, once per directory.
  */
 import { spawnSync } from 'node:child_process';
 import { statfsSync } from 'node:fs';
 
 export interface FileSystemSpace {
   readonly bsize: number;
-  /** Missing in older versions of Node.js; 0 if the file system does not say. */
+  /** Missing in older versions of Node.js, and 0 if the file system does not report it. */
   readonly frsize?: number;
   readonly blocks: number;
   readonly bavail: number;
 }
 
-/** No file system has larger blocks than this if it prefers writes of this size. */
+/** A `bsize` up to this value is taken as the block size without running `df`. */
 const PAGE_BYTES = 4_096;
 const DF_TIMEOUT_MS = 2_000;
 
@@ -40,7 +41,7 @@ export function blockBytesOf(
   if (frsize > 0) return frsize;
   if (bsize <= PAGE_BYTES || blocks === 0) return bsize;
   const kibibytes = Number(/\s(\d+)\s+\d+\s+-?\d+\s+\d+%\s/.exec(df())?.[1] ?? 0);
-  // `df` rounds, and a block has a power of two bytes.
+  // `df` rounds its output, and a block size is always a power of two.
   return kibibytes === 0 ? bsize : 2 ** Math.round(Math.log2((kibibytes * 1_024) / blocks));
 }
 

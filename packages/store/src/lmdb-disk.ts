@@ -1,19 +1,19 @@
 /**
- * The disk port over LMDB: what `done` reports is on disk.
+ * Implements the `Disk` port with LMDB. A commit is durable by the time its `done` callback runs.
  *
- * I1  One LMDB transaction runs at a time. Commits that arrive meanwhile share the next one, in
- *     order; a commit is never split. So one flush covers all that has arrived, without a timer.
- * I2  `done` is called after the transaction is synced (pages, then header), in the order of the
- *     calls.
- * I3  The first rejected or stalled transaction ends it: `fatal` is called once, no `done` ever
- *     again. LMDB is not used after a failure, because the result of a failed sync is unknown.
- * I4  The file is extended ahead of every transaction, so that it always reaches to the last page
- *     (see data-file.ts).
+ * I1  Only one LMDB transaction runs at a time. Commits that arrive in the meantime are grouped, in
+ *     order, into the next transaction, and a commit is never split. This gives group commit
+ *     without a timer.
+ * I2  `done` callbacks run in commit order, after the data pages and then the meta page are synced.
+ * I3  The first failed or stalled transaction is fatal: `fatal` is called once, and no further
+ *     `done` callback runs. LMDB is not used again, because the outcome of a failed sync is unknown.
+ * I4  The file is extended before every transaction, so that it always includes the last allocated
+ *     page (see data-file.ts).
  * I5  The file is checked before LMDB opens it, so that damage cannot cause a crash loop (see
  *     startup-check.ts).
  *
- * Puts go to LMDB's writing thread as pointers to the caller's bytes: nothing is copied here, the
- * event loop never waits for the disk.
+ * Values are passed to LMDB's writer thread by reference. This module copies no values on the write
+ * path, and the event loop never waits for a write.
  */
 
 import {
@@ -59,7 +59,7 @@ import {
 } from './startup-check.ts';
 import { removeUnfinished, UNFINISHED } from './unfinished.ts';
 import { giveToOwner } from './whole-file.ts';
-import { causeOf, rejected, stalled, watch } from './write-errors.ts';
+import { causeOf, startWriteTimeout, writeFailedError, writeStalledError } from './write-errors.ts';
 
 const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024;
 const EXTENSION_BYTES = 16 * 1024 * 1024;
@@ -69,21 +69,21 @@ const PAGES_PER_TRANSACTION = 1024;
 const HEAP_BYTES_MAX = 64;
 
 export interface LmdbDiskOptions extends StartupCheckOptions {
-  /** Created if missing, unless `readOnly`. */
+  /** The data directory. It is created if it is missing, unless `readOnly` is set. */
   readonly directory: string;
   /** Overrides the size of the memory map, which limits the file size (see size-limit.ts). */
   readonly mapBytes?: number;
-  /** Called once, when a commit failed or stalled; the process has to end then. */
+  /** Called once if a commit fails or stalls. The process must then exit. */
   readonly fatal: (error: StoreError) => void;
   readonly stallMs?: number;
-  /** For inspection of a stopped orderer: takes the lock, changes nothing. */
+  /** Opens a stopped orderer's data for inspection. It takes the lock but modifies no data. */
   readonly readOnly?: boolean;
   /** Runs once the directory is locked, before any work that can take long. */
   readonly onLocked?: () => Promise<void>;
 }
 
 export interface FileDisk extends Disk {
-  /** Writes a compact copy of everything that is on disk now into a new directory, and syncs it. */
+  /** Writes a compacted snapshot of all committed data to a new directory, and syncs it. */
   copyTo(directory: string, onProgress?: ByteProgress): Promise<void>;
   /** The size that the data file cannot exceed, however large the disk is. */
   readonly limitBytes: number;
@@ -91,7 +91,7 @@ export interface FileDisk extends Disk {
   sizeLimitMessage(): string | null;
 }
 
-interface Outstanding {
+interface PendingCommit {
   readonly operations: readonly DiskOperation[];
   readonly bytes: number;
   readonly done: () => void;
@@ -120,7 +120,7 @@ export async function openLmdbDisk(options: LmdbDiskOptions): Promise<FileDisk> 
   }
 }
 
-/** Changes the data of an orderer that does not run, in one transaction or not at all. */
+/** Modifies the data of a stopped orderer in a single atomic transaction. */
 export function changeData(
   directory: string,
   operationsOf: (disk: Disk) => readonly DiskOperation[],
@@ -152,11 +152,11 @@ class LmdbDisk implements FileDisk {
   readonly #file: number;
   readonly #pageBytes: number;
   #fileBytes: number;
-  #waiting: Outstanding[] = [];
+  #waiting: PendingCommit[] = [];
   #running = false;
   #state: 'open' | 'closing' | 'closed' | 'failed' = 'open';
   #idle: (() => void) | null = null;
-  /** LMDB has met a damaged page, so the next start checks all of them. */
+  /** Set when LMDB reports a damaged page, so that the next start checks the file. */
   #isSuspect = false;
 
   constructor(options: OpenedOptions, database: LmdbDatabase, lock: FolderLock) {
@@ -205,7 +205,9 @@ class LmdbDisk implements FileDisk {
     return this.#state === 'open' ? freePagesOf(this.#database) * this.#pageBytes : 0;
   }
 
-  /** A removed data file is fatal: what is written to it is lost when the process ends. */
+  /**
+   * Also detects a deleted data file, which is fatal: writes to it are lost when the process exits.
+   */
   freeBytes(): number {
     if (this.#state !== 'open') return 0;
     try {
@@ -262,7 +264,10 @@ class LmdbDisk implements FileDisk {
     }
   }
 
-  /** LMDB's copy has only one valid header. A write gives it the other (`checkDataFile`). */
+  /**
+   * Commits once to a copy. LMDB's copy has only one valid meta page, and `checkDataFile` requires
+   * both.
+   */
   async #writeOnce(directory: string): Promise<void> {
     const mapBytes = fileBytesIn(directory) + 2 * EXTENSION_BYTES;
     const database = await openLmdbFile(directory, mapBytes, false);
@@ -276,7 +281,7 @@ class LmdbDisk implements FileDisk {
     });
   }
 
-  /** Waits for what was committed. After a failure, the lock ends with the process. */
+  /** Waits for pending commits. After a failure, the lock is held until the process exits. */
   async close(): Promise<void> {
     if (this.#state !== 'open') return;
     this.#state = 'closing';
@@ -289,7 +294,7 @@ class LmdbDisk implements FileDisk {
     await this.#lock.release();
   }
 
-  /** LMDB reports missing or invalid pages with its own errors. */
+  /** Runs a read, and converts LMDB's errors about missing or invalid pages to a `StoreError`. */
   #readable<Result>(read: () => Result): Result {
     try {
       return read();
@@ -314,20 +319,20 @@ class LmdbDisk implements FileDisk {
     const group = this.#takeGroup();
     const operations = group.flatMap(({ operations }) => operations);
     const { stallMs = 30_000 } = this.#options;
-    const callOff = watch(stallMs, () => this.#fail(stalled(stallMs)));
+    const cancelTimeout = startWriteTimeout(stallMs, () => this.#fail(writeStalledError(stallMs)));
     this.#write(operations).then(
       () => {
-        callOff();
+        cancelTimeout();
         this.#committed(group);
       },
       (error: unknown) => {
-        callOff();
-        void causeOf(error).then((cause) => this.#fail(rejected(cause)));
+        cancelTimeout();
+        void causeOf(error).then((cause) => this.#fail(writeFailedError(cause)));
       },
     );
   }
 
-  #takeGroup(): Outstanding[] {
+  #takeGroup(): PendingCommit[] {
     let count = 0;
     let bytes = 0;
     do {
@@ -350,7 +355,7 @@ class LmdbDisk implements FileDisk {
     });
   }
 
-  #committed(group: readonly Outstanding[]): void {
+  #committed(group: readonly PendingCommit[]): void {
     if (this.#hasFailed()) return;
     this.#running = false;
     this.#start();
@@ -366,7 +371,9 @@ class LmdbDisk implements FileDisk {
     this.#options.fatal(error);
   }
 
-  /** Extends the file without using space: the extension is sparse until it is written. */
+  /**
+   * Extends the file for the next transaction. The extension is sparse, so it uses no disk space.
+   */
   #extendFile(operations: readonly DiskOperation[]): void {
     const pageBytes = this.#pageBytes;
     let pages = lastPageOf(this.#database) + 1 + PAGES_PER_TRANSACTION;
@@ -382,11 +389,14 @@ class LmdbDisk implements FileDisk {
 }
 
 function removed(path: string, cause?: unknown): StoreError {
-  const message = `The data directory ${path} is gone, or its data file: it was removed or unmounted while the orderer was running. Mount it again, or start the orderer on an empty directory: the other members send it the blocks.`;
+  const message = `The data directory ${path} is gone: the directory or its data file was deleted or unmounted while the orderer was running. Mount it again, or start the orderer with an empty directory to replicate the blocks from the other members.`;
   return new StoreError('DATA_FILE_UNUSABLE', message, { path }, cause);
 }
 
-/** Without the library's own properties. Asking a small array for its buffer would move it. */
+/**
+ * Returns a plain `Uint8Array` without the properties that lmdb-js adds. Small arrays are copied,
+ * because accessing their `buffer` would move them off the V8 heap.
+ */
 function plainBytes(bytes: Uint8Array): Uint8Array {
   if (bytes.length <= HEAP_BYTES_MAX) return new Uint8Array(bytes);
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);

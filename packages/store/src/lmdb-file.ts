@@ -1,10 +1,13 @@
 /**
- * Opens the LMDB environment with the only options under which a commit means "on disk", and checks
- * that they are in force.
+ * Opens the LMDB environment with the options that make a commit durable, and verifies that they
+ * took effect.
  *
- * `overlappingSync: false`: a commit resolves after its pages and then its header were synced, never before.
- * `safeRestore: true`: after any restart only synced headers are trusted. `noMemInit: false`: no heap bytes (keys!) end
- * up in the file. No write map, no unsynced modes. The map is virtual address space, fixed at opening: it never grows.
+ * - `overlappingSync: false`: a commit resolves only after its pages and its meta page are synced.
+ * - `safeRestore: true`: only synced meta pages are trusted after a restart.
+ * - `noMemInit: false`: uninitialized heap memory, which may contain keys, never reaches the file.
+ *
+ * Writable maps and unsynced modes are disabled. The map is virtual address space whose size is
+ * chosen when the file is opened, and Cairn stops writing before the file outgrows it.
  */
 
 import { join } from 'node:path';
@@ -14,15 +17,15 @@ import { StoreError } from './errors.ts';
 export const DATA_FILE = 'data.mdb';
 
 /**
- * Only for a data file: npm installs its native code for one platform, and other commands must work
- * without.
+ * Loads LMDB on demand. npm installs its native code for one platform only, and commands that open
+ * no data file must work without it.
  */
 export async function loadLmdb(): Promise<typeof import('lmdb')> {
   try {
     return await import('lmdb');
   } catch (error) {
     const platform = `${process.platform}-${process.arch}`;
-    const message = `The database LMDB is not installed for this machine (${platform}), or cannot be loaded here: run "npm ci" on it, with optional packages (no --omit=optional). A node_modules from another system does not work.`;
+    const message = `LMDB is not installed for this machine (${platform}), or its native code cannot be loaded. To fix this, run "npm ci" on it without --omit=optional. A node_modules directory copied from another platform does not work.`;
     throw new StoreError('LMDB_MISSING', message, {}, error);
   }
 }
@@ -44,7 +47,7 @@ const REQUIRED = {
   compression: false,
 } as const;
 
-/** Puts are started as one batch, so that the writing thread never waits for the event loop. */
+/** Submits all puts as one batch, so that the writer thread never waits for the event loop. */
 const BATCHING = { eventTurnBatching: false, batchStartThreshold: 2 ** 31 } as const;
 
 export async function openLmdbFile(
@@ -55,7 +58,7 @@ export async function openLmdbFile(
   const { open } = await loadLmdb();
   const options = { ...REQUIRED, ...BATCHING, mapSize: mapBytes, readOnly, noSubdir: false };
   const database = openOrExplain(open, directory, options);
-  assertEcho(database, options);
+  assertOptionsApplied(database, options);
   return database;
 }
 
@@ -73,8 +76,11 @@ function openOrExplain(
   }
 }
 
-/** Checks the options in force: the library shares one environment for a path. */
-function assertEcho(database: LmdbDatabase, wanted: Readonly<Record<string, unknown>>): void {
+/** Verifies the effective options, because lmdb-js reuses an environment that is already open. */
+function assertOptionsApplied(
+  database: LmdbDatabase,
+  wanted: Readonly<Record<string, unknown>>,
+): void {
   const echoed = database as unknown as Readonly<Record<string, unknown>>;
   for (const [option, value] of Object.entries(wanted)) {
     if (echoed[option] === value) continue;
@@ -85,9 +91,9 @@ function assertEcho(database: LmdbDatabase, wanted: Readonly<Record<string, unkn
   }
 }
 
-/** Members that the library has but does not declare for a database like this one. */
+/** Members that lmdb-js provides but omits from its type declarations. */
 interface NativeEnvironment {
-  /** `isCompact`: leaves out free pages. */
+  /** With `isCompact`, the copy omits free pages. */
   backup(directory: string, isCompact: boolean): Promise<void>;
   readonly env: { info(): { lastPageNumber: number }; stat(): { pageSize: number } };
 }
@@ -109,7 +115,7 @@ const HEADER_PAGES = 2;
 export const lastPageOf = (database: LmdbDatabase): number =>
   (database as unknown as NativeEnvironment).env.info().lastPageNumber;
 
-/** All pages up to the last one, less those of the data and of the list of free pages. */
+/** Counts the allocated pages that hold neither data nor the free list itself. */
 export function freePagesOf(database: LmdbDatabase): number {
   const { root, free, lastPageNumber } = database.getStats() as Statistics;
   const used = [root, free].reduce(
@@ -119,7 +125,7 @@ export function freePagesOf(database: LmdbDatabase): number {
   return Math.max(0, lastPageNumber + 1 - used);
 }
 
-/** Copies everything that is committed at the time of the call into an existing directory. */
+/** Copies a snapshot of all committed data into an existing directory. */
 export const copyDatabase = (database: LmdbDatabase, directory: string): Promise<void> =>
   (database as unknown as NativeEnvironment).backup(directory, true);
 

@@ -1,9 +1,10 @@
 /**
- * Replaces the data directory of an orderer with a copy.
+ * Restores an orderer's data directory from a backup.
  *
- * The copy lacks the votes and acknowledgements that the orderer has given since. So before it is
- * put in place it gets a directory number that no configuration contains. It keeps its blocks, and
- * votes only after the other members have given it a node again.
+ * A backup lacks the votes and acknowledgements that the orderer has sent since it was taken.
+ * Before the data is moved into place, it therefore gets a directory number that appears in no
+ * channel configuration. The orderer keeps its blocks, but votes only after the other members have
+ * added it again as a new Raft node.
  */
 import { chmodSync, constants, existsSync, renameSync, rmSync, statSync } from 'node:fs';
 import { copyFile } from 'node:fs/promises';
@@ -19,17 +20,17 @@ import { removeUnfinished, UNFINISHED } from './unfinished.ts';
 import { giveToOwner } from './whole-file.ts';
 
 export interface RestoreOptions {
-  /** The directory with the copy; it is not changed. */
+  /** The backup directory. It is not modified. */
   readonly from: string;
   readonly to: string;
   readonly number: number;
-  /** Existing data is kept under this name; null: the restore is refused if there is any. */
+  /** The name under which an existing data file is kept. If null, existing data is an error. */
   readonly replacedName: string | null;
   /** Reports progress as a fraction from 0 to 1. Checking and copying count as one half each. */
   readonly onProgress?: (fraction: number) => void;
 }
 
-/** Rejects with a `StoreError`: the copy is damaged, or the directory is in use or holds data. */
+/** Rejects with a `StoreError` if the backup is damaged, or if the target is locked or has data. */
 export async function restoreData({
   from,
   to,
@@ -45,7 +46,7 @@ export async function restoreData({
     await removeUnfinished(to);
     const target = join(to, DATA_FILE);
     if (replacedName === null && existsSync(target)) {
-      const message = `The data directory ${to} holds data already.`;
+      const message = `The data directory ${to} already contains data.`;
       throw new StoreError('DATA_FILE_EXISTS', message, { path: to });
     }
     prepareDirectory(unfinished, false);
@@ -61,7 +62,9 @@ export async function restoreData({
   }
 }
 
-/** For an orderer that does not run: its blocks stay, and it becomes a new node. */
+/**
+ * Gives a stopped orderer's data a new directory number. It keeps its blocks as a new Raft node.
+ */
 export const renumberData = renumber;
 
 async function copyChecked(
@@ -82,7 +85,7 @@ async function copyChecked(
     const { size } = statSync(source);
     const copying = copyFile(source, target, constants.COPYFILE_FICLONE);
     await syncWhileCopying(target, copying, (bytes) => onProgress((1 + bytes / size) / 2));
-    // A file on a read-only medium has no right to write, and the copy has the same rights.
+    // The copy inherits the backup's permissions, which may be read-only.
     chmodSync(target, 0o600);
   } finally {
     await disk.close();

@@ -1,14 +1,14 @@
 /**
- * What a process was copying into or out of a data directory when it was killed. Only the holder of the
- * directory's lock makes such copies, so whoever gets the lock finds nothing but leftovers.
+ * Deletes partial backups and restores that a killed process left in a data directory. Only the
+ * holder of the directory lock creates them, so any that exist when the lock is acquired are stale.
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { namesIn } from './whole-file.ts';
 
-/** The end of a copy's name until it is complete. */
+/** The suffix of a copy's name until the copy is complete. */
 export const UNFINISHED = '.part';
-/** Folder of the copies that a running orderer makes. */
+/** The subdirectory in which a running orderer writes its backups. */
 export const BACKUPS = 'backups';
 
 export async function removeUnfinished(directory: string): Promise<void> {

@@ -1,9 +1,8 @@
 /**
- * Files that are there whole or not at all, however their process ends, and that belong to the user who
- * has to go on with them.
+ * Writes files atomically, and gives files that root creates to the user who will need them.
  *
- * A file gets its name once it is written. What a killed process has left is removed by the next one that
- * writes the same file.
+ * A file is written under a temporary name and then renamed. The next process that writes the same
+ * file deletes any temporary file left by a killed process.
  */
 import {
   existsSync,
@@ -19,11 +18,11 @@ import { basename, dirname, join } from 'node:path';
 
 export interface WholeFileOptions {
   readonly mode?: number;
-  /** Its bytes are on disk before it gets its name. */
+  /** Whether to sync the content to disk before the rename. */
   readonly flush?: boolean;
 }
 
-/** A link stays a link: what it leads to is replaced. */
+/** Replaces the file atomically. If `path` is a symbolic link, the link's target is replaced. */
 export function writeWhole(
   path: string,
   content: string | Uint8Array,
@@ -31,7 +30,7 @@ export function writeWhole(
 ): void {
   const target = existsSync(path) ? realpathSync(path) : path;
   const temporary = `${target}.${process.pid}.tmp`;
-  removeLeftBeside(target);
+  removeStaleTemporaries(target);
   const write = (): void => {
     writeFileSync(temporary, content, { mode, flush });
     giveTo(existsSync(target) ? target : dirname(target), temporary);
@@ -41,7 +40,7 @@ export function writeWhole(
     try {
       write();
     } catch (error) {
-      // A process in another container, which cannot see this one, took the file for a leftover.
+      // A process in another container cannot see this pid, and may have deleted the file as stale.
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
       write();
     }
@@ -51,18 +50,18 @@ export function writeWhole(
   }
 }
 
-function removeLeftBeside(target: string): void {
+function removeStaleTemporaries(target: string): void {
   const folder = dirname(target);
   const start = `${basename(target)}.`;
   for (const name of namesIn(folder)) {
     const pid = /^(\d+)\.tmp$/.exec(name.startsWith(start) ? name.slice(start.length) : '')?.[1];
-    if (pid !== undefined && !runsElsewhere(Number(pid)))
+    if (pid !== undefined && !isOtherLiveProcess(Number(pid)))
       rmSync(join(folder, name), { force: true });
   }
 }
 
-/** A process of this id that is not this one. */
-function runsElsewhere(pid: number): boolean {
+/** Returns whether a process other than this one is running with this pid. */
+function isOtherLiveProcess(pid: number): boolean {
   if (pid === process.pid) return false;
   try {
     process.kill(pid, 0);
@@ -72,7 +71,7 @@ function runsElsewhere(pid: number): boolean {
   }
 }
 
-/** Empty if the folder cannot be read. */
+/** Lists a directory. Returns an empty list if the directory cannot be read. */
 export function namesIn(folder: string): readonly string[] {
   try {
     return readdirSync(folder);
@@ -83,7 +82,7 @@ export function namesIn(folder: string): readonly string[] {
 
 const isSuperuser = (): boolean => process.getuid?.() === 0;
 
-/** What the superuser makes is given to the owner of `model`. Some file systems and containers refuse that. */
+/** When running as root, changes the owner of `paths` to the owner of `model`. */
 export function giveTo(model: string, ...paths: readonly string[]): void {
   if (!isSuperuser()) return;
   const { uid, gid } = statSync(model);
@@ -92,12 +91,13 @@ export function giveTo(model: string, ...paths: readonly string[]): void {
     try {
       lchownSync(path, uid, gid);
     } catch {
-      // Then the superuser of this place has no more rights than that owner.
+      // Some file systems and containers forbid this. There, root has no more rights than the
+      // owner.
     }
   }
 }
 
-/** All that is in a directory, for a superuser who works in that of another user. */
+/** When running as root in another user's directory, gives all of its contents to that user. */
 export function giveToOwner(directory: string): void {
   if (!isSuperuser() || statSync(directory).uid === 0) return;
   const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });

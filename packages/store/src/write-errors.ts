@@ -1,19 +1,22 @@
-/** Finds out that a write has failed or stalled, with messages for the operator who has to free space or replace a disk. */
+/** Detects failed and stalled writes, and describes them for the operator. */
 
 import { StoreError } from './errors.ts';
 
-/** The library rejects with a general error, and gives the cause later as another promise. */
+/**
+ * Returns the cause of a failed commit. lmdb-js rejects with a generic error, and delivers the
+ * cause later through a second promise.
+ */
 export async function causeOf(error: unknown): Promise<unknown> {
   const commitError = (error as { commitError?: Promise<unknown> }).commitError;
   const cause = commitError?.then(
     () => error,
     (cause: unknown) => cause,
   );
-  const patience = new Promise((elapsed) => setTimeout(() => elapsed(error), 100));
-  return cause === undefined ? error : Promise.race([cause, patience]);
+  const timeout = new Promise((elapsed) => setTimeout(() => elapsed(error), 100));
+  return cause === undefined ? error : Promise.race([cause, timeout]);
 }
 
-export function rejected(cause: unknown): StoreError {
+export function writeFailedError(cause: unknown): StoreError {
   const why = cause instanceof Error ? cause.message : String(cause);
   const hint = why.startsWith('Input/output')
     ? '; this often means a full disk'
@@ -29,7 +32,7 @@ export function rejected(cause: unknown): StoreError {
   );
 }
 
-export function stalled(stallMs: number): StoreError {
+export function writeStalledError(stallMs: number): StoreError {
   return new StoreError(
     'WRITE_STALLED',
     `A write did not reach the disk within ${stallMs} ms. No later write is acknowledged, and this process must exit.`,
@@ -39,17 +42,19 @@ export function stalled(stallMs: number): StoreError {
 const TICKS = 10;
 
 /**
- * Reports a commit that takes too long.
+ * Calls `onStall` if a commit takes longer than `allowedMs`. Returns a function that cancels the
+ * timeout.
  *
- * The allowed time is counted in ten ticks, because a timer alone cannot tell a stalled disk from a
- * stalled process: one that was suspended for a minute wakes up with its timer due and the commit's
- * completion still unread. It loses one tick that way, not the whole allowance.
+ * The time is counted in ten ticks, because a single timer cannot distinguish a stalled disk from a
+ * suspended process. A process that resumes after a minute finds its timer due before it has seen
+ * that the commit completed. With ticks, the suspension costs one tick instead of the whole
+ * timeout.
  */
-export function watch(allowedMs: number, stalled: () => void): () => void {
+export function startWriteTimeout(allowedMs: number, onStall: () => void): () => void {
   let remaining = TICKS;
   let timer: NodeJS.Timeout;
   const tick = (): void => {
-    if (remaining === 0) return stalled();
+    if (remaining === 0) return onStall();
     remaining -= 1;
     timer = setTimeout(tick, allowedMs / TICKS);
   };

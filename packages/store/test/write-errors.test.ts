@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { watch } from '../src/write-errors.ts';
+import { startWriteTimeout } from '../src/write-errors.ts';
 
 /** A clock that jumps: timers that are due fire once, however late it is. */
 class JumpingClock {
@@ -30,7 +30,7 @@ function watched(): { clock: JumpingClock; stalls: () => number; callOff: () => 
   const stalled = () => {
     stalls += 1;
   };
-  const callOff = watch(30_000, stalled);
+  const callOff = startWriteTimeout(30_000, stalled);
   return { clock, stalls: () => stalls, callOff };
 }
 

@@ -1,6 +1,4 @@
-/**
- * Copies of the data directory, made while the orderer runs: beside the data, one directory for each.
- */
+/** Creates online backups. Each backup is a subdirectory of `backups/` in the data directory. */
 import { join } from 'node:path';
 import { BACKUPS, type FileDisk } from '@cairn/store';
 import type { BackupOutcome } from '../endpoints/orderer-endpoints.ts';
@@ -10,7 +8,10 @@ import { Progress } from './progress.ts';
 
 type CopiedDisk = Pick<FileDisk, 'copyTo' | 'freeBytes' | 'diskBytes' | 'reusableBytes'>;
 
-/** Simultaneous requests get one copy. It leaves `reserveBytes` free for the orderer. */
+/**
+ * Returns the backup handler. Concurrent requests share one backup, and a backup is rejected unless
+ * it leaves `reserveBytes` free for the orderer.
+ */
 export function backupsOf(
   directory: string,
   reserveBytes: number,
@@ -20,10 +21,12 @@ export function backupsOf(
   let running: Promise<BackupOutcome> | null = null;
   const copy = async (): Promise<BackupOutcome> => {
     const path = join(directory, BACKUPS, new Date().toISOString().replaceAll(':', '-'));
-    // It lacks the free pages of the data file.
+    // A backup omits the data file's free pages.
     const copyBytes = disk.diskBytes() - disk.reusableBytes();
     if (disk.freeBytes() - copyBytes < reserveBytes) {
-      return { fault: `There is no room for a copy in ${directory}: move older ones away first.` };
+      return {
+        fault: `There is no room for a backup in ${directory}. Move or delete older backups first.`,
+      };
     }
     try {
       const progress = new Progress('Writing the backup', log);
@@ -31,7 +34,7 @@ export function backupsOf(
       progress.finish();
       return { path };
     } catch (error) {
-      return { fault: `The copy to ${path} failed: ${(error as Error).message}.` };
+      return { fault: `The backup to ${path} failed: ${(error as Error).message}.` };
     }
   };
   return (done) => {

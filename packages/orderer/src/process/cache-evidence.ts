@@ -1,32 +1,36 @@
 /**
- * Whether an answer of an archive is as old as a question, or older: then a cache on the way has given it, and the archive
- * may have lost the file since.
+ * Detects archive responses that were served by an HTTP cache. A cached response does not prove
+ * that the archive still has the file.
  *
- * Each question has a word in its query string that nobody has used before, so a cache cannot have the answer, unless it is
- * configured to ignore query strings. Such a cache is recognised in two ways:
- *   - the server repeats the word, as `cairn archive --serve` does, and the answer has another one. This is a proof;
- *   - the cache says itself that the answer was stored (RFC 9111, 5.1; RFC 9211; the headers of usual caches).
+ * Each verification request has a fresh nonce (the "question") in its query string, so a cache can
+ * answer it only if the cache ignores query strings. Such a cache is detected in two ways:
+ *   - The server echoes the nonce, as `cairn archive --serve` does, and the response has a
+ *     different nonce. This is conclusive.
+ *   - The response headers report a cache hit (RFC 9111 section 5.1, RFC 9211, or the headers of
+ *     common caches).
  */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 
-/** Buckets ignore parameters that begin with "x-". */
+/** The query parameter for the nonce. Object stores ignore parameters that start with "x-". */
 export const QUESTION = 'x-cairn-question';
 
-/** Timestamps in answers have whole seconds. */
+/** HTTP response times have a resolution of one second. */
 const ROUNDING_S = 1;
 
-interface Asked {
+interface SentNonce {
   readonly question: string;
   readonly sinceMs: number;
 }
 
 export class CacheEvidence {
-  /** The newest question to each address. */
-  readonly #asked = new Map<string, Asked>();
-  /** Addresses whose server has repeated a question, or says that it was asked none. */
+  /** The latest nonce sent to each address. */
+  readonly #asked = new Map<string, SentNonce>();
+  /** The addresses whose server has sent the echo header, with or without a nonce in it. */
   readonly #repeating = new Set<string>();
 
-  /** Returns what judges the answer. */
+  /**
+   * Records a request, and returns a predicate that tells whether its response came from a cache.
+   */
   begin(address: string, question: string): (answer: IncomingMessage) => boolean {
     const before = this.#asked.get(address);
     const isFirst = before?.question !== question;
@@ -35,22 +39,25 @@ export class CacheEvidence {
     return ({ headers, statusCode = 0 }) => {
       const repeated = headers[QUESTION];
       if (repeated !== undefined) this.#repeating.add(address);
-      // nginx repeats the whole query string, and mostly not in errors.
+      // nginx echoes the whole query string, and usually omits the header in error responses.
       const isRepeating = this.#repeating.has(address) && statusCode < 300;
-      if (isRepeating || repeated !== undefined) return repeatedIn(repeated) !== question;
+      if (isRepeating || repeated !== undefined) return parseEchoedNonce(repeated) !== question;
       const ageS = Number(headers.age ?? 0);
       if (ageS > (performance.now() - asked.sinceMs) / 1_000 + ROUNDING_S) return true;
-      // The first answer to a question can be stored for the next ones.
-      return isFirst && saysStored(headers);
+      // Later requests with the same nonce may legitimately hit the cached first response.
+      return isFirst && reportsCacheHit(headers);
     };
   }
 }
 
-const repeatedIn = (header: string | readonly string[] | undefined): string | undefined =>
+const parseEchoedNonce = (header: string | readonly string[] | undefined): string | undefined =>
   String(header).split('=').at(-1);
 
-/** `X-Cache: HIT`, `CF-Cache-Status: HIT`, `Cache-Status: edge; hit`, and for Varnish the number of an earlier request. */
-function saysStored(headers: IncomingHttpHeaders): boolean {
+/**
+ * Recognizes `X-Cache: HIT`, `CF-Cache-Status: HIT`, `Cache-Status: edge; hit`, and an `X-Varnish`
+ * header that includes the id of an earlier request.
+ */
+function reportsCacheHit(headers: IncomingHttpHeaders): boolean {
   if (/^\d+ \d+$/.test(String(headers['x-varnish'] ?? ''))) return true;
   return Object.entries(headers).some(
     ([name, value]) =>

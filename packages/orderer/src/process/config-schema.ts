@@ -1,11 +1,11 @@
 /**
- * The configuration of one orderer: one schema for its YAML file, its `CAIRN_*` variables and its
- * defaults.
+ * The schema of an orderer's configuration. It defines the YAML file, the `CAIRN_*` environment
+ * variables and the defaults.
  *
- * Every key of the file has a variable of the same name: `http.port` is CAIRN_HTTP_PORT,
- * `limits.queueBytesMax` is CAIRN_LIMITS_QUEUE_BYTES_MAX; a list is written with commas. A variable
- * wins over the file, the file over the default. Unknown keys are refused: a misspelt limit must
- * not silently be no limit.
+ * Every key has a corresponding variable: `http.port` is CAIRN_HTTP_PORT, and
+ * `limits.queueBytesMax` is CAIRN_LIMITS_QUEUE_BYTES_MAX. Lists are comma-separated. Variables
+ * override the file, and the file overrides the defaults. Unknown keys are rejected, so that a
+ * misspelled limit is never silently ignored.
  */
 import { hostNamesSchema, listenerSchema, nameSchema } from '@cairn/gateway/settings';
 import { z } from 'zod';
@@ -14,7 +14,7 @@ const subjectTokenSchema = z
   .string()
   .regex(/^[A-Za-z0-9_-]{1,64}$/, 'must be one NATS subject token (letters, digits, "_", "-")');
 
-/** A file or folder; the path may be relative to the folder of the configuration. */
+/** A file or directory path, which may be relative to the configuration file's directory. */
 const path = () => z.string().min(1).meta({ isPath: true });
 
 const count = (defaultValue: number, most: number) =>
@@ -25,20 +25,22 @@ const MEBIBYTE = 1024 * 1024;
 const limitsSchema = z
   .strictObject({
     queueTransactionsMax: count(50_000, 1_000_000).describe(
-      'Transactions of one channel that are admitted but not in a block. Users have equal shares; more are refused with OVERLOADED or THROTTLED.',
+      'Maximum number of transactions per channel that are waiting for a block. Each user gets an equal share. Further submissions are rejected with OVERLOADED or THROTTLED.',
     ),
     queueBytesMax: count(64 * MEBIBYTE, 1024 * MEBIBYTE).describe(
-      'Bytes of these transactions, with the same shares.',
+      'Maximum total size in bytes of the waiting transactions of a channel. Each user gets an equal share.',
     ),
-    blocksInFlightMax: count(64, 256).describe('Blocks proposed but not committed, per channel.'),
+    blocksInFlightMax: count(64, 256).describe(
+      'Maximum number of proposed but uncommitted blocks per channel.',
+    ),
     bytesInFlightMax: count(16 * MEBIBYTE, 256 * MEBIBYTE).describe(
-      'Bytes of blocks proposed but not committed, per channel; one block is always allowed.',
+      'Maximum total size in bytes of proposed but uncommitted blocks per channel. One block is always allowed.',
     ),
     diskReserveBytes: count(64 * MEBIBYTE, 1024 * 1024 * MEBIBYTE).describe(
-      'Reserve of free disk space; below it submissions are refused with DISK_FULL, and reads continue.',
+      'Disk space in bytes to keep free. Below this reserve, submissions are rejected with DISK_FULL, and reads continue.',
     ),
     deliverStreamsMax: count(1_000, 100_000).describe(
-      'Simultaneous streams of blocks in all channels; users have equal shares.',
+      'Maximum number of concurrent block streams across all channels. Each user gets an equal share.',
     ),
   })
   .prefault({});
@@ -50,19 +52,24 @@ const logSchema = z
     level: z.enum(logLevels).default('info').describe('Lowest severity that is logged.'),
     file: path()
       .optional()
-      .describe('Log file; `-`, the default, is standard output. SIGHUP reopens a file.'),
+      .describe(
+        'Path of the log file, or `-` for standard output (the default). SIGHUP reopens the file.',
+      ),
     fileBytesMax: z
       .number()
       .int()
       .min(65_536)
       .optional()
       .describe(
-        'At this size the file is renamed to FILE.1, which replaces an older one. Default: no limit.',
+        'Size in bytes at which the log file is rotated to FILE.1, replacing any previous FILE.1. Default: no rotation.',
       ),
   })
   .prefault({});
 
-/** An address has no user name and no query: both would put secrets into this file, and into logs. */
+/**
+ * Archive URLs may not contain credentials or a query, which would leak secrets into logs and into
+ * the configuration file.
+ */
 const ARCHIVE_ADDRESS = /^https?:\/\/[^\s/?#@]+(\/[^\s?#]*)?$/;
 const archiveSchema = z
   .string()
@@ -74,76 +81,86 @@ const archiveSchema = z
 const KEEP_FORM = 'must be a number of days or hours, such as 30d or 12h';
 const HOUR_MS = 3_600_000;
 
-/** The time that a text such as `30d` or `12h` names. */
+/** Converts a duration such as `30d` or `12h` to milliseconds. */
 export function keepMsOf(keep: string): number {
   return Number(keep.slice(0, -1)) * (keep.endsWith('d') ? 24 * HOUR_MS : HOUR_MS);
 }
 
 const ordererFields = z.strictObject({
-  name: nameSchema.describe('The name of this orderer in its channels.'),
+  name: nameSchema.describe(
+    'Name of this orderer, as listed in the configuration of its channels.',
+  ),
   directory: path().describe(
-    'The data directory. Only one process may use it; never share or copy it.',
+    'Path of the data directory. Only one process may use it. Never share it or copy it by hand.',
   ),
   prefix: subjectTokenSchema.default('cairn').describe('First token of every NATS subject.'),
   nats: z.strictObject({
     servers: z
       .array(z.string().min(1))
       .min(1)
-      .describe('Such as nats://127.0.0.1:4222; tls:// refuses connections without TLS.'),
+      .describe('NATS server URLs, such as nats://127.0.0.1:4222. Use tls:// to require TLS.'),
     credentialsFile: path()
       .optional()
-      .describe('A NATS .creds file; used instead of the login seed.'),
+      .describe('Path of a NATS .creds file, which is used instead of the login seed.'),
     tls: z
       .strictObject({
-        caFile: path().optional().describe('Authorities for the certificates of the NATS servers.'),
+        caFile: path()
+          .optional()
+          .describe('Path of the CA certificates used to verify the NATS servers.'),
         certFile: path()
           .optional()
-          .describe('Certificate of this orderer, if the servers require one.'),
-        keyFile: path().optional().describe('Key of this certificate.'),
+          .describe('Path of the client certificate, if the NATS servers require one.'),
+        keyFile: path().optional().describe('Path of the private key of the client certificate.'),
       })
       .optional(),
   }),
   keys: z.strictObject({
-    loginSeedFile: path().optional().describe('Seed of the NATS login key. It signs nothing else.'),
-    signingSeedFile: path().describe('Seed of the key that signs blocks.'),
+    loginSeedFile: path()
+      .optional()
+      .describe(
+        'Path of the seed of the key that authenticates to NATS. This key signs nothing else.',
+      ),
+    signingSeedFile: path().describe('Path of the seed of the key that signs blocks.'),
   }),
   channels: z
     .array(
       z.strictObject({
-        name: nameSchema.describe('Its name, as in block 0.'),
-        genesis: path().describe('File with block 0 of the channel.'),
+        name: nameSchema.describe('Name of the channel, as recorded in its genesis block.'),
+        genesis: path().describe('Path of the genesis block of the channel.'),
       }),
     )
     .refine(
       (channels) => new Set(channels.map(({ name }) => name)).size === channels.length,
-      'names a channel twice',
+      'lists a channel twice',
     )
     .default([])
-    .describe('Expected block 0 of channels; creates none.'),
+    .describe(
+      'Genesis blocks that the channels on this orderer must match. Listing a channel here does not create it.',
+    ),
   archive: z
     .array(archiveSchema, 'must be a list, such as [https://archive.example.com/cairn]')
     .default([])
     .describe(
-      'Addresses of archives that `cairn archive` writes, http:// or https://. The orderer reads blocks there that are no longer on its disk.',
+      'HTTP or HTTPS URLs of archives written by `cairn archive`. The orderer reads pruned blocks from these archives.',
     ),
   keep: z
     .string(KEEP_FORM)
     .regex(/^[1-9][0-9]{0,4}[dh]$/, KEEP_FORM)
     .optional()
     .describe(
-      'How long blocks stay on this disk, such as `30d` or `12h`. Older ones leave it once they were read back from every archive. Default: for ever.',
+      'How long to keep blocks on this disk, such as `30d` or `12h`. Older blocks are pruned after they have been read back from every archive. Default: forever.',
     ),
   hosts: hostNamesSchema
     .default([])
     .describe(
-      'Host names that both HTTP listeners accept, besides localhost and all IP addresses; `*.example.com` matches all its subdomains.',
+      'Host names that both HTTP listeners accept in addition to localhost and IP addresses. `*.example.com` matches every subdomain of example.com.',
     ),
   http: listenerSchema(8080)
     .extend({
       usersFile: path()
         .optional()
         .describe(
-          'Users of the REST API, as `cairn user add --http` writes them; changes take effect at once. Default: callers need no token.',
+          'Path of the REST API users file written by `cairn user add --http`. Changes to the file take effect immediately. Default: no token is required.',
         ),
     })
     .prefault({}),
@@ -154,21 +171,21 @@ const ordererFields = z.strictObject({
 
 export const ordererFileSchema = ordererFields.refine(
   ({ keep, archive }) => keep === undefined || archive.length > 0,
-  { path: ['keep'], message: 'needs an "archive", where older blocks can be read' },
+  { path: ['keep'], message: 'requires an "archive" from which pruned blocks can be read' },
 );
 
 export type OrdererFile = z.output<typeof ordererFileSchema>;
 
 type LeafKind = 'text' | 'path' | 'number' | 'list';
 
-/** One setting that a variable can give: where it stands in the file and how its text is read. */
+/** A setting that an environment variable can override, with its path in the file and its type. */
 export interface Setting {
   readonly path: readonly string[];
   readonly variable: string;
   readonly kind: LeafKind;
 }
 
-/** The schema behind defaults and `optional`. */
+/** Returns the inner schema, without default and `optional` wrappers. */
 export function unwrapSchema(schema: z.ZodType): z.ZodType {
   if (schema instanceof z.ZodDefault || schema instanceof z.ZodPrefault) {
     return unwrapSchema(schema.unwrap() as z.ZodType);
@@ -197,5 +214,5 @@ function settingsOf(schema: z.ZodType, path: readonly string[]): Setting[] {
   return kind === null ? [] : [{ path, variable: variableName(path), kind }];
 }
 
-/** Every setting that a variable can give. The channels come from the file alone. */
+/** Every setting that has an environment variable. `channels` can be set only in the file. */
 export const ordererSettings: readonly Setting[] = settingsOf(ordererFileSchema, []);

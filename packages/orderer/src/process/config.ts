@@ -1,11 +1,10 @@
 /**
- * Reads one orderer's configuration: YAML file, then `CAIRN_*` variables, then defaults (see
+ * Loads an orderer's configuration from its YAML file, `CAIRN_*` variables and defaults (see
  * `config-schema.ts`).
  *
- * The result is complete and checked: paths are absolute (relative ones are taken from the file's
- * own folder, so a directory can be moved), files that must exist do, and no seed can be read by
- * other users of the machine. Every fault is one sentence that names the file and the key, with
- * exit code 2.
+ * The result is complete and validated: required files exist, and no other user can read a seed.
+ * Relative paths are resolved against the configuration file's directory, so that the directory can
+ * be moved. Each error names the file and the key, and has exit code 2.
  */
 import { accessSync, constants, type Stats, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
@@ -25,9 +24,9 @@ export type OrdererConfig = OrdererFile;
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-type Plain = Record<string, unknown>;
+type PlainObject = Record<string, unknown>;
 
-function isPlain(value: unknown): value is Plain {
+function isPlainObject(value: unknown): value is PlainObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
@@ -42,10 +41,10 @@ function readText(path: string): string {
   }
 }
 
-function parseYamlMap(path: string, text: string): Plain {
+function parseYamlMap(path: string, text: string): PlainObject {
   const invalid = (message: string) => new StartError('CONFIG_INVALID', message);
   const value = parseYaml(path, text, invalid);
-  if (!isPlain(value)) throw invalid(`${path} holds no settings: it must be a YAML map.`);
+  if (!isPlainObject(value)) throw invalid(`${path} contains no settings: it must be a YAML map.`);
   return value;
 }
 
@@ -54,22 +53,25 @@ function readVariable(kind: Setting['kind'], text: string): unknown {
   return kind === 'number' && /^-?\d+$/.test(text) ? Number(text) : text;
 }
 
-/** A copy with the value at `path`. What is no map there is kept for the schema to refuse. */
-function withValue(target: Plain, path: readonly string[], value: unknown): Plain {
+/**
+ * Returns a copy with `value` set at `path`. A non-map on the path is kept for the schema to
+ * reject.
+ */
+function withValue(target: PlainObject, path: readonly string[], value: unknown): PlainObject {
   const [key = '', ...rest] = path;
   if (rest.length === 0) return { ...target, [key]: value };
   const inner = target[key] ?? {};
-  return isPlain(inner) ? { ...target, [key]: withValue(inner, rest, value) } : target;
+  return isPlainObject(inner) ? { ...target, [key]: withValue(inner, rest, value) } : target;
 }
 
-function withEnvironment(file: Plain, environment: Environment): Plain {
+function withEnvironment(file: PlainObject, environment: Environment): PlainObject {
   return ordererSettings.reduce((merged, { path, variable, kind }) => {
     const text = variableIn(environment, variable);
     return text === undefined ? merged : withValue(merged, path, readVariable(kind, text));
   }, file);
 }
 
-/** Refuses a file with a secret that other users of the machine can read or write: `SEED_EXPOSED`. */
+/** Throws `SEED_EXPOSED` if other users of the machine can read or write the file. */
 export function requirePrivate(path: string, stats: Stats = statSync(path)): void {
   const exposure = exposureOf(path, stats);
   if (exposure !== null) throw new StartError('SEED_EXPOSED', exposure);
@@ -83,7 +85,10 @@ function readSecret(path: string): string {
   }
 }
 
-/** The seed, without spaces. Refuses a file that others can read, and what is no user seed. */
+/**
+ * Returns the seed without whitespace. Throws if other users can read the file, or if it does not
+ * contain a user seed.
+ */
 export function readSeedFile(path: string): string {
   const stats = statSync(path, { throwIfNoEntry: false });
   if (stats === undefined) {
@@ -95,10 +100,13 @@ export function readSeedFile(path: string): string {
   requirePrivate(path, stats);
   const seed = seedIn(readSecret(path));
   if (seed !== null) return seed;
-  throw new StartError('SEED_INVALID', `The key file ${path} holds no seed of a user key (SU...).`);
+  throw new StartError(
+    'SEED_INVALID',
+    `The key file ${path} does not contain a user seed (SU...).`,
+  );
 }
 
-/** The login of the orderer at NATS. Refuses files as `readSeedFile` does. */
+/** Returns the orderer's NATS credentials. Files are validated as in `readSeedFile`. */
 export function natsLoginOf({ nats, keys }: OrdererConfig): NatsCredentials {
   if (nats.credentialsFile !== undefined) {
     requirePrivate(nats.credentialsFile);
@@ -115,7 +123,7 @@ function requireFile(source: string, key: string, path: string | undefined): voi
   } catch {
     throw new StartError(
       'CONFIG_NOT_FOUND',
-      `${source}: "${key}" names ${path}, which cannot be read.`,
+      `${source}: "${key}" refers to ${path}, which cannot be read.`,
     );
   }
 }
@@ -123,7 +131,7 @@ function requireFile(source: string, key: string, path: string | undefined): voi
 function withAbsolutePaths(file: OrdererFile, folder: string): OrdererConfig {
   const { file: logFile, ...log } = file.log;
   // `-` means standard output, so that a variable can override the file that `cairn init` sets.
-  const given: Plain = logFile === '-' ? { ...file, log } : file;
+  const given: PlainObject = logFile === '-' ? { ...file, log } : file;
   const config = ordererSettings.reduce((changed, { path, kind }) => {
     const value = kind === 'path' ? valueAt(changed, path) : undefined;
     return typeof value === 'string' ? withValue(changed, path, resolve(folder, value)) : changed;
@@ -146,7 +154,7 @@ function checkFiles(source: string, config: OrdererConfig): void {
 }
 
 export interface SettingInUse {
-  /** As in the file, such as `http.port`. */
+  /** The dotted path in the file, such as `http.port`. */
   readonly key: string;
   readonly value: unknown;
   readonly from: 'default' | 'file' | 'environment';
@@ -154,10 +162,13 @@ export interface SettingInUse {
 }
 
 function valueAt(value: unknown, path: readonly string[]): unknown {
-  return path.reduce<unknown>((inner, key) => (isPlain(inner) ? inner[key] : undefined), value);
+  return path.reduce<unknown>(
+    (inner, key) => (isPlainObject(inner) ? inner[key] : undefined),
+    value,
+  );
 }
 
-/** Every setting, with the place its value comes from. Throws as `loadOrdererConfig`. */
+/** Returns every setting with the source of its value. Throws like `loadOrdererConfig`. */
 export function settingsInUse(path: string, environment: Environment): readonly SettingInUse[] {
   const config = loadOrdererConfig(path, environment);
   const file = parseYamlMap(path, readText(path));
@@ -174,8 +185,7 @@ export function settingsInUse(path: string, environment: Environment): readonly 
   });
 }
 
-/** The configuration in `path` with the environment laid over it. Throws a `StartError`. */
-/** The variable that gives the value at a path, or the line that does. */
+/** Returns a function that locates a setting: its environment variable, or its line in the file. */
 function placesOf(text: string, environment: Environment): PlaceOf {
   const lineOf = linesOfValues(text);
   return (at) => {
@@ -187,6 +197,7 @@ function placesOf(text: string, environment: Environment): PlaceOf {
   };
 }
 
+/** Loads the file at `path` and applies the environment's overrides. Throws a `StartError`. */
 export function loadOrdererConfig(path: string, environment: Environment): OrdererConfig {
   const text = readText(path);
   const raw = withEnvironment(parseYamlMap(path, text), environment);

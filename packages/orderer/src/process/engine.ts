@@ -1,52 +1,59 @@
 /**
- * Tunes V8 for a process that runs one program for weeks, has few objects and passes on large
- * buffers.
+ * Tunes V8 for a long-running process that has a small heap and handles many large buffers.
  *
- * Blocks and frames lie outside the heap, but V8 counts them when it decides to collect the old
- * generation. With some 20 MB of objects and a hundred MB of buffers a second, the leader marked
- * its whole heap three to four times a second, which took a fifth of its processor time. Most
- * functions of an orderer run once for each frame or block, so V8 compiled them late:
- * after minutes under full load, and after hundreds of transactions that came one by one.
- * `npm run bench -- peers` has the figures.
+ * Blocks and frames live outside the heap, but V8 counts them when it schedules an old-generation
+ * collection. With about 20 MB of objects and 100 MB of buffers per second, an untuned leader marks
+ * its whole heap three to four times a second, which takes a fifth of its CPU time. In addition,
+ * most orderer functions run only once per frame or block, so by default V8 optimizes them only
+ * after minutes of full load, or after hundreds of sequential transactions. `npm run bench --
+ * peers` measures both effects.
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
-/** So much may the old generation grow between collections. V8 takes it as a share of the heap. */
+/** The target growth of the old generation between collections. V8 takes it as a percentage. */
 const GROWTH_BYTES = 64 * 1024 * 1024;
 const PERCENT_MIN = 100;
 const PERCENT_MAX = 1_000;
-/** For the heap of an orderer that has just started. */
+/** The growth percentage that suits the heap of a newly started orderer. */
 const PERCENT_AT_START = 200;
 const SAMPLE_MS = 1_000;
-/** Under load, one of them follows a collection, when the used heap is the surviving one. */
+/**
+ * Under load, at least one of this many samples follows a collection, so the smallest sample
+ * approximates the live heap.
+ */
 const SAMPLES = 15;
 
-/** Bytecode that a function runs before V8 thinks of compiling it. Node 20's own default: 66 KiB. */
+/**
+ * How much bytecode a function executes before V8 considers optimizing it. The default in Node.js
+ * 20 is 66 KiB.
+ */
 const INTERRUPT_BUDGET_BYTES = 10_000;
 
 /**
- * From Node 24 on, V8 counts calls, and has a quick compiler, Maglev, before the thorough one. These
- * are the calls before Maglev compiles a function, and those for which the types of its arguments
- * have to stay the same. V8's own defaults: 400 and 500.
+ * From Node.js 24 on, V8 counts calls instead, and uses the fast Maglev compiler before TurboFan.
+ * These are the number of calls before Maglev compiles a function, and the number of calls during
+ * which its argument types must be stable. The V8 defaults are 400 and 500.
  */
 const CALLS_BEFORE_MAGLEV = 30;
 const CALLS_WITH_SAME_TYPES = 50;
 /**
- * Calls before the thorough compiler follows; V8's own default: 3,000. With 300, four of five runs
- * under full load were slower than without the flag.
+ * The number of calls before TurboFan compiles a function. The V8 default is 3,000. A value as low
+ * as 300 usually reduces throughput under full load.
  */
 const CALLS_BEFORE_TURBOFAN = 1_000;
 
-/** The flags for this version of Node: V8 warns on standard error about one that it does not know. */
+/**
+ * Returns the flags for this Node.js version. V8 prints a warning for any flag it does not know.
+ */
 export function engineFlags(nodeVersion: string): readonly string[] {
   const collection = `--heap-growing-percent=${PERCENT_AT_START}`;
   const major = Number.parseInt(nodeVersion, 10);
   if (major <= 20) return [collection, `--interrupt-budget=${INTERRUPT_BUDGET_BYTES}`];
-  // Node 22 counts calls, but its Maglev is turned off.
+  // Node.js 22 counts calls, but has Maglev disabled.
   if (major < 24) return [collection];
   return [
     collection,
-    // Otherwise 64 MiB of new buffers start a collection, however much may grow.
+    // Without this flag, every 64 MiB of new buffers triggers a collection regardless of the limit.
     '--external-memory-accounted-in-global-limit',
     '--no-lazy-feedback-allocation',
     `--invocation-count-for-maglev=${CALLS_BEFORE_MAGLEV}`,
@@ -60,7 +67,7 @@ export function growingPercent(survivingBytes: number): number {
   return Math.min(PERCENT_MAX, Math.max(PERCENT_MIN, percent));
 }
 
-/** Call this once, before any load, and only in a process that runs nothing but an orderer or a front. */
+/** Call this once, before any load, in a process that runs only an orderer or a Fabric adapter. */
 export function tuneEngine(): void {
   for (const flag of engineFlags(process.versions.node)) setFlagsFromString(flag);
   const usedBytes: number[] = [];

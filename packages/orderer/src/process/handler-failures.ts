@@ -1,9 +1,10 @@
 /**
- * Decides whether an exception thrown by a message handler ends the process.
+ * Decides whether an exception thrown by a message handler is fatal.
  *
- * A broken rule that protects data, or a failed disk, ends the process: nothing may be acknowledged
- * after it. Anything else is a bug in the handling of one message. It is logged with its stack, and
- * the process continues: otherwise a message that triggers the bug could end every orderer.
+ * A violated data invariant or a disk failure stops the process, because nothing may be
+ * acknowledged afterwards. Any other exception is a bug in the handling of one message. It is
+ * logged with its stack trace and the process continues, so that a single bad message cannot crash
+ * every orderer.
  */
 import { RaftInvariantError } from '@cairn/raft';
 import { StoreError } from '@cairn/store';
@@ -11,7 +12,7 @@ import { InvariantError } from '../errors.ts';
 import type { Clock } from '../ports.ts';
 import type { Logger } from '../telemetry.ts';
 
-/** A message that triggers a bug may arrive a thousand times a second. */
+/** Logging is rate-limited, because a message that triggers a bug may arrive thousands of times. */
 const LOG_EVERY_MS = 1_000;
 
 export function endangersData(error: unknown): error is Error {
@@ -22,13 +23,13 @@ export function endangersData(error: unknown): error is Error {
   );
 }
 
-export interface HandlerFailuresNeeds {
+export interface HandlerFailureOptions {
   readonly log: Logger;
   readonly fatal: (error: Error) => void;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
-export function handlerFailures({ log, fatal, clock }: HandlerFailuresNeeds) {
+export function handlerFailures({ log, fatal, clock }: HandlerFailureOptions) {
   let loggedAtMs = Number.NEGATIVE_INFINITY;
   let notLogged = 0;
   return (error: unknown): void => {

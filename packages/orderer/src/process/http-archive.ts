@@ -1,9 +1,10 @@
 /**
- * Reads archives from web servers, with plain requests for ranges of files.
+ * Reads archives from web servers with HTTP range requests.
  *
- * An archive may be slow, stuck or false, so a request costs a bounded time and memory: it ends when nothing has moved for a
- * while, and with the last byte that was asked for. It follows no redirect, because that could lead to any address, and says
- * nothing of this orderer: neither names nor credentials.
+ * An archive may be slow, unresponsive or malicious, so each request has bounded time and memory:
+ * it is aborted after a period of inactivity, and reading stops at the last requested byte.
+ * Redirects are not followed, because they could point anywhere. Requests contain neither the
+ * orderer's name nor credentials.
  */
 import {
   type ClientRequest,
@@ -23,14 +24,17 @@ import {
 } from '../ports.ts';
 import { CacheEvidence, QUESTION } from './cache-evidence.ts';
 
-/** For each step: the connection, TLS, the first byte and every further one. Readers wait, and may ask another archive. */
-const SILENCE_MS = 1_000;
-/** For a copy that is read back, because no reader waits for it. */
-const PATIENT_SILENCE_MS = 5_000;
-const WHOLE_MS = 10_000;
 /**
- * To each host. Looking names up takes threads that the disk needs as well, so connections are kept, and
- * few are made at once.
+ * The inactivity timeout for connecting, the TLS handshake and each chunk of the response. It is
+ * short because a client is waiting and another archive can be tried.
+ */
+const IDLE_TIMEOUT_MS = 1_000;
+/** The inactivity timeout when verifying an archived copy, which no client is waiting for. */
+const VERIFY_IDLE_TIMEOUT_MS = 5_000;
+const REQUEST_TIMEOUT_MS = 10_000;
+/**
+ * The connection limit per host. DNS lookups share a thread pool with disk I/O, so connections are
+ * kept alive and few are opened at a time.
  */
 const CONNECTIONS_MAX = 16;
 
@@ -39,7 +43,7 @@ export class HttpArchive implements Archive {
   readonly #https: HttpsAgent;
   readonly #caches = new CacheEvidence();
 
-  /** `ca`: left out for the authorities that Node.js trusts, with those of `NODE_EXTRA_CA_CERTS`. */
+  /** Omit `ca` to trust the default CAs of Node.js, including `NODE_EXTRA_CA_CERTS`. */
   constructor({ ca }: Pick<AgentOptions, 'ca'> = {}) {
     const options = { keepAlive: true, maxSockets: CONNECTIONS_MAX, scheduling: 'lifo' } as const;
     this.#http = new HttpAgent(options);
@@ -49,38 +53,45 @@ export class HttpArchive implements Archive {
   read(read: ArchiveRead, done: (answer: ArchiveAnswer) => void): void {
     const { address, from, to, question } = read;
     assert(to > from && to - from <= ARCHIVE_READ_BYTES_MAX, 'an archive is read in small pieces');
-    const isStored = question === null ? () => false : this.#caches.begin(address, question);
+    const isCached = question === null ? () => false : this.#caches.begin(address, question);
     const request = this.#request(read);
     let isOver = false;
-    /** A connection with an unread answer is not used again. */
+    /**
+     * Finishes the request, or retries it if `answer` is null. A connection with an unread response
+     * is not reused.
+     */
     const end = (answer: ArchiveAnswer | null, isRead = false): void => {
       if (isOver) return;
       isOver = true;
-      clearTimeout(silence);
+      clearTimeout(idleTimer);
       clearTimeout(whole);
       if (!isRead) request.destroy();
       if (answer === null) this.read(read, done);
       else done(answer);
     };
     const giveUp = (): void => end(trouble(isConnected(request) ? 'slow' : 'silent'));
-    const silence = setTimeout(giveUp, question === null ? SILENCE_MS : PATIENT_SILENCE_MS);
-    const whole = setTimeout(giveUp, WHOLE_MS);
-    request.on('socket', (socket) => whileConnecting(socket, () => silence.refresh()));
-    // The server may have closed a connection just when it was used again.
+    const idleTimer = setTimeout(
+      giveUp,
+      question === null ? IDLE_TIMEOUT_MS : VERIFY_IDLE_TIMEOUT_MS,
+    );
+    const whole = setTimeout(giveUp, REQUEST_TIMEOUT_MS);
+    request.on('socket', (socket) => whileConnecting(socket, () => idleTimer.refresh()));
+    // The server may have closed a keep-alive connection just as it was reused, so retry.
     request.on('error', (error) => end(request.reusedSocket ? null : troubleOf(error)));
     request.on('response', (response) => {
-      silence.refresh();
+      idleTimer.refresh();
       response.on('error', (error) => end(troubleOf(error)));
-      if (isStored(response)) return end(trouble('cached'));
+      if (isCached(response)) return end(trouble('cached'));
       const answer = answerWithoutBody(response, read);
       if (answer !== null) return end(answer);
       const body = new Body(to - from, response);
-      // A range from the middle of a file can begin with a page that somebody has submitted.
+      // Only a full response is checked for an HTML error page, because a range from the middle of
+      // a file can start with HTML that a client submitted.
       const type = response.statusCode === 200 ? response.headers['content-type'] : null;
       const found = (): ArchiveAnswer => troubleOfBody(type, body.bytes) ?? body.bytes;
-      response.on('data', (piece: Uint8Array) => {
-        silence.refresh();
-        if (body.add(piece)) end(found());
+      response.on('data', (chunk: Uint8Array) => {
+        idleTimer.refresh();
+        if (body.add(chunk)) end(found());
       });
       response.on('end', () => end(response.complete ? found() : trouble('closed'), true));
     });
@@ -103,22 +114,24 @@ export class HttpArchive implements Archive {
 
 const STEPS = ['lookup', 'connect', 'secureConnect'] as const;
 
-/** Calls `moved` at each step until the connection is there. Far away, each takes its time. */
-function whileConnecting(socket: Socket, moved: () => void): void {
-  moved();
+/**
+ * Calls `onActivity` after each step of connection setup, since each can be slow on a distant host.
+ */
+function whileConnecting(socket: Socket, onActivity: () => void): void {
+  onActivity();
   if (!socket.connecting) return;
-  for (const step of STEPS) socket.once(step, moved);
+  for (const step of STEPS) socket.once(step, onActivity);
 }
 
 const isConnected = ({ socket }: ClientRequest): boolean => socket !== null && !socket.connecting;
 
-/** A redirect leads to a file. This is the address of its archive, as it would stand in the configuration. */
+/** Converts the file URL in a redirect to the archive's base URL, as it would be configured. */
 function archiveAt(location: string, path: string): string {
   const [file = ''] = location.split('?');
   return file.endsWith(`/${path}`) ? file.slice(0, -path.length - 1) : location;
 }
 
-/** Null if the body has the bytes that were asked for. */
+/** Returns the result if the status and headers decide it, or null if the body must be read. */
 function answerWithoutBody(
   { statusCode = 0, headers }: IncomingMessage,
   { from, path }: ArchiveRead,
@@ -130,31 +143,33 @@ function answerWithoutBody(
   }
   const encoding = headers['content-encoding'];
   if (encoding !== undefined) return trouble('failed', `: it compresses files (${encoding})`);
-  // Servers that know no ranges send the whole file.
+  // Servers that do not support range requests send the whole file.
   if (statusCode === 200) return from === 0 ? null : trouble('noRanges');
   const isAsked = headers['content-range']?.startsWith(`bytes ${from}-`) === true;
-  return isAsked ? null : trouble('failed', ': it sends another range');
+  return isAsked ? null : trouble('failed', ': it returned the wrong byte range');
 }
 
-/** Takes no more memory than was asked for, whatever the server sends. */
+/** Collects a response body in a buffer no larger than the requested range. */
 class Body {
   readonly #target: Uint8Array;
   #length = 0;
 
-  constructor(most: number, { headers }: IncomingMessage) {
-    const promised = Number(headers['content-length'] ?? most);
-    this.#target = new Uint8Array(Number.isInteger(promised) ? Math.min(promised, most) : most);
+  constructor(bytesMax: number, { headers }: IncomingMessage) {
+    const promised = Number(headers['content-length'] ?? bytesMax);
+    this.#target = new Uint8Array(
+      Number.isInteger(promised) ? Math.min(promised, bytesMax) : bytesMax,
+    );
   }
 
   get bytes(): Uint8Array {
     return this.#target.subarray(0, this.#length);
   }
 
-  /** True once more came than was asked for. */
-  add(piece: Uint8Array): boolean {
-    const fitting = piece.subarray(0, this.#target.length - this.#length);
+  /** Appends a chunk. Returns true if the server has sent more than was requested. */
+  add(chunk: Uint8Array): boolean {
+    const fitting = chunk.subarray(0, this.#target.length - this.#length);
     this.#target.set(fitting, this.#length);
     this.#length += fitting.length;
-    return fitting.length < piece.length;
+    return fitting.length < chunk.length;
   }
 }

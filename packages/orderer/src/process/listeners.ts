@@ -1,6 +1,4 @@
-/**
- * The two HTTP listeners of one orderer: the gateway for clients, and operations.
- */
+/** Starts an orderer's two HTTP listeners: the REST API and the operations listener. */
 
 import { permittedUser } from '@cairn/client';
 import { AllowedHosts, Gateway, startServer } from '@cairn/gateway';
@@ -15,8 +13,8 @@ import type { NatsProblem } from './nats-problem.ts';
 import { operationsApp, type ProcessState } from './operations.ts';
 import { channelFacts, Health, type ReadinessFacts } from './readiness.ts';
 
-/** What the parts of the process share. */
-export interface ProcessRecord {
+/** The state shared by the components of an orderer process. */
+export interface ProcessContext {
   readonly config: OrdererConfig;
   readonly metrics: Metrics;
   readonly log: ProcessLog;
@@ -30,7 +28,12 @@ export interface Listener {
 }
 
 /** Starts the operations listener, which needs neither the data nor NATS. Throws `PORT_IN_USE`. */
-export function startOperations({ config, state, metrics, log }: ProcessRecord): Promise<Listener> {
+export function startOperations({
+  config,
+  state,
+  metrics,
+  log,
+}: ProcessContext): Promise<Listener> {
   return startServer(operationsApp({ ordererName: config.name, state, metrics, log }), {
     ...config.operations,
     setting: 'operations.',
@@ -41,13 +44,13 @@ export function startOperations({ config, state, metrics, log }: ProcessRecord):
 
 /** Starts the REST API, and makes the probes report on `orderer`. Throws `PORT_IN_USE`. */
 export async function startGateway(
-  own: ProcessRecord,
+  context: ProcessContext,
   orderer: Orderer,
   bus: Bus,
   disk: FileDisk,
 ): Promise<Listener> {
-  const { config, log } = own;
-  const facts = (): ReadinessFacts => factsOf(own, orderer, disk);
+  const { config, log } = context;
+  const facts = (): ReadinessFacts => factsOf(context, orderer, disk);
   const health = new Health(facts);
   const user = await permittedUser(bus, config.prefix, config.name);
   const gateway = new Gateway({
@@ -72,7 +75,7 @@ export async function startGateway(
     hosts: new AllowedHosts(hostsOf(config)),
     isStopping: () => orderer.stopping,
   });
-  own.state.running = { facts, health, isStopping: () => orderer.stopping };
+  context.state.running = { facts, health, isStopping: () => orderer.stopping };
   return {
     port: http.port,
     close: () => {
@@ -82,13 +85,16 @@ export async function startGateway(
   };
 }
 
-/** Also its own names, by which other machines reach it, as in a network of containers. */
+/**
+ * Returns the allowed host names. They include the orderer's own name and listen addresses, which
+ * is how other machines reach it on a container network.
+ */
 function hostsOf({ hosts, name, http, operations }: OrdererConfig): readonly string[] {
   return [...hosts, name, http.host, operations.host];
 }
 
 function factsOf(
-  { config, nats }: ProcessRecord,
+  { config, nats }: ProcessContext,
   orderer: Orderer,
   disk: FileDisk,
 ): ReadinessFacts {

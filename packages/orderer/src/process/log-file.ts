@@ -1,29 +1,31 @@
 /**
- * A log file that can be replaced while lines are written: after it was moved away (SIGHUP), or
- * when it reaches its size limit and is renamed to FILE.1.
+ * A log file that can be switched while it is in use: it is reopened on SIGHUP after an external
+ * rotation, and renamed to FILE.1 when it reaches its size limit.
  *
- * Lines leave without blocking the event loop. None is lost or torn when the file changes: each
- * descriptor is closed only after its own lines.
+ * Writes do not block the event loop. No line is lost or split during a switch, because each file
+ * descriptor is closed only after its pending lines have been written.
  */
 import { fstatSync, mkdirSync, openSync, renameSync } from 'node:fs';
 import { dirname } from 'node:path';
 import pino from 'pino';
 
-/** Lines that the file or pipe does not take are kept up to this, then dropped. */
+/** The buffer limit for lines that the file or pipe has not accepted. Further lines are dropped. */
 const WAITING_BYTES_MAX = 8 * 1024 * 1024;
 
 type Destination = ReturnType<typeof pino.destination>;
 
 export interface LogFile {
-  /** One or several whole lines. */
+  /** Writes one or more complete lines. */
   write(lines: string): void;
-  /** Throws the system's error if the file cannot be opened: the old one stays in use. */
+  /** Throws if the file cannot be opened, in which case the old file stays in use. */
   reopen(): void;
-  /** For the end of the process. Lines of a write that is under way may follow later ones. */
+  /**
+   * Writes pending lines before the process exits. Lines already in flight may appear out of order.
+   */
   flush(): void;
 }
 
-/** `descriptor` is closed at the end, unless it is standard output. */
+/** Creates a destination that closes `descriptor` when it ends, unless that is standard output. */
 export function destinationOn(descriptor: number): Destination {
   const destination = pino.destination({
     dest: descriptor,
@@ -31,12 +33,12 @@ export function destinationOn(descriptor: number): Destination {
     maxLength: WAITING_BYTES_MAX,
   });
   destination.on('error', () => {
-    // A full log disk loses lines, never the orderer.
+    // A full log disk drops lines, but must not stop the orderer.
   });
   return destination;
 }
 
-/** At once, not in the background as pino would: the process may end after the first line. */
+/** Opens the file synchronously, unlike pino, because the process may exit after its first line. */
 function open(file: string): number {
   mkdirSync(dirname(file), { recursive: true });
   return openSync(file, 'a');
@@ -52,7 +54,7 @@ function flushUnlessClosed(destination: Destination): void {
 
 export function openLogFile(file: string, bytesMax: number): LogFile {
   let size = 0;
-  /** Destinations that get no more lines and are not closed yet. */
+  /** Old destinations that are still writing their last lines. */
   const closing = new Set<Destination>();
   const begin = (): Destination => {
     const descriptor = open(file);
@@ -76,7 +78,7 @@ export function openLogFile(file: string, bytesMax: number): LogFile {
       renameSync(file, `${file}.1`);
       reopen();
     } catch {
-      // The next attempt follows after as many bytes again: a log that grows is better than none.
+      // Keep logging to the same file, and try again after another `bytesMax` bytes.
       size = 0;
     }
   };

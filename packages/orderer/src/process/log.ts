@@ -1,10 +1,9 @@
 /**
- * Log lines as pino JSON, each with `node`, `channel` and `term`. Their wording follows etcd's
- * Raft.
+ * Writes pino JSON log lines with the fields `node`, `channel` and `term`. Raft messages use the
+ * wording of etcd's Raft library.
  *
- * Lines leave together and without blocking the event loop; `flush` writes what is left before the
- * process ends.
- * A full log disk loses lines, never the orderer.
+ * Lines are batched and written without blocking the event loop, and `flush` writes the remainder
+ * before the process exits. A full log disk drops lines, but does not stop the orderer.
  */
 import pino from 'pino';
 import { StartError } from '../errors.ts';
@@ -16,24 +15,24 @@ import { destinationOn, type LogFile, openLogFile } from './log-file.ts';
 export type LogLevel = OrdererConfig['log']['level'];
 
 export interface ProcessLog {
-  /** The log of one channel; of the process itself for null. */
+  /** Returns the logger of a channel, or the process logger for null. */
   channelLog(channel: string | null): Logger;
-  /** The level of all logs, including those created before. */
+  /** The level of all loggers, including those that already exist. */
   level: LogLevel;
-  /** Begins a new file of the same name, after the old one was moved away. */
+  /** Reopens the log file by name, after an external rotation. */
   reopen(): void;
   flush(): void;
 }
 
 const STANDARD_OUTPUT = 1;
-/** Lines share a write, because each wakes the event loop, and a block has two of them. */
-const TOGETHER_MS = 100;
-const TOGETHER_LENGTH = 16 * 1024;
-/** pino begins every line with `{"level":30`, and 40 is a warning. */
+/** Lines are batched because every write wakes the event loop, and each block logs two lines. */
+const BATCH_DELAY_MS = 100;
+const BATCH_LENGTH_MAX = 16 * 1024;
+/** pino starts every line with its level, as in `{"level":30`. Level 40 is a warning. */
 const LEVEL_AT = '{"level":'.length;
 const WARNING = '4';
 
-/** Standard output cannot be reopened: its reader decides where lines go. */
+/** Standard output is never reopened, because its reader handles rotation. */
 function standardOutput(): LogFile {
   const destination = destinationOn(STANDARD_OUTPUT);
   return {
@@ -48,23 +47,23 @@ export function createLog(config: Pick<OrdererConfig, 'name' | 'log'>): ProcessL
   const { level, file, fileBytesMax = Number.POSITIVE_INFINITY } = config.log;
   const destination = file === undefined ? standardOutput() : openOrFail(file, fileBytesMax);
   let waiting = '';
-  const leave = (): void => {
+  const writeBatch = (): void => {
     process.off('exit', flush);
     if (waiting !== '') destination.write(waiting);
     waiting = '';
   };
   const flush = (): void => {
-    leave();
+    writeBatch();
     destination.flush();
   };
   const write = (line: string): void => {
     if (waiting === '') {
       process.on('exit', flush);
-      setTimeout(leave, TOGETHER_MS).unref();
+      setTimeout(writeBatch, BATCH_DELAY_MS).unref();
     }
     waiting += line;
-    // Warnings and errors do not wait: they may say why the process is killed a moment later.
-    if (line.charAt(LEVEL_AT) >= WARNING || waiting.length >= TOGETHER_LENGTH) leave();
+    // Warnings and errors are written immediately, because they may explain an imminent crash.
+    if (line.charAt(LEVEL_AT) >= WARNING || waiting.length >= BATCH_LENGTH_MAX) writeBatch();
   };
   const root = pino({ level, base: { node: config.name } }, { write });
   const channels = new Map<string, pino.Logger>();
@@ -79,7 +78,7 @@ export function createLog(config: Pick<OrdererConfig, 'name' | 'log'>): ProcessL
       for (const log of [root, ...channels.values()]) log.level = next;
     },
     reopen() {
-      leave();
+      writeBatch();
       try {
         destination.reopen();
         root.info('Log file reopened');

@@ -1,8 +1,8 @@
 /**
- * Why there is no connection to NATS, for the log and `/readyz`.
+ * Tracks why NATS is unreachable, for the log and `/readyz`.
  *
- * An orderer has two connections, which mostly fail alike, and repeat their attempts several times
- * a second: each reason is logged once until both are restored.
+ * An orderer has two connections, which usually fail for the same reason and retry several times a
+ * second. Each distinct reason is therefore logged only once until both connections are restored.
  */
 import type { Logger } from '../telemetry.ts';
 
@@ -16,12 +16,12 @@ export class NatsProblem {
     this.#log = log;
   }
 
-  /** The newest reason; null while connected. */
+  /** The most recent failure reason, or null while connected. */
   get sentence(): string | null {
     return this.#newest;
   }
 
-  /** What one of the connections reports; null: it is restored. */
+  /** Records a connection's failure reason, or its recovery if `problem` is null. */
   report(connection: string, problem: string | null): void {
     if (problem !== null) {
       this.#lost.add(connection);

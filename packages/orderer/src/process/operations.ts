@@ -1,5 +1,6 @@
 /**
- * The operations listener: for probes, Prometheus and operators. Not for the public.
+ * The operations listener, which serves probes, Prometheus and operators. It should not be exposed
+ * publicly.
  *
  *   GET /livez  /readyz  /healthz  /metrics  /version      GET, PUT /loglevel
  */
@@ -42,7 +43,7 @@ export interface ProcessState {
   } | null;
 }
 
-export interface OperationsNeeds {
+export interface OperationsOptions {
   readonly ordererName: string;
   readonly state: Readonly<ProcessState>;
   readonly metrics: Metrics;
@@ -51,11 +52,11 @@ export interface OperationsNeeds {
 
 const BODY_BYTES_MAX = 1024;
 const levelSchema = z.strictObject({ level: z.enum(logLevels) });
-const LEVEL_SENTENCE = `Send JSON {"level": one of ${logLevels.join(', ')}}.`;
+const LEVEL_USAGE = `Send JSON {"level": one of ${logLevels.join(', ')}}.`;
 const INDEX = 'Cairn operations: /livez /readyz /healthz /metrics /version /loglevel\n';
 
-export function operationsApp(needs: OperationsNeeds): Hono<ServerEnvironment> {
-  const { ordererName, state, metrics, log } = needs;
+export function operationsApp(options: OperationsOptions): Hono<ServerEnvironment> {
+  const { ordererName, state, metrics, log } = options;
   const startupMessage = (): string => state.check?.message ?? STARTING;
   const app = new Hono<ServerEnvironment>();
   const metricsPage = new SharedPage(() => metrics.text());
@@ -87,7 +88,7 @@ export function operationsApp(needs: OperationsNeeds): Hono<ServerEnvironment> {
   app.get('/loglevel', () => json(200, { level: log.level }));
   app.put('/loglevel', async (context) => {
     const level = readLevel(await readBody(context.req.raw, BODY_BYTES_MAX));
-    if (level === null) return refuseWith('MALFORMED_REQUEST', { message: LEVEL_SENTENCE });
+    if (level === null) return refuseWith('MALFORMED_REQUEST', { message: LEVEL_USAGE });
     log.level = level;
     return json(200, { level });
   });

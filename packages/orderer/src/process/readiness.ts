@@ -1,12 +1,12 @@
 /**
- * Decides whether this orderer is ready for work. Pure.
+ * Decides whether this orderer is ready. This module is pure.
  *
- * A channel is ready when it is open here, has not failed, knows a leader and has caught up, and
- * when a voter has its vote. So a rolling restart that waits until each member is ready never takes
- * the majority away. A channel that has never had a leader is reported and does not count:
- * otherwise a rolling update would wait for it for ever. A channel from which this orderer was
- * removed counts as ready, because its members do not need this orderer. Without NATS nothing is
- * ready, because neither clients nor other orderers can reach this one.
+ * A channel is ready when it is open, has not failed, knows its leader and has caught up, and when
+ * this orderer can vote if it is a voter. A rolling restart that waits for each member to be ready
+ * therefore never breaks quorum. A channel that has never had a leader is reported but ignored,
+ * because a rolling update would otherwise wait for it forever. A channel that has removed this
+ * orderer counts as ready, because it does not depend on this orderer. An orderer without a NATS
+ * connection is never ready, because neither clients nor other orderers can reach it.
  */
 import { BEHIND_MAX } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
@@ -28,14 +28,17 @@ interface Reason {
   readonly problem: string;
 }
 
-/** `REMOVED`: members say that this orderer was removed, though the blocks here name it. */
+/**
+ * The code `REMOVED` means that other members report this orderer as removed, although its local
+ * blocks still list it.
+ */
 export type ChannelReadiness = {
   readonly channel: string;
-  /** Members whose release is too far from this one, as sentences. Left out if there are none. */
+  /** One message for each member that runs an incompatible release. Omitted if there are none. */
   readonly unread?: readonly string[];
 } & ({ readonly problem: null; readonly code?: 'REMOVED' } | Reason);
 
-/** The orderer itself has a reason only where it has no channel. */
+/** The top-level `code` and `problem` are set only if there are no channels to report on. */
 export interface Readiness extends Partial<Reason> {
   readonly ready: boolean;
   readonly channels: readonly ChannelReadiness[];
@@ -44,25 +47,25 @@ export interface Readiness extends Partial<Reason> {
 }
 
 export interface ReadinessFacts {
-  /** Channels that the data directory holds, has prepared, or should hold by its configuration. */
+  /** The channels that are stored, prepared, or listed in the orderer's configuration. */
   readonly wanted: readonly string[];
-  /** False while the orderer still starts. */
+  /** False while the orderer is starting. */
   readonly open: boolean;
   readonly connected: boolean;
-  /** Why there is no connection to NATS, as a sentence. */
+  /** A message that explains why NATS is unreachable. */
   readonly whyDisconnected?: string | null;
   readonly stopping: boolean;
   readonly diskFull?: boolean;
   /** Set if the disk counts as full because the data file has reached its size limit. */
   readonly sizeLimitMessage?: string | null;
   channel(name: string): ChannelFacts | undefined;
-  /** Why its data cannot be used, if there is any. */
+  /** Returns why a stored channel could not be opened, if that is the case. */
   whyUnopened(name: string): ChannelProblem | undefined;
 }
 
 export type ChannelFacts = Readonly<ReturnType<typeof channelFacts>>;
 
-/** `blocksBehind`: committed blocks that are not here yet. */
+/** `blocksBehind` is the number of committed blocks that this orderer has yet to receive. */
 export function channelFacts(channel: Channel, blocksBehind: number) {
   const { state, problem, leaderName, log, membership, unreadMembers } = channel;
   const { hasBegun } = log;
@@ -75,8 +78,9 @@ export function channelFacts(channel: Channel, blocksBehind: number) {
 }
 
 /**
- * Decides whether clients can be sent here. After a start the orderer has to become ready once, so that
- * a rolling update waits for it. Later it serves its blocks, and other channels, without a leader too.
+ * Decides whether a load balancer should send clients to this orderer. After a start, the orderer
+ * must become ready once, so that a rolling update waits for it. From then on it stays healthy even
+ * if a channel has no leader, because it can still serve blocks and its other channels.
  */
 export class Health {
   readonly #facts: () => ReadinessFacts;
@@ -86,7 +90,7 @@ export class Health {
     this.#facts = facts;
   }
 
-  /** The reason why clients should go elsewhere; null if there is none. */
+  /** The reason why this orderer should not receive clients, or null if it is healthy. */
   get problem(): string | null {
     const facts = this.#facts();
     const readiness = readinessOf(facts);
@@ -96,28 +100,30 @@ export class Health {
     if (this.#hasBeenReady) return null;
     const first = readiness.channels.find(({ problem }) => problem !== null);
     const why = first === undefined ? readiness.problem : `${first.channel}: ${first.problem}`;
-    return `This orderer has not been ready since its start. ${why ?? ''}`.trimEnd();
+    return `This orderer has not been ready since it started. ${why ?? ''}`.trimEnd();
   }
 }
 
 export function readinessOf(facts: ReadinessFacts): Readiness {
   const channels = facts.wanted.map((name) => readinessIn(name, facts));
   if (channels.length === 0) return { ready: false, ...reasonOf(null, facts), channels };
-  const isWell = channels.every(
+  const isReady = channels.every(
     ({ channel, problem }) => problem === null || isWaitingToBegin(facts.channel(channel)),
   );
-  return { ready: isWell && facts.connected && !facts.stopping, channels };
+  return { ready: isReady && facts.connected && !facts.stopping, channels };
 }
 
 function readinessIn(name: string, facts: ReadinessFacts): ChannelReadiness {
   const { isOutdated = false, unreadMembers = [] } = facts.channel(name) ?? {};
-  const well = { problem: null, ...(isOutdated && { code: 'REMOVED' as const }) };
+  const healthy = { problem: null, ...(isOutdated && { code: 'REMOVED' as const }) };
   const unread = unreadMembers.map(({ message }) => message);
-  const state = reasonOf(name, facts) ?? well;
+  const state = reasonOf(name, facts) ?? healthy;
   return { channel: name, ...state, ...(unread.length > 0 && { unread }) };
 }
 
-/** Whether the channel has not begun yet: its other members may not have been started. */
+/**
+ * Returns whether the channel awaits its first leader. Its other members may not be running yet.
+ */
 function isWaitingToBegin(channel: ChannelFacts | undefined): boolean {
   if (channel === undefined || channel.hasBegun || channel.lacksVote) return false;
   return channel.state === 'active' && channel.leaderName === null;
@@ -127,13 +133,13 @@ export const STARTING = 'This orderer is still starting.';
 const STOPPING = 'This orderer is stopping.';
 const disconnected = ({ whyDisconnected }: ReadinessFacts): string =>
   ['There is no connection to NATS.', whyDisconnected ?? ''].join(' ').trimEnd();
-const DISK_FULL = 'The disk of this orderer is full: free some space, or enlarge it.';
+const DISK_FULL = 'The disk of this orderer is full. Free some space, or enlarge the disk.';
 const EMPTY =
-  'This data directory holds no channel. A member receives an existing channel from its leader; "cairn channel create" creates a new one.';
+  'This data directory holds no channel. Members receive an existing channel from its leader, and "cairn channel create" creates a new one.';
 const NOT_FOUNDED =
-  'This data directory does not hold the channel. Its leader sends it to every member; without a leader, mount or restore the data directory.';
+  'This data directory does not hold the channel. The leader replicates it to every member. If the channel has no leader, mount or restore the data directory.';
 
-/** `name` is null for the orderer itself. */
+/** Returns why a channel is not ready, or why the orderer is not ready if `name` is null. */
 function reasonOf(name: string | null, facts: ReadinessFacts): Reason | null {
   if (facts.stopping) return { code: 'STOPPING', problem: STOPPING };
   if (!facts.connected) return { code: 'DISCONNECTED', problem: disconnected(facts) };
@@ -148,9 +154,9 @@ function reasonOf(name: string | null, facts: ReadinessFacts): Reason | null {
 }
 
 function stoppedBy(problem: ChannelProblem | null): Reason {
-  const why = problem?.message ?? 'no reason is known';
+  const why = problem?.message ?? 'the reason is unknown';
   const code = problem?.code === 'CHANNEL_FORKED' ? 'CHANNEL_FORKED' : 'CHANNEL_FAILED';
-  return { code, problem: `The channel has stopped here: ${why}` };
+  return { code, problem: `The channel has stopped on this orderer: ${why}` };
 }
 
 function reasonIn(channel: ChannelFacts): Reason | null {
@@ -159,18 +165,18 @@ function reasonIn(channel: ChannelFacts): Reason | null {
   if (state === 'failed' && (isNeeded || !isDataLost(problem?.code))) return stoppedBy(problem);
   if (!isNeeded) return null;
   if (leaderName === null) {
-    const sentence =
+    const message =
       channel.hasBegun || lacksVote
-        ? 'This orderer knows no leader of the channel.'
-        : 'The channel has not had a leader yet: it begins when a majority of its voters is up.';
+        ? 'This orderer sees no leader for the channel.'
+        : 'The channel has not had a leader yet: it starts when a majority of its voters are up.';
     const causes = channel.unreadMembers.map(({ message }) => message);
-    return { code: 'NO_LEADER', problem: [sentence, ...causes].join(' ') };
+    return { code: 'NO_LEADER', problem: [message, ...causes].join(' ') };
   }
   if (lacksVote) {
-    const sentence = 'This orderer is receiving the channel and has no vote yet.';
-    return { code: 'CATCHING_UP', problem: sentence };
+    const message = 'This orderer is replicating the channel and cannot vote yet.';
+    return { code: 'CATCHING_UP', problem: message };
   }
   if (blocksBehind <= BEHIND_MAX) return null;
-  const sentence = `This orderer is ${blocksBehind} blocks behind the leader and catching up.`;
-  return { code: 'CATCHING_UP', problem: sentence };
+  const message = `This orderer is ${blocksBehind} blocks behind the leader and catching up.`;
+  return { code: 'CATCHING_UP', problem: message };
 }

@@ -1,9 +1,10 @@
 /**
- * One orderer as a process: the real ports, the HTTP listeners, and the signals.
+ * Runs an orderer as a process, with real disk and network ports and its HTTP listeners.
  *
- * Order of a start: lock and open the data, connect to NATS, open the listeners, open the channels.
- * Order of a stop: hand leadership over, answer open submissions, then close from the outside in. A
- * fatal error ends the process at once: nothing may be acknowledged after it.
+ * Startup locks the data directory, starts the operations listener, checks and opens the data file,
+ * connects to NATS, starts the REST API, and opens the channels. Shutdown transfers leadership,
+ * answers pending submissions, and then closes the listeners, the NATS connections and the disk. A
+ * fatal error exits immediately, because nothing may be acknowledged after it.
  */
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -46,7 +47,7 @@ import { keepMsOf } from './config-schema.ts';
 import { tuneEngine } from './engine.ts';
 import { handlerFailures } from './handler-failures.ts';
 import { HttpArchive } from './http-archive.ts';
-import { type Listener, type ProcessRecord, startGateway, startOperations } from './listeners.ts';
+import { type Listener, type ProcessContext, startGateway, startOperations } from './listeners.ts';
 import { createLog, type ProcessLog } from './log.ts';
 import { NatsProblem } from './nats-problem.ts';
 import { Progress } from './progress.ts';
@@ -58,22 +59,25 @@ const CONNECT_TIMEOUT_MS = 10_000;
 export interface RunningOrderer {
   readonly httpPort: number;
   readonly operationsPort: number;
-  /** Call this after the log file was moved away. */
+  /** Reopens the log file after an external rotation. */
   reopenLog(): void;
-  /** In good order; resolves when everything is closed. */
+  /** Shuts down gracefully, and resolves when everything is closed. */
   stop(): Promise<void>;
 }
 
 export interface RunOptions {
-  /** Ends the process. After `WRITE_STALLED` only SIGKILL can: `process.exit` waits for it. */
+  /**
+   * Must terminate the process. After `WRITE_STALLED` that takes SIGKILL, because `process.exit`
+   * waits for the stalled write.
+   */
   readonly fatal: (error: Error) => void;
   /** Cancels the data file check at startup. `runOrderer` then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
-  /** In tests, old blocks leave after seconds instead of hours. */
+  /** Lets tests prune blocks after seconds instead of hours. */
   readonly cuts?: Pick<ArchiveSettings, 'keepMs' | 'durableAfterMs'>;
 }
 
-/** Rejects with a `StartError`, `StoreError` or `CairnError` whose message says what to do. */
+/** Rejects with a `StartError`, `StoreError` or `CairnError` whose message includes a remedy. */
 export async function runOrderer(
   config: OrdererConfig,
   options: RunOptions,
@@ -81,18 +85,18 @@ export async function runOrderer(
   tuneEngine();
   keepFreedMemory();
   const log = createLog(config);
-  const ownLog = log.channelLog(null);
+  const logger = log.channelLog(null);
   const fatal = (error: Error): void => {
     const isStuck = codeOf(error) === 'WRITE_STALLED';
     if (isStuck) killSoon();
-    ownLog.error({ code: codeOf(error) }, error.message);
+    logger.error({ code: codeOf(error) }, error.message);
     if (!isStuck) {
       log.flush();
       options.fatal(error);
       return;
     }
-    // Close the connections first: the process may hang in its exit, and keep them open, until the
-    // disk answers.
+    // Close the connections first. The exit may hang until the disk responds, and would keep them
+    // open.
     const left = [closeListeners(), memberBus?.close(), bus?.close()];
     void Promise.allSettled(left).then(() => {
       log.flush();
@@ -108,16 +112,16 @@ export async function runOrderer(
   const signatures = new SignatureThreads();
   const seed = orThrow(decodeSeed(readSeedFile(config.keys.signingSeedFile)));
   const signer = nodeCrypto.createSigner(seed);
-  const own: ProcessRecord = {
+  const context: ProcessContext = {
     config,
     metrics: new Metrics(),
     log,
-    nats: new NatsProblem(ownLog),
+    nats: new NatsProblem(logger),
     state: { check: null, running: null },
   };
   const closeListeners = () => Promise.all([gateway?.close(), operations?.close()]);
   const close = async (): Promise<void> => {
-    // Channels that are already open may have something to write.
+    // Open channels may still have pending writes.
     await new Promise<void>((resolve) => (orderer === null ? resolve() : orderer.stop(resolve)));
     await signatures.close();
     await closeListeners();
@@ -128,15 +132,22 @@ export async function runOrderer(
   try {
     // Listening after the lock is taken lets a second process report the lock, not a busy port.
     const onLocked = async (): Promise<void> => {
-      operations ??= await startOperations(own);
+      operations ??= await startOperations(context);
     };
-    disk = await openDisk(own, signer, { fatal, onLocked, signal: options.signal });
-    const onFailure = handlerFailures({ log: ownLog, fatal, clock: realClock });
-    bus = await connect(own, 'doors', onFailure);
-    memberBus = await connect(own, 'members', onFailure);
-    orderer = createOrderer(own, { disk, bus, memberBus, signatures, signer, cuts: options.cuts });
-    gateway = await startGateway(own, orderer, bus, disk);
-    openChannels(config, orderer, ownLog);
+    disk = await openDisk(context, signer, { fatal, onLocked, signal: options.signal });
+    const onFailure = handlerFailures({ log: logger, fatal, clock: realClock });
+    bus = await connect(context, 'doors', onFailure);
+    memberBus = await connect(context, 'members', onFailure);
+    orderer = createOrderer(context, {
+      disk,
+      bus,
+      memberBus,
+      signatures,
+      signer,
+      cuts: options.cuts,
+    });
+    gateway = await startGateway(context, orderer, bus, disk);
+    openChannels(config, orderer, logger);
   } catch (error) {
     await close();
     throw error;
@@ -170,7 +181,7 @@ function running(
 }
 
 async function openDisk(
-  { config: { directory }, state, log: processLog }: ProcessRecord,
+  { config: { directory }, state, log: processLog }: ProcessContext,
   signer: Signer,
   options: Pick<Parameters<typeof openDataDirectory>[0], 'fatal' | 'onLocked' | 'signal'>,
 ): Promise<FileDisk> {
@@ -212,10 +223,10 @@ async function openDisk(
 const MIGRATED =
   'The data directory was written by an earlier release of Cairn and was migrated. All blocks are kept.';
 const SET_ASIDE =
-  'This orderer begins with an empty data file and receives its channels from their other members. Remove the damaged file when "cairn status" shows that it has them.';
+  'This orderer starts with an empty data file and replicates its channels from the other members. Delete the damaged file once "cairn status" shows that the orderer has caught up.';
 
 function connect(
-  { config, metrics, log, nats }: ProcessRecord,
+  { config, metrics, log, nats }: ProcessContext,
   purpose: 'doors' | 'members',
   onFailure: (error: unknown) => void,
 ): Promise<Bus> {
@@ -225,7 +236,7 @@ function connect(
     name: `cairn-${config.name}-${purpose}`,
     inboxPrefix: inboxPrefixOf(config.name),
     ...(config.nats.tls !== undefined && { tls: config.nats.tls }),
-    // A message for several members must not come back to its sender.
+    // A broadcast to the members must not be echoed to its sender.
     noEcho: purpose === 'members',
     patchesLibrary: true,
     connectTimeoutMs: CONNECT_TIMEOUT_MS,
@@ -238,14 +249,17 @@ function connect(
 
 const common = { clock: realClock, random: realRandom };
 
-interface StartNeeds extends Pick<Ports, 'bus' | 'memberBus' | 'signatures'> {
+interface OrdererResources extends Pick<Ports, 'bus' | 'memberBus' | 'signatures'> {
   readonly disk: FileDisk;
   readonly signer: KeyPair;
   readonly cuts: RunOptions['cuts'];
 }
 
-function createOrderer({ config, metrics, log }: ProcessRecord, needs: StartNeeds): Orderer {
-  const { disk, signer, cuts, ...ports } = needs;
+function createOrderer(
+  { config, metrics, log }: ProcessContext,
+  resources: OrdererResources,
+): Orderer {
+  const { disk, signer, cuts, ...ports } = resources;
   const { limits } = config;
   const orderer = new Orderer(
     {
@@ -296,7 +310,7 @@ function createOrderer({ config, metrics, log }: ProcessRecord, needs: StartNeed
   return orderer;
 }
 
-/** Opens what the data directory holds; the configuration only says which block 0 it expects. */
+/** Opens the stored channels. The configuration only pins their expected genesis blocks. */
 function openChannels(config: OrdererConfig, orderer: Orderer, log: Logger): void {
   const pins = config.channels.map(({ name, genesis }) => ({
     name,
@@ -305,12 +319,12 @@ function openChannels(config: OrdererConfig, orderer: Orderer, log: Logger): voi
   orderer.open(pins);
   if (orderer.channels.length === 0) {
     const text =
-      'This data directory holds no channel. If this orderer had one, its other members send it; mount the volume if it is missing. Only a new cluster needs "cairn channel create"';
+      'This data directory holds no channel. If this orderer is a member of a channel, it will replicate the channel from the other members. If a volume is missing, mount it. Only a new cluster needs "cairn channel create"';
     log.warn({ code: 'NOT_FOUNDED' }, text);
   }
 }
 
-/** Keeps what proves a broken rule or a fork, so that people can examine it. */
+/** Saves evidence of a protocol violation or a fork for later investigation. */
 function keepEvidence(
   config: OrdererConfig,
   about: string,

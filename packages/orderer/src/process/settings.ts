@@ -1,6 +1,6 @@
 /**
- * The entry `@cairn/orderer/settings`: configuration, descriptions of the metrics and the reader of archives, for
- * commands that start no orderer and should not wait until its code is loaded.
+ * The `@cairn/orderer/settings` entry point. It exports the configuration, the metric descriptions
+ * and the archive reader, so that commands can use them without loading the whole orderer.
  */
 export { describeIssues, everyNameSchema, nameSchema, parseAsMeant } from '@cairn/gateway/settings';
 export { StartError } from '../errors.ts';

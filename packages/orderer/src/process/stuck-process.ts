@@ -1,15 +1,15 @@
 /**
- * Ends a process in which a thread waits for a disk that does not answer.
+ * Kills a process that has a thread blocked on an unresponsive disk.
  *
- * `process.exit` waits for that thread, and even a log line may wait for the disk. So the end does
- * not depend on this thread: another one kills the process after `PATIENCE_MS`, whatever happens.
+ * `process.exit` waits for the blocked thread, and even logging may block on the disk. The kill
+ * therefore comes from a separate worker thread, which does not depend on the main thread.
  */
 import { Worker } from 'node:worker_threads';
 
-const PATIENCE_MS = 2_000;
+const KILL_DELAY_MS = 2_000;
 
-/** Kills the process after `PATIENCE_MS`, which is enough time to disconnect from NATS. */
+/** Kills the process after `KILL_DELAY_MS`, which leaves enough time to disconnect from NATS. */
 export function killSoon(): void {
-  const program = `setTimeout(() => process.kill(process.pid, 'SIGKILL'), ${PATIENCE_MS});`;
+  const program = `setTimeout(() => process.kill(process.pid, 'SIGKILL'), ${KILL_DELAY_MS});`;
   new Worker(program, { eval: true }).unref();
 }

@@ -1,20 +1,25 @@
-/** YAML that people write: settings, definitions of channels, changes. */
+/** Parses hand-written YAML: orderer settings, channel definitions and configuration changes. */
 import { isGrouped, type PlaceOf } from '@cairn/gateway/settings';
 import { isNode, LineCounter, parseDocument, Scalar, visit } from 'yaml';
 
-/** Spaces of other kinds than YAML knows, as they are copied from web pages and documents. */
+/** Unicode spaces that YAML does not treat as whitespace. They often come from pasted text. */
 const otherSpaces = /[\u00a0\u2000-\u200b\u202f\u205f\u3000]/g;
-/** Where spaces separate: at the ends of a line, after a colon, a comma, a bracket or a dash. */
+/**
+ * Matches separating whitespace: at either end of a line, or after a colon, comma, bracket or dash.
+ */
 const separators =
   /(^|[:,[{-])[ \t\u00a0\u2000-\u200b\u202f\u205f\u3000]+|[ \t\u00a0\u2000-\u200b\u202f\u205f\u3000]+$/gm;
 
-/** The text with plain spaces between its values; those within a value stay. */
+/** Replaces Unicode spaces between values with ASCII spaces. Spaces within a value are kept. */
 export const withPlainSpaces = (text: string): string =>
   text.replace(separators, (spaces) => spaces.replace(otherSpaces, ' '));
 
 const TAB_WIDTHS = [2, 4, 8, 1, 3];
 
-/** A tab before a key, which YAML refuses, counts as many spaces as editors show for it, if all that fit mean the same. */
+/**
+ * Expands tabs in indentation, which YAML forbids, provided that every common tab width that yields
+ * valid YAML yields the same document.
+ */
 function withPlainIndents(text: string): string {
   if (!/^ *\t/m.test(text) || parseDocument(text).errors.length === 0) return text;
   const readings = TAB_WIDTHS.map((width) =>
@@ -24,11 +29,16 @@ function withPlainIndents(text: string): string {
   return meanings.size === 1 ? readings[0]! : text;
 }
 
-/** With its comments, for a file that is written again. `errors` has what cannot be read as it is meant. */
+/**
+ * Parses a document with its comments, so that it can be rewritten. Check `errors` on the result.
+ */
 export const yamlDocumentIn = (text: string, lineCounter = new LineCounter()) =>
   parseDocument(withPlainIndents(withPlainSpaces(text)), { lineCounter, prettyErrors: false });
 
-/** Finds the line of a value, or of what should have it. JSON is YAML, too. */
+/**
+ * Returns a function that finds the line of a value, or of its nearest existing parent. It also
+ * works for JSON, which is valid YAML.
+ */
 export function linesOfValues(text: string): PlaceOf {
   const lineCounter = new LineCounter();
   const document = yamlDocumentIn(text, lineCounter);
@@ -41,32 +51,41 @@ export function linesOfValues(text: string): PlaceOf {
   };
 }
 
-/** Refuses an empty text. Aliases are bounded by the parser; tags make nothing but data. */
-export function parseYaml(path: string, text: string, refuse: (message: string) => Error): unknown {
+/**
+ * Parses YAML, and rejects an empty document. The parser limits alias expansion, and tags create
+ * only plain data.
+ */
+export function parseYaml(
+  path: string,
+  text: string,
+  createError: (message: string) => Error,
+): unknown {
   const lineCounter = new LineCounter();
   const document = yamlDocumentIn(text, lineCounter);
   const [first] = document.errors;
   if (first !== undefined) {
     const { line, col } = lineCounter.linePos(first.pos[0]);
-    throw refuse(`${path} is not YAML: line ${line}, column ${col}: ${first.message}.`);
+    throw createError(`${path} is not YAML: line ${line}, column ${col}: ${first.message}.`);
   }
-  if (document.contents === null) throw refuse(`${path} is empty.`);
+  if (document.contents === null) throw createError(`${path} is empty.`);
   visit(document, {
     Scalar: (_, node) => {
-      const doubt = node.type === Scalar.PLAIN ? doubtAbout(node) : null;
-      if (doubt === null) return;
-      throw refuse(`${path}, line ${lineCounter.linePos(node.range?.[0] ?? 0).line}: ${doubt}`);
+      const ambiguity = node.type === Scalar.PLAIN ? findAmbiguity(node) : null;
+      if (ambiguity === null) return;
+      throw createError(
+        `${path}, line ${lineCounter.linePos(node.range?.[0] ?? 0).line}: ${ambiguity}`,
+      );
     },
   });
   return document.toJS();
 }
 
-/** Why YAML may read a value without quotes as something else than its author means; null if it does not. */
-function doubtAbout({ value, comment, source = '' }: Scalar): string | null {
-  // YAML would keep `Shop` of `Shop #1`. Comments have a space behind the sign.
+/** Returns why YAML might misread an unquoted value, or null if the value is unambiguous. */
+function findAmbiguity({ value, comment, source = '' }: Scalar): string | null {
+  // YAML would truncate `Shop #1` to `Shop`. A real comment has a space after the `#`.
   if (typeof value === 'string' && /^[^\s#!]/.test(comment ?? '')) {
-    return 'YAML ends a text before " #". Put the text in quotes, or a space behind the # of a comment.';
+    return 'YAML treats " #" as the start of a comment. Quote the value, or add a space after the # if it is a comment.';
   }
   if (!isGrouped(source)) return null;
-  return `${source} can mean ${value} or ${source.replace('.', '')}. Write the number without the point.`;
+  return `${source} can mean ${value} or ${source.replace('.', '')}. Write the number without the period.`;
 }

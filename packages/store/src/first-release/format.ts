@@ -1,18 +1,18 @@
 /**
- * Store format 1, that of the first release, and the way from it to today's. Pure.
+ * Migrates store format 1, which release 0.1 wrote, to the current format. This module is pure.
  *
- * Blocks, log, terms and transaction index have the same bytes in both. Only these records change:
+ * Blocks, the log, terms and the id index are encoded identically in both. These records change:
  *
- *   store            eight random bytes for the directory become its number
- *   a channel        gets the directory's number
- *   its state        loses four fields about snapshots, which were never made
- *   table I          goes: it noted the directories of other members by those random bytes
+ *   store          the directory's eight random bytes are replaced by a directory number
+ *   channel        gains the directory number
+ *   channel state  loses the snapshot fields, which were never used
+ *   table I        is deleted; it identified other members' directories by their random bytes
  *
- * I1  All of it is one disk transaction. It keeps the old record under `formerKey`.
- * I2  A directory votes under the number that the channel's configuration has for it (`directoryOfKey`)
- *     only if it has a log. If its last index is 1, it has lost its data: its earlier votes and
- *     acknowledgements must not bind it, so it gets a number that no configuration contains.
- * I3  A damaged record stays as it is, and is found when it is read.
+ * I1  The migration is one disk transaction, and keeps each old record under `formerKey`.
+ * I2  A directory votes under the number in the channel's configuration (`directoryOfKey`) only if
+ *     it has a log. A last index of 1 means that it lost its data, including its earlier votes and
+ *     acknowledgements, so it gets a number that appears in no configuration.
+ * I3  A damaged record is left unchanged, and is detected when it is read.
  */
 import { HASH_BYTES } from '@cairn/ledger';
 import type { Disk, DiskOperation } from '../disk.ts';
@@ -40,7 +40,7 @@ export const FIRST_FORMAT = 1;
 const MEMBER_DIRECTORIES = 0x49;
 const GENESIS_INDEX = 1;
 
-/** The state of a channel, with fields about snapshots. */
+/** The channel state record of format 1, including its snapshot fields. */
 export const firstState = fields({
   ...stateStart,
   snapshotIndex: u64(),
@@ -56,13 +56,16 @@ export const isFirstFormat = (disk: Disk): boolean =>
   open(storeKey(), disk.get(storeKey()), u32) === FIRST_FORMAT;
 
 export interface DirectoryNumbers {
-  /** The number that the configurations of the old chains have for this orderer. */
+  /** The directory number that existing channel configurations imply for this orderer. */
   readonly known: number;
-  /** For channels whose data was lost: a number that was never used. */
+  /** An unused directory number, for channels whose data was lost. */
   readonly fresh: number;
 }
 
-/** Throws `STORE_TOO_OLD` if a channel has blocks from a snapshot, which no release could make. */
+/**
+ * Returns the operations that migrate the store. Throws `STORE_TOO_OLD` if a channel has blocks
+ * from a snapshot, which no release could create.
+ */
 export function migrationOf(
   disk: Disk,
   formatVersion: number,
@@ -100,11 +103,11 @@ function stateAt(disk: Disk, key: Uint8Array): StateRecord | null {
   if (state === null || state.adoptedBlocks === 0) return state;
   throw new StoreError(
     'STORE_TOO_OLD',
-    'A channel of this store has blocks from a snapshot, which no release of Cairn has made. Nothing was changed.',
+    'A channel of this store has blocks from a snapshot, which no release of Cairn creates. Nothing was changed.',
   );
 }
 
-/** Reads a store of format 1 as if it had been migrated. Nothing can be written to it. */
+/** Returns a read-only view of a format 1 store as it would be after the migration. */
 export function migratedView(disk: Disk, formatVersion: number): Disk {
   const changed = new Map<string, Uint8Array>();
   for (const operation of migrationOf(disk, formatVersion, { known: 1, fresh: 1 })) {
@@ -117,7 +120,10 @@ export function migratedView(disk: Disk, formatVersion: number): Disk {
         .range(range)
         .map(({ key, value }) => ({ key, value: changed.get(textOf(key)) ?? value })),
     commit() {
-      throw new StoreError('RULE_BROKEN', 'Store rule broken: a view of old data is only read.');
+      throw new StoreError(
+        'RULE_BROKEN',
+        'Store rule broken: a view of unmigrated data is read-only.',
+      );
     },
     diskBytes: () => disk.diskBytes(),
     reusableBytes: () => disk.reusableBytes(),

@@ -1,17 +1,17 @@
 /**
- * The lock of the first release: an endpoint that the kernel gives to one process at a time. On Linux
- * an abstract Unix socket, on Windows a named pipe, elsewhere a socket file in the temporary directory,
- * named by the data directory's device and inode.
+ * The data directory lock of release 0.1: an endpoint that only one process can bind. It is an
+ * abstract Unix socket on Linux, a named pipe on Windows, and a socket file in the temporary
+ * directory elsewhere. Its name contains the data directory's device and inode numbers.
  *
- * It is taken only while a directory may still belong to an orderer of that release, which does not
- * notice today's lock. Such an orderer writes `orderer.pid` when it starts.
+ * A 0.1 orderer ignores the current lock, so this lock is acquired whenever such an orderer might
+ * be using the directory. A 0.1 orderer writes `orderer.pid` when it starts.
  */
 import { existsSync, readFileSync, rmSync, statSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { StoreError } from '../errors.ts';
-import { answers, listen } from '../folder-lock.ts';
+import { acceptsConnections, listen } from '../folder-lock.ts';
 
 const PID_FILE = 'orderer.pid';
 
@@ -25,12 +25,12 @@ function endpointOf(directory: string): string {
 export const mayHaveFirstLock = (directory: string): boolean =>
   existsSync(join(directory, PID_FILE));
 
-/** A migrated directory is refused by the first release, so its lock is no longer needed. */
+/** Deletes the pid file. Release 0.1 rejects a migrated directory, so its lock is unnecessary. */
 export function forgetFirstLock(directory: string): void {
   rmSync(join(directory, PID_FILE), { force: true });
 }
 
-/** Resolves to the function that releases it. Rejects with `DATA_DIRECTORY_IN_USE`. */
+/** Resolves to a function that releases the lock. Rejects with `DATA_DIRECTORY_IN_USE`. */
 export async function takeFirstLock(directory: string): Promise<() => Promise<void>> {
   const server = await claim(endpointOf(directory), directory);
   return () => new Promise((resolve) => server.close(() => resolve()));
@@ -39,9 +39,9 @@ export async function takeFirstLock(directory: string): Promise<() => Promise<vo
 async function claim(endpoint: string, directory: string): Promise<Server> {
   const first = await listenAt(endpoint);
   if (first !== null) return first;
-  // Only a socket file outlives its process.
+  // Of the three kinds of endpoint, only a socket file can outlive its process.
   const isFile = !['linux', 'win32'].includes(process.platform);
-  if (isFile && !(await answers(endpoint))) {
+  if (isFile && !(await acceptsConnections(endpoint))) {
     rmSync(endpoint, { force: true });
     const second = await listenAt(endpoint);
     if (second !== null) return second;

@@ -1,8 +1,10 @@
 /**
- * Gives migrated data back to the first release, with all that was ordered since.
+ * Rolls migrated data back to the format of release 0.1, keeping all blocks ordered since the
+ * migration.
  *
- * That release reads no configuration of today. So it is possible until a channel was created or its
- * settings or nodes have changed. The orderers of a cluster go back together.
+ * Release 0.1 cannot read newer channel configurations, so a rollback is possible only until a
+ * channel is created or its settings or membership change. All orderers of a cluster must be rolled
+ * back together.
  */
 import { Buffer } from 'node:buffer';
 import type { Disk, DiskOperation, DiskRange } from '../disk.ts';
@@ -15,41 +17,50 @@ import { FORMAT_VERSION, type FoundPlaces, readPlaces, readStoreRecord } from '.
 import type { ChannelPlace } from '../types.ts';
 import { firstState } from './format.ts';
 
-/** The end of a config block whose document has version 1: canonical JSON sorts this field last. */
+/**
+ * The last bytes of a config block with a version 1 document. Canonical JSON sorts this field last.
+ */
 const FIRST_DOCUMENT_END = '"version":1}';
 
-/** Rejects with a `StoreError` if the data cannot go back; then nothing was changed. */
+/** Rejects with a `StoreError`, without modifying the data, if a rollback is impossible. */
 export const returnToFirstRelease = (directory: string): Promise<void> =>
-  changeData(directory, returnOf);
+  changeData(directory, rollbackOperations);
 
-function returnOf(disk: Disk): DiskOperation[] {
+function rollbackOperations(disk: Disk): DiskOperation[] {
   const store = readStoreRecord(disk);
-  const formers = allIn(disk, formerRange());
-  if (store === null || formers.length === 0) {
-    throw refusal('it was not written by the first release');
+  const savedRecords = allIn(disk, formerRange());
+  if (store === null || savedRecords.length === 0) {
+    throw rollbackError('it was not written by that release');
   }
-  if (store.formatVersion > FORMAT_VERSION) throw refusal('old blocks have left this disk');
+  if (store.formatVersion > FORMAT_VERSION) throw rollbackError('old blocks have been pruned');
   const found: FoundPlaces = readPlaces(disk, store);
   const [unreadable] = found.unreadable;
   if (unreadable !== undefined) throw unreadable;
-  if (found.left.length > 0) throw refusal('this orderer has left a channel since');
-  const kept = formers.map(({ key, value }): DiskOperation => {
+  if (found.left.length > 0)
+    throw rollbackError('this orderer has left a channel since the migration');
+  const kept = savedRecords.map(({ key, value }): DiskOperation => {
     return { type: 'put', key: key.subarray(1), value };
   });
-  // Prepared channels, growth, starts of other orderers, and the former records themselves.
+  // Deletes prepared channels, growth statistics, peer start records and the saved old records.
   const later = removalsOf(disk, { from: Uint8Array.of(3), to: formerRange().to });
-  return [...kept, ...found.places.flatMap((place) => channelReturn(disk, place)), ...later];
+  return [
+    ...kept,
+    ...found.places.flatMap((place) => channelRollbackOperations(disk, place)),
+    ...later,
+  ];
 }
 
-function channelReturn(disk: Disk, place: ChannelPlace): DiskOperation[] {
+function channelRollbackOperations(disk: Disk, place: ChannelPlace): DiskOperation[] {
   const state = readChannelState(disk, place);
   for (const { number } of state.configBlocks) {
     const block = disk.get(numberedKey(place.slot, TABLES.block, number))!;
     const end = Buffer.from(block.subarray(-FIRST_DOCUMENT_END.length)).toString('latin1');
     if (end === FIRST_DOCUMENT_END) continue;
-    throw refusal(`block ${number} of ${place.name} holds a configuration of a later release`);
+    throw rollbackError(
+      `block ${number} of ${place.name} contains a configuration from a later release`,
+    );
   }
-  // The place of a snapshot was always that of block 0.
+  // In format 1, the snapshot fields always pointed at block 0.
   const snapshot = { snapshotIndex: 1, snapshotTerm: 1, adoptedBlocks: 0 };
   const [termCount, configCount] = [state.terms.length, state.configBlocks.length];
   const first = { ...state, termCount, configCount, ...snapshot };
@@ -64,5 +75,5 @@ function channelReturn(disk: Disk, place: ChannelPlace): DiskOperation[] {
 const removalsOf = (disk: Disk, range: Pick<DiskRange, 'from' | 'to'>): DiskOperation[] =>
   allIn(disk, range).map(({ key }) => ({ type: 'remove', key }));
 
-const refusal = (why: string): StoreError =>
-  new StoreError('STORE_TOO_NEW', `The data cannot go back to the first release: ${why}.`);
+const rollbackError = (why: string): StoreError =>
+  new StoreError('STORE_TOO_NEW', `The data cannot be rolled back to release 0.1: ${why}.`);
