@@ -72,7 +72,9 @@ describe('an orderer whose disk is lost', () => {
     await done('stop', 'orderer2');
     const kept = join(directory.path, 'kept');
     copyData(path, kept);
-    expect((await here('restore', kept, 'orderer2')).stderr).toMatch(/holds data already.*--force/);
+    expect((await here('restore', kept, 'orderer2')).stderr).toMatch(
+      /already contains data.*--force/,
+    );
     rmSync(data('orderer2'), { recursive: true });
     await done('restore', kept, 'orderer2');
     await done('start', 'orderer2');

@@ -115,7 +115,7 @@ describe('an orderer configuration that is wrong', () => {
     [MINIMAL.replace('orderer1', 'Orderer 1'), /"name" must be lower-case letters/],
     [
       `${MINIMAL}channels: [{ name: a, genesis: a.genesis }, { name: a, genesis: b }]`,
-      /"channels" names a channel twice/,
+      /"channels" lists a channel twice/,
     ],
     [
       `${MINIMAL}channels: [{ name: a, genesis: a.genesis }]`,
@@ -127,7 +127,7 @@ describe('an orderer configuration that is wrong', () => {
     [`${MINIMAL}archive: http://a`, /"archive" must be a list, such as \[https:/],
     [`${MINIMAL}hosts: cairn.example`, /"hosts" must be a list/],
     [`${MINIMAL}archive: [http://a]\nkeep: 30m`, /"keep" must be a number of days or hours/],
-    [`${MINIMAL}keep: 30d`, /"keep" needs an "archive"/],
+    [`${MINIMAL}keep: 30d`, /"keep" requires an "archive"/],
   ])('is refused in one sentence with exit code 2 (%#)', (text, sentence) => {
     const error = refusal(text);
     expect(error.message).toMatch(sentence);

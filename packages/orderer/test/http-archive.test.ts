@@ -154,7 +154,7 @@ describe('a server', () => {
     ],
     fails: ['failed', 'status 500', status(500)],
     'sends another range': [
-      ...(['failed', 'another range'] as const),
+      ...(['failed', 'wrong byte range'] as const),
       (_, response) =>
         response.writeHead(206, { 'content-range': 'bytes 7-16/100' }).end(FILE.subarray(7, 17)),
     ],

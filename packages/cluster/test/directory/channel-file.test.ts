@@ -30,7 +30,10 @@ describe('the channel definitions of this repository', () => {
 
 describe('a channel definition', () => {
   test.each([
-    ['description: Shop #1', /line 2: YAML ends a text before " #"\. Put the text in quotes/],
+    [
+      'description: Shop #1',
+      /line 2: YAML treats " #" as the start of a comment\. Quote the value/,
+    ],
     ['description: #1 of all shops', /"description" is empty: set a value \(quoted if/],
     ['description:', /"description" is empty/],
     ['batch: {preferredBytes: 512.000}', /line 2: 512\.000 can mean 512 or 512000\. Write/],
