@@ -217,7 +217,7 @@ describe('health, which load balancers ask for', () => {
       facts({}),
     );
     expect(problems).toEqual([
-      expect.stringContaining('mychannel: This orderer knows no leader'),
+      expect.stringContaining('mychannel: This orderer sees no leader'),
       expect.stringContaining('catching up'),
       null,
     ]);

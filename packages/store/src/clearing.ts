@@ -1,4 +1,6 @@
-/** Removes the records of a channel that was left, a few at a time, to let others write. */
+/**
+ * Deletes the records of a removed channel in small batches, so that other writes are not delayed.
+ */
 import { readU64, writeU64 } from '@cairn/ledger';
 import type { Disk, DiskOperation } from './disk.ts';
 import { REST_AT, slotRange, TABLES, tableRange } from './keys.ts';
@@ -8,7 +10,7 @@ const NUMBERS = 256;
 const BATCH_BYTES = 4 * 1024 * 1024;
 const RECORDS = 64;
 
-/** The next removals; empty once nothing of the channel is left on the disk. */
+/** Returns the next batch of deletions, which is empty once the channel has no records left. */
 export function removalsIn(disk: Disk, slot: number): DiskOperation[] {
   const [first] = disk.range({ ...slotRange(slot), limit: 1 });
   if (first === undefined) return [];
