@@ -30,7 +30,7 @@ export const otherReaders: Exceptions = {
   'packages/cluster/src/lifecycle/start.ts': 'the log of a process',
   'packages/importer/src/line-input.ts': 'bytes that `textParts` decodes',
   'packages/cli/src/verify/given-file.ts': 'bytes that `decodeText` decodes',
-  'packages/fabric/src/front/front.ts': 'the id of a channel that it wrote',
+  'packages/fabric/src/adapter/adapter.ts': 'the id of a channel that it wrote',
   'packages/orderer/src/process/run-orderer.ts': 'block 0, which is binary',
   'packages/orderer/src/version.ts': 'the manifest of the package',
   'packages/store/src/address-space.ts': 'what the kernel says of this process',

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { postgresMetrics } from '@cairn/cli';
-import { frontMetricNames } from '@cairn/fabric';
+import { adapterMetricNames } from '@cairn/fabric';
 import { dashboardFiles } from '@cairn/grafana';
 import { metricNames } from '@cairn/orderer/settings';
 import { describe, expect, test } from 'vitest';
@@ -23,7 +23,7 @@ const ofPrometheus = new Set(['up', 'ALERTS']);
 const ours: readonly string[] = [
   ...metricNames,
   ...postgresMetrics.map(({ name }) => name),
-  ...frontMetricNames,
+  ...adapterMetricNames,
 ];
 /** Of the process: a real orderer is asked for these in `live.test.ts`. */
 const isOfProcess = (name: string): boolean => /^(nodejs|process)_/.test(name);

@@ -1,4 +1,4 @@
-/** Fabric's blocks: what their hashes cover, and how an orderer signs them. */
+/** Hashes and signs Fabric blocks. */
 import { createHash, hash } from 'node:crypto';
 import {
   type BlockHeader,
@@ -13,7 +13,7 @@ import { tags, write, writeInteger } from './x509/der.ts';
 export const sha256 = (...parts: readonly Uint8Array[]): Buffer =>
   hash('sha256', Buffer.concat(parts), 'buffer');
 
-/** The same for megabytes, which are not copied first. */
+/** Hashes the transactions of a block without concatenating them, because they can be megabytes. */
 export function dataHashOf(transactions: readonly Buffer[]): Buffer {
   const all = createHash('sha256');
   for (const each of transactions) all.update(each);
@@ -30,15 +30,17 @@ const headerBytes = ({ number, previousHash, dataHash }: BlockHeader): Buffer =>
 
 export const hashOf = (header: BlockHeader): Buffer => sha256(headerBytes(header));
 
-/** What all fronts derive alike; each adds metadata with its own signature. */
+/**
+ * The part of a block that is identical on all adapters. Each adapter adds its own signed metadata.
+ */
 export interface DerivedBlock {
   readonly header: BlockHeader;
   readonly transactions: readonly Buffer[];
-  /** Number of the newest block with a configuration, which may be this one. */
+  /** The number of the latest config block, which may be this block. */
   readonly lastConfig: bigint;
 }
 
-/** Signs for one organisation's orderer. */
+/** Signs blocks as the orderer of one organization. */
 export interface BlockSigner {
   /** The serialized identity. */
   readonly creator: Buffer;
@@ -46,7 +48,10 @@ export interface BlockSigner {
   sign(data: Buffer): Buffer;
 }
 
-/** Peers read the number of the newest configuration in slot 0, older programs in slot 1. They fill slots 2 and 4 themselves. */
+/**
+ * Encodes and signs a block. Peers read the number of the latest config block from metadata slot 0,
+ * and older applications read it from slot 1. Peers fill slots 2 and 4 themselves.
+ */
 export function signedBlock(derived: DerivedBlock, signer: BlockSigner): Buffer {
   const { header, transactions } = derived;
   const last = { index: derived.lastConfig };
@@ -57,7 +62,9 @@ export function signedBlock(derived: DerivedBlock, signer: BlockSigner): Buffer 
   const slots = [
     metadata.write({ value, signatures }),
     metadata.write({ value: lastConfig.write(last) }),
-    ...[empty, empty, empty],
+    empty,
+    empty,
+    empty,
   ];
   return block.write({ header, data: { items: transactions }, metadata: { items: slots } });
 }

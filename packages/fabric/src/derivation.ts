@@ -1,44 +1,52 @@
 /**
- * Rule 1: which Fabric blocks follow from a Cairn channel. It is permanent, because every front must derive the same chain.
+ * Derivation rule 1 maps a Cairn channel to a chain of Fabric blocks. The rule can never change,
+ * because every adapter must derive the same chain.
  *
- * Headers and data follow from the order of transactions alone: no clock, no setting of a front and no boundary between Cairn's
- * blocks counts. Skipping a transaction is safe, while taking one that a peer judges otherwise stops every peer. So whatever
- * cannot be judged exactly as Fabric does is skipped whole.
+ * Block headers and data depend only on the order of transactions, and not on clocks, adapter
+ * settings or Cairn's block boundaries. Skipping a transaction is safe, but including one that
+ * peers evaluate differently halts every peer. A transaction is therefore skipped unless it can be
+ * evaluated exactly as in Fabric.
  */
 import { type DerivedBlock, dataHashOf, hashOf } from './blocks.ts';
 import { ChannelConfiguration } from './configuration/channel.ts';
-import { follow, updated } from './configuration/update.ts';
+import { applyUpdate, parseUpdatedConfiguration } from './configuration/update.ts';
 import { type ReadEnvelope, readEnvelope } from './envelopes.ts';
+import { Rejected, require, UnsupportedInput } from './errors.ts';
 import { channelHeader, configEnvelope, envelope, headerTypes, payload } from './messages.ts';
-import { NotJudged, Refused, require } from './refused.ts';
 
 export interface Derivation {
   configuration: ChannelConfiguration;
-  /** Number of the block that has it. */
+  /** The number of the block that contains `configuration`. */
   lastConfig: bigint;
-  /** Number of the next block, and the hash of the one before. */
+  /** The number of the next block. `previousHash` is the hash of its predecessor. */
   next: bigint;
   previousHash: Buffer;
-  /** Transactions of the next block. */
+  /** The transactions collected for the next block. */
   pending: Buffer[];
   pendingBytes: number;
-  /** Cairn has lost blocks that peers may have: the chain goes on in another channel. */
+  /**
+   * True if Cairn has lost blocks that peers may already have. The chain must then continue in
+   * another Cairn channel.
+   */
   hasEnded: boolean;
 }
 
-/** Where a Fabric chain begins in a Cairn channel. */
-export interface Beginning {
+/** The point at which a Fabric chain continues in a Cairn channel. */
+export interface StartRecord {
   readonly channel: string;
-  /** Number of the newest block with a configuration. */
+  /** The number of the latest config block. */
   readonly config: number;
   readonly next: number;
-  /** Hash of the header before `next`, in hex. */
+  /** The hex-encoded header hash of the block before `next`. */
   readonly previous: string;
 }
 
-/** The first transaction of the Cairn channel. `configuration`: the envelope in block `config`. */
-export function writeBeginning(beginning: Beginning, configuration: Buffer): Buffer {
-  const { channel, config, next, previous } = beginning;
+/**
+ * Encodes the first transaction of the Cairn channel. `configuration` is the envelope in the latest
+ * config block.
+ */
+export function writeStartRecord(record: StartRecord, configuration: Buffer): Buffer {
+  const { channel, config, next, previous } = record;
   const line = JSON.stringify({ channel, config, fabric: 1, next, previous });
   return Buffer.concat([Buffer.from(`${line}\n`), configuration]);
 }
@@ -50,43 +58,53 @@ function isCut(bytes: Buffer, next: bigint): boolean {
   return bytes.length === text.length && bytes.toString('latin1') === text;
 }
 
-/** The configuration in a CONFIG envelope. That of a new network has no signature. */
+/** Parses the configuration in a CONFIG envelope. The envelope of a new network is unsigned. */
 export function configurationIn(bytes: Buffer): ChannelConfiguration {
   const { header, data } = payload.read(envelope.read(bytes).payload);
   const { type, channelId } = channelHeader.read(header?.channelHeader ?? Buffer.alloc(0));
-  require(type === headerTypes.config, 'The block has no configuration.');
+  require(type === headerTypes.config, 'The block is not a config block.');
   return new ChannelConfiguration(channelId, configEnvelope.read(data).config);
 }
 
-/** Where the chain begins that the first transaction of a Cairn channel names. */
-export function readBeginning(first: Buffer): Beginning {
+/** Parses the start record, which is the first transaction of a Cairn channel. */
+export function readStartRecord(first: Buffer): StartRecord {
   const line = first.subarray(0, first.indexOf('\n')).toString('latin1');
   const pattern =
     /^\{"channel":"([a-z0-9.-]+)","config":(0|[1-9]\d{0,14}),"fabric":1,"next":([1-9]\d{0,14}),"previous":"([0-9a-f]{64})"\}$/;
   const [, channel, config, next, previous = ''] = pattern.exec(line) ?? [];
-  if (channel === undefined) throw new NotJudged('The Cairn channel has no Fabric channel in it.');
+  if (channel === undefined)
+    throw new UnsupportedInput('The Cairn channel does not contain a Fabric channel.');
   return { channel, config: Number(config), next: Number(next), previous };
 }
 
-/** Throws if the Cairn channel does not begin with a Fabric channel that fronts support. */
+/**
+ * Returns the initial state. Throws unless the start record describes a supported Fabric channel.
+ */
 export function begin(first: Buffer): Derivation {
-  const { channel, config, next, previous } = readBeginning(first);
+  const { channel, config, next, previous } = readStartRecord(first);
   const configuration = configurationIn(first.subarray(first.indexOf('\n') + 1));
-  require(configuration.channelId === channel, 'The configuration is of another channel.');
+  require(configuration.channelId === channel, 'The configuration belongs to another channel.');
   return {
-    ...{ configuration, lastConfig: BigInt(config), next: BigInt(next) },
+    configuration,
+    lastConfig: BigInt(config),
+    next: BigInt(next),
     previousHash: Buffer.from(previous, 'hex'),
-    ...{ pending: [], pendingBytes: 0, hasEnded: false },
+    pending: [],
+    pendingBytes: 0,
+    hasEnded: false,
   };
 }
 
-/** What became of one transaction of Cairn. */
+/** The result of processing one Cairn transaction. */
 export interface Step {
-  /** Blocks that ended before this transaction was looked at. */
+  /** The blocks that were cut before this transaction was added. */
   readonly before: readonly DerivedBlock[];
-  /** The block that ends with it. */
+  /** The block that ends with this transaction, if any. */
   readonly after: readonly DerivedBlock[];
-  /** Why it is in no block and will be in none, or null. */
+  /**
+   * The reason why the transaction is permanently excluded from the chain, or null if it is
+   * included.
+   */
   readonly refusal: string | null;
 }
 
@@ -109,14 +127,16 @@ function cut(state: Derivation): DerivedBlock[] {
   return [emit(state, pending)];
 }
 
-/** A config block of Cairn. */
-export function passConfigBlock(state: Derivation, isRecovered: boolean): DerivedBlock[] {
+/** Processes a Cairn config block, which cuts the pending Fabric block. */
+export function processConfigBlock(state: Derivation, isRecovered: boolean): DerivedBlock[] {
   if (state.hasEnded) return [];
   state.hasEnded = isRecovered;
   return cut(state);
 }
 
-/** One transaction of Cairn. `known`: what `readEnvelope` gives for these bytes. */
+/**
+ * Processes one Cairn transaction. `known` is the result of `readEnvelope(bytes)`, if available.
+ */
 export function derive(state: Derivation, id: string, bytes: Buffer, known?: ReadEnvelope): Step {
   const skip = (refusal: string): Step => ({ before: [], after: [], refusal });
   if (state.hasEnded) return skip('The chain has ended in this Cairn channel.');
@@ -127,15 +147,18 @@ export function derive(state: Derivation, id: string, bytes: Buffer, known?: Rea
   try {
     const read = known ?? readEnvelope(bytes);
     const { type, channelId, size } = read;
-    if (channelId !== state.configuration.channelId) return skip('It is for another channel.');
+    if (channelId !== state.configuration.channelId)
+      return skip('The transaction is for another channel.');
     if (type === headerTypes.config) return configure(state, read, bytes);
-    if (type !== headerTypes.endorserTransaction) return skip(`Its type ${type} is not ordered.`);
+    if (type !== headerTypes.endorserTransaction)
+      return skip(`The transaction type ${type} is not supported.`);
     read.requireEndorsed();
     if (state.configuration.isInMaintenance) return skip('The channel is in maintenance mode.');
-    if (read.transactionId !== id || !read.hasOwnId) return skip('It has the id of another one.');
+    if (read.transactionId !== id || !read.hasOwnId)
+      return skip('The transaction id does not match the envelope.');
     return append(state, size, bytes);
   } catch (error) {
-    if (error instanceof Refused) {
+    if (error instanceof Rejected) {
       return skip(error.message);
     }
     throw error;
@@ -160,7 +183,10 @@ function configure(state: Derivation, read: ReadEnvelope, bytes: Buffer): Step {
   return { before, after: [emit(state, [bytes])], refusal: null };
 }
 
-/** Throws unless every peer will take it: one that refuses the next configuration stops. */
+/**
+ * Throws unless every peer will accept the configuration, because a peer halts on one that it
+ * rejects.
+ */
 function nextConfiguration(
   current: ChannelConfiguration,
   read: ReadEnvelope,
@@ -168,10 +194,12 @@ function nextConfiguration(
   const { signed, nonce, epoch, data } = read;
   const [signer] = current.signersOf([signed]);
   const isSigned = signer?.msp.isValid(signer.certificate) === true;
-  require(isSigned && nonce.length > 0 && epoch === 0n, 'No valid member has signed it.');
+  require(isSigned &&
+    nonce.length > 0 &&
+    epoch === 0n, 'The config transaction is not signed by a valid member.');
   const { config, lastUpdate } = configEnvelope.read(data);
-  require(lastUpdate !== undefined, 'It contains no update.');
-  const next = updated(current, lastUpdate);
-  require(next.equals(config), 'It is not what follows from its update.');
-  return follow(current, next);
+  require(lastUpdate !== undefined, 'The config transaction contains no update.');
+  const next = applyUpdate(current, lastUpdate);
+  require(next.equals(config), 'The configuration does not match the result of its update.');
+  return parseUpdatedConfiguration(current, next);
 }

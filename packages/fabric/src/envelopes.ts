@@ -1,46 +1,60 @@
-/** Transactions as peers read them. What Go could read in another way, or a peer could refuse as part of a block, is no transaction. */
+/**
+ * Parses transactions as peers do. An envelope is rejected if Go could decode it differently, or if
+ * a peer could reject a block that contains it.
+ */
 import { sha256 } from './blocks.ts';
 import type { SignedData } from './configuration/channel.ts';
 import { channelHeader, envelope, payload, signatureHeader, transaction } from './messages.ts';
 import { MalformedMessage } from './protobuf.ts';
 
-/** Field 1, of the type bytes. */
+/** The protobuf tag of field 1 with the length-delimited wire type. */
 const PAYLOAD_TAG = 0x0a;
 
 export interface ReadEnvelope {
   readonly type: bigint;
   readonly channelId: string;
   readonly transactionId: string;
-  /** False if the transaction has an id that does not follow from its creator and nonce. */
+  /** False if the transaction id is not the hash of the nonce and the creator. */
   readonly hasOwnId: boolean;
   readonly epoch: bigint;
   readonly nonce: Buffer;
   readonly data: Buffer;
   readonly signed: SignedData;
-  /** What counts towards the limits of a block. */
+  /** The number of bytes that count toward the block size limits. */
   readonly size: number;
-  /** Throws `MalformedMessage` unless it has one action with something endorsed in it. */
+  /**
+   * Throws `MalformedMessage` unless the transaction has exactly one action with an endorsement.
+   */
   requireEndorsed(): void;
 }
 
-/** Whether the payload comes before the signature. Then strict reading leaves only one way to write both, which is that of Go. */
+/**
+ * Returns true if the payload precedes the signature. With strict decoding, the only such encoding
+ * is the one that Go produces.
+ */
 const isInOrder = (bytes: Buffer): boolean => bytes[0] === PAYLOAD_TAG;
 
-/** Peers accept only envelopes as Go writes them, and some libraries write the signature first. Throws `MalformedMessage`. */
+/**
+ * Re-encodes an envelope in Go's field order, which is the only order that peers accept. Some
+ * libraries write the signature first. Throws `MalformedMessage`.
+ */
 export const inOrder = (bytes: Buffer): Buffer =>
   isInOrder(bytes) ? bytes : envelope.write(envelope.read(bytes));
 
-/** Throws `MalformedMessage`. */
+/** Decodes an envelope and its headers. Throws `MalformedMessage`. */
 export function readEnvelope(bytes: Buffer): ReadEnvelope {
   const outer = envelope.read(bytes);
   const { header, data } = payload.read(outer.payload);
-  const isWhole =
+  const isComplete =
     outer.signature.length > 0 &&
     header !== undefined &&
     header.channelHeader.length > 0 &&
     header.signatureHeader.length > 0 &&
     isInOrder(bytes);
-  if (!isWhole) throw new MalformedMessage('The envelope is incomplete, or not as Go writes it.');
+  if (!isComplete)
+    throw new MalformedMessage(
+      'The envelope is incomplete, or its fields are not in canonical order.',
+    );
   const { type, channelId, transactionId, epoch } = channelHeader.read(header.channelHeader);
   const { creator, nonce } = signatureHeader.read(header.signatureHeader);
   let isEndorsed = false;
@@ -57,7 +71,7 @@ export function readEnvelope(bytes: Buffer): ReadEnvelope {
     requireEndorsed() {
       isEndorsed ||= (transaction.read(data).action?.payload?.endorsed.length ?? 0) > 0;
       if (isEndorsed) return;
-      throw new MalformedMessage('The transaction does not have one endorsed action.');
+      throw new MalformedMessage('The transaction must have exactly one endorsed action.');
     },
   };
 }

@@ -1,6 +1,10 @@
-/** Lets the peers of a Hyperledger Fabric network order through Cairn. */
+/**
+ * The Fabric adapter lets the peers of a Hyperledger Fabric network use Cairn as their ordering
+ * service.
+ */
+
+export { Adapter, type Cairn, createSigner } from './adapter/adapter.ts';
+export { adapterMetricNames } from './adapter/metrics.ts';
+export { type RunningAdapter, type ServeOptions, serveAdapter } from './adapter/serve.ts';
 export type { BlockSigner } from './blocks.ts';
-export { type Cairn, createSigner, Front } from './front/front.ts';
-export { frontMetricNames } from './front/metrics.ts';
-export { type RunningFront, type ServeOptions, serveFront } from './front/serve.ts';
-export { Refused } from './refused.ts';
+export { Rejected } from './errors.ts';

@@ -1,8 +1,8 @@
 /**
- * Fabric's messages, as far as an orderer reads or writes them.
+ * The Fabric protobuf messages that an orderer reads or writes.
  *
- * Fields that no orderer looks into are bytes. Messages that Fabric's organisations put into a configuration are in
- * `configuration/values.ts`.
+ * Fields that orderers do not inspect are left as bytes. The messages inside a channel
+ * configuration are in `configuration/values.ts`.
  */
 import {
   bytes,
@@ -23,7 +23,7 @@ export type Envelope = Decoded<typeof envelope>;
 
 const timestamp = message({ seconds: [1, varint], nanoseconds: [2, varint] });
 
-/** All numbers whole: Fabric reads a type of 2^32 + 1 as 1. */
+/** Numbers are decoded at full width, because Fabric would truncate a type of 2^32 + 1 to 1. */
 export const channelHeader = message({
   type: [1, varint],
   version: [2, varint],
@@ -42,7 +42,7 @@ export const payload = message({ header: [1, one(header)], data: [2, bytes] });
 
 const endorsedAction = message({ proposal: [1, bytes], endorsed: [2, bytes] });
 const action = message({ header: [1, bytes], payload: [2, one(endorsedAction)] });
-/** Fabric has a list here, and peers refuse more than one. */
+/** Fabric declares `action` as a repeated field, but peers reject more than one action. */
 export const transaction = message({ action: [1, one(action)] });
 
 const signed = message({ signatureHeader: [1, bytes], signature: [2, bytes] });
@@ -78,7 +78,7 @@ const position = message({
   nextCommit: [4, one(nothing)],
 });
 export type SeekPosition = Decoded<typeof position>;
-/** Field 5 asks newer orderers for blocks without data; Fabric 2.5 ignores it. */
+/** Field 5 asks newer orderers for blocks without data. Fabric 2.5 ignores it. */
 export const seekInfo = message({
   start: [1, one(position)],
   stop: [2, one(position)],

@@ -1,24 +1,31 @@
 /**
- * Protocol Buffers, strictly: what another implementation could read differently is an error.
+ * A strict Protocol Buffers codec that rejects any input that another implementation could decode
+ * differently.
  *
- * Each field is known, has its wire type and occurs once, unless it repeats; numbers have their shortest form and are below
- * 2^64; text is valid UTF-8. Written is what Go writes: fields by number, map entries by key, and no fields with default values.
+ * Every field must be known, have the expected wire type, and occur only once unless it is
+ * repeated. Varints must be minimally encoded and below 2^64, and strings must be valid UTF-8. The
+ * encoder matches Go: it sorts fields by number and map entries by key, and omits default values.
  */
 import { isUtf8 } from 'node:buffer';
-import { NotJudged } from './refused.ts';
+import { UnsupportedInput } from './errors.ts';
 
-export class MalformedMessage extends NotJudged {
+export class MalformedMessage extends UnsupportedInput {
   override name = 'MalformedMessage';
 }
 
 type Raw = bigint | Buffer;
 
-/** How a field is read and written. `T` is its value in a message. */
+/** Decodes and encodes one field, whose value has the type `T`. */
 interface Field<T> {
   readonly wireType: 0 | 2;
-  /** Any other field is refused at its second occurrence, before a message full of them costs much time. */
+  /**
+   * Fields that do not repeat are rejected at their second occurrence, so that a message full of
+   * duplicates fails quickly.
+   */
   readonly repeats?: true;
-  /** `raw`: what stands in the message, once for each occurrence; nothing if the field is absent. */
+  /**
+   * `raw` has one element for each occurrence of the field, and is empty if the field is absent.
+   */
   read(raw: readonly Raw[], depth: number): T;
   write(value: T): readonly Raw[];
 }
@@ -26,13 +33,16 @@ interface Field<T> {
 export type Decoded<C> = C extends Codec<infer T> ? T : never;
 
 export interface Codec<T> {
-  /** Throws `MalformedMessage`. */
+  /** Decodes a message. Throws `MalformedMessage`. */
   read(bytes: Buffer, depth?: number): T;
-  /** Fields that are left out have their default value. */
+  /** Encodes a message. Omitted fields take their default values. */
   write(message: Partial<T>): Buffer;
 }
 
-/** Messages in messages. All fronts must refuse the same ones, so this cannot be left to the size of the stack. */
+/**
+ * The nesting limit. All adapters must reject the same messages, so it cannot depend on the stack
+ * size.
+ */
 const DEPTH_MAX = 100;
 const LARGEST = (1n << 64n) - 1n;
 const empty = Buffer.alloc(0);
@@ -50,14 +60,17 @@ class Reader {
     return this.#at === this.#bytes.length;
   }
 
-  /** A tag or a length. Above 2^53 it is rounded, but no field and no message has such a one. */
+  /**
+   * Reads a tag or a length. Values above 2^53 are rounded, but no valid tag or length is that
+   * large.
+   */
   small(): number {
     const first = this.#bytes[this.#at]!;
     if (first < 0x80) {
       this.#at++;
       return first;
     }
-    // Most lengths have two bytes, and need no bigint.
+    // Most lengths take two bytes and can be decoded without a bigint.
     const second = this.#bytes[this.#at + 1] ?? 0;
     if (second === 0 || second >= 0x80) return Number(this.number());
     this.#at += 2;
@@ -69,19 +82,21 @@ class Reader {
     let value = 0n;
     for (let shift = 0n; shift < 70n; shift += 7n) {
       const byte = this.#bytes[this.#at++];
-      if (byte === undefined) throw new MalformedMessage('The message ends within a number.');
+      if (byte === undefined)
+        throw new MalformedMessage('The message is truncated inside a varint.');
       value |= BigInt(byte & 0x7f) << shift;
       if (byte >= 0x80) continue;
       if (byte === 0 || value > LARGEST) break;
       return value;
     }
-    throw new MalformedMessage('A number is too large, or longer than necessary.');
+    throw new MalformedMessage('A varint is too large or not minimally encoded.');
   }
 
   bytes(): Buffer {
     const length = this.small();
     const end = this.#at + length;
-    if (end > this.#bytes.length) throw new MalformedMessage('The message ends within a field.');
+    if (end > this.#bytes.length)
+      throw new MalformedMessage('The message is truncated inside a field.');
     const bytes = this.#bytes.subarray(this.#at, end);
     this.#at = end;
     return bytes;
@@ -95,13 +110,16 @@ function writeNumber(value: bigint): Buffer {
   return Buffer.from([...bytes, Number(rest)]);
 }
 
-/** In parts, because a block has megabytes, and each level of a message would copy them twice. */
+/**
+ * Returns separate buffers. A block can be megabytes, and concatenating here would copy it twice at
+ * each nesting level.
+ */
 function writeField(number: number, raw: Raw): Buffer[] {
   if (typeof raw === 'bigint') return [writeNumber(BigInt(number << 3)), writeNumber(raw)];
   return [writeNumber(BigInt((number << 3) | 2)), writeNumber(BigInt(raw.length)), raw];
 }
 
-/** A message with these fields, each with its number. */
+/** Creates the codec of a message from its fields and their numbers. */
 export function message<T extends object>(
   fields: {
     readonly [K in keyof T]: readonly [number: number, field: Field<T[K]>];
@@ -122,7 +140,7 @@ export function message<T extends object>(
         const known = byTag.get(tag);
         if (known === undefined) {
           const number = Math.floor(tag / 8);
-          throw new MalformedMessage(`Field ${number} is unknown or of another type.`);
+          throw new MalformedMessage(`Field ${number} is unknown or has the wrong wire type.`);
         }
         const { field, index } = known;
         const raw = field.wireType === 0 ? reader.number() : reader.bytes();
@@ -148,8 +166,8 @@ export function message<T extends object>(
   };
 }
 
-/** For a message that contains itself. */
-export const later = <T>(codec: () => Codec<T>): Codec<T> => ({
+/** Resolves a codec lazily, for recursive messages. */
+export const lazy = <T>(codec: () => Codec<T>): Codec<T> => ({
   read: (bytes, depth) => codec().read(bytes, depth),
   write: (value) => codec().write(value),
 });
@@ -160,12 +178,13 @@ export const varint: Field<bigint> = {
   write: (value) => (value === 0n ? [] : [value]),
 };
 
-/** Go cuts larger numbers to 32 bits; here they are an error. */
+/** Rejects values outside the 32-bit range, which Go would truncate. */
 export const int32: Field<number> = {
   wireType: 0,
   read(raw) {
     const value = BigInt.asIntN(64, varint.read(raw, 0));
-    if (value !== BigInt.asIntN(32, value)) throw new MalformedMessage('A number is too large.');
+    if (value !== BigInt.asIntN(32, value))
+      throw new MalformedMessage('A number does not fit in 32 bits.');
     return Number(value);
   },
   write: (value) => varint.write(BigInt.asUintN(64, BigInt(value))),
@@ -175,13 +194,13 @@ export const uint32: Field<number> = {
   wireType: 0,
   read(raw) {
     const value = varint.read(raw, 0);
-    if (value >> 32n !== 0n) throw new MalformedMessage('A number is too large.');
+    if (value >> 32n !== 0n) throw new MalformedMessage('A number does not fit in 32 bits.');
     return Number(value);
   },
   write: (value) => varint.write(BigInt(value)),
 };
 
-/** One of several fields of which a message has one: written even if it is 0. */
+/** An int32 member of a `oneof`, which is encoded even if it is 0. */
 export const choice: Field<number | undefined> = {
   wireType: 0,
   read: (raw) => (raw.length === 0 ? undefined : int32.read(raw, 0)),
@@ -196,7 +215,7 @@ export const bytes: Field<Buffer> = {
 
 function textOf(raw: Raw): string {
   const bytes = raw as Buffer;
-  if (!isUtf8(bytes)) throw new MalformedMessage('A text is not valid UTF-8.');
+  if (!isUtf8(bytes)) throw new MalformedMessage('A string is not valid UTF-8.');
   return bytes.toString();
 }
 
@@ -206,7 +225,10 @@ export const string: Field<string> = {
   write: (value) => (value === '' ? [] : [Buffer.from(value)]),
 };
 
-/** A message in a message: written even if it is empty, because Go distinguishes that from an absent one. */
+/**
+ * An embedded message. It is encoded even if it is empty, because Go distinguishes empty from
+ * absent.
+ */
 export const one = <T>(codec: Codec<T>): Field<T | undefined> => ({
   wireType: 2,
   read(raw, depth) {
@@ -237,7 +259,10 @@ export const listOfStrings: Field<readonly string[]> = {
   write: (values) => values.map((value) => Buffer.from(value)),
 };
 
-/** By text, written in the order of its bytes. Go takes the last of two entries with one key; here they are an error. */
+/**
+ * A map with string keys, encoded in bytewise key order. Duplicate keys are rejected, whereas Go
+ * would keep the last entry.
+ */
 export const mapOf = <T>(codec: Codec<T>): Field<ReadonlyMap<string, T>> => {
   const entry = message({ key: [1, string], value: [2, one(codec)] });
   return {

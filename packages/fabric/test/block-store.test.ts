@@ -9,7 +9,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { BlockStore, type StoredBlock } from '../src/front/block-store.ts';
+import { BlockStore, type StoredBlock } from '../src/adapter/block-store.ts';
 
 let directory: string;
 beforeEach(() => {
@@ -18,7 +18,8 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true }));
 
 const blockAt = (number: number): StoredBlock => ({
-  ...{ bytes: Buffer.from(`block ${number}`), lastConfig: 0 },
+  bytes: Buffer.from(`block ${number}`),
+  lastConfig: 0,
   place: number === 0 ? null : { block: number, index: 2, previousHash: 'ab'.repeat(32) },
 });
 

@@ -1,7 +1,7 @@
 /** A stream of transactions from a client that sends many and then is gone. */
 import { expect, test } from 'vitest';
-import { broadcast } from '../src/front/broadcast.ts';
-import { Metrics } from '../src/front/metrics.ts';
+import { broadcast } from '../src/adapter/broadcast.ts';
+import { Metrics } from '../src/adapter/metrics.ts';
 
 test('a client that is gone while its first answer is sent does not end the process', async () => {
   const unhandled: unknown[] = [];

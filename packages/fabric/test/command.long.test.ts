@@ -1,4 +1,4 @@
-/** `cairn fabric` as users run it, in front of a real cluster. */
+/** `cairn fabric` as users run it, in adapter of a real cluster. */
 import { once } from 'node:events';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,7 +23,7 @@ const orderers = makeOrganization('OrdererMSP');
 const organization = makeOrganization('Org1MSP');
 const tlsRoot = certify({ name: 'tls', isAuthority: true });
 let cluster: TestCluster;
-let front: GuardedProcess;
+let adapter: GuardedProcess;
 let port: string;
 
 function write(folder: string, certificate: string, key: string, owner: Owner): void {
@@ -45,13 +45,13 @@ const words = (): string[] => [
 ];
 
 async function serve(parameters: readonly string[]) {
-  const logFile = inside(`front-${performance.now()}.log`);
+  const logFile = inside(`adapter-${performance.now()}.log`);
   const serving = await startGuarded({
     command: process.execPath,
     parameters: [cairnProgram, ...parameters],
     outputFile: logFile,
   });
-  const itsPort = await until('the front serves', async () => {
+  const itsPort = await until('the adapter serves', async () => {
     const log = readFileSync(logFile, 'utf8');
     if (!serving.isRunning()) throw new Error(log);
     return /"port":(\d+)/.exec(log)?.[1] ?? null;
@@ -60,8 +60,8 @@ async function serve(parameters: readonly string[]) {
 }
 
 /** Starts it, or starts it again. */
-async function startFront(): Promise<void> {
-  ({ serving: front, itsPort: port } = await serve(words()));
+async function startAdapter(): Promise<void> {
+  ({ serving: adapter, itsPort: port } = await serve(words()));
 }
 
 beforeAll(async () => {
@@ -72,7 +72,7 @@ beforeAll(async () => {
   // A renewal has left the old key, whose name comes first.
   write(inside('old'), 'old.pem', '../msp/keystore/a_sk', certify({ name: 'old' }));
   write(inside('tls'), 'server.crt', 'server.key', certify({ name: 'localhost', issuer: tlsRoot }));
-  await startFront();
+  await startAdapter();
   await administer('writer', 'add', 'front1');
 });
 
@@ -112,7 +112,7 @@ test('a transaction of a Fabric application is in the Cairn channel under its ow
   expect(state).toBe('committed');
 });
 
-test('whoever is no front cannot flood the Cairn channel', async () => {
+test('whoever is no adapter cannot flood the Cairn channel', async () => {
   const stranger = (await cluster.sdk()).channel('trial');
   const bytes = makeTransaction(organization.members.client, 'trial');
   const id = readEnvelope(bytes).transactionId;
@@ -120,23 +120,23 @@ test('whoever is no front cannot flood the Cairn channel', async () => {
   expect(await submit(bytes)).toMatchObject(accepted);
 });
 
-test('a front without an author says so', async () => {
+test('an adapter without an author says so', async () => {
   const unsigned = words().filter((word) => word !== '--author' && word !== 'front1');
   const { serving, itsPort } = await serve([...unsigned, '--blocks-dir', inside('unsigned')]);
   const bytes = makeTransaction(organization.members.client, 'trial');
-  const info = expect.stringContaining('Start this front with --author');
+  const info = expect.stringContaining('Start this adapter with --author');
   await expect.poll(() => submit(bytes, itsPort)).toMatchObject({ status: 503, info });
   serving.signal('SIGKILL');
 });
 
-test('a second front cannot write the same blocks', async () => {
+test('a second adapter cannot write the same blocks', async () => {
   const { exitCode, stderr } = await cairn(words());
   expect({ exitCode, stderr }).toMatchObject({
-    ...{ exitCode: 4, stderr: expect.stringContaining('is using the blocks in') },
+    exitCode: 4, stderr: expect.stringContaining('is using the blocks in'),
   });
 });
 
-test('fronts that start at once make one Cairn channel', async () => {
+test('adapters that start at once make one Cairn channel', async () => {
   const root = channelGroup({ orderers: [orderers], applications: [organization] });
   writeFileSync(inside('new.block'), genesisBlock('new', root));
   const started = [1, 2, 3].map((number) => {
@@ -155,7 +155,7 @@ test('a key that is not that of the certificate is refused', async () => {
   const mixed = words().map((word) => (word === inside('tls') ? inside('mixed') : word));
   const { exitCode, stderr } = await cairn(mixed);
   expect({ exitCode, stderr }).toMatchObject({
-    ...{ exitCode: 2, stderr: expect.stringContaining('a certificate and its private key') },
+    exitCode: 2, stderr: expect.stringContaining('a certificate and its private key'),
   });
 });
 
@@ -175,10 +175,10 @@ test('a frozen Cairn channel orders nothing until it is unfrozen', async () => {
 });
 
 test('a Cairn channel that was made again is not taken for the first one', async () => {
-  front.signal('SIGKILL');
+  adapter.signal('SIGKILL');
   await administer('channel', 'remove', '--yes');
   await administer('channel', 'create', '-f', inside('channels/trial.yaml'));
-  await startFront();
+  await startAdapter();
   const info = expect.stringContaining('the old channel was removed');
   await expect.poll(pay).toMatchObject({ status: 503, info });
 });

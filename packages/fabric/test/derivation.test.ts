@@ -57,8 +57,11 @@ test('a second beginning is no transaction', () => {
 });
 
 test.each([
-  ['{"channel":"trial","config":0,"fabric":2,"next":1,"previous":"00"}\n', 'no Fabric channel'],
-  ['anything', 'no Fabric channel'],
+  [
+    '{"channel":"trial","config":0,"fabric":2,"next":1,"previous":"00"}\n',
+    'does not contain a Fabric channel',
+  ],
+  ['anything', 'does not contain a Fabric channel'],
 ])('a channel that begins with %j is refused', (first, sentence) => {
   expect(() => begin(Buffer.from(first))).toThrow(sentence);
 });

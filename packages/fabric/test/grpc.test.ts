@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
-import { createGrpcServer, framed, messagesIn } from '../src/front/grpc.ts';
+import { createGrpcServer, framed, messagesIn } from '../src/adapter/grpc.ts';
 import { certify } from './support/certificates.ts';
 import { pemOf } from './support/network.ts';
 

@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { ChannelConfiguration } from '../src/configuration/channel.ts';
 import { requireTransition } from '../src/configuration/maintenance.ts';
-import { follow, updated } from '../src/configuration/update.ts';
+import { applyUpdate, parseUpdatedConfiguration } from '../src/configuration/update.ts';
 import { config, consensusType, raftMetadata } from '../src/configuration/values.ts';
+import { InvalidConfiguration, Rejected } from '../src/errors.ts';
 import { configUpdateEnvelope, envelope, payload } from '../src/messages.ts';
-import { InvalidConfiguration, Refused } from '../src/refused.ts';
 import { channelGroup, makeOrganization, value } from './support/network.ts';
 import { edit, withValue } from './support/random-updates.ts';
 
@@ -37,13 +37,13 @@ afterAll(() => {
 
 test.each(vectors.updates)('is judged as by a real orderer: $name', ({ update, isAccepted }) => {
   const sent = envelope.read(Buffer.from(update, 'base64'));
-  const next = follow(current, updated(current, sent));
+  const next = parseUpdatedConfiguration(current, applyUpdate(current, sent));
   const { update: change } = configUpdateEnvelope.read(payload.read(sent.payload).data);
   const judge = (): void => requireTransition(current, next, change);
   if (isAccepted) {
     judge();
     current = next;
-  } else expect(judge).toThrow(Refused);
+  } else expect(judge).toThrow(Rejected);
 });
 
 test('the consenters stay: the orderers of Fabric would take an update without them, and stop', () => {

@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { sha256 } from '../src/blocks.ts';
 import { ChannelConfiguration } from '../src/configuration/channel.ts';
-import { follow, updated } from '../src/configuration/update.ts';
+import { applyUpdate, parseUpdatedConfiguration } from '../src/configuration/update.ts';
 import { config } from '../src/configuration/values.ts';
+import { Rejected } from '../src/errors.ts';
 import { envelope } from '../src/messages.ts';
-import { Refused } from '../src/refused.ts';
 import { channelGroup } from './support/network.ts';
 import { makeCast, randomUpdate, seeded } from './support/random-updates.ts';
 
@@ -26,9 +26,9 @@ const current = new ChannelConfiguration(
 /** Null if it is refused. */
 function next(before: ChannelConfiguration, update: Buffer): ChannelConfiguration | null {
   try {
-    return follow(before, updated(before, envelope.read(update)));
+    return parseUpdatedConfiguration(before, applyUpdate(before, envelope.read(update)));
   } catch (error) {
-    if (error instanceof Refused) return null;
+    if (error instanceof Rejected) return null;
     throw error;
   }
 }

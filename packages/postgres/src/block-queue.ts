@@ -1,8 +1,11 @@
-/** Blocks between the reader and the writer: while one transaction is written, the blocks of the next one gather. */
+/**
+ * Buffers blocks between the reader and the writer. While one database transaction is being
+ * written, the blocks for the next one accumulate.
+ */
 import { EventEmitter, once } from 'node:events';
 import type { VerifiedBlock } from '@cairn/client';
 
-/** What one database transaction writes: more makes it no faster. */
+/** The most bytes written in one database transaction. Larger transactions are no faster. */
 const TAKEN_BYTES_MAX = 4 * 2 ** 20;
 const WAITING_BYTES_MAX = 4 * TAKEN_BYTES_MAX;
 
@@ -11,7 +14,7 @@ export class BlockQueue {
   #bytes = 0;
   readonly #events = new EventEmitter();
 
-  /** Resolves when there is room for another one. */
+  /** Adds a block, and resolves when the queue has capacity for another. */
   async add(block: VerifiedBlock, signal: AbortSignal): Promise<void> {
     this.#blocks.push(block);
     this.#bytes += block.bytes.length;
@@ -19,7 +22,7 @@ export class BlockQueue {
     while (this.#bytes > WAITING_BYTES_MAX && !signal.aborted) await this.#change(signal);
   }
 
-  /** At least one, unless the signal is aborted. */
+  /** Removes and returns a batch of blocks. The batch is empty only if the signal is aborted. */
   async take(signal: AbortSignal): Promise<VerifiedBlock[]> {
     while (this.#blocks.length === 0 && !signal.aborted) await this.#change(signal);
     let bytes = 0;

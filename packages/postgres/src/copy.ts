@@ -1,18 +1,19 @@
 /**
- * Copies the blocks of the channel, once a majority of the voters has certified them.
+ * Copies the channel's blocks into the database once a quorum of voters has certified them.
  *
- * Invariant: one database transaction writes blocks, their rows and the certificate, and deletes the rows of the outbox that are
- * among them. So a transaction is in `outbox` or in `transactions`, and what is in `transactions` can be proved.
+ * Invariant: A single database transaction writes the blocks, their rows and the certificate, and
+ * deletes the matching outbox rows. A transaction is therefore always in either `outbox` or
+ * `transactions`, and every row of `transactions` can be proved.
  */
 import type { ChannelClient, Place, VerifiedBlock } from '@cairn/client';
 import { type CopyCertificate, certifyCopy, type LightClient } from '@cairn/client/verification';
 import { BlockQueue } from './block-queue.ts';
-import { arrayOf, type Database, type Queries, single } from './database.ts';
+import { arrayOf, type Database, type Queries, queryOne } from './database.ts';
 import { LeaseLost } from './errors.ts';
 import type { Lease } from './lease.ts';
-import { together } from './together.ts';
+import { runTogether } from './run-together.ts';
 
-export interface CopyNeeds {
+export interface CopyOptions {
   readonly channel: ChannelClient;
   readonly database: Database;
   readonly lease: Lease;
@@ -21,14 +22,17 @@ export interface CopyNeeds {
   readonly onBlocks: (height: number) => void;
 }
 
-/** Header and signature. A config block is kept whole, because its transaction is no row. */
+/**
+ * The size of a block's header and signature. Config blocks are stored in full, because their
+ * transaction is not stored as a row.
+ */
 const HEAD_BYTES = 206;
-/** How long an orderer waits for the signatures of a block. */
+/** How long an orderer may wait for a block to be certified before it responds. */
 const CERTIFIED_WAIT_MS = 2_000;
-/** An author's key and signature, version, flags and the length of the id. */
+/** The size of an author's key and signature, and of the version, flags and id length fields. */
 const [AUTHORSHIP_BYTES, FIXED_BYTES] = [96, 3];
 
-/** The hash of a block is that of 0x02 and its first 142 bytes. */
+/** The hash of a block is the SHA-256 of the byte 0x02 followed by the block's first 142 bytes. */
 const newestBlock = `
 SELECT number, encode(sha256('\\x02'::bytea || substring(header FROM 1 FOR 142)), 'hex') AS hash
 FROM "SCHEMA".blocks WHERE number <= $1 ORDER BY number DESC LIMIT 1`;
@@ -39,9 +43,10 @@ SELECT number, substring($1::bytea FROM start + 1 FOR length)
 FROM unnest($2::bigint[], $3::integer[], $4::integer[]) AS block(number, start, length)`;
 
 /**
- * Takes the blocks apart here, because one binary value costs least on the way. A transaction begins with its version, flags,
- * the length of its id and the id; then author and signature, if flag 1 is set. The value is named once, because the planner
- * copies it wherever it stands.
+ * Splits the blocks in SQL, because a single binary parameter is the cheapest to transfer. A
+ * transaction starts with its version, flags, id length and id, followed by the author and
+ * signature if flag 1 is set. The parameter is referenced only once, because the planner copies it
+ * for each reference.
  */
 const insertTransactions = `
 INSERT INTO "SCHEMA".transactions (block, index, time, id, payload, author, author_signature)
@@ -57,7 +62,7 @@ CROSS JOIN LATERAL (
   SELECT get_byte(bytes, start + 2) AS id_bytes, get_byte(bytes, start + 1) = 1 AS is_signed
 ) AS beginning`;
 
-/** Each new row looks for its id, because a scan would meet all deleted rows. */
+/** Looks up each new row by id, because a scan of the outbox would visit all dead rows. */
 const deleteOrdered = `
 DELETE FROM "SCHEMA".outbox WHERE ctid = ANY(ARRAY(
   SELECT waiting.ctid FROM "SCHEMA".transactions AS ordered CROSS JOIN LATERAL (
@@ -71,36 +76,39 @@ const nextHandover = 'SELECT coalesce(max(number), 0) + 1 AS next FROM "SCHEMA".
 const insertHandover = `
 INSERT INTO "SCHEMA".handovers (number, proof) VALUES ($1, $2) ON CONFLICT DO NOTHING`;
 
-/** Last, because it makes the renewal of the lease wait until the commit. Nothing if a restore has left a gap before $4. */
+/**
+ * Runs last, because it blocks lease renewal until the commit. Updates no row if a database restore
+ * has left a gap before block $4.
+ */
 const updateLedger = `
 UPDATE "SCHEMA".ledger SET checkpoint = $2, bytes_max = coalesce($3, bytes_max) WHERE lease_holder = $1
 AND ($4::bigint = 0 OR EXISTS (SELECT 1 FROM "SCHEMA".blocks WHERE number = $4::bigint - 1)) RETURNING 1`;
 
-/** The newest block in the tables, up to this number; null if there is none. */
+/** Returns the latest stored block whose number is at most `upTo`, or null if there is none. */
 export async function newestPlace(database: Queries, upTo = 2 ** 53): Promise<Place | null> {
   const [row] = await database.query(newestBlock, [upTo]);
   return row === undefined ? null : { number: Number(row.number), hash: String(row.hash) };
 }
 
-/** How many bytes id and payload of a transaction may have together. */
+/** Returns the maximum combined size of a transaction's id and payload. */
 export async function bytesMaxOf(channel: ChannelClient, isSigned: boolean): Promise<number> {
   const { batch } = (await channel.configuration()).config;
   return batch.maxTransactionBytes - FIXED_BYTES - (isSigned ? AUTHORSHIP_BYTES : 0);
 }
 
 export class Copy {
-  readonly #needs: CopyNeeds;
+  readonly #options: CopyOptions;
   #handoversFrom = 1;
 
-  constructor(needs: CopyNeeds) {
-    this.#needs = needs;
+  constructor(options: CopyOptions) {
+    this.#options = options;
   }
 
-  /** Until the signal is aborted. */
+  /** Copies blocks until the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
-    const { channel, database, onBlocks } = this.#needs;
+    const { channel, database, onBlocks } = this.#options;
     const place = await newestPlace(database);
-    const { next } = await single(database, nextHandover);
+    const { next } = await queryOne(database, nextHandover);
     this.#handoversFrom = Number(next);
     onBlocks(place === null ? 0 : place.number + 1);
     const queue = new BlockQueue();
@@ -115,7 +123,7 @@ export class Copy {
         if (blocks.length > 0) await this.#write(blocks, light, until);
       }
     };
-    await together(signal, [follow, write]);
+    await runTogether(signal, [follow, write]);
   }
 
   async #write(
@@ -123,14 +131,14 @@ export class Copy {
     light: LightClient,
     signal: AbortSignal,
   ): Promise<void> {
-    const { channel, database, onBlocks } = this.#needs;
+    const { channel, database, onBlocks } = this.#options;
     const last = blocks.at(-1)!;
     const options = { waitMs: CERTIFIED_WAIT_MS, signal };
     const proof = await channel.readTree(`proof ${last.number}`, options);
     const text = Buffer.from(proof).toString();
     const certificate = await certifyCopy(light, last, text, this.#handoversFrom);
     const hasConfig = blocks.some(({ kind }) => kind === 'config');
-    const bytesMax = hasConfig ? await bytesMaxOf(channel, this.#needs.isSigned) : null;
+    const bytesMax = hasConfig ? await bytesMaxOf(channel, this.#options.isSigned) : null;
     await database.transaction((queries) => this.#commit(queries, blocks, certificate, bytesMax));
     this.#handoversFrom = certificate.handoversFrom;
     onBlocks(last.number + 1);
@@ -144,24 +152,27 @@ export class Copy {
   ): Promise<void> {
     const bytes = Buffer.concat(blocks.map((block) => block.bytes));
     const numbers = arrayOf(blocks.map(({ number }) => number));
-    const { starts, lengths, places } = placesIn(blocks);
+    const { starts, lengths, columns } = computeOffsets(blocks);
     await queries.query(insertBlocks, [bytes, numbers, arrayOf(starts), arrayOf(lengths)]);
     const times = arrayOf(blocks.map(({ timestampMs }) => timestampMs));
-    await queries.query(insertTransactions, [bytes, numbers, times, ...places.map(arrayOf)]);
+    await queries.query(insertTransactions, [bytes, numbers, times, ...columns.map(arrayOf)]);
     await queries.query(deleteOrdered, [blocks[0]!.number, blocks.at(-1)!.number]);
     for (const each of handovers) await queries.query(insertHandover, [each.number, each.text]);
-    const { lease } = this.#needs;
+    const { lease } = this.#options;
     const ending = [lease.holder, text, bytesMax, blocks[0]!.number];
     const [isDone] = await queries.query(updateLedger, ending);
-    if (!isDone) throw new LeaseLost('Another command or a restore was here.');
+    if (!isDone) throw new LeaseLost('Another instance took over, or the database was restored.');
   }
 }
 
-/** Where the bytes of the joined blocks have heads and transactions. */
-function placesIn(blocks: readonly VerifiedBlock[]) {
+/** Computes the offsets of the block headers and transactions within the concatenated blocks. */
+function computeOffsets(blocks: readonly VerifiedBlock[]) {
   const [starts, lengths]: [number[], number[]] = [[], []];
-  /** Of each transaction: which block, the index there, where it begins, its payload begins, and both end. */
-  const places: number[][] = [[], [], [], [], []];
+  /**
+   * Five columns with one entry per transaction: block position, index in the block, start offset,
+   * payload offset and end offset.
+   */
+  const columns: number[][] = [[], [], [], [], []];
   let start = 0;
   for (const [at, { kind, bytes, transactions }] of blocks.entries()) {
     starts.push(start);
@@ -171,10 +182,10 @@ function placesIn(blocks: readonly VerifiedBlock[]) {
         const end = start + payload.byteOffset - bytes.byteOffset + payload.length;
         const before = FIXED_BYTES + id.length + (author === undefined ? 0 : AUTHORSHIP_BYTES);
         const row = [at + 1, index, end - payload.length - before, end - payload.length, end];
-        for (const [column, value] of row.entries()) places[column]!.push(value);
+        for (const [column, value] of row.entries()) columns[column]!.push(value);
       }
     }
     start += bytes.length;
   }
-  return { starts, lengths, places };
+  return { starts, lengths, columns };
 }

@@ -1,8 +1,10 @@
 /**
- * The connections to PostgreSQL.
+ * The connection pool for PostgreSQL.
  *
- * Nothing belongs to a session, because behind PgBouncer each transaction may get another one: no SET, LISTEN, advisory lock,
- * named statement or startup option. Values travel as parameters; the schema, which `checkSchemaName` judged, is written in.
+ * No session state is used, because PgBouncer may assign each transaction to a different session.
+ * This rules out SET, LISTEN, advisory locks, named statements and startup options. Values are
+ * passed as parameters. Only the schema name is interpolated, after `checkSchemaName` has validated
+ * it.
  */
 import pg from 'pg';
 import { PostgresError } from './errors.ts';
@@ -10,14 +12,14 @@ import { PostgresError } from './errors.ts';
 export type Row = Readonly<Record<string, unknown>>;
 
 export interface Queries {
-  /** `"SCHEMA"` in the text stands for the schema. */
+  /** Runs a statement, in which `"SCHEMA"` is a placeholder for the schema name. */
   query(text: string, values?: readonly unknown[]): Promise<readonly Row[]>;
 }
 
 const CONNECTION_TIMEOUT_MS = 10_000;
-/** A connection that was cut off silently would be waited for forever. */
+/** Without a timeout, a query on a silently dropped connection would wait forever. */
 const QUERY_TIMEOUT_MS = 120_000;
-/** One to copy, one for the outbox, one for the lease, one for the questions of operators. */
+/** One connection each for the block copy, the outbox, the lease and status queries. */
 const CONNECTIONS_MAX = 4;
 
 export class Database implements Queries {
@@ -35,7 +37,7 @@ export class Database implements Queries {
       query_timeout: QUERY_TIMEOUT_MS,
       keepAlive: true,
     });
-    // The next query notices it, too. An error without a listener would end the process.
+    // An error event without a listener would crash the process. The next query reports the error.
     this.#pool.on('error', () => {}).on('connect', (client) => client.on('error', () => {}));
   }
 
@@ -43,7 +45,7 @@ export class Database implements Queries {
     return this.#run(this.#pool, text, values);
   }
 
-  /** Commits what `work` does, or nothing of it. */
+  /** Runs `work` in a transaction, which is rolled back if `work` throws. */
   async transaction<T>(work: (queries: Queries) => Promise<T>, begin = 'BEGIN'): Promise<T> {
     const client = await this.#pool.connect();
     const queries: Queries = { query: (text, values = []) => this.#run(client, text, values) };
@@ -54,7 +56,7 @@ export class Database implements Queries {
       client.release();
       return result;
     } catch (error) {
-      // Closing the connection rolls back.
+      // Closing the connection rolls back the transaction.
       client.release(true);
       throw error;
     }
@@ -62,7 +64,7 @@ export class Database implements Queries {
 
   async #run(on: Pick<pg.ClientBase, 'query'> | pg.Pool, text: string, values: readonly unknown[]) {
     const statement = text.replaceAll('"SCHEMA"', `"${this.schema}"`);
-    // Without values, a text may have several statements.
+    // A query without parameters may contain several statements.
     const { rows } = await on.query(statement, [...values]);
     return rows as readonly Row[];
   }
@@ -72,16 +74,17 @@ export class Database implements Queries {
   }
 }
 
-/** As PostgreSQL reads an array; the library would quote each number. */
+/** Formats a PostgreSQL array literal. The `pg` library would quote each number. */
 export const arrayOf = (numbers: readonly number[]): string => `{${numbers.join()}}`;
 
-export async function single(
+export async function queryOne(
   queries: Queries,
   text: string,
   values?: readonly unknown[],
 ): Promise<Row> {
   const [row] = await queries.query(text, values);
   if (row !== undefined) return row;
-  const message = 'The table ledger is empty. Drop the schema, and the command makes it again.';
+  const message =
+    'The table "ledger" is empty. Drop the schema, and then run "cairn postgres" to recreate it.';
   throw new PostgresError('SCHEMA_DAMAGED', message);
 }

@@ -1,7 +1,10 @@
-/** What ends the command, and what passes by itself. */
+/** Classifies database errors as fatal or transient, and explains them to the user. */
 import { type Trouble, trouble, troubleOf } from '@cairn/platform';
 
-/** For people: one sentence and what to do. The command line prints it and ends with the exit code. */
+/**
+ * An error whose message states the problem and the remedy. The CLI prints it and exits with
+ * `exitCode`.
+ */
 export class PostgresError extends Error {
   override readonly name = 'PostgresError';
   readonly code: string;
@@ -14,31 +17,35 @@ export class PostgresError extends Error {
   }
 }
 
-/** Another command works now. */
+/** Another instance has taken over the lease. */
 export class LeaseLost extends Error {}
 
 /**
- * Classes of SQLSTATE that pass: connections (08), a primary that is none any more (25006), a block that another command has
- * written (23), conflicts (40), no room or no memory (53), locks (55), shutdowns and cancelled queries (57), the system (58).
+ * The transient SQLSTATE classes: connection failures (08), a demoted primary (25006), a block that
+ * another instance already wrote (23), transaction conflicts (40), insufficient disk space or
+ * memory (53), locks (55), shutdowns and canceled queries (57), and system errors (58).
  */
-const PASSING = /^(08|23|25006|40|53|55|57|58)/;
+const TRANSIENT_STATES = /^(08|23|25006|40|53|55|57|58)/;
 
-/** By SQLSTATE, and by the table if the error names one. None of these passes by itself. */
+/**
+ * Remedies for permanent errors, keyed by SQLSTATE followed by the table name, if the error has
+ * one.
+ */
 const REMEDIES: Readonly<Record<string, string>> = {
   '42P01':
-    ' "cairn postgres" makes the tables in this database, in the schema that --schema names.',
-  '42P07': ' Name another schema with --schema.',
+    ' Run "cairn postgres" to create the tables in this database, in the schema given by --schema.',
+  '42P07': ' Choose another schema with --schema.',
   '23505transactions':
-    ' Delete the rows that "cairn verify --postgres" calls too many: programs insert into outbox, never into transactions.',
+    ' Delete the rows that "cairn verify --postgres" reports as unexpected. Applications must insert into outbox, never into transactions.',
 };
 
 const remedyFor = (error: unknown): string =>
   REMEDIES[`${Object(error).code}${Object(error).table ?? ''}`] ?? '';
 
-/** Why the database cannot be reached; null for any other error. */
-function troubleWith(error: unknown): Trouble | null {
+/** Returns the reason why the database is unreachable, or null for any other error. */
+function connectionFailureOf(error: unknown): Trouble | null {
   const { code, syscall, message } = Object(error) as Record<string, unknown>;
-  // The library reports its own findings without a code.
+  // Errors raised by the `pg` library itself have no code.
   const said = code === undefined ? String(message) : '';
   if (/timeout/i.test(said)) return trouble('silent');
   if (/not support SSL/i.test(said)) return trouble('notSecure');
@@ -47,30 +54,30 @@ function troubleWith(error: unknown): Trouble | null {
   return found.cause !== 'other' || isOfConnection ? found : null;
 }
 
-/** False for an error that an administrator has to end, such as a wrong password. */
-export function passes(error: unknown): boolean {
+/** Returns false for errors that need an administrator, such as a wrong password. */
+export function isTransient(error: unknown): boolean {
   if (error instanceof PostgresError) return false;
   const { code, severity } = Object(error) as Record<string, unknown>;
-  if (severity !== undefined) return PASSING.test(String(code)) && remedyFor(error) === '';
-  return error instanceof LeaseLost || troubleWith(error) !== null;
+  if (severity !== undefined) return TRANSIENT_STATES.test(String(code)) && remedyFor(error) === '';
+  return error instanceof LeaseLost || connectionFailureOf(error) !== null;
 }
 
 const [REFUSED, UNAVAILABLE] = [1, 4];
 
-const AUTHORITY =
-  ' If a company signs its own certificates: name the file of its authority at the end of the address, "?sslmode=verify-full&sslrootcert=FILE".';
+const PRIVATE_CA_REMEDY =
+  ' If the server uses a private CA, append "?sslmode=verify-full&sslrootcert=FILE" to the database URL.';
 
-/** An error of the database as a sentence. Others stay as they are. */
+/** Converts a database error to a `PostgresError`. Other errors are returned unchanged. */
 export function explained(error: unknown): unknown {
   if (error instanceof PostgresError) return error;
   const { severity, message } = Object(error) as Record<string, unknown>;
   if (severity !== undefined) {
-    const said = `PostgreSQL says: ${message}.${remedyFor(error)}`;
-    return new PostgresError('DATABASE_REFUSED', said, passes(error) ? UNAVAILABLE : REFUSED);
+    const said = `PostgreSQL reported: ${message}.${remedyFor(error)}`;
+    return new PostgresError('DATABASE_REFUSED', said, isTransient(error) ? UNAVAILABLE : REFUSED);
   }
-  const found = troubleWith(error);
+  const found = connectionFailureOf(error);
   if (found === null) return error;
-  const remedy = found.cause === 'notTrusted' ? AUTHORITY : '';
-  const sentence = `The database cannot be used: ${found.text}.${remedy}`;
+  const remedy = found.cause === 'notTrusted' ? PRIVATE_CA_REMEDY : '';
+  const sentence = `Cannot connect to the database: ${found.text}.${remedy}`;
   return new PostgresError('DATABASE_UNREACHABLE', sentence, UNAVAILABLE);
 }

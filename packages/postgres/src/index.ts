@@ -1,4 +1,7 @@
-/** A channel in tables of PostgreSQL: order with INSERT, read with SELECT, and check the rows. */
+/**
+ * Mirrors a channel in PostgreSQL tables: submit with INSERT, read with SELECT, and verify the
+ * rows.
+ */
 export { Database } from './database.ts';
 export { explained, PostgresError } from './errors.ts';
 export { type RunOptions, runPostgres } from './run.ts';

@@ -1,14 +1,17 @@
-/** Of several commands one works: the one that has the lease, by the clock of the database. */
+/**
+ * A lease ensures that only one of several instances is active. It expires by the database's clock.
+ */
 import { randomUUID } from 'node:crypto';
 import type { Database } from './database.ts';
 import { LeaseLost } from './errors.ts';
 
-/** What a command needs at least to go on after another one was killed. */
+/** The lease duration, which bounds how soon a standby can take over from a killed instance. */
 const LEASE = "interval '10 seconds'";
 
 /**
- * The commit is on disk before it is acknowledged, and so are all before it: what the command has read and sends then, no
- * crash of the database can forget, whatever `synchronous_commit` the programs use.
+ * Renewal commits synchronously, which also makes all earlier commits durable. A database crash
+ * therefore cannot lose rows that were read before the renewal and submitted after it, whichever
+ * `synchronous_commit` setting the applications use.
  */
 const renew = `
 WITH durable AS (
@@ -27,13 +30,13 @@ export class Lease {
     this.#database = database;
   }
 
-  /** False: another command works. */
+  /** Acquires or extends the lease. Returns false if another instance holds it. */
   async take(): Promise<boolean> {
     return (await this.#database.query(renew, [this.holder])).length === 1;
   }
 
   async renew(): Promise<void> {
-    if (!(await this.take())) throw new LeaseLost('Another command has taken over.');
+    if (!(await this.take())) throw new LeaseLost('Another instance has taken over the lease.');
   }
 
   async release(): Promise<void> {

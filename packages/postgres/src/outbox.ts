@@ -1,40 +1,46 @@
 /**
- * Orders what programs insert into the outbox.
+ * Submits the rows that applications insert into the outbox.
  *
- * One request at a time, in the order of `seq`: so what a program inserts after another one's commit comes later in the ledger.
- * A row leaves the table when its block is copied; until then it may be sent again, which is always safe under its id.
+ * Rows are submitted one request at a time in `seq` order, so a row that is inserted after another
+ * transaction has committed appears later in the ledger. A row is deleted when its block is copied.
+ * Until then it may be submitted again, which is safe because it keeps its id.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { CairnError, type ChannelClient, isReceipt, type Refusal } from '@cairn/client';
-import { arrayOf, type Database, type Row, single } from './database.ts';
+import { arrayOf, type Database, queryOne, type Row } from './database.ts';
 import type { Lease } from './lease.ts';
-import { Places } from './places.ts';
+import { OutboxCursor } from './outbox-cursor.ts';
 
-export interface OutboxNeeds {
+export interface OutboxOptions {
   readonly channel: ChannelClient;
   readonly database: Database;
   readonly lease: Lease;
-  /** Number of blocks in the tables. */
+  /** Returns the number of blocks in the tables. */
   readonly height: () => number;
-  /** Why rows wait; null when they no longer do. */
+  /** Reports the error that is blocking the outbox, or null once it has cleared. */
   readonly onObstacle: (refusal: Refusal | null) => void;
-  /** A transaction is in a block that was copied, and not in the tables. Throws if the channel has lost blocks. */
+  /**
+   * Called when a transaction's block has been copied but the transaction is not in the tables.
+   * Throws if the channel has lost blocks.
+   */
   readonly onContradiction: () => Promise<void>;
 }
 
 const POLL_MS = 100;
 const SWEEP_MS = 30_000;
 const OBSTACLE_PAUSE_MS = 1_000;
-/** What fits into one request, with room for ids and signatures. */
-const [ROWS_MAX, ROWS_BYTES_MAX, BYTES_AROUND] = [1_900, 500_000, 200];
-/** Ordered rows whose blocks are not copied yet, as during the first copy. */
+/** The limits of one request. `ROW_OVERHEAD_BYTES` reserves space for each row's id and signature. */
+const [ROWS_MAX, ROWS_BYTES_MAX, ROW_OVERHEAD_BYTES] = [1_900, 500_000, 200];
+/**
+ * The most ordered rows that may wait for their blocks to be copied, as during the initial copy.
+ */
 const ORDERED_MAX = 100_000;
 
-/** Each range stops by itself, so that a million waiting rows are not sorted for each request. */
+/** Each range has its own LIMIT, so that a request never sorts a million pending rows. */
 const readRows = `
 SELECT seq, id, payload, there FROM (
   SELECT *, count(*) OVER () AS there,
-    sum(octet_length(payload) + ${BYTES_AROUND}) OVER (ORDER BY seq) - octet_length(payload) AS before
+    sum(octet_length(payload) + ${ROW_OVERHEAD_BYTES}) OVER (ORDER BY seq) - octet_length(payload) AS before
   FROM (
     SELECT row.* FROM unnest($1::bigint[], $2::bigint[]) AS range(low, high) CROSS JOIN LATERAL (
       SELECT seq, id, payload FROM "SCHEMA".outbox
@@ -46,7 +52,7 @@ SELECT seq, id, payload, there FROM (
 const newestNumber = `
 SELECT coalesce(pg_sequence_last_value(pg_get_serial_sequence('"SCHEMA".outbox', 'seq')), 0) AS last`;
 
-/** Its block was copied before the row was there. */
+/** Deletes rows whose block had already been copied when the row was inserted. */
 const deleteOrderedEarlier = `
 DELETE FROM "SCHEMA".outbox AS waiting USING "SCHEMA".transactions AS ordered
 WHERE waiting.seq = ANY($1::bigint[]) AND ordered.id = waiting.id
@@ -55,27 +61,31 @@ WHERE waiting.seq = ANY($1::bigint[]) AND ordered.id = waiting.id
 const refuse = `
 UPDATE "SCHEMA".outbox SET refused = $2, reason = $3 WHERE seq = $1 AND refused IS NULL`;
 
-/** What is wrong with the transaction itself. All other refusals are about the channel and pass. */
-const FINAL = ['ID_CONFLICT', 'TRANSACTION_TOO_LARGE'];
+/**
+ * These errors concern the transaction itself. All others concern the channel and are transient.
+ */
+const PERMANENT_ERRORS = ['ID_CONFLICT', 'TRANSACTION_TOO_LARGE'];
 
 const waitingIn = ({ seq, id, payload }: Row) => ({
-  ...{ seq: Number(seq), id: String(id), payload: String(payload) },
+  seq: Number(seq),
+  id: String(id),
+  payload: String(payload),
 });
 
 type Waiting = ReturnType<typeof waitingIn>;
 
 export class Outbox {
-  readonly #needs: OutboxNeeds;
-  readonly #places = new Places();
-  /** Blocks of ordered rows, by `seq`. */
+  readonly #options: OutboxOptions;
+  readonly #cursor = new OutboxCursor();
+  /** The block number of each ordered row, keyed by `seq`. */
   readonly #ordered = new Map<number, number>();
   #sweepAtMs = 0;
 
-  constructor(needs: OutboxNeeds) {
-    this.#needs = needs;
+  constructor(options: OutboxOptions) {
+    this.#options = options;
   }
 
-  /** Until the signal is aborted. */
+  /** Submits rows until the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       if (this.#ordered.size > ORDERED_MAX) this.#forgetCopied();
@@ -89,32 +99,32 @@ export class Outbox {
   }
 
   async #read(): Promise<Waiting[]> {
-    const { database } = this.#needs;
+    const { database } = this.#options;
     const nowMs = performance.now();
     if (nowMs >= this.#sweepAtMs) {
-      const { last } = await single(database, newestNumber);
-      this.#places.sweep(Number(last), nowMs);
+      const { last } = await queryOne(database, newestNumber);
+      this.#cursor.sweep(Number(last), nowMs);
       this.#forgetCopied();
       this.#sweepAtMs = nowMs + SWEEP_MS;
     }
-    const { ranges } = this.#places;
+    const { ranges } = this.#cursor;
     const bounds = [ranges.map(({ low }) => low), ranges.map(({ high }) => high)];
     const found = await database.query(readRows, bounds.map(arrayOf));
     const rows = found.map(waitingIn);
     const numbers = rows.map(({ seq }) => seq);
     const there = Number(found[0]?.there ?? 0);
-    this.#places.read(numbers, there === ROWS_MAX || there > rows.length, nowMs);
+    this.#cursor.read(numbers, there === ROWS_MAX || there > rows.length, nowMs);
     return rows;
   }
 
   #forgetCopied(): void {
-    const height = this.#needs.height();
+    const height = this.#options.height();
     for (const [seq, block] of this.#ordered) if (block < height) this.#ordered.delete(seq);
   }
 
-  /** False if some have to be sent again. */
+  /** Submits rows. Returns false if some of them must be retried. */
   async #order(rows: readonly Waiting[], signal: AbortSignal): Promise<boolean> {
-    const { channel, database, lease, height, onObstacle, onContradiction } = this.#needs;
+    const { channel, database, lease, height, onObstacle, onContradiction } = this.#options;
     await lease.renew();
     const copied: number[] = [];
     let obstacle: Refusal | null = null;
@@ -128,7 +138,7 @@ export class Outbox {
       if (isReceipt(outcome)) {
         this.#ordered.set(seq, outcome.block);
         if (outcome.block < height()) copied.push(seq);
-      } else if (FINAL.includes(outcome.error.code)) {
+      } else if (PERMANENT_ERRORS.includes(outcome.error.code)) {
         await database.query(refuse, [seq, outcome.error.code, outcome.error.message]);
       } else obstacle ??= outcome;
     }

@@ -1,29 +1,29 @@
 /**
- * `cairn postgres`: keeps the tables, as long as it has the lease.
+ * The main loop of `cairn postgres`, which updates the tables while it holds the lease.
  *
- * After any error that passes it begins anew with what the database says. So there is one way to start, and a crash is no other
- * case than a lost connection.
+ * After any transient error, the loop restarts from the state in the database. There is only one
+ * startup path, so recovery from a crash is the same as recovery from a lost connection.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { CairnError, type ChannelClient, type Place, type Refusal } from '@cairn/client';
 import { bytesMaxOf, Copy, newestPlace } from './copy.ts';
 import type { Database } from './database.ts';
-import { explained, LeaseLost, PostgresError, passes } from './errors.ts';
+import { explained, isTransient, LeaseLost, PostgresError } from './errors.ts';
 import { Lease } from './lease.ts';
 import { Outbox } from './outbox.ts';
+import { runTogether } from './run-together.ts';
 import { openSchema } from './schema.ts';
-import { together } from './together.ts';
 
 export interface RunOptions {
-  /** Signs what it orders, if it has an author. */
+  /** The client signs submissions if it has an author. */
   readonly channel: ChannelClient;
   readonly database: Database;
   readonly isSigned: boolean;
-  /** Ends the work. */
+  /** Aborting this signal stops the loop. */
   readonly signal: AbortSignal;
-  /** It works, and the tables have so many blocks; null: another command works. */
+  /** Reports the number of blocks in the tables, or null while another instance is active. */
   readonly onWork: (height: number | null) => void;
-  /** It goes on by itself when this is over. */
+  /** Reports a transient error, or null once it has cleared. The loop resumes automatically. */
   readonly onProblem: (error: Error | null) => void;
 }
 
@@ -43,10 +43,11 @@ export async function runPostgres(options: RunOptions): Promise<void> {
       else onWork(null);
     } catch (caught) {
       if (signal.aborted) break;
-      const lost = isDoubtful(caught) && (await lostBlocks(channel, database).catch(() => null));
+      const lost =
+        suggestsDivergence(caught) && (await findLostBlocks(channel, database).catch(() => null));
       const error = lost || caught;
-      const isTemporary = error instanceof CairnError ? error.retryable : passes(error);
-      // A wrong address is noticed at once, and not waited for.
+      const isTemporary = error instanceof CairnError ? error.retryable : isTransient(error);
+      // Errors during startup are fatal, so that a wrong address is reported immediately.
       if (!isTemporary || !hasBegun) throw explained(error);
       if (!(error instanceof LeaseLost)) onProblem(explained(error) as Error);
     }
@@ -64,10 +65,13 @@ async function work(options: RunOptions, lease: Lease): Promise<void> {
   };
   const copy = new Copy({ channel, database, lease, isSigned, onBlocks });
   const outbox = new Outbox({
-    ...{ channel, database, lease, height: () => height },
+    channel,
+    database,
+    lease,
+    height: () => height,
     onObstacle: (refusal: Refusal | null) => onProblem(refusal && new CairnError(refusal)),
     onContradiction: async () => {
-      const lost = await lostBlocks(channel, database);
+      const lost = await findLostBlocks(channel, database);
       if (lost !== null) throw lost;
     },
   });
@@ -75,22 +79,32 @@ async function work(options: RunOptions, lease: Lease): Promise<void> {
     while (!until.aborted) {
       await lease.renew();
       const [known, newest] = [height, await newestPlace(database)];
-      if ((newest?.number ?? -1) + 1 < known) throw new LeaseLost('A restore was here.');
+      if ((newest?.number ?? -1) + 1 < known)
+        throw new LeaseLost('The database was restored to an earlier state.');
       await delay(RENEWED_MS, undefined, { signal: until }).catch(() => {});
     }
   };
-  await together(signal, [keepLease, (until) => copy.run(until), (until) => outbox.run(until)]);
+  await runTogether(signal, [keepLease, (until) => copy.run(until), (until) => outbox.run(until)]);
 }
 
-/** What an orderer says when its channel has other blocks than a reader has seen. */
-const OTHER_BLOCKS = ['CHANNEL_MISMATCH', 'VERIFICATION_FAILED', 'BLOCK_NOT_FOUND', 'PIN_NEEDED'];
+/**
+ * The error codes that indicate that the channel's blocks may differ from those a reader has seen.
+ */
+const DIVERGENCE_CODES = [
+  'CHANNEL_MISMATCH',
+  'VERIFICATION_FAILED',
+  'BLOCK_NOT_FOUND',
+  'PIN_NEEDED',
+];
 
-const isDoubtful = (error: unknown): boolean =>
-  error instanceof CairnError && OTHER_BLOCKS.includes(error.code);
+const suggestsDivergence = (error: unknown): boolean =>
+  error instanceof CairnError && DIVERGENCE_CODES.includes(error.code);
 
-/** Not null if the channel has no longer all blocks of the tables, as after `cairn recover`. */
-async function lostBlocks(channel: ChannelClient, database: Database): Promise<Error | null> {
-  // Of a block beyond the height, the orderers would wait for the end of the request.
+/**
+ * Returns an error if the tables have blocks that the channel has lost, as after `cairn recover`.
+ */
+async function findLostBlocks(channel: ChannelClient, database: Database): Promise<Error | null> {
+  // Check the height first, because a request for a block beyond it would wait until it times out.
   const { height } = await channel.info();
   const hasBlock = async ({ number, hash }: Place): Promise<boolean> =>
     number < height && (await channel.block(number)).hash === hash;
@@ -104,7 +118,7 @@ async function lostBlocks(channel: ChannelClient, database: Database): Promise<E
     else lost = middle.number;
   }
   const message =
-    `${channel.name} has no longer the blocks ${lost} to ${newest.number} of the tables, as after "cairn recover". ` +
-    'docs/guides/postgres.md says how their rows get back into the outbox.';
+    `${channel.name} no longer has blocks ${lost} to ${newest.number}, which are in the tables. This can happen after "cairn recover". ` +
+    'docs/guides/postgres.md explains how to move their rows back into the outbox.';
   return new PostgresError('BLOCKS_LOST', message);
 }

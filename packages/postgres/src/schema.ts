@@ -1,33 +1,39 @@
 /**
- * The tables, and the rules that PostgreSQL keeps itself.
+ * The tables, and the constraints that PostgreSQL enforces on them.
  *
- * INSERT refuses what the ledger would refuse, because a program can only react to it before its COMMIT. Later releases add
- * columns and never change one, so reports keep working.
+ * INSERT rejects any row that the ledger would reject, because an application can handle the error
+ * only before its COMMIT. Later releases may add columns but never change one, so existing reports
+ * keep working.
  */
-import { type Database, type Queries, single } from './database.ts';
+import { type Database, type Queries, queryOne } from './database.ts';
 import { PostgresError } from './errors.ts';
 
 const SCHEMA_VERSION = 1;
 const SERVER_VERSION_MIN = 130_000;
 
-/** What the command checks at each start, in the one row of `ledger`. */
+/** The single row of the `ledger` table, which is checked at every start. */
 interface Ledger {
   readonly channel: string;
   readonly channelId: string;
-  /** How many bytes id and payload may have together. */
+  /** The maximum combined size of an id and a payload. */
   readonly bytesMax: number;
 }
 
-/** Never text from elsewhere, because it is written into statements. */
+/**
+ * Validates a schema name. This prevents SQL injection, because the name is interpolated into
+ * statements.
+ */
 export function checkSchemaName(name: string): string {
   if (/^[a-z_][a-z0-9_]{0,62}$/.test(name) && !name.startsWith('pg_')) return name;
-  const message = `${JSON.stringify(name)} cannot be the name of the schema: use a-z, 0-9 and _, a letter first.`;
+  const message = `${JSON.stringify(name)} is not a valid schema name. Use a-z, 0-9 and _, and start with a letter.`;
   throw new PostgresError('BAD_SCHEMA', message);
 }
 
 /**
- * Null where PostgreSQL cannot hold the payload. Numbers with an exponent of four digits are valid and small here, and would
- * be written out with thousands of digits by every SELECT. All names are qualified, because a restore has no search path.
+ * The body of `json_of`, which returns NULL if PostgreSQL cannot store the payload as JSON. It also
+ * returns NULL for numbers with a four-digit exponent: they are valid and compact, but every SELECT
+ * would expand them to thousands of digits. All names are schema-qualified, because a restore runs
+ * without a search path.
  */
 export const jsonOf = `
 DECLARE json text;
@@ -44,8 +50,9 @@ EXCEPTION WHEN OTHERS THEN
 END`;
 
 /**
- * Runs after the insert: before it, it would miss a transaction that moves from the outbox to the table just then, for which
- * the unique id makes the insert wait. It runs with the rights of the owner, because programs may only insert.
+ * An AFTER INSERT trigger. The unique id makes the insert wait for a row that is concurrently
+ * moving from `outbox` to `transactions`, and a BEFORE trigger would miss that row. The function
+ * runs with the owner's privileges, because applications have only INSERT.
  */
 const refuseInsert = `
 DECLARE most integer := (SELECT bytes_max FROM "SCHEMA".ledger);
@@ -110,9 +117,12 @@ CREATE TRIGGER refuse_insert AFTER INSERT ON "SCHEMA".outbox
   FOR EACH ROW EXECUTE FUNCTION "SCHEMA".refuse_insert();
 `;
 
-/** Makes the schema unless it is there. Rejects if it belongs to another ledger, or to a later release. */
+/**
+ * Creates the schema if it does not exist. Throws if it belongs to another ledger or was created by
+ * a later release.
+ */
 export async function openSchema(database: Database, ledger: Ledger): Promise<void> {
-  const server = await single(
+  const server = await queryOne(
     database,
     `SELECT current_setting('server_version_num')::integer AS version, current_setting('server_version') AS name,
       current_setting('server_encoding') AS encoding, to_regclass($1) IS NOT NULL AS has_tables,
@@ -120,21 +130,21 @@ export async function openSchema(database: Database, ledger: Ledger): Promise<vo
     [`${database.schema}.ledger`, database.schema],
   );
   if (Number(server.version) < SERVER_VERSION_MIN) {
-    const message = `This is PostgreSQL ${server.name}; 13 is the oldest that works.`;
+    const message = `PostgreSQL ${server.name} is not supported. Use version 13 or later.`;
     throw new PostgresError('SERVER_TOO_OLD', message);
   }
   if (server.encoding !== 'UTF8') {
-    const message = `The database has the encoding ${server.encoding}. Make one with "CREATE DATABASE ... ENCODING 'UTF8' TEMPLATE template0".`;
+    const message = `The database encoding is ${server.encoding}, but UTF8 is required. Create a database with "CREATE DATABASE ... ENCODING 'UTF8' TEMPLATE template0".`;
     throw new PostgresError('BAD_ENCODING', message);
   }
-  if (server.has_tables !== true) await makeSchema(database, ledger, server.has_schema === true);
+  if (server.has_tables !== true) await createSchema(database, ledger, server.has_schema === true);
   await requireLedger(database, ledger);
 }
 
-async function makeSchema(database: Database, ledger: Ledger, isThere: boolean): Promise<void> {
+async function createSchema(database: Database, ledger: Ledger, isThere: boolean): Promise<void> {
   const { channel, channelId, bytesMax } = ledger;
   const make = async (queries: Queries): Promise<void> => {
-    // Whoever owns the schema need not be allowed to make one.
+    // The owner of an existing schema may lack the privilege to create schemas.
     if (!isThere) await queries.query('CREATE SCHEMA "SCHEMA"');
     await queries.query(tables);
     const row =
@@ -142,25 +152,25 @@ async function makeSchema(database: Database, ledger: Ledger, isThere: boolean):
     await queries.query(row, [SCHEMA_VERSION, channel, channelId, bytesMax]);
   };
   await database.transaction(make).catch(async (error: unknown) => {
-    // Of two commands that begin at the same time, the other one may have made the tables.
-    const { made } = await single(database, `SELECT to_regclass('"SCHEMA".ledger') AS made`);
+    // If two instances start at the same time, the other one may have created the tables.
+    const { made } = await queryOne(database, `SELECT to_regclass('"SCHEMA".ledger') AS made`);
     if (made === null) throw error;
   });
 }
 
 async function requireLedger(database: Database, ledger: Ledger): Promise<void> {
   const { schema } = database;
-  const found = await single(database, 'SELECT * FROM "SCHEMA".ledger');
+  const found = await queryOne(database, 'SELECT * FROM "SCHEMA".ledger');
   if (Number(found.schema_version) > SCHEMA_VERSION) {
-    const message = `A later release of Cairn has made the schema ${schema}. Use that release.`;
+    const message = `The schema ${schema} was created by a later release of Cairn. Use that release.`;
     throw new PostgresError('SCHEMA_TOO_NEW', message);
   }
   if (found.channel_id === ledger.channelId) return;
   const other =
     found.channel === ledger.channel
-      ? `${ledger.channel} was made again: the schema ${schema} has the rows of the old one, ${found.channel_id}`
-      : `The schema ${schema} has the rows of the channel ${found.channel}`;
+      ? `${ledger.channel} was recreated, and the schema ${schema} contains the rows of the previous channel (id ${found.channel_id})`
+      : `The schema ${schema} contains the rows of the channel ${found.channel}`;
   const advice =
-    'Give the channel a schema of its own with --schema. Waiting rows are not moved, because the old ledger may have ordered them.';
+    'Use --schema to give this channel its own schema. Pending rows are not moved, because the previous ledger may already have ordered them.';
   throw new PostgresError('CHANNEL_MISMATCH', `${other}. ${advice}`);
 }

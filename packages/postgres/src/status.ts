@@ -1,21 +1,21 @@
-/** What operators want to know of the tables. */
-import { type Database, type Row, single } from './database.ts';
+/** Reads the status of the tables for operators. */
+import { type Database, queryOne, type Row } from './database.ts';
 
 export interface TablesStatus {
   readonly channel: string;
   readonly channelId: string;
-  /** Number of blocks in the tables. */
+  /** The number of blocks in the tables. */
   readonly height: number;
-  /** Rows of the outbox that are not ordered yet, or whose block is not in the tables. */
+  /** The number of outbox rows that are not yet ordered, or whose block has not been copied. */
   readonly waiting: number;
-  /** Since the oldest of them was inserted; 0 if none waits. */
+  /** The age of the oldest pending row, or 0 if there is none. */
   readonly waitingSeconds: number;
   readonly refused: number;
-  /** Whether a command works. */
+  /** True if an instance holds the lease. */
   readonly isWorking: boolean;
 }
 
-/** `pg` gives a bigint as text, and a float8 as a number. */
+/** The counts are cast to float8, because `pg` returns a bigint as a string. */
 const readStatus = `
 SELECT channel, channel_id AS "channelId", (lease_until > clock_timestamp()) IS TRUE AS "isWorking",
   waiting::float8, refused::float8,
@@ -25,4 +25,4 @@ FROM "SCHEMA".ledger, (SELECT count(*) - count(refused) AS waiting, count(refuse
   min(created_at) FILTER (WHERE refused IS NULL) AS oldest FROM "SCHEMA".outbox) AS outbox`;
 
 export const tablesStatus = async (database: Database): Promise<TablesStatus> =>
-  (await single(database, readStatus)) as Row & TablesStatus;
+  (await queryOne(database, readStatus)) as Row & TablesStatus;

@@ -1,8 +1,9 @@
 /**
- * `cairn verify --postgres`: whether the rows are those that the channel has ordered. Only block 0 is believed, or a newer state.
+ * `cairn verify --postgres` checks that the rows match what the channel ordered. It trusts only the
+ * genesis block or a newer trusted state.
  *
- * Whoever controls the database can change everything in it, so nothing is computed by functions that lie there, but for
- * `json_of`, whose text is compared first.
+ * Whoever controls the database can change anything in it, so verification calls no stored function
+ * except `json_of`, whose source is checked first.
  */
 import { CairnError, type Transaction } from '@cairn/client';
 import {
@@ -11,20 +12,20 @@ import {
   type CopyAuditOptions,
   headerIn,
 } from '@cairn/client/verification';
-import { type Database, type Queries, type Row, single } from './database.ts';
+import { type Database, type Queries, queryOne, type Row } from './database.ts';
 import { jsonOf } from './schema.ts';
 
 export interface TablesAudit {
   readonly channel: string;
-  /** What a majority of the voters has signed; null if that does not verify. */
+  /** The checkpoint that a quorum of voters signed, or null if it fails verification. */
   readonly certified: CertifiedCopy | null;
   readonly transactions: number;
-  /** In the order of the blocks. */
+  /** The faults, in block order. */
   readonly faults: readonly TablesFault[];
 }
 
 export interface TablesFault {
-  /** Null if it concerns all of them. */
+  /** Null if the fault is not specific to one block. */
   readonly block: number | null;
   readonly message: string;
 }
@@ -37,10 +38,13 @@ export interface VerifyTablesOptions extends CopyAuditOptions {
 
 const BLOCKS_READ = 1_000;
 const BYTES_READ = 8 * 2 ** 20;
-/** More say nothing new, and would fill the memory. */
+/** Further faults would add no information and could exhaust memory. */
 const FAULTS_MAX = 1_000;
 
-/** The ends of `bigint`. Rows outside of the chain are read, too, because a SELECT of a report shows them. */
+/**
+ * The range of `bigint`. Rows outside the chain are read too, because a report's SELECT would show
+ * them.
+ */
 const [NUMBER_MIN, NUMBER_MAX] = [-(2n ** 63n), 2n ** 63n - 1n];
 
 const readBlocks = `
@@ -67,7 +71,7 @@ interface StoredBlock {
   readonly head: Buffer;
 }
 
-/** All in one snapshot, so the command can go on meanwhile. */
+/** Verifies the tables in a single snapshot, so `cairn postgres` can keep running. */
 export function verifyTables(options: VerifyTablesOptions): Promise<TablesAudit> {
   const begin = 'BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY';
   return options.database.transaction((queries) => new Audit(queries, options).run(), begin);
@@ -79,7 +83,7 @@ class Audit {
   readonly #copy: CopyAudit;
   readonly #faults: TablesFault[] = [];
   #transactions = 0;
-  /** The first block that was not judged yet. */
+  /** The first block that has not been verified yet. */
   #next = 0;
   #hasFunction = false;
 
@@ -90,26 +94,30 @@ class Audit {
   }
 
   async run(): Promise<TablesAudit> {
-    // Otherwise, others could stand in for functions and operators.
+    // Prevent functions and operators in other schemas from shadowing the built-in ones.
     await this.#queries.query('SET LOCAL search_path = pg_catalog');
-    const ledger = await single(this.#queries, 'SELECT * FROM "SCHEMA".ledger');
+    const ledger = await queryOne(this.#queries, 'SELECT * FROM "SCHEMA".ledger');
     const { channel, channelId } = this.#copy;
     if (ledger.channel !== channel || ledger.channel_id !== channelId) {
-      this.#report(null, `the table ledger names another channel than ${channel}, ${channelId}`);
+      this.#report(
+        null,
+        `the table ledger does not refer to the channel ${channel} (id ${channelId})`,
+      );
     }
     const certified = await this.#certify(String(ledger.checkpoint ?? ''));
     const [found] = await this.#queries.query(readFunction, [jsonOf]);
     this.#hasFunction = found?.is_ours === true;
     if (!this.#hasFunction) {
-      this.#report(null, 'the function json_of was changed, so the column data cannot be judged');
+      this.#report(null, 'the function json_of was changed, so the data column cannot be verified');
     }
     const [negative] = await this.#queries.query(readNegative);
-    if (negative !== undefined) this.#report(Number(negative.number), 'there is no such block');
-    for (const row of await this.#rows(NUMBER_MIN, -1)) this.#tooMany(row);
+    if (negative !== undefined)
+      this.#report(Number(negative.number), 'the block number is negative');
+    for (const row of await this.#rows(NUMBER_MIN, -1)) this.#reportUnexpected(row);
     for (let blocks = await this.#read(); blocks.length > 0; blocks = await this.#read()) {
       for (const group of groupsOf(blocks)) {
         this.#options.signal.throwIfAborted();
-        await this.#judge(group);
+        await this.#verifyGroup(group);
         this.#options.onProgress(this.#next, certified?.blocks ?? this.#next);
       }
     }
@@ -136,16 +144,20 @@ class Audit {
     return rows.map(({ number, header }) => ({ number: Number(number), head: header as Buffer }));
   }
 
-  /** Rows between the blocks belong to none. */
-  async #judge(blocks: readonly StoredBlock[]): Promise<void> {
+  /**
+   * Verifies a group of blocks. Rows whose block number falls between stored blocks are reported as
+   * unexpected.
+   */
+  async #verifyGroup(blocks: readonly StoredBlock[]): Promise<void> {
     const rows = await this.#rows(this.#next, blocks.at(-1)!.number);
     let at = 0;
     for (const { number, head } of blocks) {
-      if (number > this.#next) this.#missing(this.#next, number - 1);
-      for (; at < rows.length && Number(rows[at]!.block) < number; at++) this.#tooMany(rows[at]!);
+      if (number > this.#next) this.#reportMissing(this.#next, number - 1);
+      for (; at < rows.length && Number(rows[at]!.block) < number; at++)
+        this.#reportUnexpected(rows[at]!);
       const first = at;
       while (at < rows.length && Number(rows[at]!.block) === number) at++;
-      this.#judgeBlock(number, head, rows.slice(first, at));
+      this.#verifyBlock(number, head, rows.slice(first, at));
       this.#next = number + 1;
     }
   }
@@ -154,7 +166,7 @@ class Audit {
     return this.#queries.query(readTransactions, [first, last, this.#hasFunction]);
   }
 
-  #judgeBlock(number: number, head: Buffer, rows: readonly Row[]): void {
+  #verifyBlock(number: number, head: Buffer, rows: readonly Row[]): void {
     const header = headerIn(head);
     const count = header?.kind === 'data' ? header.transactionCount : 0;
     const there = new Set(rows.map(({ index }) => Number(index)));
@@ -162,39 +174,42 @@ class Audit {
       (index) => !there.has(index),
     );
     for (const index of missing) this.#report(number, `transaction ${index} is missing`);
-    const tooMany = rows.filter(({ index }) => Number(index) >= count || Number(index) < 0);
-    if (header !== null) for (const row of tooMany) this.#tooMany(row);
-    if (header !== null && missing.length + tooMany.length > 0) return this.#copy.skip();
+    const unexpected = rows.filter(({ index }) => Number(index) >= count || Number(index) < 0);
+    if (header !== null) for (const row of unexpected) this.#reportUnexpected(row);
+    if (header !== null && missing.length + unexpected.length > 0) return this.#copy.skip();
     const fault = this.#copy.judge(number, head, rows.map(transactionIn));
-    if (fault !== null) return this.#report(number, `it was changed: ${fault}`);
+    if (fault !== null) return this.#report(number, `the block was changed: ${fault}`);
     this.#transactions += rows.length;
     for (const { index, time, has_other_data } of rows) {
-      const what = `of transaction ${index} was changed: it is not that of the`;
+      const what = `of transaction ${index} was changed: it does not match the`;
       if (time !== header?.timestampMs) this.#report(number, `the time ${what} block`);
-      if (has_other_data) this.#report(number, `the column data ${what} payload`);
+      if (has_other_data) this.#report(number, `the data column ${what} payload`);
     }
   }
 
   async #end(certified: CertifiedCopy | null): Promise<void> {
-    for (const row of await this.#rows(this.#next, NUMBER_MAX)) this.#tooMany(row);
+    for (const row of await this.#rows(this.#next, NUMBER_MAX)) this.#reportUnexpected(row);
     if (certified === null) return;
     const { blocks } = certified;
-    if (this.#next < blocks) this.#missing(this.#next, blocks - 1);
+    if (this.#next < blocks) this.#reportMissing(this.#next, blocks - 1);
     else if (this.#next > blocks) {
-      this.#report(blocks, `the checkpoint covers ${blocks} blocks, and there are ${this.#next}`);
+      this.#report(
+        blocks,
+        `the checkpoint covers ${blocks} blocks, but the tables contain ${this.#next}`,
+      );
     } else if (this.#faults.length === 0 && !this.#copy.isCertified) {
-      this.#report(null, 'the voters of the channel have certified other blocks');
+      this.#report(null, 'the voters of the channel have certified different blocks');
     }
   }
 
-  #missing(first: number, last: number): void {
+  #reportMissing(first: number, last: number): void {
     this.#copy.skip();
-    const more = last === first ? '' : `, and so are all up to block ${last}`;
-    this.#report(first, `it is missing${more}`);
+    const more = last === first ? '' : `, as are all blocks up to ${last}`;
+    this.#report(first, `the block is missing${more}`);
   }
 
-  #tooMany({ block, index, id }: Row): void {
-    this.#report(Number(block), `there is one too many: transaction ${index} with the id ${id}`);
+  #reportUnexpected({ block, index, id }: Row): void {
+    this.#report(Number(block), `unexpected row: transaction ${index} with the id ${id}`);
   }
 
   #report(block: number | null, message: string): void {
@@ -202,7 +217,7 @@ class Audit {
   }
 }
 
-/** Of which the transactions fit into the memory. */
+/** Splits blocks into groups whose transactions fit in memory. */
 function groupsOf(blocks: readonly StoredBlock[]): StoredBlock[][] {
   const groups: StoredBlock[][] = [];
   let bytes = BYTES_READ;

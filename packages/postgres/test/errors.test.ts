@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { makeAuthority } from '../../../test/support/authority.ts';
 import { makeGuardedDirectory } from '../../../test/support/guarded-directory.ts';
 import { Database } from '../src/database.ts';
-import { explained, passes } from '../src/errors.ts';
+import { explained, isTransient } from '../src/errors.ts';
 
 /** Answers the first message, with which PostgreSQL's protocol asks for TLS. */
 async function serverThat(answer: (socket: Socket) => void): Promise<number> {
@@ -46,7 +46,7 @@ test.each([
   ['that ends each connection', (socket: Socket) => void socket.destroy(), /connection/],
 ])('a server %s', async (_, answer, cause) => {
   const error = await errorAt(await serverThat(answer));
-  expect(passes(error)).toBe(true);
+  expect(isTransient(error)).toBe(true);
   expect(explained(error)).toMatchObject({
     code: 'DATABASE_UNREACHABLE',
     exitCode: 4,
@@ -62,7 +62,7 @@ test('a server that is down, at a name with two addresses', async () => {
     });
   });
   const error = await errorAt(free);
-  expect(passes(error)).toBe(true);
+  expect(isTransient(error)).toBe(true);
   expect(explained(error)).toMatchObject({
     message: expect.stringContaining('no process listens'),
   });
@@ -70,5 +70,5 @@ test('a server that is down, at a name with two addresses', async () => {
 
 test('a fault of this program is none of the database', () => {
   const error = new TypeError('undefined is not a function');
-  expect([passes(error), explained(error)]).toEqual([false, error]);
+  expect([isTransient(error), explained(error)]).toEqual([false, error]);
 });

@@ -153,7 +153,10 @@ describe.skipIf(findPostgres() === null || !hasPgBouncer())('under kills', () =>
     const { signal } = new AbortController();
     const genesis = setting.cluster.genesis();
     const { faults, certified, transactions } = await verifyTables({
-      ...{ database, genesis, signal, onProgress: () => {} },
+      database,
+      genesis,
+      signal,
+      onProgress: () => {},
     }).finally(() => database.close());
     expect(faults).toEqual([]);
     process.stdout.write(

@@ -68,7 +68,10 @@ describe.skipIf(findPostgres() === null)('the operations listener', () => {
     await setting.server.kill();
     await untilTold({ working: 0 });
     const [status, text] = await asked('/readyz');
-    expect([status, text]).toEqual([503, expect.stringContaining('The database cannot be used')]);
+    expect([status, text]).toEqual([
+      503,
+      expect.stringContaining('Cannot connect to the database'),
+    ]);
     await setting.server.start();
     await untilTold({ working: 1, lag_blocks: 0, waiting_rows: 0, refused_rows: 0 });
   });

@@ -24,7 +24,8 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
   beforeAll(async () => {
     const signed = 'channel: signed\n';
     setting = await Setting.start({
-      ...{ orderers: 1, users: ['billing'] },
+      orderers: 1,
+      users: ['billing'],
       channels: { mychannel: 'channel: mychannel\n', signed },
     });
   });
@@ -273,7 +274,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     await change(`INSERT INTO stray.transactions (block, index, time, id, payload)
       VALUES (1000000, 0, now(), 'stray', 'x')`);
     await setting.channel.submit('x', { id: 'stray' });
-    await expect(keeper.ended).rejects.toThrow('programs insert into outbox');
+    await expect(keeper.ended).rejects.toThrow('Applications must insert into outbox');
     // Without the lease, the next command need not wait for ten seconds.
     sql(`DELETE FROM stray.transactions WHERE block = 1000000;
       UPDATE stray.ledger SET lease_until = '-infinity'`);
@@ -284,7 +285,9 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
   test('a schema without the tables is told what makes them', async () => {
     const words = ['status', '--postgres', setting.server.address(), '--schema', 'absent'];
     const { stderr } = await cairn([...words, '--dir', setting.cluster.directory]);
-    expect(stderr).toMatch(/"absent.ledger" does not exist\. ".* postgres.*" makes the tables/);
+    expect(stderr).toMatch(
+      /"absent.ledger" does not exist\. Run ".* postgres.*" to create the tables/,
+    );
   });
 
   test('a connection that ends between two statements ends only their transaction', async () => {
@@ -302,7 +305,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
 
   test('the name of a schema is no statement', () => {
     for (const name of ['', 'A', 'a"; DROP TABLE x', 'pg_shop', 'a'.repeat(64)]) {
-      expect(() => checkSchemaName(name)).toThrow('name of the schema');
+      expect(() => checkSchemaName(name)).toThrow('not a valid schema name');
     }
   });
 

@@ -56,12 +56,12 @@ describe.skipIf(findPostgres() === null)('the rows', () => {
     [
       'a payload',
       `UPDATE cairn.transactions SET payload = '{"n": 1.11}' WHERE block = 3 AND index = 0`,
-      /3 it was changed/,
+      /3 the block was changed/,
     ],
     [
       'an id',
       `UPDATE cairn.transactions SET id = 'x' WHERE block = 3 AND index = 0`,
-      /3 it was changed/,
+      /3 the block was changed/,
     ],
     [
       'a time',
@@ -72,7 +72,7 @@ describe.skipIf(findPostgres() === null)('the rows', () => {
       'data',
       `ALTER TABLE cairn.transactions ALTER data DROP EXPRESSION;
        UPDATE cairn.transactions SET data = '{"n": 0.10000000000000000001}' WHERE block = 5 AND index = 0`,
-      /5 the column data of transaction 0/,
+      /5 the data column of transaction 0/,
     ],
     [
       'the function that makes data',
@@ -87,77 +87,77 @@ describe.skipIf(findPostgres() === null)('the rows', () => {
     [
       'a row that is added',
       `INSERT INTO cairn.transactions (block, index, time, id, payload) VALUES (7, 99, now(), 'new', 'x')`,
-      /7 there is one too many: transaction 99 with the id new/,
+      /7 unexpected row: transaction 99 with the id new/,
     ],
     [
       'a row that is moved',
       'UPDATE cairn.transactions SET block = 9, index = 99 WHERE block = 8 AND index = 0',
-      /8 transaction 0 is missing; 9 there is one too many/,
+      /8 transaction 0 is missing; 9 unexpected row/,
     ],
     [
       'a row of no block',
       `INSERT INTO cairn.transactions (block, index, time, id, payload) VALUES (9999, 0, now(), 'new', 'x')`,
-      /9999 there is one too many/,
+      /9999 unexpected row/,
     ],
     [
       'a row before block 0',
       `INSERT INTO cairn.transactions (block, index, time, id, payload) VALUES (-1, 0, now(), 'new', 'x')`,
-      /^-1 there is one too many/,
+      /^-1 unexpected row/,
     ],
     [
       'a row of the largest number',
       `INSERT INTO cairn.transactions (block, index, time, id, payload) VALUES (9223372036854775807, 0, now(), 'new', 'x')`,
-      /there is one too many: transaction 0 with the id new$/,
+      /unexpected row: transaction 0 with the id new$/,
     ],
     [
       'a block before block 0',
       `INSERT INTO cairn.blocks SELECT -1, header FROM cairn.blocks WHERE number = 1`,
-      /^-1 there is no such block/,
+      /^-1 the block number is negative/,
     ],
     [
       'a signature without an author',
       `UPDATE cairn.transactions SET author_signature = 'x' WHERE block = 3 AND index = 0`,
-      /^3 it was changed/,
+      /^3 the block was changed/,
     ],
     [
       'an author without a signature',
       `UPDATE cairn.transactions SET author = sha256('x') WHERE block = 3 AND index = 0`,
-      /^3 it was changed/,
+      /^3 the block was changed/,
     ],
     [
       'the name of the channel',
       `UPDATE cairn.ledger SET channel = 'other'`,
-      /^null the table ledger names another channel/,
+      /^null the table ledger does not refer to the channel/,
     ],
     [
       'the id of the channel',
       `UPDATE cairn.ledger SET channel_id = repeat('0', 64)`,
-      /^null the table ledger names another channel/,
+      /^null the table ledger does not refer to the channel/,
     ],
     [
       'a header',
       'UPDATE cairn.blocks SET header = set_byte(header, 120, 1) WHERE number = 5',
-      /^5 it was changed/,
+      /^5 the block was changed/,
     ],
     [
       'a block that is removed',
       'DELETE FROM cairn.blocks WHERE number = 5; DELETE FROM cairn.transactions WHERE block = 5',
-      /^5 it is missing$/,
+      /^5 the block is missing$/,
     ],
     [
       'the configuration',
       'UPDATE cairn.blocks SET header = set_byte(header, 300, 1) WHERE number = 0',
-      /^0 it was changed/,
+      /^0 the block was changed/,
     ],
     [
       'the newest blocks',
       'DELETE FROM cairn.blocks WHERE number > 8; DELETE FROM cairn.transactions WHERE block > 8',
-      /^9 it is missing, and so are all up to block \d+$/,
+      /^9 the block is missing, as are all blocks up to \d+$/,
     ],
     [
       'the checkpoint',
       `UPDATE cairn.ledger SET checkpoint = replace(checkpoint, 'old ', 'old 1')`,
-      /\d+ it is missing/,
+      /\d+ the block is missing/,
     ],
     [
       'the signatures',

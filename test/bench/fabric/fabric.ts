@@ -1,6 +1,6 @@
 /**
  * `fabric`: signed envelopes from their application until they are delivered in blocks, through three orderers of Fabric and
- * through three fronts before three orderers of Cairn. No peer takes part, so all processor time is that of ordering.
+ * through three adapters and three Cairn orderers. No peer takes part, so all CPU time is spent on ordering.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -34,7 +34,7 @@ const flags = {
 
 export const fabricBench: Bench = {
   name: 'fabric',
-  summary: "envelopes until they are delivered, through fronts and through Fabric's own orderers",
+  summary: "envelopes until they are delivered, through adapters and through Fabric's own orderers",
   flags,
   run: async (words) => runFabricBench(readFlags(flags, words)),
 };

@@ -149,12 +149,12 @@ export class Network {
         environment: environmentWithoutSettings(),
       });
     };
-    const fronts = await Promise.all(names.map(start));
+    const adapters = await Promise.all(names.map(start));
     const processes = [
-      ...fronts.map(({ pid }, at) => ({ name: `front${at + 1}`, pid })),
+      ...adapters.map(({ pid }, at) => ({ name: `adapter${at + 1}`, pid })),
       ...cluster.names.map((name) => ({ name, pid: cluster.process(name).pid })),
       { name: 'nats', pid: cluster.natsPid },
     ];
-    return { ports, processes, close: () => end(fronts).then(() => cluster.close()) };
+    return { ports, processes, close: () => end(adapters).then(() => cluster.close()) };
   }
 }

@@ -118,7 +118,7 @@ async function run(input: Input, session: Session): Promise<Result> {
     );
   }
   // Imported lazily, because no other command needs it.
-  const { createSigner, Refused } = await import('@cairn/fabric');
+  const { createSigner, Rejected } = await import('@cairn/fabric');
   const cert = readFileOrFail(join(tlsDir, 'server.crt'));
   const key = keyOf(cert, [readFileOrFail(join(tlsDir, 'server.key'))], tlsDir);
   const [signingCert, ...others] = filesIn(join(mspDir, 'signcerts'));
@@ -148,7 +148,7 @@ async function run(input: Input, session: Session): Promise<Result> {
     try {
       return await work(input, session, identity, cairn);
     } catch (error) {
-      throw error instanceof Refused ? usageError(error.message) : error;
+      throw error instanceof Rejected ? usageError(error.message) : error;
     } finally {
       await lock.release();
     }
@@ -195,16 +195,16 @@ async function copy(
   if (channel === undefined || source === undefined || fromCa === undefined) {
     throw usageError('copy requires --channel, --from and --from-ca.');
   }
-  const { Front } = await import('@cairn/fabric');
+  const { Adapter } = await import('@cairn/fabric');
   const log = { info: () => {}, warn: () => {}, error: () => {} };
-  const front = new Front({ directory: blocksIn(input), signer, cairn, logOf: () => log });
+  const adapter = new Adapter({ directory: blocksIn(input), signer, cairn, logOf: () => log });
   const from = { source, tls: { ...tls, ca: readFileOrFail(fromCa) } };
-  const height = await front.copy(channel, from).catch((error: unknown) => {
+  const height = await adapter.copy(channel, from).catch((error: unknown) => {
     const { cause, text } = troubleOf(error);
     if (cause === 'other' || error instanceof CairnError) throw error;
     throw cairnError('NO_ANSWER', { message: `${source} cannot be read: ${text}.` }, error);
   });
-  front.close();
+  adapter.close();
   return { text: `${tick} ${channel} has ${height} blocks here` };
 }
 
@@ -219,7 +219,7 @@ async function serve(
     tls: certificatesExpireMs(`${cert}`),
     signing: certificatesExpireMs(`${signingCert}`),
   };
-  const [{ serveFront }, { createLog }, { tuneEngine }] = await Promise.all([
+  const [{ serveAdapter }, { createLog }, { tuneEngine }] = await Promise.all([
     import('@cairn/fabric'),
     import('@cairn/orderer/log'),
     import('@cairn/orderer/engine'),
@@ -228,7 +228,7 @@ async function serve(
   tuneEngine();
   keepFreedMemory();
   const processLog = createLog({ name: 'fabric', log: { level: input.logLevel } });
-  const running = await serveFront({
+  const running = await serveAdapter({
     directory: blocksIn(input),
     signer,
     cairn,

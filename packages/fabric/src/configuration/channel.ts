@@ -1,10 +1,12 @@
 /**
- * The configuration of a Fabric channel, valid as a whole: what Fabric calls a bundle.
+ * A fully validated Fabric channel configuration, which Fabric calls a bundle.
  *
- * It is judged as peers judge it. What they support and fronts do not is refused by name, when a channel is joined.
+ * Validation follows the same rules as on peers. If a channel uses a feature that peers support but
+ * the adapter does not, joining the channel fails with an error that names the feature.
  */
+
+import { require, UnsupportedInput, within } from '../errors.ts';
 import type { Codec, Decoded } from '../protobuf.ts';
-import { NotJudged, require, within } from '../refused.ts';
 import type { Certificate } from '../x509/certificate.ts';
 import type { Authorities } from '../x509/chains.ts';
 import { isSigned } from '../x509/ecdsa.ts';
@@ -27,7 +29,10 @@ export interface SignedData {
   readonly signature: Buffer;
 }
 
-/** The capabilities that all organisations must have enabled, and the older ones that are included in them. */
+/**
+ * For each group, the capabilities of which one must be enabled, and a pattern that also matches
+ * the older capabilities that they imply.
+ */
 const capabilities = {
   Channel: { needed: ['V2_0'], included: /^V(1_1|1_3|1_4_2|1_4_3|2_0)$/ },
   Orderer: { needed: ['V2_0'], included: /^V(1_1|1_4_2|2_0)$/ },
@@ -39,7 +44,7 @@ const KEPT_IDENTITY_BYTES_MAX = 8_192;
 
 type ValuesOf<S> = { readonly [K in keyof S]?: S[K] extends Codec<infer T> ? T : never };
 
-/** The values of a group, by a schema for each key. */
+/** Decodes the values of a group, using the schema for each key. */
 function read<S extends Readonly<Record<string, Codec<unknown>>>>(
   place: string,
   group: ConfigGroup,
@@ -61,22 +66,24 @@ function requireCapabilities(
   const { needed, included } = capabilities[group];
   const other = names.find((name) => !included.test(name));
   if (other !== undefined)
-    throw new NotJudged(`The capability ${other} of ${group} is not supported.`);
+    throw new UnsupportedInput(`The capability ${other} of ${group} is not supported.`);
   if (needed.some((name) => names.includes(name))) return;
-  throw new NotJudged(`${group} needs the capability ${needed.join(' or ')}.`);
+  throw new UnsupportedInput(`${group} must enable the capability ${needed.join(' or ')}.`);
 }
 
-/** True for a positive time as Go writes it, such as `2s` or `1m0.5s`. */
-export function isPositiveTime(text: string): boolean {
+/** Returns true if `text` is a positive duration in Go's format, such as `2s` or `1m0.5s`. */
+export function isPositiveDuration(text: string): boolean {
   const isUsual = /^(\d{1,6}(\.\d{1,3})?(us|µs|ms|s|m|h)|\d{1,6}ns)+$/.test(text);
   if (!isUsual && /^[+]?[\d.]/.test(text))
-    throw new NotJudged(`The time ${text} has an unusual form.`);
+    throw new UnsupportedInput(
+      `The duration ${text} has an unsupported format. Use a value such as 2s or 500ms.`,
+    );
   return isUsual && /[1-9]/.test(text);
 }
 
 const unitsMs = { ns: 1e-6, us: 1e-3, µs: 1e-3, ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
 
-/** Of a time that `isPositiveTime` accepts. */
+/** Converts a duration that `isPositiveDuration` accepts to milliseconds. */
 const millisecondsOf = (text: string): number =>
   [...text.matchAll(/([\d.]+)([^\d.]+)/g)].reduce(
     (sum, [, count, unit]) => sum + Number(count) * unitsMs[unit as keyof typeof unitsMs],
@@ -101,19 +108,25 @@ export class ChannelConfiguration {
   readonly policies: Policies;
   readonly batchSize: BatchSize;
   readonly batchTimeoutMs: number;
-  /** While it is changed how the channel is ordered: no transactions, and no blocks for peers. */
+  /**
+   * Maintenance mode is used to change the consensus type. While it is on, the channel accepts no
+   * transactions and peers receive no blocks.
+   */
   readonly isInMaintenance: boolean;
   readonly consensusMetadata: Buffer;
-  /** The MSP id of each organisation, by its place, such as `Application/Org1`. */
+  /** The MSP id of each organization, keyed by its path, such as `Application/Org1`. */
   readonly mspIds = new Map<string, string>();
-  /** By MSP id. */
+  /** The organizations, keyed by MSP id. */
   readonly #organizations = new Map<string, { readonly value: Buffer; readonly msp: Msp }>();
   readonly #identities = new Map<string, Identity | null>();
 
-  /** Throws `InvalidConfiguration`, or `NotJudged` if it needs something that fronts do not support. */
+  /**
+   * Throws `InvalidConfiguration`, or `UnsupportedInput` if the configuration uses a feature that
+   * the adapter does not support.
+   */
   constructor(channelId: string, bytes: Buffer) {
     const { sequence, group } = config.read(bytes);
-    require(isChannelId(channelId), `"${channelId}" is no name of a channel.`);
+    require(isChannelId(channelId), `"${channelId}" is not a valid channel name.`);
     require(group !== undefined, 'The configuration has no channel group.');
     requireNames(group);
     this.channelId = channelId;
@@ -128,13 +141,13 @@ export class ChannelConfiguration {
     this.policies = new Policies('Channel', group);
   }
 
-  /** Of all organisations, for the certificates that their machines show. */
+  /** The TLS certificate authorities (CAs) of all organizations. */
   get tlsAuthorities(): readonly Certificate[] {
     const all = [...this.#organizations.values()].map(({ msp }) => msp.tlsAuthorities);
     return all.flatMap(({ roots, intermediates }) => [...roots, ...intermediates]);
   }
 
-  /** Of all ordering organisations. */
+  /** The TLS CAs of the orderer organizations. */
   get ordererTlsAuthorities(): Authorities {
     const ids = [...this.mspIds].flatMap(([name, id]) => (name.startsWith('Orderer/') ? id : []));
     const all = ids.map((id) => this.#organizations.get(id)!.msp.tlsAuthorities);
@@ -144,7 +157,7 @@ export class ChannelConfiguration {
     };
   }
 
-  /** Null for an identity that belongs to no organisation of the channel. */
+  /** Returns null if the identity does not belong to any organization in the channel. */
   identify(creator: Buffer): Identity | null {
     const key = creator.toString('latin1');
     const known = this.#identities.get(key);
@@ -156,7 +169,10 @@ export class ChannelConfiguration {
     return identity;
   }
 
-  /** Those who have signed, each once. Throws `NotJudged` if one of the signatures has an unusual form. */
+  /**
+   * Returns the distinct identities that have a valid signature. Throws `UnsupportedInput` if a
+   * signature has a nonstandard encoding.
+   */
   signersOf(signed: readonly SignedData[]): Identity[] {
     const signers = new Map<string, Identity>();
     for (const { data, creator, signature } of signed) {
@@ -174,36 +190,41 @@ export class ChannelConfiguration {
   #readChannel(group: ConfigGroup): void {
     const channel = read('The channel', group, values.channel);
     if (channel.HashingAlgorithm?.name === 'SHA3_256') {
-      throw new NotJudged('Channels that use SHA-3 are not supported.');
+      throw new UnsupportedInput('Channels that use SHA-3 are not supported.');
     }
-    require(channel.HashingAlgorithm?.name === 'SHA256', 'The hashing algorithm is unknown.');
+    require(channel.HashingAlgorithm?.name === 'SHA256', 'HashingAlgorithm must be SHA256.');
     const width = channel.BlockDataHashingStructure?.width;
-    require(width === 0xffff_ffff, 'The structure of the data hash is unknown.');
+    require(width ===
+      0xffff_ffff, `BlockDataHashingStructure must have the width 4294967295, not ${width}.`);
     requireCapabilities('Channel', channel.Capabilities);
     const other = [...group.groups.keys()].find((name) => !/^(Orderer|Application)$/.test(name));
-    if (other === 'Consortiums') throw new NotJudged('System channels are not supported.');
+    if (other === 'Consortiums') throw new UnsupportedInput('System channels are not supported.');
     require(other === undefined, `The channel has the unknown group ${other}.`);
   }
 
   #readOrderer({ groups }: ConfigGroup) {
     const group = groups.get('Orderer');
-    require(group !== undefined, 'The configuration has no group Orderer.');
+    require(group !== undefined, 'The configuration has no Orderer group.');
     const orderer = read('Orderer', group, values.orderer);
     requireCapabilities('Orderer', orderer.Capabilities);
     const { ConsensusType, BatchSize, BatchTimeout, KafkaBrokers } = orderer;
     if (ConsensusType?.type !== 'etcdraft') {
-      throw new NotJudged(`ConsensusType must stay etcdraft, not ${ConsensusType?.type}.`);
+      throw new UnsupportedInput(`ConsensusType must stay etcdraft, not ${ConsensusType?.type}.`);
     }
     if (ConsensusType.state > 1) {
-      throw new NotJudged(`ConsensusType has the unknown state ${ConsensusType.state}.`);
+      throw new UnsupportedInput(`ConsensusType has the unknown state ${ConsensusType.state}.`);
     }
-    if ((KafkaBrokers?.brokers.length ?? 0) > 0) throw new NotJudged('Kafka is not supported.');
+    if ((KafkaBrokers?.brokers.length ?? 0) > 0)
+      throw new UnsupportedInput('Kafka is not supported.');
     const { maxMessageCount = 0, preferredMaxBytes = 0, absoluteMaxBytes = 0 } = BatchSize ?? {};
     const isSize =
       maxMessageCount > 0 && preferredMaxBytes > 0 && preferredMaxBytes <= absoluteMaxBytes;
-    require(BatchSize !== undefined && isSize, 'BatchSize has an impossible value.');
+    require(BatchSize !== undefined &&
+      isSize, 'BatchSize is invalid: all limits must be positive, and PreferredMaxBytes must not exceed AbsoluteMaxBytes.');
     const timeout = BatchTimeout?.timeout ?? '';
-    require(isPositiveTime(timeout), 'BatchTimeout is no positive time.');
+    require(isPositiveDuration(
+      timeout,
+    ), `BatchTimeout must be a positive duration, not "${timeout}".`);
     for (const [name, below] of group.groups) {
       this.#addOrganization(`Orderer/${name}`, below, values.ordererOrganization);
     }
@@ -212,7 +233,7 @@ export class ChannelConfiguration {
 
   #readApplication({ groups }: ConfigGroup): void {
     const group = groups.get('Application');
-    require(group !== undefined, 'The configuration has no group Application.');
+    require(group !== undefined, 'The configuration has no Application group.');
     requireCapabilities('Application', read('Application', group, values.application).Capabilities);
     for (const [name, below] of group.groups) {
       this.#addOrganization(`Application/${name}`, below, values.applicationOrganization);
@@ -224,19 +245,19 @@ export class ChannelConfiguration {
     group: ConfigGroup,
     schemas: typeof values.ordererOrganization | typeof values.applicationOrganization,
   ): void {
-    within(`The organisation ${name}`, () => {
-      require(group.groups.size === 0, 'It has groups.');
-      const { MSP: found } = read('It', group, schemas);
+    within(`The organization ${name}`, () => {
+      require(group.groups.size === 0, 'An organization must not contain subgroups.');
+      const { MSP: found } = read('The organization', group, schemas);
       const value = group.values.get('MSP')?.value;
-      require(found !== undefined && value !== undefined, 'It has no MSP.');
-      if (found.type !== 0) throw new NotJudged('Only organisations with X.509 are supported.');
+      require(found !== undefined && value !== undefined, 'The MSP is missing.');
+      if (found.type !== 0) throw new UnsupportedInput('Only X.509 MSPs are supported.');
       const definition = organization.read(found.config);
       const { mspId } = definition;
-      require(mspId !== '', 'It has no MSP id.');
+      require(mspId !== '', 'The MSP id is missing.');
       this.mspIds.set(name, mspId);
       const before = this.#organizations.get(mspId);
       const isSame = before?.value.equals(value) !== false;
-      require(isSame, `Another organisation has the MSP id ${mspId}.`);
+      require(isSame, `Another organization already uses the MSP id ${mspId}.`);
       if (before === undefined) {
         this.#organizations.set(mspId, { value, msp: new Msp(definition) });
       }

@@ -1,14 +1,16 @@
 /**
- * What Fabric's orderers, not its peers, ask of a change: how it is ordered changes alone, and can still be ordered afterwards.
+ * Checks that Fabric's orderers apply to a config update, but its peers do not: entering or leaving
+ * maintenance mode must be the only change, and the etcdraft settings must remain usable.
  */
+
+import { require } from '../errors.ts';
 import type { Decoded } from '../protobuf.ts';
-import { require } from '../refused.ts';
 import { type Authorities, chainsOf, purposes } from '../x509/chains.ts';
-import { type ChannelConfiguration, isPositiveTime } from './channel.ts';
+import { type ChannelConfiguration, isPositiveDuration } from './channel.ts';
 import { certificateIn } from './msp.ts';
 import { configUpdate, raftMetadata } from './values.ts';
 
-/** `update`: the bytes of the CONFIG_UPDATE that leads from one to the other. */
+/** Throws if the transition is not allowed. `update` is the CONFIG_UPDATE that produces `next`. */
 export function requireTransition(
   now: ChannelConfiguration,
   next: ChannelConfiguration,
@@ -24,14 +26,14 @@ export function requireTransition(
     orderer?.groups.size === 0 &&
     orderer.values.size === 1 &&
     orderer.values.has('ConsensusType');
-  require(isAlone, 'Maintenance mode must begin and end without another change.');
+  require(isAlone, 'An update that enters or leaves maintenance mode must not make any other change.');
   const isSame = now.consensusMetadata.equals(next.consensusMetadata);
   require(isSame, 'The consenters must not change when maintenance mode begins or ends.');
 }
 
 type Consenter = Decoded<typeof raftMetadata>['consenters'][number];
 
-/** Those that `others` do not have. */
+/** Returns the consenters that are not in `others`. */
 const without = (consenters: readonly Consenter[], others: readonly Consenter[]): Consenter[] =>
   consenters.filter(
     ({ clientTlsCertificate: own }) =>
@@ -42,7 +44,10 @@ const certificatesOf = (consenter: Consenter): readonly string[] => [
   ...new Set([`${consenter.clientTlsCertificate}`, `${consenter.serverTlsCertificate}`]),
 ];
 
-/** Cairn does not use consenters, but the way back to Fabric's orderers does. Those that the channel has are not judged again. */
+/**
+ * Validates changes to the consenters. Cairn does not use them, but they are needed to migrate back
+ * to Fabric's orderers. The certificates of existing consenters are not validated again.
+ */
 function requireConsenters(now: ChannelConfiguration, next: ChannelConfiguration): void {
   if (next.consensusMetadata.equals(now.consensusMetadata)) return;
   const { consenters: before } = raftMetadata.read(now.consensusMetadata);
@@ -53,22 +58,23 @@ function requireConsenters(now: ChannelConfiguration, next: ChannelConfiguration
   require(isDistinct, 'Two consenters have the same certificate.');
   const isOneChange =
     without(consenters, before).length <= 1 && without(before, consenters).length <= 1;
-  require(before.length === 0 || isOneChange, 'Only one consenter can be exchanged at a time.');
+  require(before.length === 0 ||
+    isOneChange, 'An update may add at most one consenter and remove at most one.');
   const known = new Set(before.flatMap(certificatesOf));
   for (const consenter of consenters) {
     const isCertified = certificatesOf(consenter).every(
       (pem) => known.has(pem) || hasChain(pem, next.ordererTlsAuthorities),
     );
     const place = `${consenter.host}:${consenter.port}`;
-    require(isCertified, `No ordering organisation certifies the consenter ${place} today.`);
+    require(isCertified, `The TLS certificates of consenter ${place} are not currently valid for any orderer organization.`);
   }
   const { tickInterval = '', electionTick = 0, heartbeatTick = 0 } = options ?? {};
   const isPossible =
-    isPositiveTime(tickInterval) &&
+    isPositiveDuration(tickInterval) &&
     heartbeatTick > 0 &&
     electionTick > heartbeatTick &&
     (options?.maxInflightBlocks ?? 0) > 0;
-  require(isPossible, 'The options of etcdraft are impossible.');
+  require(isPossible, 'The etcdraft options are invalid: all values must be positive, and ElectionTick must exceed HeartbeatTick.');
 }
 
 function hasChain(pem: string, authorities: Authorities): boolean {

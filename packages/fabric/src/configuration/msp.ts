@@ -1,30 +1,32 @@
 /**
- * An organisation of a channel: which certificates belong to it, and what their owners are. Fabric calls it an MSP.
+ * A membership service provider (MSP) decides which certificates belong to an organization and
+ * which roles their owners have.
  *
- * The rules are those of the capability V1_4_3 and later. None depends on a clock, so all peers and fronts agree for ever.
+ * The rules are those of capability V1_4_3 and later. No rule depends on a clock, so all peers and
+ * adapters always reach the same result.
  */
 import { sha256 } from '../blocks.ts';
-import { NotJudged, require } from '../refused.ts';
+import { require, UnsupportedInput } from '../errors.ts';
 import {
   type Certificate,
   fromPem,
   isSignedBy,
-  normalized,
   type RevocationList,
   readCertificate,
   readRevocationList,
+  withLowS,
 } from '../x509/certificate.ts';
 import { type Authorities, type Chain, onlyChain } from '../x509/chains.ts';
 import type { Principal } from './principals.ts';
 import { type Organization, roles, type Unit } from './values.ts';
 
-/** A certificate that can be traced back to one root of the organisation. */
+/** A certificate that chains to exactly one root of the organization. */
 export interface Identity {
   readonly msp: Msp;
   readonly certificate: Certificate;
 }
 
-/** What tells the role of a certificate: a unit in its subject, optionally only below one authority. */
+/** The organizational unit (OU) that assigns a role, optionally restricted to one issuing CA. */
 interface NodeUnit {
   readonly name: string;
   readonly certifiers: Buffer | null;
@@ -45,33 +47,36 @@ const isSelfSigned = (certificate: Certificate): boolean =>
   certificate.maySignCertificates &&
   isSignedBy(certificate, certificate);
 
-/** In the form in which certificates are compared; null if it has no single chain to a root. */
+/**
+ * Returns the canonical form in which certificates are compared, or null unless the certificate has
+ * exactly one chain to a root.
+ */
 function normalize(certificate: Certificate, authorities: Authorities): Certificate | null {
   if (isSelfSigned(certificate)) {
-    const root = normalized(certificate, certificate);
+    const root = withLowS(certificate, certificate);
     return onlyChain(root, { ...authorities, roots: [root] }) && root;
   }
   const [, parent] = onlyChain(certificate, authorities) ?? [];
-  return parent === undefined ? null : normalized(certificate, parent);
+  return parent === undefined ? null : withLowS(certificate, parent);
 }
 
-/** The hash that stands for all authorities above a certificate. */
+/** Returns the hash that identifies the CAs in a certificate's chain. */
 const certifiersIn = ([, ...authorities]: Chain): Buffer =>
   sha256(...authorities.map(({ raw }) => raw));
 
 export class Msp {
   readonly id: string;
-  /** Those of the certificates that its machines show each other. */
+  /** The CAs that issue the organization's TLS certificates. */
   readonly tlsAuthorities: Authorities;
   readonly #authorities: Authorities;
   readonly #revocationLists: readonly RevocationList[];
-  /** Authorities below which there are others: no member has its certificate from them. */
-  readonly #inner: ReadonlySet<string>;
+  /** The CAs that have subordinate CAs. They may not issue member certificates. */
+  readonly #parentAuthorities: ReadonlySet<string>;
   readonly #units: readonly { readonly name: string; readonly certifiers: Buffer }[];
-  /** By role; null if units tell no roles here. */
+  /** The OU of each role, or null if the organization does not use node OUs. */
   readonly #nodeUnits: ReadonlyMap<number, NodeUnit> | null;
   readonly #admins: readonly Certificate[];
-  /** What `#chainOf` and `#judge` have found: most requests come from the same few certificates. */
+  /** Cached results of `#chainOf` and `#validate`. Most requests use the same few certificates. */
   readonly #chains = new WeakMap<Certificate, Chain | null>();
   readonly #verdicts = new WeakMap<Certificate, boolean>();
 
@@ -85,7 +90,7 @@ export class Msp {
       this.#requireAuthority(each, this.#authorities);
     }
     const above = intermediates.flatMap((each) => onlyChain(each, this.#authorities)!.slice(1));
-    this.#inner = new Set(above.map(({ raw }) => raw.toString('latin1')));
+    this.#parentAuthorities = new Set(above.map(({ raw }) => raw.toString('latin1')));
     this.tlsAuthorities = this.#tlsAuthoritiesOf(organization);
     this.#units = organization.units.map(({ name, certificate }) => ({
       name,
@@ -95,20 +100,23 @@ export class Msp {
     this.#admins = this.#adminsOf(organization);
   }
 
-  /** Null if it does not belong to this organisation. Throws `NotJudged` for a certificate of an unusual form. */
+  /**
+   * Returns null if the certificate does not belong to this organization. Throws `UnsupportedInput`
+   * if it has a nonstandard encoding.
+   */
   identify(pem: Buffer): Identity | null {
     const certificate = normalize(certificateIn(pem), this.#authorities);
     return certificate && { msp: this, certificate };
   }
 
-  /** Whether a member may act: its certificate was not revoked, and says which role it has. */
+  /** Returns true if the member's certificate is not revoked and has the required OUs. */
   isValid(certificate: Certificate): boolean {
-    const verdict = this.#verdicts.get(certificate) ?? this.#judge(certificate);
+    const verdict = this.#verdicts.get(certificate) ?? this.#validate(certificate);
     this.#verdicts.set(certificate, verdict);
     return verdict;
   }
 
-  #judge(certificate: Certificate): boolean {
+  #validate(certificate: Certificate): boolean {
     const chain = this.#chainOf(certificate);
     if (chain === null || this.#isRevoked(certificate, chain)) return false;
     const units = certificate.organizationalUnits;
@@ -163,14 +171,18 @@ export class Msp {
     return isThere && this.#chainOf(certificate) !== null;
   }
 
-  /** The chain of a member: not of an authority, and from the lowest authority there is. */
+  /**
+   * Returns the chain of a member certificate. Returns null if the certificate is itself a CA, or
+   * if its issuer has subordinate CAs.
+   */
   #chainOf(certificate: Certificate): Chain | null {
     const before = this.#chains.get(certificate);
     if (before !== undefined) return before;
     const isAuthority = certificate.basicConstraints?.isAuthority === true;
     const chain = isAuthority ? null : onlyChain(certificate, this.#authorities);
     const parent = chain?.[1];
-    const isInner = parent === undefined || this.#inner.has(parent.raw.toString('latin1'));
+    const isInner =
+      parent === undefined || this.#parentAuthorities.has(parent.raw.toString('latin1'));
     const found = isInner ? null : chain;
     this.#chains.set(certificate, found);
     return found;
@@ -188,16 +200,19 @@ export class Msp {
   #requireKnownHashes({ cryptography }: Organization): void {
     const { signatures = '', identifiers = '' } = cryptography ?? {};
     if (/^(SHA2)?$/.test(signatures) && /^(SHA256)?$/.test(identifiers)) return;
-    throw new NotJudged(`The organisation ${this.id} uses other hashes than SHA-256.`);
+    throw new UnsupportedInput(
+      `The organization ${this.id} uses a hash function other than SHA-256, which is not supported.`,
+    );
   }
 
   #authoritiesOf(roots: readonly Buffer[], intermediates: readonly Buffer[]): Authorities {
-    require(roots.length > 0, `The organisation ${this.id} has no root certificate.`);
+    require(roots.length > 0, `The organization ${this.id} has no root certificate.`);
     const read = (texts: readonly Buffer[]): Certificate[] => distinct(texts.map(certificateIn));
     const given = { roots: read(roots), intermediates: read(intermediates) };
     const ready = (certificate: Certificate): Certificate => {
       const result = normalize(certificate, given);
-      require(result !== null, `An authority of ${this.id} has no single chain to a root.`);
+      require(result !==
+        null, `A CA certificate of ${this.id} does not have exactly one chain to a root.`);
       return result;
     };
     return {
@@ -208,15 +223,17 @@ export class Msp {
 
   #requireAuthority(certificate: Certificate, authorities: Authorities): void {
     if (certificate.hasNameConstraints) {
-      throw new NotJudged(`An authority of ${this.id} has name constraints.`);
+      throw new UnsupportedInput(
+        `A CA certificate of ${this.id} has name constraints, which are not supported.`,
+      );
     }
     const isAuthority = certificate.basicConstraints?.isAuthority === true;
     require(isAuthority &&
       certificate.subjectKeyId !==
-        null, `${this.id} lists a certificate that is no authority, or has no key identifier.`);
+        null, `${this.id} lists a CA certificate that is not marked as a CA or has no subject key identifier.`);
     const chain = onlyChain(certificate, authorities);
     const isGood = chain !== null && (chain.length === 1 || !this.#isRevoked(certificate, chain));
-    require(isGood, `An authority of ${this.id} is not valid.`);
+    require(isGood, `A CA certificate of ${this.id} is revoked or does not have exactly one chain to a root.`);
   }
 
   #tlsAuthoritiesOf({ tlsRoots, tlsIntermediates }: Organization): Authorities {
@@ -228,7 +245,7 @@ export class Msp {
     return authorities;
   }
 
-  /** The hash that stands for an authority and those above it. */
+  /** Returns the hash that identifies a CA together with its ancestors. */
   #certifiersOf(pem: Buffer): Buffer {
     const certificate = normalize(certificateIn(pem), this.#authorities);
     const { roots, intermediates } = this.#authorities;
@@ -236,8 +253,8 @@ export class Msp {
     const isLowest =
       certificate !== null &&
       intermediates.some(isEqual(certificate)) &&
-      !this.#inner.has(certificate.raw.toString('latin1'));
-    require(isLowest, `A unit of ${this.id} names a certificate that is not among its authorities.`);
+      !this.#parentAuthorities.has(certificate.raw.toString('latin1'));
+    require(isLowest, `An organizational unit of ${this.id} refers to a certificate that is not one of its root or issuing CAs.`);
     return sha256(...onlyChain(certificate, this.#authorities)!.map(({ raw }) => raw));
   }
 
@@ -260,8 +277,9 @@ export class Msp {
   }
 
   #adminsOf({ admins }: Organization): Certificate[] {
-    const isTold = this.#nodeUnits?.has(roles.admin) === true;
-    require(admins.length > 0 || isTold, `The organisation ${this.id} has no administrators.`);
+    const hasAdminUnit = this.#nodeUnits?.has(roles.admin) === true;
+    require(admins.length > 0 ||
+      hasAdminUnit, `The organization ${this.id} has no administrators.`);
     return admins.map((pem) => {
       const certificate = normalize(certificateIn(pem), this.#authorities);
       const isGood =
@@ -269,7 +287,7 @@ export class Msp {
         (this.#nodeUnits === null
           ? this.isValid(certificate)
           : [roles.client, roles.admin].some((role) => this.#hasNodeUnit(certificate, role)));
-      require(isGood, `An administrator of ${this.id} is not valid.`);
+      require(isGood, `An admin certificate of ${this.id} is invalid.`);
       return certificate;
     });
   }

@@ -1,10 +1,11 @@
 /**
- * Policies: which signatures it takes for what. A policy says yes or no to a set of signers.
+ * A policy decides whether a set of signers is authorized.
  *
- * Each signer counts once in a signature policy, in the order in which it is written. So one signature more can turn a yes into
- * a no, and a signature that cannot be judged must refuse the whole set.
+ * A signature policy consumes each signer at most once, in the order of its rules. An additional
+ * signature can therefore make a satisfied policy fail, so the whole set must be rejected if any
+ * signature cannot be evaluated.
  */
-import { InvalidConfiguration, NotJudged, require, within } from '../refused.ts';
+import { InvalidConfiguration, require, UnsupportedInput, within } from '../errors.ts';
 import type { Identity } from './msp.ts';
 import { type Principal, readPrincipal } from './principals.ts';
 import {
@@ -18,14 +19,17 @@ import {
 
 export type Policy = (signers: readonly Identity[]) => boolean;
 
-/** Marks in `used` which signers it has counted; its caller forgets that unless it says yes. */
+/**
+ * Marks the signers that it consumes in `used`. The caller discards the marks if the rule fails.
+ */
 type Rule = (signers: readonly Identity[], used: boolean[]) => boolean;
 
 function compile(rule: SignaturePolicy | undefined, principals: readonly Principal[]): Rule {
   const { signedBy, outOf } = rule ?? {};
   if (signedBy !== undefined && outOf === undefined) {
     const principal = principals[signedBy];
-    require(principal !== undefined, 'A signature policy names a signer that it does not list.');
+    require(principal !==
+      undefined, 'A signature policy refers to a principal that is not in its list of identities.');
     return (signers, used) => {
       const index = signers.findIndex(
         ({ msp, certificate }, at) => !used[at] && msp.satisfies(certificate, principal),
@@ -55,18 +59,20 @@ function signaturePolicy(value: Buffer): Policy {
   return (signers) => compiled(signers, new Array<boolean>(signers.length).fill(false));
 }
 
-/** `any`, `all` or a majority of the groups below, each by its own policy of one name. */
+/**
+ * Requires any, all, or a majority of the subgroups to satisfy their own policy of a given name.
+ */
 function implicitMeta(value: Buffer, groups: readonly Policies[]): Policy {
   const { subPolicy, rule } = implicitMetaPolicy.read(value);
   const parts = groups.map((group) => group.find(subPolicy) ?? (() => false));
   const thresholds = [1, parts.length, Math.floor(parts.length / 2) + 1];
   const threshold = thresholds[rule];
-  if (threshold === undefined) throw new NotJudged(`A policy has the unknown rule ${rule}.`);
+  if (threshold === undefined) throw new UnsupportedInput(`A policy has the unknown rule ${rule}.`);
   return (signers) =>
     parts.length === 0 || parts.filter((policy) => policy(signers)).length >= threshold;
 }
 
-/** The policies of one group and all groups below it. */
+/** The policies of a group and its subgroups. */
 export class Policies {
   readonly #path: string;
   readonly #groups: ReadonlyMap<string, Policies>;
@@ -90,17 +96,22 @@ export class Policies {
     this.#policies = new Map([...own, ...below]);
   }
 
-  /** `name`: of this group, such as `Admins`, or from the root, such as `/Channel/Application/Admins`. */
+  /**
+   * Looks up a policy by a relative name such as `Admins`, or by an absolute name such as
+   * `/Channel/Application/Admins`.
+   */
   find(name: string): Policy | undefined {
     if (!name.startsWith('/')) return this.#policies.get(name);
     if (!name.startsWith(`/${this.#path}`)) return undefined;
     if (name.length < this.#path.length + 2) {
-      throw new NotJudged(`Fabric's orderers stop at the policy name ${name}.`);
+      throw new UnsupportedInput(
+        `The policy name ${name} is not supported, because it would crash Fabric's orderers.`,
+      );
     }
     return this.#policies.get(name.slice(this.#path.length + 2));
   }
 
-  /** The policies of a group below. */
+  /** Returns the policies of the subgroup at a path. */
   at([name, ...rest]: readonly string[]): Policies | undefined {
     return name === undefined ? this : this.#groups.get(name)?.at(rest);
   }
@@ -111,7 +122,7 @@ export class Policies {
       if (policy?.type === policyTypes.implicitMeta) {
         return implicitMeta(policy.value, [...this.#groups.values()]);
       }
-      throw new InvalidConfiguration(`It has the unknown type ${policy?.type}.`);
+      throw new InvalidConfiguration(`The policy type ${policy?.type} is unknown.`);
     });
   }
 }

@@ -1,9 +1,11 @@
 /**
- * The principals of a policy: each names the clients that may give one of its signatures. They are read with the
- * configuration, so that a principal that cannot be judged is refused when the channel is joined.
+ * A principal describes the identities that may provide one signature of a policy. Principals are
+ * parsed with the configuration, so an unsupported principal is rejected when the channel is
+ * joined.
  */
+
+import { UnsupportedInput } from '../errors.ts';
 import { message, uint32 } from '../protobuf.ts';
-import { NotJudged } from '../refused.ts';
 import { type Certificate, fromPem, readCertificate } from '../x509/certificate.ts';
 import {
   combinedPrincipal,
@@ -53,5 +55,7 @@ export function readPrincipal({ classification, principal }: Encoded): Principal
       return { kind: 'all', principals };
     }
   }
-  throw new NotJudged(`A policy names signers of the unknown kind ${classification}.`);
+  throw new UnsupportedInput(
+    `A policy has an unsupported principal (classification ${classification}).`,
+  );
 }

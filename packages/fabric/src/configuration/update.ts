@@ -1,9 +1,12 @@
 /**
- * What a CONFIG_UPDATE makes of a configuration, and whether it may.
+ * Validates a CONFIG_UPDATE and applies it to a configuration.
  *
- * An update has two incomplete configurations: what its author has read, and what is to be written. What has the same version in
- * both stays as it is. Everything else needs the next version, and signatures for the policy of the element that it replaces.
+ * An update contains two partial configurations: a read set and a write set. An element with the
+ * same version in both sets is unchanged. Any other element of the write set needs the next version
+ * number, and signatures that satisfy the modification policy of the element that it replaces.
  */
+
+import { require } from '../errors.ts';
 import {
   channelHeader,
   configUpdateEnvelope,
@@ -12,7 +15,6 @@ import {
   payload,
   signatureHeader,
 } from '../messages.ts';
-import { require } from '../refused.ts';
 import { ChannelConfiguration, isName, requireNames } from './channel.ts';
 import type { Identity } from './msp.ts';
 import type { Policy } from './policies.ts';
@@ -28,9 +30,11 @@ type Element = ConfigGroup | ConfigValue | ConfigPolicy;
 
 interface Placed {
   readonly element: Element;
-  /** Names of the groups above it. The channel itself is above all and has none. */
+  /** The names of the enclosing groups. The path of the root group is empty. */
   readonly path: readonly string[];
-  /** The group in which its policy is looked up: its own for a group. */
+  /**
+   * The group in which the modification policy is resolved. For a group, this is the group itself.
+   */
   readonly scope: readonly string[];
 }
 
@@ -40,7 +44,7 @@ const keyOf = (kind: Kind, path: readonly string[], name: string): string =>
 
 const ROOT = 'Channel';
 
-/** All elements of a configuration, by kind and path. */
+/** Returns all elements of a configuration, keyed by kind and path. */
 function elementsOf(root: ConfigGroup | undefined): Map<string, Placed> {
   const found = new Map<string, Placed>();
   const visit = (group: ConfigGroup, path: readonly string[], name: string): void => {
@@ -86,11 +90,13 @@ function requireChange(
   if (existing === undefined) return;
   const policy = policyOf(current, existing);
   const name = existing.element.modPolicy;
-  require(policy !== undefined, `${key} has the policy ${name}, which does not exist.`);
-  require(policy(signers), `The signatures do not satisfy ${name}, the policy of ${key}.`);
+  require(policy !== undefined, `${key} has the mod_policy ${name}, which does not exist.`);
+  require(policy(signers), `The signatures do not satisfy ${name}, the mod_policy of ${key}.`);
 }
 
-/** Which children a group has is its own matter; what they are is told by `elements`. */
+/**
+ * Rebuilds a group. The group lists the names of its children, and `elements` has their contents.
+ */
 function rebuild(
   elements: ReadonlyMap<string, Placed>,
   path: readonly string[],
@@ -99,9 +105,10 @@ function rebuild(
   const own = [...path, name];
   const find = <E extends Element>(kind: Kind, at: readonly string[], key: string): E => {
     const placed = elements.get(keyOf(kind, at, key));
-    require(placed !== undefined, `The update leaves out ${keyOf(kind, at, key)}.`);
+    require(placed !== undefined, `The update omits ${keyOf(kind, at, key)}.`);
     const { element } = placed;
-    // Channels of Fabric 1.0 have elements without a policy, which no one could change.
+    // Fabric 1.0 channels have elements without a modification policy, which could otherwise never
+    // be changed.
     return { ...element, modPolicy: element.modPolicy || 'Admins' } as E;
   };
   const group = find<ConfigGroup>('group', path, name);
@@ -113,14 +120,16 @@ function rebuild(
   };
 }
 
-/** The bytes of the next configuration. Throws `InvalidConfiguration` or `NotJudged`. */
-export function updated(current: ChannelConfiguration, envelope: Envelope): Buffer {
+/** Returns the encoded next configuration. Throws `InvalidConfiguration` or `UnsupportedInput`. */
+export function applyUpdate(current: ChannelConfiguration, envelope: Envelope): Buffer {
   const { header, data } = payload.read(envelope.payload);
   const { type } = channelHeader.read(header?.channelHeader ?? Buffer.alloc(0));
-  require(header !== undefined && type === headerTypes.configUpdate, 'This is no CONFIG_UPDATE.');
+  require(header !== undefined &&
+    type === headerTypes.configUpdate, 'The envelope is not a CONFIG_UPDATE.');
   const { update, signatures } = configUpdateEnvelope.read(data);
   const { channelId, readSet, writeSet } = configUpdate.read(update);
-  require(channelId === current.channelId, `This is an update of the channel "${channelId}".`);
+  require(channelId ===
+    current.channelId, `The update is for channel "${channelId}", not "${current.channelId}".`);
   const existing = elementsOf(current.config.group);
   const read = elementsOf(readSet);
   for (const [key, { element }] of read) {
@@ -131,7 +140,7 @@ export function updated(current: ChannelConfiguration, envelope: Envelope): Buff
   const changes = [...elementsOf(writeSet)].filter(
     ([key, { element }]) => read.get(key)?.element.version !== element.version,
   );
-  require(changes.length > 0, 'The update would change nothing.');
+  require(changes.length > 0, 'The update contains no changes.');
   const signers = current.signersOf(
     signatures.map(({ signatureHeader: signed, signature }) => ({
       data: Buffer.concat([signed, update]),
@@ -144,12 +153,15 @@ export function updated(current: ChannelConfiguration, envelope: Envelope): Buff
   return config.write({ sequence: current.config.sequence + 1n, group });
 }
 
-/** The configuration that follows from an update, valid as a whole. */
-export function follow(current: ChannelConfiguration, bytes: Buffer): ChannelConfiguration {
+/** Parses and fully validates the configuration that an update produced. */
+export function parseUpdatedConfiguration(
+  current: ChannelConfiguration,
+  bytes: Buffer,
+): ChannelConfiguration {
   const next = new ChannelConfiguration(current.channelId, bytes);
-  for (const [organisation, mspId] of current.mspIds) {
-    const isKept = (next.mspIds.get(organisation) ?? mspId) === mspId;
-    require(isKept, `The organisation ${organisation} must keep its MSP id ${mspId}.`);
+  for (const [organization, mspId] of current.mspIds) {
+    const isKept = (next.mspIds.get(organization) ?? mspId) === mspId;
+    require(isKept, `The organization ${organization} must keep its MSP id ${mspId}.`);
   }
   return next;
 }

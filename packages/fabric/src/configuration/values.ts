@@ -1,11 +1,11 @@
-/** What the values and policies of a channel's configuration contain. */
+/** Protobuf schemas of the values and policies in a channel configuration. */
 import {
   bytes,
   type Codec,
   choice,
   type Decoded,
   int32,
-  later,
+  lazy,
   listOf,
   listOfBytes,
   listOfStrings,
@@ -37,7 +37,7 @@ export interface ConfigGroup {
 
 export const configGroup: Codec<ConfigGroup> = message({
   version: [1, varint],
-  groups: [2, mapOf(later((): Codec<ConfigGroup> => configGroup))],
+  groups: [2, mapOf(lazy((): Codec<ConfigGroup> => configGroup))],
   values: [3, mapOf(configValue)],
   policies: [4, mapOf(configPolicy)],
   modPolicy: [5, string],
@@ -63,7 +63,7 @@ export interface SignaturePolicy {
 }
 const outOf = message({
   count: [1, int32],
-  rules: [2, listOf(later((): Codec<SignaturePolicy> => signaturePolicy))],
+  rules: [2, listOf(lazy((): Codec<SignaturePolicy> => signaturePolicy))],
 });
 const signaturePolicy: Codec<SignaturePolicy> = message({
   signedBy: [1, choice],
@@ -98,7 +98,9 @@ const nodeUnits = message({
   orderer: [5, one(unit)],
 });
 const cryptography = message({ signatures: [1, string], identifiers: [2, string] });
-/** Field 6, the private key of a node, has no place in a channel. */
+/**
+ * Field 6, a node's private key, is omitted because it must not appear in a channel configuration.
+ */
 export const organization = message({
   mspId: [1, string],
   roots: [2, listOfBytes],
@@ -132,7 +134,7 @@ export const batchSize = message({
 });
 export type BatchSize = Decoded<typeof batchSize>;
 
-/** By group and key. A key that is missing here makes a configuration invalid. */
+/** The schema of each value, by group and key. A configuration with any other key is invalid. */
 export const values = {
   channel: {
     HashingAlgorithm: named,

@@ -1,11 +1,12 @@
 /**
- * X.509 certificates and revocation lists, as far as Fabric's organisations depend on them.
+ * Parses the parts of X.509 certificates and revocation lists that Fabric's MSPs depend on.
  *
- * Node.js parses certificates, too, but does not tell key identifiers, path lengths or the exact names. Certificates with
- * unusual encodings are refused, because Go and OpenSSL do not agree on them.
+ * The parser in Node.js does not expose key identifiers, path lengths or the exact encoding of
+ * names. Certificates with nonstandard encodings are rejected, because Go and OpenSSL treat them
+ * differently.
  */
 import { createPublicKey, type KeyObject, verify } from 'node:crypto';
-import { NotJudged } from '../refused.ts';
+import { UnsupportedInput } from '../errors.ts';
 import {
   bitsIn,
   type Element,
@@ -16,9 +17,9 @@ import {
   tags,
   write,
 } from './der.ts';
-import { lowered, orderOf, readSignature } from './ecdsa.ts';
+import { encodeLowS, orderOf, readSignature } from './ecdsa.ts';
 
-/** A part of a document, signed by the key of an authority. */
+/** The signed part of a certificate or revocation list, with the CA's signature. */
 interface Signed {
   readonly tbs: Buffer;
   readonly algorithm: Buffer;
@@ -27,7 +28,7 @@ interface Signed {
 }
 
 export interface Certificate extends Signed {
-  /** In DER. */
+  /** The DER encoding. */
   readonly raw: Buffer;
   readonly serialNumber: bigint;
   readonly issuer: Buffer;
@@ -36,10 +37,10 @@ export interface Certificate extends Signed {
   readonly notBefore: Date;
   readonly notAfter: Date;
   readonly publicKey: KeyObject;
-  /** Null without the extension. */
+  /** Null if the extension is absent. */
   readonly basicConstraints: { readonly isAuthority: boolean; readonly pathLength: bigint } | null;
   readonly maySignCertificates: boolean;
-  /** Object identifiers of what it may be used for; null: for anything. */
+  /** The object identifiers of the extended key usages, or null if usage is unrestricted. */
   readonly purposes: readonly string[] | null;
   readonly subjectKeyId: Buffer | null;
   readonly hasNameConstraints: boolean;
@@ -56,38 +57,38 @@ const hashes: Readonly<Record<string, string>> = {
   '1.2.840.10045.4.3.4': 'sha512',
 };
 
-/** The first block of a PEM text. Comments before it are usual, headers in it are not. */
+/** Decodes the first PEM block. Text before the block is allowed, but PEM headers are not. */
 export function fromPem(text: Buffer): Buffer {
   const pattern =
     /^(?:(?!-----BEGIN)[\s\S])*?(?<![^\n])-----BEGIN ([A-Z0-9 ]+)-----\r?\n([A-Za-z0-9+/=\r\n]+\n)-----END \1-----\r?(\n|$)/;
   const base64 = pattern.exec(text.toString('latin1'))?.[2]?.replace(/\s/g, '');
   const bytes = Buffer.from(base64 ?? '', 'base64');
   if (bytes.length === 0 || bytes.toString('base64') !== base64) {
-    throw new NotJudged('A certificate is no PEM text.');
+    throw new UnsupportedInput('A certificate is not in PEM format.');
   }
   return bytes;
 }
 
-/** The parts of a signed document: what is signed, how, and the signature. */
+/** Splits a signed structure into the signed bytes, the algorithm and the signature. */
 function readSigned(raw: Buffer): Signed {
   const parts = elementsOf(raw);
-  const tbs = parts.next(tags.sequence).whole;
+  const tbs = parts.next(tags.sequence).encoded;
   const algorithm = parts.next(tags.sequence);
   const { unused, bytes: signature } = bitsIn(parts.next(tags.bitString));
   parts.end();
   const identifier = new Elements(algorithm.content);
   const hash = hashes[identifierIn(identifier.next(tags.objectIdentifier))];
   if (hash === undefined || !identifier.isAtEnd || unused !== 0) {
-    throw new NotJudged('Only certificates signed with ECDSA and SHA-2 are supported.');
+    throw new UnsupportedInput('Only certificates signed with ECDSA and SHA-2 are supported.');
   }
-  return { tbs, algorithm: algorithm.whole, signature, hash };
+  return { tbs, algorithm: algorithm.encoded, signature, hash };
 }
 
 function readTime({ tag, content }: Element): Date {
   const text = content.toString('latin1');
   const isShort = tag === 0x17 && /^\d{12}Z$/.test(text);
   if (!isShort && !(tag === 0x18 && /^\d{14}Z$/.test(text))) {
-    throw new NotJudged('A certificate has a time in an unusual form.');
+    throw new UnsupportedInput('A certificate has a time in an unsupported format.');
   }
   const century = Number(text.slice(0, 2)) >= 50 ? '19' : '20';
   const [, year, month, day, hour, minute, second] = /^(....)(..)(..)(..)(..)(..)Z$/.exec(
@@ -96,7 +97,7 @@ function readTime({ tag, content }: Element): Date {
   const iso = `${year}-${month}-${day}T${hour}:${minute}:${second}.000Z`;
   const time = new Date(iso);
   if (Number.isNaN(time.getTime()) || time.toISOString() !== iso) {
-    throw new NotJudged(`A certificate has the impossible time ${iso}.`);
+    throw new UnsupportedInput(`A certificate has the invalid time ${iso}.`);
   }
   return time;
 }
@@ -119,7 +120,7 @@ function unitsIn(subject: Buffer): string[] {
       part.end();
       const text = value.content.toString('utf8');
       if (textForms[value.tag]?.test(text) !== true) {
-        throw new NotJudged('A certificate has a name in an unusual encoding.');
+        throw new UnsupportedInput('A certificate has a name in an unsupported encoding.');
       }
       if (type === '2.5.4.11') units.push(text);
     }
@@ -136,13 +137,13 @@ function readPublicKey(info: Buffer): KeyObject {
   try {
     const key = isPoint ? createPublicKey({ key: info, format: 'der', type: 'spki' }) : null;
     if (key !== null && orderOf(key) !== undefined) return key;
-  } catch {} // OpenSSL refuses it, for example because the point is not on the curve
-  throw new NotJudged('Only certificates with keys on the curves P-256 and P-384 are supported.');
+  } catch {} // OpenSSL rejected the key, for example because the point is not on the curve.
+  throw new UnsupportedInput('Only certificates with P-256 or P-384 keys are supported.');
 }
 
 type Extensions = ReadonlyMap<string, Buffer>;
 
-/** Extensions that Go handles, so that they may be critical. */
+/** The extensions that Go handles. Only these may be marked critical. */
 const known = /^2\.5\.29\.(14|15|17|19|30|31|32|35|37)$|^1\.3\.6\.1\.5\.5\.7\.1\.1$/;
 
 function readExtensions(list: Elements): Extensions {
@@ -154,7 +155,9 @@ function readExtensions(list: Elements): Extensions {
     const value = parts.next(tags.octetString).content;
     parts.end();
     if (extensions.has(id) || (isCritical && !known.test(id))) {
-      throw new NotJudged(`A certificate has the extension ${id} twice, or as a critical one.`);
+      throw new UnsupportedInput(
+        `Certificate extension ${id} is duplicated, or is critical but not supported.`,
+      );
     }
     extensions.set(id, value);
   }
@@ -165,7 +168,7 @@ function booleanIn(element: Element | null): boolean {
   if (element === null) return false;
   const [value] = element.content;
   if (element.content.length !== 1 || (value !== 0 && value !== 0xff)) {
-    throw new NotJudged('A certificate has a malformed truth value.');
+    throw new UnsupportedInput('A certificate has a malformed boolean.');
   }
   return value === 0xff;
 }
@@ -179,7 +182,9 @@ function basicConstraintsIn(extension: Buffer | undefined): Certificate['basicCo
   return { isAuthority, pathLength: length === null ? -1n : integerIn(length) };
 }
 
-/** The sixth bit; a certificate without the extension may do everything. */
+/**
+ * Checks keyCertSign, the sixth bit of the key usage. Without the extension, all uses are allowed.
+ */
 function maySignCertificates(extension: Buffer | undefined): boolean {
   if (extension === undefined) return true;
   const { bytes } = bitsIn(new Elements(extension).next(tags.bitString));
@@ -207,25 +212,34 @@ export function readCertificate(raw: Buffer): Certificate {
   const tbs = elementsOf(signed.tbs);
   const version = tbs.optional(0xa0);
   if (version?.content.toString('hex') !== '020102') {
-    throw new NotJudged('Only certificates of version 3 are supported.');
+    throw new UnsupportedInput('Only X.509 version 3 certificates are supported.');
   }
   const serialNumber = integerIn(tbs.next(tags.integer));
-  const isSameAlgorithm = tbs.next(tags.sequence).whole.equals(signed.algorithm);
-  const issuer = tbs.next(tags.sequence).whole;
+  const isSameAlgorithm = tbs.next(tags.sequence).encoded.equals(signed.algorithm);
+  const issuer = tbs.next(tags.sequence).encoded;
   const validity = new Elements(tbs.next(tags.sequence).content);
   const [notBefore, notAfter] = [readTime(validity.next()), readTime(validity.next())];
   validity.end();
-  const subject = tbs.next(tags.sequence).whole;
-  const publicKey = readPublicKey(tbs.next(tags.sequence).whole);
+  const subject = tbs.next(tags.sequence).encoded;
+  const publicKey = readPublicKey(tbs.next(tags.sequence).encoded);
   const list = tbs.optional(0xa3);
   if (!tbs.isAtEnd || !isSameAlgorithm || serialNumber < 0n) {
-    throw new NotJudged('A certificate has an unusual form.');
+    throw new UnsupportedInput(
+      'A certificate has unexpected fields, inconsistent algorithms or a negative serial number.',
+    );
   }
   const extensions = readExtensions(
     list === null ? new Elements(Buffer.alloc(0)) : elementsOf(list.content),
   );
   return {
-    ...{ ...signed, raw, serialNumber, issuer, subject, notBefore, notAfter, publicKey },
+    ...signed,
+    raw,
+    serialNumber,
+    issuer,
+    subject,
+    notBefore,
+    notAfter,
+    publicKey,
     organizationalUnits: unitsIn(subject),
     basicConstraints: basicConstraintsIn(extensions.get('2.5.29.19')),
     maySignCertificates: maySignCertificates(extensions.get('2.5.29.15')),
@@ -235,7 +249,7 @@ export function readCertificate(raw: Buffer): Certificate {
   };
 }
 
-/** `bytes`: PEM or DER. */
+/** Parses a revocation list in PEM or DER format. */
 export function readRevocationList(bytes: Buffer): RevocationList {
   const signed = readSigned(bytes[0] === tags.sequence ? bytes : fromPem(bytes));
   const tbs = elementsOf(signed.tbs);
@@ -255,17 +269,19 @@ export function readRevocationList(bytes: Buffer): RevocationList {
   tbs.end();
   const authority = list && readExtensions(elementsOf(list.content)).get('2.5.29.35');
   const keyId = authority && elementsOf(authority).optional(0x80);
-  if (!keyId) throw new NotJudged('A revocation list does not name the key of its authority.');
+  if (!keyId) throw new UnsupportedInput('A revocation list has no authority key identifier.');
   return { ...signed, serialNumbers, authorityKeyId: keyId.content };
 }
 
-/** Whether the key of `authority` signed it; not whether it might. */
+/** Returns true if the CA's key made the signature. Does not check whether the CA may sign. */
 export const isSignedBy = ({ tbs, hash, signature }: Signed, { publicKey }: Certificate): boolean =>
   readSignature(signature).s < orderOf(publicKey)! && verify(hash, tbs, publicKey, signature);
 
-/** The same certificate with the smaller `s` in its signature: Fabric compares certificates in this form. */
-export function normalized(certificate: Certificate, { publicKey }: Certificate): Certificate {
-  const signature = lowered(readSignature(certificate.signature), orderOf(publicKey)!);
+/**
+ * Returns the certificate with a low-S signature, the form in which Fabric compares certificates.
+ */
+export function withLowS(certificate: Certificate, { publicKey }: Certificate): Certificate {
+  const signature = encodeLowS(readSignature(certificate.signature), orderOf(publicKey)!);
   if (signature.equals(certificate.signature)) return certificate;
   const bits = write(tags.bitString, Buffer.of(0), signature);
   const raw = write(tags.sequence, certificate.tbs, certificate.algorithm, bits);

@@ -1,9 +1,10 @@
 /**
- * From a certificate to the root that it can be traced back to, as Go's `Certificate.Verify` finds it.
+ * Builds the chains from a certificate to a root in the same way as Go's `Certificate.Verify`.
  *
- * Fabric judges each certificate one second after it became valid, so no clock is needed and all peers agree for ever.
+ * Fabric validates each certificate as of one second after its validity begins. No clock is
+ * involved, so all peers always agree.
  */
-import { NotJudged } from '../refused.ts';
+import { UnsupportedInput } from '../errors.ts';
 import { type Certificate, isSignedBy } from './certificate.ts';
 
 export interface Authorities {
@@ -11,25 +12,31 @@ export interface Authorities {
   readonly intermediates: readonly Certificate[];
 }
 
-/** A certificate, then those that signed it, up to a root. */
+/** A certificate followed by its issuers, ending with a root. */
 export type Chain = readonly [Certificate, ...Certificate[]];
 
-/** Go gives up after as many attempts for one certificate, in an order of its own. */
+/**
+ * Go gives up after this many signature checks for one certificate, and tries candidates in its own
+ * order.
+ */
 const SIGNATURES_MAX = 100;
 
-/** Object identifiers. */
+/** The object identifiers of the TLS extended key usages. */
 export const purposes = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const;
 
 const validFrom = ({ notBefore }: Certificate): number => notBefore.getTime() + 1_000;
 
-/** Null unless there is exactly one chain: with several, it is open to whom an identity belongs. */
+/**
+ * Returns null unless there is exactly one chain. With several chains, the owner of an identity is
+ * ambiguous.
+ */
 export function onlyChain(certificate: Certificate, authorities: Authorities): Chain | null {
-  // Go asks by default whether a certificate may be that of a server, and Fabric leaves it at that.
+  // Go checks for the server authentication usage by default, and Fabric keeps that default.
   const [chain, ...others] = chainsOf(certificate, authorities, purposes.server);
   return others.length === 0 ? (chain ?? null) : null;
 }
 
-/** All chains that were valid at a time, in milliseconds, and that may be used for the purpose. */
+/** Returns all chains that allow `purpose` and are valid at `time`, in Unix milliseconds. */
 export function chainsOf(
   certificate: Certificate,
   authorities: Authorities,
@@ -46,7 +53,8 @@ export function chainsOf(
         subject.equals(candidate.subject) && publicKey.equals(candidate.publicKey),
     );
     if (isInChain) return false;
-    if (++signatures > SIGNATURES_MAX) throw new NotJudged('Too many authorities have one name.');
+    if (++signatures > SIGNATURES_MAX)
+      throw new UnsupportedInput('Too many CA certificates have the same subject.');
     const { notBefore, notAfter, basicConstraints, maySignCertificates } = candidate;
     if (basicConstraints?.isAuthority !== true || !maySignCertificates) return false;
     if (time < notBefore.getTime() || time > notAfter.getTime()) return false;

@@ -1,20 +1,21 @@
 /**
- * DER, the encoding of certificates, signatures and the hashed headers of blocks.
+ * DER encoding, used for certificates, signatures and hashed block headers.
  *
- * Read as strictly as Go reads it: lengths and integers in their shortest form, and nothing after the end.
+ * Decoding is as strict as in Go: lengths and integers must be minimally encoded, and trailing
+ * bytes are rejected.
  */
-import { NotJudged } from '../refused.ts';
+import { UnsupportedInput } from '../errors.ts';
 
-export class MalformedDer extends NotJudged {
+export class MalformedDer extends UnsupportedInput {
   override name = 'MalformedDer';
 }
 
 export interface Element {
-  /** The identifier byte: class, whether it is constructed, and number. */
+  /** The identifier octet, which holds the class, the constructed flag and the tag number. */
   readonly tag: number;
   readonly content: Buffer;
-  /** With tag and length. */
-  readonly whole: Buffer;
+  /** The complete encoding, including the tag and the length. */
+  readonly encoded: Buffer;
 }
 
 export const tags = {
@@ -27,7 +28,7 @@ export const tags = {
   set: 0x31,
 } as const;
 
-/** Reads the elements of a sequence one after the other. */
+/** Reads the elements of a sequence in order. */
 export class Elements {
   readonly #bytes: Buffer;
   #at = 0;
@@ -43,30 +44,31 @@ export class Elements {
   next(tag?: number): Element {
     const start = this.#at;
     const found = this.#byte();
-    if ((found & 0x1f) === 0x1f) throw new MalformedDer('Tags of several bytes are not supported.');
+    if ((found & 0x1f) === 0x1f) throw new MalformedDer('Multi-byte DER tags are not supported.');
     if (tag !== undefined && tag !== found) {
-      throw new MalformedDer(`Expected tag ${tag}, not ${found}.`);
+      throw new MalformedDer(`Expected DER tag ${tag}, but found ${found}.`);
     }
     const length = this.#length();
     const end = this.#at + length;
-    if (end > this.#bytes.length) throw new MalformedDer('An element is longer than its sequence.');
+    if (end > this.#bytes.length)
+      throw new MalformedDer('A DER element extends past the end of its sequence.');
     const content = this.#bytes.subarray(this.#at, end);
     this.#at = end;
-    return { tag: found, content, whole: this.#bytes.subarray(start, end) };
+    return { tag: found, content, encoded: this.#bytes.subarray(start, end) };
   }
 
-  /** Null if the next element has another tag, or there is none. */
+  /** Reads the next element if it has this tag, and otherwise returns null. */
   optional(tag: number): Element | null {
     return this.#bytes[this.#at] === tag ? this.next() : null;
   }
 
   end(): void {
-    if (!this.isAtEnd) throw new MalformedDer('There are bytes after the last element.');
+    if (!this.isAtEnd) throw new MalformedDer('Unexpected bytes follow the last DER element.');
   }
 
   #byte(): number {
     const byte = this.#bytes[this.#at++];
-    if (byte === undefined) throw new MalformedDer('An element is cut off.');
+    if (byte === undefined) throw new MalformedDer('A DER element is truncated.');
     return byte;
   }
 
@@ -74,17 +76,18 @@ export class Elements {
     const first = this.#byte();
     if (first < 0x80) return first;
     const count = first & 0x7f;
-    if (count === 0 || count > 4) throw new MalformedDer('A length is not supported.');
+    if (count === 0 || count > 4)
+      throw new MalformedDer('A DER length is indefinite or too large.');
     let length = 0;
     for (let index = 0; index < count; index++) length = length * 256 + this.#byte();
     if (length < 0x80 || length < 256 ** (count - 1)) {
-      throw new MalformedDer('A length is longer than necessary.');
+      throw new MalformedDer('A DER length is not minimally encoded.');
     }
     return length;
   }
 }
 
-/** The elements of the only element in `bytes`, which has this tag. */
+/** Returns a reader for the children of the single element in `bytes`, which must have this tag. */
 export function elementsOf(bytes: Buffer, tag: number = tags.sequence): Elements {
   const outer = new Elements(bytes);
   const { content } = outer.next(tag);
@@ -96,7 +99,8 @@ export function integerIn({ content }: Element): bigint {
   const [first, second = 0] = content;
   const isLong =
     content.length > 1 && ((first === 0 && second < 0x80) || (first === 0xff && second >= 0x80));
-  if (first === undefined || isLong) throw new MalformedDer('An integer has a wrong length.');
+  if (first === undefined || isLong)
+    throw new MalformedDer('A DER integer is empty or not minimally encoded.');
   return BigInt.asIntN(content.length * 8, BigInt(`0x${content.toString('hex')}`));
 }
 
@@ -113,23 +117,24 @@ export function bitsIn({ content }: Element): { readonly unused: number; readonl
   return { unused, bytes };
 }
 
-/** Such as `2.5.29.14`. */
+/** Decodes an object identifier to dotted notation, such as `2.5.29.14`. */
 export function identifierIn({ content }: Element): string {
   const parts: number[] = [];
   let part = 0;
   for (const [index, byte] of content.entries()) {
-    if (part === 0 && byte === 0x80) throw new MalformedDer('An identifier is malformed.');
+    if (part === 0 && byte === 0x80) throw new MalformedDer('An object identifier is malformed.');
     part = part * 128 + (byte & 0x7f);
-    if (part > 0x7fffffff) throw new MalformedDer('An identifier is too large.');
+    if (part > 0x7fffffff) throw new MalformedDer('An object identifier is too large.');
     if (byte >= 0x80) {
-      if (index === content.length - 1) throw new MalformedDer('An identifier is cut off.');
+      if (index === content.length - 1)
+        throw new MalformedDer('An object identifier is truncated.');
       continue;
     }
     if (parts.length === 0) parts.push(Math.min(Math.floor(part / 40), 2));
     parts.push(parts.length === 1 ? part - 40 * parts[0]! : part);
     part = 0;
   }
-  if (parts.length === 0) throw new MalformedDer('An identifier is empty.');
+  if (parts.length === 0) throw new MalformedDer('An object identifier is empty.');
   return parts.join('.');
 }
 
@@ -141,7 +146,7 @@ export function write(tag: number, ...contents: readonly Buffer[]): Buffer {
   return Buffer.concat([Buffer.of(tag, 0x80 | length.length), length, content]);
 }
 
-/** `value` is not negative. */
+/** Encodes a non-negative integer. */
 export function writeInteger(value: bigint): Buffer {
   const hex = value.toString(16);
   const bytes = Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, 'hex');

@@ -1,12 +1,13 @@
 /**
- * Fabric's signatures: ECDSA over SHA-256 in DER, with the smaller of the two possible values of `s`.
+ * Fabric signatures are DER-encoded ECDSA signatures over SHA-256 in low-S form, which uses the
+ * smaller of the two valid values of `s`.
  *
- * The other value is as valid to OpenSSL, so it is checked here.
+ * OpenSSL accepts both values, so this module checks `s` itself.
  */
 import { createSign, type KeyObject, verify } from 'node:crypto';
 import { elementsOf, integerIn, MalformedDer, tags, write, writeInteger } from './der.ts';
 
-/** The orders of the curves that Fabric's identities may have, by OpenSSL's names. */
+/** The group orders of the curves that Fabric identities may use, keyed by OpenSSL curve name. */
 const orders: Readonly<Record<string, bigint>> = {
   prime256v1: 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n,
   secp384r1:
@@ -25,19 +26,21 @@ export function readSignature(bytes: Buffer): Signature {
   const elements = elementsOf(bytes);
   const [r, s] = [integerIn(elements.next(tags.integer)), integerIn(elements.next(tags.integer))];
   elements.end();
-  if (r <= 0n || s <= 0n) throw new MalformedDer('A signature has a number below 1.');
+  if (r <= 0n || s <= 0n)
+    throw new MalformedDer('The r and s values of a signature must be positive.');
   return { r, s };
 }
 
-/** With the smaller `s`. */
-export function lowered({ r, s }: Signature, order: bigint): Buffer {
+/** Encodes a signature in low-S form. */
+export function encodeLowS({ r, s }: Signature, order: bigint): Buffer {
   const low = s > order / 2n ? order - s : s;
   return write(tags.sequence, writeInteger(r), writeInteger(low));
 }
 
 /**
- * `key` has one of the known curves. Throws `MalformedDer` for bytes that are no signature in DER: Go ignores some bytes after
- * one, so it might accept them.
+ * Verifies a signature. `key` must be on a supported curve. Throws `MalformedDer` instead of
+ * returning false if the signature is not valid DER, because Go ignores some trailing bytes and
+ * might accept it.
  */
 export function isSigned(data: Buffer, signature: Buffer, key: KeyObject): boolean {
   const { s } = readSignature(signature);
@@ -45,5 +48,5 @@ export function isSigned(data: Buffer, signature: Buffer, key: KeyObject): boole
 }
 
 export function sign(data: Buffer, key: KeyObject): Buffer {
-  return lowered(readSignature(createSign('sha256').update(data).sign(key)), orderOf(key)!);
+  return encodeLowS(readSignature(createSign('sha256').update(data).sign(key)), orderOf(key)!);
 }

@@ -1,4 +1,4 @@
-/** Certificates and revocation lists of made-up organisations, with whatever is wrong in a test. */
+/** Certificates and revocation lists of made-up organizations, with whatever is wrong in a test. */
 import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
 import { tags, write, writeInteger } from '../../src/x509/der.ts';
 import { readSignature } from '../../src/x509/ecdsa.ts';

@@ -1,4 +1,4 @@
-/** Made-up organisations, the configuration of their channel, and what they sign. */
+/** Made-up organizations, the configuration of their channel, and what they sign. */
 import { randomBytes } from 'node:crypto';
 import { sha256 } from '../../src/blocks.ts';
 import {
@@ -65,26 +65,35 @@ export function makeOrganization(
     enroll(mspId, { name: `${role}.${mspId}`, issuer: root, units: [role] });
   const unit = (name: Role) => ({ name, certificate: Buffer.alloc(0) });
   const definition = {
-    ...{ mspId, roots: [root.pem], tlsRoots: [root.pem] },
+    mspId,
+    roots: [root.pem],
+    tlsRoots: [root.pem],
     nodeUnits: {
       isEnabled: 1n,
-      ...{ client: unit('client'), peer: unit('peer') },
-      ...{ admin: unit('admin'), orderer: unit('orderer') },
+      client: unit('client'),
+      peer: unit('peer'),
+      admin: unit('admin'),
+      orderer: unit('orderer'),
     },
     ...more,
   };
   return {
-    ...{ mspId, root },
+    mspId,
+    root,
     members: {
-      ...{ admin: member('admin'), client: member('client') },
-      ...{ peer: member('peer'), orderer: member('orderer') },
+      admin: member('admin'),
+      client: member('client'),
+      peer: member('peer'),
+      orderer: member('orderer'),
     },
     value: msp.write({ config: organization.write(definition) }),
   };
 }
 
 export const value = (bytes: Buffer, modPolicy = 'Admins'): ConfigValue => ({
-  ...{ version: 0n, value: bytes, modPolicy },
+  version: 0n,
+  value: bytes,
+  modPolicy,
 });
 
 export const implicit = (rule: 'ANY' | 'ALL' | 'MAJORITY', subPolicy: string): ConfigPolicy => ({
@@ -118,7 +127,10 @@ export function signatures(
 }
 
 export const group = (parts: Partial<ConfigGroup>): ConfigGroup => ({
-  ...{ version: 0n, groups: new Map(), values: new Map(), policies: new Map() },
+  version: 0n,
+  groups: new Map(),
+  values: new Map(),
+  policies: new Map(),
   modPolicy: 'Admins',
   ...parts,
 });
@@ -232,7 +244,8 @@ export function makeTransaction(member: Member, channelId: string, size = 10): B
   const endorsed = { proposal: Buffer.alloc(0), endorsed: randomBytes(size) };
   const action = { header: Buffer.alloc(0), payload: endorsed };
   return signedEnvelope(member, {
-    ...{ type: headerTypes.endorserTransaction, channelId },
+    type: headerTypes.endorserTransaction,
+    channelId,
     data: transaction.write({ action }),
   });
 }
@@ -272,7 +285,8 @@ export function makeUpdate(update: Update, signers: readonly Member[]): Buffer {
     return { signatureHeader: header, signature: signWith(member, header, bytes) };
   });
   return signedEnvelope(signers[0]!, {
-    ...{ type: headerTypes.configUpdate, channelId: update.channelId },
+    type: headerTypes.configUpdate,
+    channelId: update.channelId,
     data: configUpdateEnvelope.write({ update: bytes, signatures: all }),
   });
 }
@@ -318,10 +332,14 @@ export function setsBetween(before: ConfigGroup, after: ConfigGroup): Sets {
   }
 
   const values = compare(before.values, after.values, isSameValue, (version) => ({
-    ...{ version, value: Buffer.alloc(0), modPolicy: '' },
+    version,
+    value: Buffer.alloc(0),
+    modPolicy: '',
   }));
   const policies = compare(before.policies, after.policies, isSamePolicy, (version) => ({
-    ...{ version, policy: undefined, modPolicy: '' },
+    version,
+    policy: undefined,
+    modPolicy: '',
   }));
   const groups = { read: new Map<string, ConfigGroup>(), written: new Map<string, ConfigGroup>() };
   for (const [key, below] of after.groups) {
@@ -341,11 +359,16 @@ export function setsBetween(before: ConfigGroup, after: ConfigGroup): Sets {
   const { version } = before;
   return {
     readSet: {
-      ...{ version, groups: groups.read, values: values.read, policies: policies.read },
+      version,
+      groups: groups.read,
+      values: values.read,
+      policies: policies.read,
       modPolicy: '',
     },
     writeSet: {
-      ...{ groups: groups.written, values: values.written, policies: policies.written },
+      groups: groups.written,
+      values: values.written,
+      policies: policies.written,
       version: isSame ? version : version + 1n,
       modPolicy: isSame ? '' : after.modPolicy,
     },

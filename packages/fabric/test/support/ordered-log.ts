@@ -6,7 +6,7 @@ import {
   type Receipt,
   type VerifiedBlock,
 } from '@cairn/client';
-import type { Cairn } from '../../src/front/front.ts';
+import type { Cairn } from '../../src/adapter/adapter.ts';
 
 interface Ordered {
   readonly id: string;
@@ -91,7 +91,9 @@ export class OrderedLog {
       }
       const isData = Array.isArray(block);
       yield {
-        ...{ number, hash: hashAt(number), previousHash: hashAt(number - 1) },
+        number,
+        hash: hashAt(number),
+        previousHash: hashAt(number - 1),
         kind: isData ? 'data' : 'config',
         transactions: isData
           ? block

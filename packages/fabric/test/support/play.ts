@@ -1,6 +1,6 @@
 /** Derives a chain from what a Cairn channel has. */
 import { type DerivedBlock, hashOf } from '../../src/blocks.ts';
-import { begin, derive, passConfigBlock } from '../../src/derivation.ts';
+import { begin, derive, processConfigBlock } from '../../src/derivation.ts';
 import type { Event } from './scenarios.ts';
 
 interface Played {
@@ -14,7 +14,7 @@ export function play(first: Buffer, events: readonly Event[]): Played {
   const blocks: DerivedBlock[] = [];
   for (const event of events) {
     if ('config' in event) {
-      blocks.push(...passConfigBlock(state, event.config === 'recovered'));
+      blocks.push(...processConfigBlock(state, event.config === 'recovered'));
       continue;
     }
     const { before, after, refusal } = derive(state, event.id, event.bytes);

@@ -66,7 +66,7 @@ const withGroup =
 const without = <T>(items: ReadonlyMap<string, T>, key: string | undefined): Map<string, T> =>
   new Map([...items].filter(([name]) => name !== key));
 
-/** All that may sign, and organisations that may be added. */
+/** All that may sign, and organizations that may be added. */
 export interface Cast {
   readonly organizations: readonly Organization[];
   readonly newcomers: readonly Organization[];
@@ -116,8 +116,11 @@ export function makeCast(): Cast {
       'TightMSP',
       {
         nodeUnits: {
-          ...{ isEnabled: 1n, client: unit('client', root.pem), peer: unit('peer') },
-          ...{ admin: unit('admin', root.pem), orderer: undefined },
+          isEnabled: 1n,
+          client: unit('client', root.pem),
+          peer: unit('peer'),
+          admin: unit('admin', root.pem),
+          orderer: undefined,
         },
       },
       root,
@@ -213,7 +216,9 @@ function randomEdit(random: Random, cast: Cast, root: ConfigGroup): ConfigGroup 
           'BatchSize',
           value(
             batchSize.write({
-              ...{ maxMessageCount: size(), absoluteMaxBytes: size(), preferredMaxBytes: size() },
+              maxMessageCount: size(),
+              absoluteMaxBytes: size(),
+              preferredMaxBytes: size(),
             }),
           ),
         ),

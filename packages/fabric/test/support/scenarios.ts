@@ -4,7 +4,7 @@
  * A scenario says by hand what becomes of each transaction, and how many are in each block.
  */
 import { ChannelConfiguration } from '../../src/configuration/channel.ts';
-import { updated } from '../../src/configuration/update.ts';
+import { applyUpdate } from '../../src/configuration/update.ts';
 import {
   batchSize,
   type ConfigGroup,
@@ -12,7 +12,7 @@ import {
   consensusType,
   signaturePolicyEnvelope,
 } from '../../src/configuration/values.ts';
-import { writeBeginning, writeCut } from '../../src/derivation.ts';
+import { writeCut, writeStartRecord } from '../../src/derivation.ts';
 import { readEnvelope } from '../../src/envelopes.ts';
 import {
   channelHeader,
@@ -61,13 +61,13 @@ const [first, second, third] = ['Org1MSP', 'Org2MSP', 'Org3MSP'].map((id) =>
   makeOrganization(id),
 ) as [Organization, Organization, Organization];
 const { client } = first.members;
-const front = orderers.members.orderer;
+const adapter = orderers.members.orderer;
 
 const usual = { orderers: [orderers], applications: [first], maxMessageCount: 3 };
 
 function startOf(root: ConfigGroup, next = 1): Buffer {
   const place = { channel: channelId, config: next - 1, next, previous: 'ab'.repeat(32) };
-  return writeBeginning(place, genesisEnvelope(channelId, root));
+  return writeStartRecord(place, genesisEnvelope(channelId, root));
 }
 const root = channelGroup(usual);
 const usualStart = startOf(root);
@@ -77,7 +77,8 @@ const start = (wishes: Partial<ChannelWishes>, next = 1): Buffer =>
 const submit = (bytes: Buffer, id = readEnvelope(bytes).transactionId): Event => ({ id, bytes });
 const pay = (size?: number): Event => submit(makeTransaction(client, channelId, size));
 const cut = (next: number, id = `cut-${next}`): Event => ({
-  ...{ id, bytes: Buffer.from(writeCut(BigInt(next))) },
+  id,
+  bytes: Buffer.from(writeCut(BigInt(next))),
 });
 const raw = (bytes: Buffer, id = 'x'.repeat(64)): Event => ({ id, bytes });
 
@@ -107,13 +108,13 @@ interface Change {
   readonly epoch?: bigint;
 }
 
-/** A CONFIG as a front makes it, and the configuration in it. */
+/** A CONFIG as an adapter makes it, and the configuration in it. */
 function configure(change: Change): { readonly event: Event; readonly root: ConfigGroup } {
-  const { root, by = front, sequence = 0n, epoch = 0n, damage = (update) => update } = change;
+  const { root, by = adapter, sequence = 0n, epoch = 0n, damage = (update) => update } = change;
   const signers = change.signers ?? [orderers.members.admin, first.members.admin];
   const current = new ChannelConfiguration(channelId, config.write({ sequence, group: root }));
   const sets = { channelId, ...setsBetween(root, change.edit(root)) };
-  const next = updated(current, envelope.read(makeUpdate(sets, signers)));
+  const next = applyUpdate(current, envelope.read(makeUpdate(sets, signers)));
   const update = makeUpdate(sets, change.later ?? signers);
   const data = configEnvelope.write({ config: next, lastUpdate: envelope.read(damage(update)) });
   const bytes = signedEnvelope(by, { type: headerTypes.config, channelId, data, epoch });
@@ -153,7 +154,8 @@ function lengthened(update: Buffer): Buffer {
   const [one, ...others] = all;
   const signature = Buffer.concat([one!.signature, Buffer.of(0)]);
   const changed = configUpdateEnvelope.write({
-    ...{ update: inner, signatures: [{ ...one!, signature }, ...others] },
+    update: inner,
+    signatures: [{ ...one!, signature }, ...others],
   });
   return envelope.write({ ...outer, payload: payload.write({ header, data: changed }) });
 }
@@ -341,7 +343,7 @@ export function scenarios(): Scenario[] {
     scenario(
       'a configuration that no orderer signed, or with an epoch',
       [
-        configure({ root, edit: limits(1), by: { ...front, key: client.key } }).event,
+        configure({ root, edit: limits(1), by: { ...adapter, key: client.key } }).event,
         configure({ root, edit: limits(1), by: second.members.orderer }).event,
         configure({ root, edit: limits(1), epoch: 1n }).event,
       ],

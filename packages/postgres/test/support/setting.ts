@@ -54,7 +54,10 @@ export class Setting {
     const problems: string[] = [];
     let height: number | null | undefined;
     const ended = runPostgres({
-      ...{ channel, database, isSigned, signal: stop.signal },
+      channel,
+      database,
+      isSigned,
+      signal: stop.signal,
       onWork: (now) => {
         height = now;
       },

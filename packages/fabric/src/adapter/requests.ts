@@ -1,7 +1,7 @@
-/** What Broadcast and Deliver have in common: who has signed a request, and whether that is allowed. */
+/** Status codes and access control shared by the Broadcast and Deliver RPCs. */
 import type { ChannelConfiguration, SignedData } from '../configuration/channel.ts';
 import { serializedIdentity } from '../configuration/values.ts';
-import { NotJudged } from '../refused.ts';
+import { UnsupportedInput } from '../errors.ts';
 import type { FollowedChannel } from './followed-channel.ts';
 
 export const statuses = {
@@ -15,7 +15,7 @@ export const statuses = {
 
 export type Status = (typeof statuses)[keyof typeof statuses];
 
-/** As Fabric writes them, for metrics. */
+/** Fabric's names for the status codes, used as metric labels. */
 export const statusNames: Readonly<Record<Status, string>> = {
   200: 'SUCCESS',
   400: 'BAD_REQUEST',
@@ -25,7 +25,7 @@ export const statusNames: Readonly<Record<Status, string>> = {
   503: 'SERVICE_UNAVAILABLE',
 };
 
-/** The channels of a front, by name. */
+/** The channels of an adapter, keyed by name. */
 export type Channels = ReadonlyMap<string, FollowedChannel>;
 
 export interface Denial {
@@ -42,17 +42,23 @@ function organizationOf(creator: Buffer): string {
   }
 }
 
-/** Null for an identity that the channel does not know; then a policy says no. */
+/**
+ * Returns when the signer's certificate expires. Returns null for an identity that the channel does
+ * not know, which the policy check then rejects.
+ */
 export function expiryOf(configuration: ChannelConfiguration, creator: Buffer): Date | null {
   try {
     return configuration.identify(creator)?.certificate.notAfter ?? null;
   } catch (error) {
-    if (error instanceof NotJudged) return null;
+    if (error instanceof UnsupportedInput) return null;
     throw error;
   }
 }
 
-/** Null if the signer may. In maintenance mode, only members of the ordering organisations may do anything. */
+/**
+ * Returns null if the signer is authorized. In maintenance mode, only members of the orderer
+ * organizations are authorized.
+ */
 export function denialOf(
   configuration: ChannelConfiguration,
   right: 'Readers' | 'Writers',
@@ -61,13 +67,15 @@ export function denialOf(
   const place = configuration.isInMaintenance ? '/Channel/Orderer' : '/Channel';
   const policy = `${place}/${right}`;
   const denied = (reason: string): Denial => ({
-    ...{ policy, organization: organizationOf(signed.creator), reason },
+    policy,
+    organization: organizationOf(signed.creator),
+    reason,
   });
   try {
     const isSatisfied = configuration.policies.find(policy)?.(configuration.signersOf([signed]));
     return isSatisfied === true ? null : denied('The signature does not satisfy the policy.');
   } catch (error) {
-    if (error instanceof NotJudged) return denied(error.message);
+    if (error instanceof UnsupportedInput) return denied(error.message);
     throw error;
   }
 }

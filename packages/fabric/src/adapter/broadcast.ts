@@ -1,10 +1,11 @@
-/** Takes transactions and changes of configurations from applications and peers, as Fabric's orderers do. */
+/** Implements Fabric's Broadcast RPC, which accepts transactions and config updates. */
 import { CairnError } from '@cairn/client';
 import { type BlockSigner, sha256 } from '../blocks.ts';
 import type { ChannelConfiguration } from '../configuration/channel.ts';
 import { requireTransition } from '../configuration/maintenance.ts';
-import { follow, updated } from '../configuration/update.ts';
+import { applyUpdate, parseUpdatedConfiguration } from '../configuration/update.ts';
 import { inOrder, type ReadEnvelope, readEnvelope } from '../envelopes.ts';
+import { Rejected } from '../errors.ts';
 import {
   broadcastResponse,
   channelHeader,
@@ -15,7 +16,6 @@ import {
   payload,
   signatureHeader,
 } from '../messages.ts';
-import { Refused } from '../refused.ts';
 import { ContactLost, type FollowedChannel } from './followed-channel.ts';
 import type { Call } from './grpc.ts';
 import type { Log } from './log.ts';
@@ -30,19 +30,19 @@ import {
   statusNames,
 } from './requests.ts';
 
-export interface BroadcastNeeds {
+export interface BroadcastOptions {
   readonly channels: Channels;
   readonly signer: BlockSigner;
   readonly metrics: Metrics;
   readonly log: Log;
 }
 
-/** Messages of one stream that are ordered at the same time. Their answers keep the order. */
+/** The most messages of one stream that are ordered concurrently. Responses are sent in order. */
 const IN_FLIGHT_MAX = 500;
-/** How often a change is computed again, because another one came first. */
+/** The most attempts to compute a config update when concurrent updates are committed first. */
 const ATTEMPTS_MAX = 5;
 
-class Refusal extends Error {
+class Rejection extends Error {
   readonly status: Status;
   readonly denial: Denial | null;
 
@@ -58,9 +58,12 @@ interface Answer {
   readonly info: string;
 }
 
-export async function broadcast(needs: BroadcastNeeds, { messages, send }: Call): Promise<void> {
+export async function broadcast(
+  options: BroadcastOptions,
+  { messages, send }: Call,
+): Promise<void> {
   const open: Promise<Answer>[] = [];
-  /** False if the stream has to end. */
+  /** Sends the oldest pending response. Returns false if the stream must be closed. */
   const answerFirst = async (): Promise<boolean> => {
     const { status, info } = (await open.shift())!;
     await send(broadcastResponse.write({ status, info }));
@@ -69,7 +72,8 @@ export async function broadcast(needs: BroadcastNeeds, { messages, send }: Call)
   const reader = messages[Symbol.asyncIterator]();
   const readNext = () => {
     const reading = reader.next();
-    // A client can be gone while the front still sends an earlier answer: that must not end the process.
+    // The client may disconnect while an earlier response is being sent. Without a handler, the
+    // rejection would crash the process.
     reading.catch(() => {});
     return reading;
   };
@@ -84,14 +88,14 @@ export async function broadcast(needs: BroadcastNeeds, { messages, send }: Call)
       while (open.length > 0) if (!(await answerFirst())) return;
       return;
     } else {
-      open.push(answerTo(needs, event.value));
+      open.push(answerTo(options, event.value));
       next = readNext();
     }
   }
 }
 
-async function answerTo(needs: BroadcastNeeds, message: Buffer): Promise<Answer> {
-  const { metrics, log } = needs;
+async function answerTo(options: BroadcastOptions, message: Buffer): Promise<Answer> {
+  const { metrics, log } = options;
   const labels = { channel: 'unknown', type: 'unknown' };
   let transaction = '';
   const beganMs = performance.now();
@@ -100,17 +104,17 @@ async function answerTo(needs: BroadcastNeeds, message: Buffer): Promise<Answer>
   try {
     const bytes = inOrder(message);
     const read = readEnvelope(bytes);
-    if (needs.channels.has(read.channelId)) labels.channel = read.channelId;
+    if (options.channels.has(read.channelId)) labels.channel = read.channelId;
     labels.type = typeNames.get(read.type) ?? 'unknown';
     transaction = read.transactionId;
-    const order = check(needs, read, bytes);
+    const order = check(options, read, bytes);
     checkedMs = performance.now();
     await order();
   } catch (error) {
     answer = answerFor(error, log);
     const { status, info: reason } = answer;
-    const denial = error instanceof Refusal ? error.denial : null;
-    log.warn({ ...labels, transaction, status, reason, ...denial }, 'Refused a transaction');
+    const denial = error instanceof Rejection ? error.denial : null;
+    log.warn({ ...labels, transaction, status, reason, ...denial }, 'Rejected a transaction');
   }
   const all = { ...labels, status: statusNames[answer.status] };
   const endedMs = performance.now();
@@ -129,16 +133,17 @@ const typeNames = new Map<bigint, string>([
 ]);
 
 function answerFor(error: unknown, log: Log): Answer {
-  if (error instanceof Refusal) return { status: error.status, info: error.message };
-  if (error instanceof Refused) return { status: statuses.badRequest, info: error.message };
+  if (error instanceof Rejection) return { status: error.status, info: error.message };
+  if (error instanceof Rejected) return { status: statuses.badRequest, info: error.message };
   if (error instanceof CairnError && error.code === 'NOT_SIGNED') {
-    const info = 'NOT_SIGNED: The Cairn channel names its writers. Start this front with --author.';
+    const info =
+      'NOT_SIGNED: The Cairn channel accepts only signed transactions. Start this adapter with --author.';
     return { status: statuses.unavailable, info };
   }
   if (error instanceof CairnError) {
-    // Only what is wrong with the transaction itself meets it at every front, and at any time.
-    const isOfTransaction = error.status === 400 || error.status === 413;
-    const status = isOfTransaction ? statuses.badRequest : statuses.unavailable;
+    // BAD_REQUEST is reserved for faults in the transaction, which no retry on any adapter can fix.
+    const isClientError = error.status === 400 || error.status === 413;
+    const status = isClientError ? statuses.badRequest : statuses.unavailable;
     return { status, info: `${error.code}: ${error.message}` };
   }
   if (error instanceof ContactLost) return { status: statuses.unavailable, info: error.message };
@@ -146,58 +151,75 @@ function answerFor(error: unknown, log: Log): Answer {
   return { status: statuses.internalError, info: 'The request failed.' };
 }
 
-/** Returns what orders it. */
-function check(needs: BroadcastNeeds, read: ReadEnvelope, message: Buffer): () => Promise<void> {
-  const channel = needs.channels.get(read.channelId);
+/** Validates a message, and returns a function that orders it. */
+function check(
+  options: BroadcastOptions,
+  read: ReadEnvelope,
+  message: Buffer,
+): () => Promise<void> {
+  const channel = options.channels.get(read.channelId);
   if (channel === undefined) {
-    throw new Refusal(statuses.badRequest, `This orderer has no channel "${read.channelId}".`);
+    throw new Rejection(statuses.badRequest, `This orderer has no channel "${read.channelId}".`);
   }
   const { configuration } = channel;
   if (!channel.isServing || channel.isFrozen || configuration === null) {
     const reason = channel.isFrozen ? 'The Cairn channel is frozen.' : channel.failure;
-    throw new Refusal(statuses.unavailable, reason ?? 'The channel cannot be ordered now.');
+    throw new Rejection(statuses.unavailable, reason ?? 'The channel is temporarily unavailable.');
   }
   if (read.type === headerTypes.configUpdate) {
-    requireRight(configuration, read);
-    return () => orderUpdate(needs, channel, read, message);
+    requireWriteAccess(configuration, read);
+    return () => orderUpdate(options, channel, read, message);
   }
   if (read.type !== headerTypes.endorserTransaction) {
-    throw new Refusal(statuses.badRequest, 'Transactions of this type cannot be submitted.');
+    throw new Rejection(statuses.badRequest, 'Transactions of this type cannot be submitted.');
   }
   if (configuration.isInMaintenance) {
-    throw new Refusal(statuses.unavailable, 'The channel is in maintenance mode.');
+    throw new Rejection(statuses.unavailable, 'The channel is in maintenance mode.');
   }
-  requireRight(configuration, read);
+  requireWriteAccess(configuration, read);
   read.requireEndorsed();
-  if (!read.hasOwnId) throw new Refusal(statuses.badRequest, 'The transaction id is wrong.');
+  if (!read.hasOwnId)
+    throw new Rejection(
+      statuses.badRequest,
+      'The transaction id is not the hash of the nonce and the creator.',
+    );
   return async () => {
     const outcome = await channel.order(read.transactionId, message, read);
-    if (outcome !== null) throw notTaken(outcome);
+    if (outcome !== null) throw exclusionError(outcome);
   };
 }
 
-const notTaken = (outcome: string): Refusal =>
-  new Refusal(statuses.badRequest, `Ordered, but in no block: ${outcome}`);
+const exclusionError = (outcome: string): Rejection =>
+  new Rejection(
+    statuses.badRequest,
+    `Ordered by Cairn but excluded from the Fabric chain: ${outcome}`,
+  );
 
-function requireRight(configuration: ChannelConfiguration, { signed, size }: ReadEnvelope): void {
+function requireWriteAccess(
+  configuration: ChannelConfiguration,
+  { signed, size }: ReadEnvelope,
+): void {
   const { absoluteMaxBytes } = configuration.batchSize;
   if (size > absoluteMaxBytes) {
-    const message = `The transaction has ${size} bytes. The channel allows ${absoluteMaxBytes}.`;
-    throw new Refusal(statuses.badRequest, message);
+    const message = `The transaction is ${size} bytes, which exceeds the channel's limit of ${absoluteMaxBytes}.`;
+    throw new Rejection(statuses.badRequest, message);
   }
   const expiry = expiryOf(configuration, signed.creator);
   if (expiry !== null && expiry.getTime() <= Date.now()) {
-    throw new Refusal(statuses.badRequest, 'The certificate of the client has expired.');
+    throw new Rejection(statuses.badRequest, 'The client certificate has expired.');
   }
   const denial = denialOf(configuration, 'Writers', signed);
   if (denial === null) return;
   const message = `${denial.policy}: ${denial.reason} permission denied`;
-  throw new Refusal(statuses.forbidden, message, denial);
+  throw new Rejection(statuses.forbidden, message, denial);
 }
 
-/** Fabric's applications send a change; what is ordered is the configuration that results, signed by an orderer. */
+/**
+ * Applications send a config update, but the ordered transaction is the resulting configuration,
+ * signed by an orderer.
+ */
 async function orderUpdate(
-  { signer }: BroadcastNeeds,
+  { signer }: BroadcastOptions,
   channel: FollowedChannel,
   { channelId, data }: ReadEnvelope,
   message: Buffer,
@@ -205,13 +227,17 @@ async function orderUpdate(
   const lastUpdate = envelope.read(message);
   for (let attempt = 1; ; attempt++) {
     const current = channel.configuration!;
-    const config = updated(current, lastUpdate);
-    requireTransition(current, follow(current, config), configUpdateEnvelope.read(data).update);
+    const config = applyUpdate(current, lastUpdate);
+    requireTransition(
+      current,
+      parseUpdatedConfiguration(current, config),
+      configUpdateEnvelope.read(data).update,
+    );
     const wrapped = wrap(signer, channelId, configEnvelope.write({ config, lastUpdate }));
     const outcome = await channel.order(sha256(wrapped).toString('hex'), wrapped);
     if (outcome === null) return;
     if (attempt === ATTEMPTS_MAX || channel.configuration === current) {
-      throw notTaken(outcome);
+      throw exclusionError(outcome);
     }
   }
 }

@@ -1,7 +1,7 @@
-/** Work that begins and ends together. */
+/** Runs concurrent tasks that share a lifetime. */
 
-/** When one part fails, the others are told to end and are waited for. Rejects with the first error. */
-export async function together(
+/** If a task fails, aborts the others, waits for them, and rejects with the first error. */
+export async function runTogether(
   signal: AbortSignal,
   parts: readonly ((signal: AbortSignal) => Promise<void>)[],
 ): Promise<void> {
@@ -9,7 +9,7 @@ export async function together(
   const until = AbortSignal.any([signal, stop.signal]);
   const errors: unknown[] = [];
   const fail = (error: unknown): void => {
-    // What fails because it was told to end is no failure.
+    // Ignore errors that occur after the abort.
     if (!until.aborted) errors.push(error);
     stop.abort();
   };

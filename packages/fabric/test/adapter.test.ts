@@ -7,12 +7,17 @@ import { join } from 'node:path';
 import { credentials } from '@grpc/grpc-js';
 import { common, orderer } from '@hyperledger/fabric-protos';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { BlockStore } from '../src/adapter/block-store.ts';
+import { framed, messagesIn } from '../src/adapter/grpc.ts';
+import { Metrics } from '../src/adapter/metrics.ts';
 import { batchSize, type ConfigGroup, consensusType, values } from '../src/configuration/values.ts';
 import { readEnvelope } from '../src/envelopes.ts';
-import { BlockStore } from '../src/front/block-store.ts';
-import { framed, messagesIn } from '../src/front/grpc.ts';
-import { Metrics } from '../src/front/metrics.ts';
-import { createSigner, type RunningFront, type ServeOptions, serveFront } from '../src/index.ts';
+import {
+  createSigner,
+  type RunningAdapter,
+  type ServeOptions,
+  serveAdapter,
+} from '../src/index.ts';
 import { deliverResponse, envelope, headerTypes, seekInfo } from '../src/messages.ts';
 import { certify } from './support/certificates.ts';
 import {
@@ -36,8 +41,11 @@ const organization = makeOrganization('Org1MSP');
 const stranger = makeOrganization('StrangerMSP').members.client;
 const { client, peer } = organization.members;
 const expired = enroll('Org1MSP', {
-  ...{ name: 'expired', issuer: organization.root, units: ['client'] },
-  ...{ notBefore: new Date('2026-01-02'), notAfter: new Date('2026-01-03') },
+  name: 'expired',
+  issuer: organization.root,
+  units: ['client'],
+  notBefore: new Date('2026-01-02'),
+  notAfter: new Date('2026-01-03'),
 });
 const root = channelGroup({ orderers: [orderers], applications: [organization] });
 const genesis = genesisBlock('trial', root);
@@ -45,7 +53,7 @@ const tlsRoot = certify({ name: 'tls', isAuthority: true });
 const server = certify({ name: 'localhost', issuer: tlsRoot });
 let directory: string;
 let log: OrderedLog;
-const running: RunningFront[] = [];
+const running: RunningAdapter[] = [];
 const lines: string[] = [];
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'fabric-'));
@@ -53,7 +61,7 @@ beforeEach(() => {
   lines.length = 0;
 });
 afterEach(async () => {
-  await Promise.all(running.splice(0).map((front) => front.close()));
+  await Promise.all(running.splice(0).map((adapter) => adapter.close()));
   rmSync(directory, { recursive: true });
 });
 
@@ -61,10 +69,11 @@ const write = (fields: object, message: string): void => {
   lines.push(`${message} ${JSON.stringify(fields)}`);
 };
 
-async function start(name = 'one', more: Partial<ServeOptions> = {}): Promise<RunningFront> {
+async function start(name = 'one', more: Partial<ServeOptions> = {}): Promise<RunningAdapter> {
   const { orderer: member } = orderers.members;
-  const front = await serveFront({
-    ...{ directory: join(directory, name), cairn: log.client() },
+  const adapter = await serveAdapter({
+    directory: join(directory, name),
+    cairn: log.client(),
     signer: createSigner('OrdererMSP', member.pem, pemOf(member)),
     join: [],
     logOf: () => ({ info: write, warn: write, error: write }),
@@ -75,26 +84,29 @@ async function start(name = 'one', more: Partial<ServeOptions> = {}): Promise<Ru
     expiresMs: { tls: 5_000, signing: 7_000 },
     ...more,
   });
-  running.push(front);
-  return front;
+  running.push(adapter);
+  return adapter;
 }
 
-async function startJoined(name?: string, more?: Partial<ServeOptions>): Promise<RunningFront> {
-  const front = await start(name, more);
-  await front.front.join(genesis);
-  await expect.poll(() => front.front.channels.get('trial')?.isServing).toBe(true);
-  return front;
+async function startJoined(name?: string, more?: Partial<ServeOptions>): Promise<RunningAdapter> {
+  const adapter = await start(name, more);
+  await adapter.adapter.join(genesis);
+  await expect.poll(() => adapter.adapter.channels.get('trial')?.isServing).toBe(true);
+  return adapter;
 }
 
-function connect({ port }: RunningFront): orderer.AtomicBroadcastClient {
+function connect({ port }: RunningAdapter): orderer.AtomicBroadcastClient {
   return new orderer.AtomicBroadcastClient(`localhost:${port}`, credentials.createSsl(tlsRoot.pem));
 }
 
 const parse = (bytes: Buffer): common.Envelope => common.Envelope.deserializeBinary(bytes);
 
 /** The statuses that a Broadcast stream answers with. */
-async function broadcast(front: RunningFront, ...envelopes: readonly Buffer[]): Promise<number[]> {
-  const stream = connect(front).broadcast();
+async function broadcast(
+  adapter: RunningAdapter,
+  ...envelopes: readonly Buffer[]
+): Promise<number[]> {
+  const stream = connect(adapter).broadcast();
   const answers: number[] = [];
   stream.on('data', (response: orderer.BroadcastResponse) => answers.push(response.getStatus()));
   for (const bytes of envelopes) stream.write(parse(bytes));
@@ -106,7 +118,10 @@ async function broadcast(front: RunningFront, ...envelopes: readonly Buffer[]): 
 type Place = bigint | 'newest' | 'oldest' | 'nextCommit';
 
 const position = (place: Place) => ({
-  ...{ newest: undefined, oldest: undefined, nextCommit: undefined, specified: undefined },
+  newest: undefined,
+  oldest: undefined,
+  nextCommit: undefined,
+  specified: undefined,
   ...(typeof place === 'bigint' ? { specified: { number: place } } : { [place]: {} }),
 });
 
@@ -120,8 +135,8 @@ interface Delivered {
   readonly status: number;
 }
 
-async function deliver(front: RunningFront, request: Buffer): Promise<Delivered> {
-  const stream = connect(front).deliver();
+async function deliver(adapter: RunningAdapter, request: Buffer): Promise<Delivered> {
+  const stream = connect(adapter).deliver();
   const blocks: common.Block.AsObject[] = [];
   let status = 0;
   stream.on('data', (response: orderer.DeliverResponse) => {
@@ -146,15 +161,15 @@ const limited =
 const update = (signers: readonly Member[], next = limited(1)(root)): Buffer =>
   makeUpdate({ channelId: 'trial', ...setsBetween(root, next) }, signers);
 
-describe('a front', () => {
+describe('an adapter', () => {
   test('orders what members send, and peers get it in blocks', async () => {
-    const front = await startJoined();
+    const adapter = await startJoined();
     const transactions = [1, 2, 3].map(() => makeTransaction(client, 'trial'));
-    expect(await broadcast(front, ...transactions)).toEqual([200, 200, 200]);
-    const { blocks, status } = await deliver(front, seek(peer, 0n, 1n));
+    expect(await broadcast(adapter, ...transactions)).toEqual([200, 200, 200]);
+    const { blocks, status } = await deliver(adapter, seek(peer, 0n, 1n));
     expect(status).toBe(200);
     expect(blocks.map(({ header }) => header?.number)).toEqual([0, 1]);
-    expect(await broadcast(front, transactions[0]!), 'again').toEqual([200]);
+    expect(await broadcast(adapter, transactions[0]!), 'again').toEqual([200]);
   });
 
   test('says once when it has caught up with a channel', async () => {
@@ -163,29 +178,29 @@ describe('a front', () => {
   });
 
   test('keeps the order of a stream under load', async () => {
-    const front = await startJoined();
+    const adapter = await startJoined();
     const transactions = Array.from({ length: 60 }, () => makeTransaction(client, 'trial'));
     const ids = transactions.map((bytes) => readEnvelope(bytes).transactionId);
-    expect(await broadcast(front, ...transactions)).toEqual(ids.map(() => 200));
+    expect(await broadcast(adapter, ...transactions)).toEqual(ids.map(() => 200));
     expect(log.ids.filter((id) => ids.includes(id))).toEqual(ids);
   });
 
   test('answers a transaction that comes twice at once twice, and orders it once', async () => {
-    const front = await startJoined();
+    const adapter = await startJoined();
     const bytes = makeTransaction(client, 'trial');
-    expect(await broadcast(front, bytes, bytes)).toEqual([200, 200]);
-    const { blocks } = await deliver(front, seek(peer, 1n, 1n));
+    expect(await broadcast(adapter, bytes, bytes)).toEqual([200, 200]);
+    const { blocks } = await deliver(adapter, seek(peer, 1n, 1n));
     expect(blocks[0]?.data?.dataList).toHaveLength(1);
   });
 
   test('judges the bytes that were ordered under an id, not those that it was given', async () => {
-    const front = await startJoined();
+    const adapter = await startJoined();
     const bytes = makeTransaction(client, 'trial');
     const read = readEnvelope(bytes);
     const other = log.client().channel('trial').submit('anything', { id: read.transactionId });
-    const outcome = front.front.channels.get('trial')!.order(read.transactionId, bytes, read);
+    const outcome = adapter.adapter.channels.get('trial')!.order(read.transactionId, bytes, read);
     await other;
-    expect(await outcome).toMatch('is unknown or of another type');
+    expect(await outcome).toMatch('is unknown or has the wrong wire type');
   });
 
   test.each([
@@ -193,11 +208,11 @@ describe('a front', () => {
     ['1m0.5s', 60_500],
     ['250ms', 250],
   ])('reads a BatchTimeout of %s', async (timeout, ms) => {
-    const front = await startJoined();
+    const adapter = await startJoined();
     const time = withValue('BatchTimeout', value(values.orderer.BatchTimeout.write({ timeout })));
     const next = edit(limited(1)(root), ['Orderer'], time);
-    expect(await broadcast(front, update([orderers.members.admin], next))).toEqual([200]);
-    expect(front.front.channels.get('trial')?.configuration?.batchTimeoutMs).toBe(ms);
+    expect(await broadcast(adapter, update([orderers.members.admin], next))).toEqual([200]);
+    expect(adapter.adapter.channels.get('trial')?.configuration?.batchTimeoutMs).toBe(ms);
   });
 
   test.each([
@@ -215,26 +230,26 @@ describe('a front', () => {
       400,
     ],
   ])('refuses a transaction %s, and ends the stream', async (_, make, status) => {
-    const front = await startJoined();
-    expect(await broadcast(front, make(), makeTransaction(client, 'trial'))).toEqual([status]);
+    const adapter = await startJoined();
+    expect(await broadcast(adapter, make(), makeTransaction(client, 'trial'))).toEqual([status]);
   });
 
-  test('names the organisation and the policy of a refusal', async () => {
-    const front = await startJoined();
-    await broadcast(front, makeTransaction(stranger, 'trial'));
+  test('names the organization and the policy of a refusal', async () => {
+    const adapter = await startJoined();
+    await broadcast(adapter, makeTransaction(stranger, 'trial'));
     expect(lines.join('\n')).toMatch(
       /"transaction":"\w{64}".*"policy":"\/Channel\/Writers","organization":"StrangerMSP"/,
     );
   });
 
   test('changes the configuration if the policies are satisfied', async () => {
-    const front = await startJoined();
+    const adapter = await startJoined();
     const { admin } = organization.members;
-    expect(await broadcast(front, update([client]))).toEqual([400]);
-    expect(await broadcast(front, update([orderers.members.admin, admin]))).toEqual([200]);
-    const { blocks } = await deliver(front, seek(peer, 1n, 1n));
+    expect(await broadcast(adapter, update([client]))).toEqual([400]);
+    expect(await broadcast(adapter, update([orderers.members.admin, admin]))).toEqual([200]);
+    const { blocks } = await deliver(adapter, seek(peer, 1n, 1n));
     expect(blocks[0]?.data?.dataList).toHaveLength(1);
-    expect(front.front.channels.get('trial')?.configuration?.batchSize.maxMessageCount).toBe(1);
+    expect(adapter.adapter.channels.get('trial')?.configuration?.batchSize.maxMessageCount).toBe(1);
   });
 
   test.each([
@@ -265,10 +280,10 @@ describe('a front', () => {
     [2n, 'newest', [], 404],
     [1n, 'nextCommit', [1], 404],
   ])('sends blocks from %s to %s as Fabric does', async (from, to, numbers, status) => {
-    const front = await startJoined();
-    await broadcast(front, makeTransaction(client, 'trial'));
-    await expect.poll(() => front.front.channels.get('trial')?.height).toBe(2);
-    const delivered = await deliver(front, seek(peer, from, to, { behaviour: 1 }));
+    const adapter = await startJoined();
+    await broadcast(adapter, makeTransaction(client, 'trial'));
+    await expect.poll(() => adapter.adapter.channels.get('trial')?.height).toBe(2);
+    const delivered = await deliver(adapter, seek(peer, from, to, { behaviour: 1 }));
     expect(delivered.blocks.map(({ header }) => header?.number)).toEqual(numbers);
     expect(delivered.status).toBe(status);
   });
@@ -289,7 +304,7 @@ describe('a front', () => {
     session.close();
   });
 
-  test('trusts the machines of organisations that a new configuration brings', async () => {
+  test('trusts the machines of organizations that a new configuration brings', async () => {
     const tls = { cert: server.pem, key: pemOf(server), clientAuthorities: [tlsRoot.pem] };
     const { port } = await startJoined('one', { tls });
     const newcomer = makeOrganization('NewMSP');
@@ -322,93 +337,95 @@ describe('a front', () => {
       makeTransaction(client, 'trial'),
       update([orderers.members.admin, organization.members.admin]),
     );
-    const height = (): number | undefined => two.front.channels.get('trial')?.height;
-    await expect.poll(() => one.front.channels.get('trial')?.height).toBe(height());
+    const height = (): number | undefined => two.adapter.channels.get('trial')?.height;
+    await expect.poll(() => one.adapter.channels.get('trial')?.height).toBe(height());
     await one.close();
     running.splice(running.indexOf(one), 1);
     const again = await start();
-    await expect.poll(() => again.front.channels.get('trial')?.isServing).toBe(true);
+    await expect.poll(() => again.adapter.channels.get('trial')?.isServing).toBe(true);
     expect(await broadcast(again, makeTransaction(client, 'trial'))).toEqual([200]);
-    await expect.poll(() => again.front.channels.get('trial')?.height).toBe(height());
-    const headers = async (front: RunningFront) => {
-      const { blocks } = await deliver(front, seek(peer, 0n, BigInt(height()! - 1)));
+    await expect.poll(() => again.adapter.channels.get('trial')?.height).toBe(height());
+    const headers = async (adapter: RunningAdapter) => {
+      const { blocks } = await deliver(adapter, seek(peer, 0n, BigInt(height()! - 1)));
       return blocks.map(({ header, data }) => ({ header, data }));
     };
     expect(await headers(again)).toEqual(await headers(two));
   });
 
   test('ends the streams of peers when it has lost Cairn', async () => {
-    const front = await startJoined();
-    const waiting = deliver(front, seek(peer, 1n, 9n));
+    const adapter = await startJoined();
+    const waiting = deliver(adapter, seek(peer, 1n, 9n));
     log.lose();
     expect(await waiting).toEqual({ blocks: [], status: 503 });
     log.isDown = true;
-    expect(await broadcast(front, makeTransaction(client, 'trial'))).toEqual([503]);
+    expect(await broadcast(adapter, makeTransaction(client, 'trial'))).toEqual([503]);
   });
 
   test('refuses a transaction above AbsoluteMaxBytes', async () => {
-    const front = await startJoined();
+    const adapter = await startJoined();
     const change = update([orderers.members.admin], limited(1, 3_000)(root));
-    expect(await broadcast(front, change)).toEqual([200]);
-    expect(await broadcast(front, makeTransaction(client, 'trial'))).toEqual([200]);
-    expect(await broadcast(front, makeTransaction(client, 'trial', 3_000))).toEqual([400]);
+    expect(await broadcast(adapter, change)).toEqual([200]);
+    expect(await broadcast(adapter, makeTransaction(client, 'trial'))).toEqual([200]);
+    expect(await broadcast(adapter, makeTransaction(client, 'trial', 3_000))).toEqual([400]);
   });
 
   test('does not serve a Cairn channel that begins with anything else', async () => {
     await log.client().channel('trial').submit('anything', { id: 'first' });
-    const front = await start();
-    await front.front.join(genesis);
-    const failure = () => front.front.channels.get('trial')?.failure;
+    const adapter = await start();
+    await adapter.adapter.join(genesis);
+    const failure = () => adapter.adapter.channels.get('trial')?.failure;
     await expect.poll(failure).toMatch('begins with another Fabric channel');
-    expect(await broadcast(front, makeTransaction(client, 'trial'))).toEqual([503]);
+    expect(await broadcast(adapter, makeTransaction(client, 'trial'))).toEqual([503]);
   });
 
   test('orders nothing in maintenance mode, which begins and ends alone', async () => {
-    const front = await startJoined();
+    const adapter = await startJoined();
     const state = (group: ConfigGroup): ConfigGroup => {
       const consensus = consensusType.write({ type: 'etcdraft', state: 1 });
       return edit(group, ['Orderer'], withValue('ConsensusType', value(consensus)));
     };
     const { admin } = orderers.members;
-    expect(await broadcast(front, update([admin], limited(1)(state(root))))).toEqual([400]);
-    expect(await broadcast(front, update([admin], state(root)))).toEqual([200]);
-    expect(await broadcast(front, makeTransaction(client, 'trial'))).toEqual([503]);
-    expect(await deliver(front, seek(peer, 0n, 0n))).toEqual({ blocks: [], status: 403 });
+    expect(await broadcast(adapter, update([admin], limited(1)(state(root))))).toEqual([400]);
+    expect(await broadcast(adapter, update([admin], state(root)))).toEqual([200]);
+    expect(await broadcast(adapter, makeTransaction(client, 'trial'))).toEqual([503]);
+    expect(await deliver(adapter, seek(peer, 0n, 0n))).toEqual({ blocks: [], status: 403 });
   });
 
-  test('goes on in another Cairn channel with the blocks of a front that it copies', async () => {
+  test('goes on in another Cairn channel with the blocks of an adapter that it copies', async () => {
     const old = await startJoined();
     await broadcast(old, makeTransaction(client, 'trial'));
-    await expect.poll(() => old.front.channels.get('trial')?.height).toBe(2);
+    await expect.poll(() => old.adapter.channels.get('trial')?.height).toBe(2);
     log = new OrderedLog();
-    const front = await start('two');
+    const adapter = await start('two');
     const tls = { ca: tlsRoot.pem, cert: server.pem, key: pemOf(server) };
     // The certificate names only the host, as those of most orderers do.
     const source = `127.0.0.1:${old.port}`;
-    const refusal = 'is one for localhost: name it with --from-name';
-    await expect(front.front.copy('trial', { source, tls })).rejects.toThrow(refusal);
+    const refusal = 'was issued for localhost. Specify the name with --from-name';
+    await expect(adapter.adapter.copy('trial', { source, tls })).rejects.toThrow(refusal);
     const named = { ...tls, servername: 'localhost' };
-    expect(await front.front.copy('trial', { source, tls: named })).toBe(2);
-    await front.front.join(genesis);
-    await expect.poll(() => front.front.channels.get('trial')?.isServing).toBe(true);
-    expect(await broadcast(front, makeTransaction(client, 'trial'))).toEqual([200]);
-    const { blocks } = await deliver(front, seek(peer, 0n, 2n));
+    expect(await adapter.adapter.copy('trial', { source, tls: named })).toBe(2);
+    await adapter.adapter.join(genesis);
+    await expect.poll(() => adapter.adapter.channels.get('trial')?.isServing).toBe(true);
+    expect(await broadcast(adapter, makeTransaction(client, 'trial'))).toEqual([200]);
+    const { blocks } = await deliver(adapter, seek(peer, 0n, 2n));
     expect(blocks.map(({ header }) => header?.number)).toEqual([0, 1, 2]);
   });
 
   test('joins and leaves channels for osnadmin', async () => {
-    const front = await start();
+    const adapter = await start();
     const admin = certify({ name: 'admin', issuer: tlsRoot });
     const call = async (method: string, path: string, form?: FormData) => {
       const body = form && new Response(form);
       const sent = request({
         ...{
           host: 'localhost',
-          port: front.adminPort,
+          port: adapter.adminPort,
           path: `/participation/v1/channels${path}`,
           method,
         },
-        ...{ ca: tlsRoot.pem, cert: admin.pem, key: pemOf(admin) },
+        ca: tlsRoot.pem,
+        cert: admin.pem,
+        key: pemOf(admin),
         headers: body ? { 'content-type': body.headers.get('content-type') ?? '' } : {},
       });
       sent.end(body && Buffer.from(await body.arrayBuffer()));
@@ -442,30 +459,30 @@ describe('a front', () => {
     const info = () => Promise.reject(new Error('No orderer answers.'));
     const cairn = { ...log.client(), info };
     const again = await start('one', { ...joining('trial.block', genesis), cairn });
-    expect(again.front.channels.has('trial')).toBe(true);
+    expect(again.adapter.channels.has('trial')).toBe(true);
   });
 
   test('goes on when a full disk has space again', async () => {
-    const front = await startJoined();
+    const adapter = await startJoined();
     const append = vi.spyOn(BlockStore.prototype, 'append');
     append.mockImplementation(() => {
       throw Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' });
     });
-    void broadcast(front, makeTransaction(client, 'trial')).catch(() => {});
-    await expect.poll(() => front.front.channels.get('trial')?.isServing).toBe(false);
+    void broadcast(adapter, makeTransaction(client, 'trial')).catch(() => {});
+    await expect.poll(() => adapter.adapter.channels.get('trial')?.isServing).toBe(false);
     append.mockRestore();
-    await expect.poll(() => front.front.channels.get('trial')?.height).toBe(2);
-    expect(front.front.channels.get('trial')?.isServing).toBe(true);
-    expect(lines.join()).toContain('No space for the next block');
+    await expect.poll(() => adapter.adapter.channels.get('trial')?.height).toBe(2);
+    expect(adapter.adapter.channels.get('trial')?.isServing).toBe(true);
+    expect(lines.join()).toContain('No disk space for the next block');
   });
 
   test('joins again when its blocks are lost', async () => {
-    const front = await startJoined();
-    await broadcast(front, makeTransaction(client, 'trial'));
+    const adapter = await startJoined();
+    await broadcast(adapter, makeTransaction(client, 'trial'));
     await running.pop()!.close();
     truncateSync(join(directory, 'one', 'trial', 'index'));
     const again = await start('one', joining('trial.block', genesis));
-    await expect.poll(() => again.front.channels.get('trial')?.height).toBe(2);
+    await expect.poll(() => again.adapter.channels.get('trial')?.height).toBe(2);
   });
 
   test('names the file of a block that it cannot join', async () => {
@@ -476,34 +493,38 @@ describe('a front', () => {
   test('names the MSP id whose blocks peers would refuse', async () => {
     const { orderer: member } = orderers.members;
     const signer = createSigner('OtherMSP', member.pem, pemOf(member));
-    const front = start('one', { ...joining('trial.block', genesis), signer });
-    await expect(front).rejects.toThrow('as one of OtherMSP');
+    const adapter = start('one', { ...joining('trial.block', genesis), signer });
+    await expect(adapter).rejects.toThrow('with MSP id OtherMSP');
   });
 
   test('logs a client without TLS', async () => {
     const { port } = await start();
     await expect(fetch(`http://127.0.0.1:${port}`)).rejects.toThrow();
-    await expect.poll(() => lines.join('\n')).toMatch('No TLS connection');
+    await expect.poll(() => lines.join('\n')).toMatch('TLS handshake failed');
   });
 
   test('tells as Fabric does whether it is well', async () => {
-    const front = await startJoined();
+    const adapter = await startJoined();
     const health = async () => {
-      const answer = await fetch(`http://127.0.0.1:${front.operationsPort}/healthz?verbose`);
+      const answer = await fetch(`http://127.0.0.1:${adapter.operationsPort}/healthz?verbose`);
       return { code: answer.status, ...(await answer.json()) };
     };
     expect(await health()).toMatchObject({ code: 200, status: 'OK', failing: [] });
-    front.front.channels.get('trial')!.failure = 'It is broken.';
+    adapter.adapter.channels.get('trial')!.failure = 'It is broken.';
     expect(await health()).toMatchObject({
-      ...{ code: 503, status: 'Service Unavailable', failing: ['trial'] },
+      code: 503,
+      status: 'Service Unavailable',
+      failing: ['trial'],
       failed_checks: [{ component: 'trial', reason: 'It is broken.' }],
     });
   });
 
   test('counts under the names of Fabric', async () => {
-    const front = await startJoined();
-    await broadcast(front, makeTransaction(client, 'trial'));
-    const metrics = await (await fetch(`http://127.0.0.1:${front.operationsPort}/metrics`)).text();
+    const adapter = await startJoined();
+    await broadcast(adapter, makeTransaction(client, 'trial'));
+    const metrics = await (
+      await fetch(`http://127.0.0.1:${adapter.operationsPort}/metrics`)
+    ).text();
     const labels = 'channel="trial",type="ENDORSER_TRANSACTION",status="SUCCESS"';
     expect(metrics).toContain(`broadcast_processed_count{${labels}} 1`);
     expect(metrics).toContain(`broadcast_validate_duration_count{${labels}} 1`);

@@ -1,15 +1,15 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { blockEndMs, Gathering } from '../src/front/pace.ts';
+import { Batcher, blockEndMs } from '../src/adapter/batching.ts';
 
 describe('gathering', () => {
-  let gathering: Gathering;
+  let gathering: Batcher;
   /** The transactions that have left, by the time. */
   let left: Map<number, number[]>;
   let count: number;
 
   beforeEach(() => {
     vi.useFakeTimers({ now: 0 });
-    [gathering, left, count] = [new Gathering(), new Map(), 0];
+    [gathering, left, count] = [new Batcher(), new Map(), 0];
   });
   afterEach(() => vi.useRealTimers());
 
@@ -28,7 +28,7 @@ describe('gathering', () => {
     expect([...left.keys()]).toEqual([0, 3, 6]);
   });
 
-  test('under load, transactions leave ten times a second, in their order, when those of other fronts do', () => {
+  test('under load, transactions leave ten times a second, in their order, when those of other adapters do', () => {
     vi.advanceTimersByTime(37);
     for (let round = 0; round < 500; round++) {
       add(30);

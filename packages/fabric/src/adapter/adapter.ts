@@ -1,4 +1,7 @@
-/** A front: the Fabric channels that it has joined, each on the Cairn channel of the same name. */
+/**
+ * The Fabric adapter. It maps each Fabric channel that it has joined to the Cairn channel of the
+ * same name.
+ */
 import { createPrivateKey, randomBytes } from 'node:crypto';
 import {
   existsSync,
@@ -13,31 +16,31 @@ import { join } from 'node:path';
 import type { Client } from '@cairn/client';
 import type { BlockSigner } from '../blocks.ts';
 import { serializedIdentity } from '../configuration/values.ts';
-import { configurationIn, readBeginning } from '../derivation.ts';
+import { configurationIn, readStartRecord } from '../derivation.ts';
+import { InvalidConfiguration, Rejected, require } from '../errors.ts';
 import { block } from '../messages.ts';
-import { InvalidConfiguration, Refused, require } from '../refused.ts';
 import { orderOf, sign } from '../x509/ecdsa.ts';
 import { BlockStore } from './block-store.ts';
-import { type CopyNeeds, copyBlocks } from './copy.ts';
+import { type CopyOptions, copyBlocks } from './copy.ts';
 import { FollowedChannel } from './followed-channel.ts';
 import type { Log } from './log.ts';
 
 /** The client of the Cairn cluster. */
 export type Cairn = Pick<Client, 'info' | 'channel'>;
 
-export interface FrontNeeds {
+export interface AdapterOptions {
   readonly directory: string;
   readonly cairn: Cairn;
   readonly signer: BlockSigner;
-  /** For a channel, or for the process. */
+  /** Returns the logger for a channel, or for the process if `channel` is null. */
   logOf(channel: string | null): Log;
 }
 
-/** Signs as a member of an ordering organisation. Certificate and key are in PEM. */
+/** Creates a signer for a member of an orderer organization from a PEM certificate and key. */
 export function createSigner(mspId: string, certificate: Buffer, key: Buffer): BlockSigner {
   const privateKey = createPrivateKey(key);
   const hasCurve = orderOf(privateKey) !== undefined;
-  require(hasCurve, 'The key of the orderer must be on the curve P-256 or P-384.');
+  require(hasCurve, 'The orderer key must use the P-256 or P-384 curve.');
   return {
     creator: serializedIdentity.write({ mspId, certificate }),
     nonce: () => randomBytes(24),
@@ -45,58 +48,63 @@ export function createSigner(mspId: string, certificate: Buffer, key: Buffer): B
   };
 }
 
-/** Has the id of the Cairn channel. Without it, the folder has only copied blocks. */
-const MARK = 'cairn-channel';
+/**
+ * The marker file contains the id of the Cairn channel. A directory without it holds only copied
+ * blocks.
+ */
+const MARKER_FILE = 'cairn-channel';
 
-export class ChannelExists extends Refused {
+export class ChannelExists extends Rejected {
   override name = 'ChannelExists';
 
   constructor(channelId: string) {
-    super(`This front has joined ${channelId} already.`);
+    super(`This adapter has already joined ${channelId}.`);
   }
 }
 
-export class Front {
+export class Adapter {
   readonly channels = new Map<string, FollowedChannel>();
-  readonly #needs: FrontNeeds;
+  readonly #options: AdapterOptions;
 
-  constructor(needs: FrontNeeds) {
-    this.#needs = needs;
-    mkdirSync(needs.directory, { recursive: true });
+  constructor(options: AdapterOptions) {
+    this.#options = options;
+    mkdirSync(options.directory, { recursive: true });
   }
 
-  /** Goes on with the channels that it has joined before. Only one process may do that. */
+  /**
+   * Resumes the channels that the adapter joined earlier. Only one process may open a directory.
+   */
   open(): void {
-    for (const name of readdirSync(this.#needs.directory)) {
-      if (!existsSync(this.#markOf(name))) continue;
+    for (const name of readdirSync(this.#options.directory)) {
+      if (!existsSync(this.#markerPath(name))) continue;
       const store = this.#storeOf(name);
       if (store.height > 0) {
-        this.#follow(name, readFileSync(this.#markOf(name), 'utf8'), store);
+        this.#follow(name, readFileSync(this.#markerPath(name), 'utf8'), store);
         continue;
       }
       store.close();
-      rmSync(this.#markOf(name));
-      this.#needs.logOf(name).error({}, 'The blocks are lost: join the channel again');
+      rmSync(this.#markerPath(name));
+      this.#options.logOf(name).error({}, 'The stored blocks are missing: join the channel again');
     }
   }
 
-  /** `bytes`: a block with the configuration of the channel. All blocks before it must be here. */
+  /** Joins the channel that a config block describes. All earlier blocks must already be stored. */
   async join(bytes: Buffer): Promise<string> {
     const { header, data } = block.read(bytes);
     const [configuration, ...others] = data?.items ?? [];
     const isAlone = header !== undefined && configuration !== undefined && others.length === 0;
-    require(isAlone, 'The block has no configuration.');
+    require(isAlone, 'The block is not a config block.');
     const read = configurationIn(configuration);
     const { channelId: name } = read;
-    const { creator } = this.#needs.signer;
+    const { creator } = this.#options.signer;
     const signer = read.identify(creator);
     const policy = '/Channel/Orderer/BlockValidation';
     const isAccepted = signer !== null && read.policies.find(policy)?.([signer]) === true;
     const { mspId } = serializedIdentity.read(creator);
-    require(isAccepted, `Peers would refuse the blocks of this front: its certificate, as one of ${mspId}, does not satisfy ${policy}. Check the certificate and the MSP id.`);
-    // Before Cairn is asked, so that a front that starts again with the same options needs no orderer.
+    require(isAccepted, `Peers would reject this adapter's blocks: its certificate, with MSP id ${mspId}, does not satisfy ${policy}. Check the certificate and the MSP id.`);
+    // Check before contacting Cairn, so that a restart with the same options needs no orderer.
     if (this.channels.has(name)) throw new ChannelExists(name);
-    const { channelId } = await this.#needs.cairn.info(name);
+    const { channelId } = await this.#options.cairn.info(name);
     if (this.channels.has(name)) throw new ChannelExists(name);
     const store = this.#storeOf(name);
     const number = Number(header.number);
@@ -105,29 +113,26 @@ export class Front {
     if (own?.equals(configuration) !== true) {
       store.close();
       throw new InvalidConfiguration(
-        `The blocks up to ${number} are not here. Copy them first (cairn fabric copy).`,
+        `The adapter does not have the blocks up to ${number}. Copy them first with "cairn fabric copy".`,
       );
     }
     store.sync();
-    // A front that is killed here must not leave a mark without an id.
-    writeFileSync(`${this.#markOf(name)}.part`, channelId, { flush: true });
-    renameSync(`${this.#markOf(name)}.part`, this.#markOf(name));
+    // Write atomically, so that a crash cannot leave an empty marker file.
+    writeFileSync(`${this.#markerPath(name)}.part`, channelId, { flush: true });
+    renameSync(`${this.#markerPath(name)}.part`, this.#markerPath(name));
     this.#follow(name, channelId, store);
     return name;
   }
 
-  /**
-   * Copies the blocks from before the channel came to Cairn. Returns how many there are now. `source` and `tls`: as in
-   * `copyBlocks`.
-   */
-  async copy(name: string, { source, tls }: Pick<CopyNeeds, 'source' | 'tls'>): Promise<number> {
-    if (existsSync(this.#markOf(name))) throw new ChannelExists(name);
-    const { cairn, signer } = this.#needs;
-    // Once there is a beginning, the blocks after it are derived.
+  /** Copies the channel's pre-migration blocks with `copyBlocks`, and returns the new height. */
+  async copy(name: string, { source, tls }: Pick<CopyOptions, 'source' | 'tls'>): Promise<number> {
+    if (existsSync(this.#markerPath(name))) throw new ChannelExists(name);
+    const { cairn, signer } = this.#options;
+    // If a start record exists, the blocks after it are derived instead of copied.
     const { height } = await cairn.info(name).catch(() => ({ height: 0 }));
     const first = height > 1 ? await cairn.channel(name).block(1) : null;
     const payload = first?.transactions[0]?.payload;
-    const end = payload === undefined ? null : readBeginning(Buffer.from(payload)).next;
+    const end = payload === undefined ? null : readStartRecord(Buffer.from(payload)).next;
     const store = this.#storeOf(name);
     try {
       return await copyBlocks({ source, tls, signer, channelId: name, store, end });
@@ -136,13 +141,13 @@ export class Front {
     }
   }
 
-  /** False if there is no such channel. */
+  /** Leaves a channel and deletes its blocks. Returns false if the adapter has not joined it. */
   remove(name: string): boolean {
     const channel = this.channels.get(name);
     if (channel === undefined) return false;
     channel.close();
     this.channels.delete(name);
-    rmSync(join(this.#needs.directory, name), { recursive: true });
+    rmSync(join(this.#options.directory, name), { recursive: true });
     return true;
   }
 
@@ -150,19 +155,19 @@ export class Front {
     for (const channel of this.channels.values()) channel.close();
   }
 
-  #markOf(name: string): string {
-    return join(this.#needs.directory, name, MARK);
+  #markerPath(name: string): string {
+    return join(this.#options.directory, name, MARKER_FILE);
   }
 
   #storeOf(name: string): BlockStore {
-    return new BlockStore(join(this.#needs.directory, name));
+    return new BlockStore(join(this.#options.directory, name));
   }
 
   #follow(name: string, channelId: string, store: BlockStore): void {
-    const { cairn, signer, logOf } = this.#needs;
+    const { cairn, signer, logOf } = this.#options;
     const orders = cairn.channel(name, { channelId });
     const ledger = channelId.slice(0, 16);
-    const needs = { channelId: name, ledger, store, orders, signer, log: logOf(name) };
-    this.channels.set(name, new FollowedChannel(needs));
+    const options = { channelId: name, ledger, store, orders, signer, log: logOf(name) };
+    this.channels.set(name, new FollowedChannel(options));
   }
 }

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { Places } from '../src/places.ts';
+import { OutboxCursor } from '../src/outbox-cursor.ts';
 
-const isIn = (places: Places, number: number): boolean =>
+const isIn = (places: OutboxCursor, number: number): boolean =>
   places.ranges.some(({ low, high }) => low <= number && number <= high);
 
 test('a poll looks for larger numbers, and for smaller ones that were not committed yet', () => {
-  const places = new Places();
+  const places = new OutboxCursor();
   places.sweep(0, 0);
   places.read([], false, 0);
   places.read([1, 2, 5], false, 0);
@@ -16,7 +16,7 @@ test('a poll looks for larger numbers, and for smaller ones that were not commit
 });
 
 test('a poll does not look at a million numbers that are gone', () => {
-  const places = new Places();
+  const places = new OutboxCursor();
   places.sweep(1_000_000, 0);
   places.read([], false, 0);
   const looked = places.ranges.map(({ low, high }) => Math.min(high, 1_000_000) - low + 1);
@@ -24,7 +24,7 @@ test('a poll does not look at a million numbers that are gone', () => {
 });
 
 test('gaps are given up after a minute, and the next sweep finds what was committed there', () => {
-  const places = new Places();
+  const places = new OutboxCursor();
   places.sweep(0, 0);
   places.read([], false, 0);
   places.read([7], false, 0);
@@ -41,7 +41,7 @@ const commits = fc
 
 test('every committed row is read once, in the order of the numbers that are there, however few a poll reads', () => {
   const play = fc.property(commits, fc.integer({ min: 1, max: 20 }), (rows, most) => {
-    const places = new Places();
+    const places = new OutboxCursor();
     places.sweep(0, 0);
     places.read([], false, 0);
     const found: number[] = [];

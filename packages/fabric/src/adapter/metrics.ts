@@ -13,7 +13,10 @@ const metrics = {
   deliver_requests_completed: ['counter', 'Requests for blocks that were answered'],
   deliver_blocks_sent: ['counter', 'Blocks sent'],
   ledger_blockchain_height: ['gauge', 'Height of the channel'],
-  front_channel_is_serving: ['gauge', '1 if the front serves the channel, 0 if peers ask another'],
+  front_channel_is_serving: [
+    'gauge',
+    '1 if the adapter serves the channel, 0 if peers ask another',
+  ],
   front_certificate_expire_timestamp_seconds: [
     'gauge',
     'Unix time when the certificate for TLS, or the one that signs blocks, expires',
@@ -22,7 +25,7 @@ const metrics = {
 
 type Name = keyof typeof metrics;
 
-export const frontMetricNames: readonly string[] = Object.keys(metrics);
+export const adapterMetricNames: readonly string[] = Object.keys(metrics);
 
 /** Those of Fabric, in seconds. */
 const BUCKETS = [

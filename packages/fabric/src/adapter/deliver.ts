@@ -1,5 +1,9 @@
-/** Sends blocks to peers and applications. The checks and their order are those of Fabric's orderers. */
+/**
+ * Implements Fabric's Deliver RPC, which streams blocks to peers and applications. It performs the
+ * same checks as Fabric's orderers, in the same order.
+ */
 import { inOrder, readEnvelope } from '../envelopes.ts';
+import { UnsupportedInput } from '../errors.ts';
 import {
   channelHeader,
   deliverResponse,
@@ -8,16 +12,15 @@ import {
   type SeekPosition,
   seekInfo,
 } from '../messages.ts';
-import { NotJudged } from '../refused.ts';
 import type { FollowedChannel } from './followed-channel.ts';
 import type { Call } from './grpc.ts';
 import type { Log } from './log.ts';
 import type { Metrics } from './metrics.ts';
 import { type Channels, denialOf, expiryOf, statuses } from './requests.ts';
 
-export interface DeliverNeeds {
+export interface DeliverOptions {
   readonly channels: Channels;
-  /** Requests must have the hash of the client's certificate. */
+  /** If true, each request must contain the hash of the client's TLS certificate. */
   readonly needsCertificates: boolean;
   readonly metrics: Metrics;
   readonly log: Log;
@@ -27,16 +30,16 @@ const TIME_WINDOW_MS = 15 * 60_000;
 const FAIL_IF_NOT_READY = 1;
 const BEST_EFFORT = 1;
 
-/** Peers have the same metrics, and can send less than whole blocks. */
+/** The extra labels exist because peers export the same metrics and can send filtered blocks. */
 const labelsOf = (channel: string) => ({ channel, filtered: 'false', data_type: 'block' });
 
-/** Ends after the first request that does not succeed; until then, the client may ask again. */
-export async function deliver(needs: DeliverNeeds, call: Call): Promise<void> {
-  const { metrics } = needs;
+/** Serves requests on one stream until a request fails. */
+export async function deliver(options: DeliverOptions, call: Call): Promise<void> {
+  const { metrics } = options;
   metrics.add('deliver_streams_opened');
   try {
     for await (const message of call.messages) {
-      const status = await answer(needs, call, message);
+      const status = await answer(options, call, message);
       if (call.signal.aborted) return;
       await call.send(deliverResponse.write({ status }));
       if (status !== statuses.success) return;
@@ -46,38 +49,43 @@ export async function deliver(needs: DeliverNeeds, call: Call): Promise<void> {
   }
 }
 
-async function answer(needs: DeliverNeeds, call: Call, message: Buffer): Promise<number> {
+async function answer(options: DeliverOptions, call: Call, message: Buffer): Promise<number> {
   try {
     const request = readEnvelope(inOrder(message));
-    requireFresh(needs, call, message);
-    const channel = needs.channels.get(request.channelId);
+    requireFresh(options, call, message);
+    const channel = options.channels.get(request.channelId);
     if (channel === undefined) return statuses.notFound;
     const labels = labelsOf(request.channelId);
-    needs.metrics.add('deliver_requests_received', labels);
-    const status = await sendBlocks(needs, call, channel, request);
+    options.metrics.add('deliver_requests_received', labels);
+    const status = await sendBlocks(options, call, channel, request);
     const success = String(status === statuses.success);
-    needs.metrics.add('deliver_requests_completed', { ...labels, success });
+    options.metrics.add('deliver_requests_completed', { ...labels, success });
     return status;
   } catch (error) {
-    if (!(error instanceof NotJudged)) throw error;
-    needs.log.warn(
+    if (!(error instanceof UnsupportedInput)) throw error;
+    options.log.warn(
       { address: call.address, reason: error.message },
-      'Refused a request for blocks',
+      'Rejected a request for blocks',
     );
     return statuses.badRequest;
   }
 }
 
-function requireFresh(needs: DeliverNeeds, { certificateHash }: Call, message: Buffer): void {
+function requireFresh(options: DeliverOptions, { certificateHash }: Call, message: Buffer): void {
   const { header } = payload.read(envelope.read(message).payload);
   const { timestamp, tlsCertificateHash } = channelHeader.read(header!.channelHeader);
   const distanceMs = Math.abs(Number(timestamp?.seconds ?? 0n) * 1_000 - Date.now());
-  if (distanceMs > TIME_WINDOW_MS) throw new NotJudged('The request is too old, or too early.');
-  if (!needs.needsCertificates || certificateHash?.equals(tlsCertificateHash) === true) return;
-  throw new NotJudged('The request does not have the hash of the certificate of its client.');
+  if (distanceMs > TIME_WINDOW_MS)
+    throw new UnsupportedInput(
+      'The request timestamp differs from the server time by more than 15 minutes.',
+    );
+  if (!options.needsCertificates || certificateHash?.equals(tlsCertificateHash) === true) return;
+  throw new UnsupportedInput(
+    'The request does not contain the hash of the TLS client certificate.',
+  );
 }
 
-/** Null for a position that there is not. */
+/** Returns the block number of a seek position, or null if the position does not exist. */
 function numberAt(position: SeekPosition, height: number): number | null {
   if (position.newest !== undefined) return height - 1;
   if (position.oldest !== undefined) return 0;
@@ -86,19 +94,22 @@ function numberAt(position: SeekPosition, height: number): number | null {
   return number === undefined || number > BigInt(height) ? null : Number(number);
 }
 
-/** Number of the last block, or null for an end before the start. `newest` can be below the start: then there is no end. */
+/**
+ * Returns the number of the last block to send, or null if a specified end precedes the start.
+ * `newest` may precede the start, in which case the stream never ends.
+ */
 function endOf(start: SeekPosition, stop: SeekPosition, first: number, height: number) {
   const { specified, oldest, newest } = stop;
   if (specified !== undefined) return specified.number < BigInt(first) ? null : specified.number;
   if (oldest !== undefined || (newest !== undefined && start.newest !== undefined)) {
     return BigInt(first);
   }
-  // What is left is `nextCommit`, and Fabric's orderers take that for block 0.
+  // The remaining case is `nextCommit`, which Fabric's orderers treat as block 0.
   return newest === undefined ? 0n : BigInt(height - 1);
 }
 
 async function sendBlocks(
-  needs: DeliverNeeds,
+  options: DeliverOptions,
   { send, signal, address }: Call,
   channel: FollowedChannel,
   { channelId, data, signed }: ReturnType<typeof readEnvelope>,
@@ -113,7 +124,7 @@ async function sendBlocks(
   const isAllowed = (): boolean => {
     const denial = denialOf(allowedBy!, 'Readers', signed);
     if (denial !== null) {
-      needs.log.warn({ channel: channelId, address, ...denial }, 'Not allowed to read');
+      options.log.warn({ channel: channelId, address, ...denial }, 'Denied read access');
     }
     return denial === null;
   };
@@ -138,7 +149,7 @@ async function sendBlocks(
     if (isExpired()) return statuses.forbidden;
     await send(deliverResponse.write({ block: channel.read(number) }));
     if (signal.aborted) return statuses.internalError;
-    needs.metrics.add('deliver_blocks_sent', labels);
+    options.metrics.add('deliver_blocks_sent', labels);
     if (BigInt(number) === last) return statuses.success;
   }
 }

@@ -1,7 +1,8 @@
 /**
- * One Fabric channel as a front serves it: follows the Cairn channel, keeps the blocks that follow from it, and submits.
+ * Serves one Fabric channel: follows the Cairn channel, stores the derived blocks, and submits
+ * transactions.
  *
- * It begins anywhere: whatever is missing on disk is derived again.
+ * It can resume from any point, because blocks that are missing on disk are derived again.
  */
 import { CairnError, type ChannelClient, jsonOf, type VerifiedBlock } from '@cairn/client';
 import { type BlockSigner, type DerivedBlock, hashOf, signedBlock } from '../blocks.ts';
@@ -10,23 +11,23 @@ import {
   configurationIn,
   type Derivation,
   derive,
-  passConfigBlock,
+  processConfigBlock,
   type Step,
-  writeBeginning,
   writeCut,
+  writeStartRecord,
 } from '../derivation.ts';
 import { type ReadEnvelope, readEnvelope } from '../envelopes.ts';
+import { UnsupportedInput } from '../errors.ts';
 import { block } from '../messages.ts';
-import { NotJudged } from '../refused.ts';
+import { Batcher, blockEndMs } from './batching.ts';
 import type { BlockStore, CairnPlace } from './block-store.ts';
 import type { Log } from './log.ts';
-import { blockEndMs, Gathering } from './pace.ts';
 
 export type Orders = Pick<ChannelClient, 'submit' | 'follow' | 'info' | 'transaction'>;
 
-export interface FollowedChannelNeeds {
+export interface FollowedChannelOptions {
   readonly channelId: string;
-  /** The label by which the metrics of orderers tell Cairn channels of one name apart. */
+  /** The label that distinguishes Cairn channels of the same name in the orderers' metrics. */
   readonly ledger: string;
   readonly store: BlockStore;
   readonly orders: Orders;
@@ -34,80 +35,89 @@ export interface FollowedChannelNeeds {
   readonly log: Log;
 }
 
-/** What counts here of a config block of Cairn. */
+/** The fields of a Cairn config block that the adapter uses. */
 interface ConfigDocument {
   readonly recovered?: true;
-  /** The oldest chains begin without one. */
+  /** Absent at the start of the oldest chains. */
   readonly config?: { readonly frozen: boolean };
 }
 
-/** A cut that has ended no block, because it came too early, is repeated. */
+/** A cut request that arrived too early to end a block is retried after this delay. */
 const CUT_RETRY_MS = 500;
-/** Cairn changes its leader in less. Then streams end, so that peers ask another front. */
-const CONTACT_MS = 3_000;
+/**
+ * After this long without a connection, streams are closed so that peers try another adapter. A
+ * Cairn leader election takes less time.
+ */
+const DISCONNECT_GRACE_MS = 3_000;
 const RETRY_MS = 1_000;
 
-const UNKNOWN = 'It is not known yet whether the transaction is in a block. Submit it again.';
+const UNKNOWN = 'The outcome of the transaction is unknown. Submit it again.';
 
-/** Whether a transaction was taken is known later, or from another front. */
+/** The outcome of a transaction is unknown. A later retry or another adapter can determine it. */
 export class ContactLost extends Error {
   override name = 'ContactLost';
 }
 
-/** Why a transaction is in no block, or null if it is in one. */
+/** The reason why a transaction was excluded from the chain, or null if it was included. */
 export type Outcome = string | null;
 
-/** Where a transaction is in the Cairn channel. */
+/** The position of a transaction in the Cairn channel. */
 type Place = Partial<Pick<CairnPlace, 'block' | 'index'>>;
 
-/** A transaction that this front has been given, until it has its answer. */
+/** A transaction that this adapter has received but not yet answered. */
 interface Order {
   readonly bytes: Buffer;
   readonly read: ReadEnvelope | undefined;
-  /** Set when the transaction with its id is derived. */
+  /** Set when derivation reaches the transaction with this id. */
   outcome: Outcome | undefined;
 }
 
 export class FollowedChannel {
-  readonly #needs: FollowedChannelNeeds;
+  readonly #options: FollowedChannelOptions;
   readonly #stop = new AbortController();
   readonly #orders = new Map<string, Order>();
-  readonly #gathering = new Gathering();
+  readonly #batcher = new Batcher();
   #state: Derivation | null = null;
-  /** Blocks of Cairn that were looked at. */
+  /** The number of Cairn blocks processed so far. */
   #cairnHeight = 0;
   #cairnHeightAtStart = Number.POSITIVE_INFINITY;
   readonly #waiting = new Set<() => void>();
-  /** Of the block that has not ended. */
+  /** Timestamps of the pending block. */
   readonly #times = { previousAtMs: 0, firstAtMs: 0, lastAtMs: 0 };
   #cut: NodeJS.Timeout | undefined;
   #isCutting = false;
   #lost: NodeJS.Timeout | undefined;
   #hasContact = true;
-  /** An administrator of Cairn has frozen the channel: it orders nothing, and its blocks can be read. */
+  /**
+   * True if a Cairn administrator has frozen the channel. Its blocks remain readable, but it
+   * accepts no transactions.
+   */
   isFrozen = false;
-  /** Why it was given up, for good. */
+  /** The reason why the adapter has permanently stopped serving the channel. */
   failure: string | null = null;
 
-  constructor(needs: FollowedChannelNeeds) {
-    this.#needs = needs;
+  constructor(options: FollowedChannelOptions) {
+    this.#options = options;
     this.#run().catch((error: unknown) => this.#fail(error));
   }
 
   get ledger(): string {
-    return this.#needs.ledger;
+    return this.#options.ledger;
   }
 
   get height(): number {
-    return this.#needs.store.height;
+    return this.#options.store.height;
   }
 
-  /** Null before the first block of Cairn was looked at. */
+  /** The current configuration, or null until the first Cairn block has been processed. */
   get configuration() {
     return this.#state?.configuration ?? null;
   }
 
-  /** Whether it has all that was ordered, so that no client waits here for what others have. */
+  /**
+   * True once the adapter has caught up, so that its clients do not wait for blocks that other
+   * adapters already have.
+   */
   get isServing(): boolean {
     return (
       this.failure === null && this.#hasContact && this.#cairnHeight >= this.#cairnHeightAtStart
@@ -115,10 +125,10 @@ export class FollowedChannel {
   }
 
   read(number: number): Buffer {
-    return this.#needs.store.read(number).bytes;
+    return this.#options.store.read(number).bytes;
   }
 
-  /** Resolves when there is a block more, `isServing` has changed, or `signal` is aborted. */
+  /** Resolves when a block is added, `isServing` changes, or `signal` is aborted. */
   changed(signal?: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       const done = (): void => {
@@ -132,8 +142,8 @@ export class FollowedChannel {
   }
 
   /**
-   * Resolves once the transaction is on the disks of a majority, and it is known what became of it. `read`: what
-   * `readEnvelope` gives for the bytes.
+   * Resolves once a quorum has the transaction on disk and its outcome is known. `read` is the
+   * result of `readEnvelope(bytes)`, if available.
    */
   async order(id: string, bytes: Buffer, read?: ReadEnvelope): Promise<Outcome> {
     const order: Order = { bytes, read, outcome: undefined };
@@ -141,7 +151,7 @@ export class FollowedChannel {
     this.#orders.set(id, order);
     try {
       const { block: number = 0, index = 0 } = await new Promise<Place>((resolve) =>
-        this.#gathering.add(bytes.length, others, () => resolve(this.#submit(id, bytes))),
+        this.#batcher.add(bytes.length, others, () => resolve(this.#submit(id, bytes))),
       );
       while (order.outcome === undefined && this.#cairnHeight <= number) {
         if (!this.isServing) throw new ContactLost(UNKNOWN);
@@ -155,10 +165,10 @@ export class FollowedChannel {
   }
 
   #submit(id: string, bytes: Buffer): Promise<Place> {
-    const { orders } = this.#needs;
+    const { orders } = this.#options;
     return orders.submit(bytes, { id }).catch(async (error: unknown) => {
       if (!(error instanceof CairnError) || error.code !== 'ID_CONFLICT') throw error;
-      // The transaction that Cairn has ordered under the id counts, also if its bytes are others.
+      // The transaction that Cairn already ordered under this id wins, even if its bytes differ.
       const found = await orders.transaction(id);
       if (found.state !== 'committed') throw new ContactLost(UNKNOWN);
       return found;
@@ -166,12 +176,12 @@ export class FollowedChannel {
   }
 
   close(): void {
-    this.failure ??= 'This front has left the channel.';
+    this.failure ??= 'This adapter has left the channel.';
     this.#stop.abort();
     clearTimeout(this.#cut);
     clearTimeout(this.#lost);
     this.#wake();
-    this.#needs.store.close();
+    this.#options.store.close();
   }
 
   async #run(): Promise<void> {
@@ -181,84 +191,98 @@ export class FollowedChannel {
       } catch (error) {
         const isFull = (error as NodeJS.ErrnoException).code === 'ENOSPC';
         if (!isFull && !(error instanceof CairnError && error.retryable)) throw error;
-        const what = isFull ? 'No space for the next block' : 'No contact to Cairn';
-        this.#needs.log.warn({ reason: (error as Error).message }, what);
+        const what = isFull ? 'No disk space for the next block' : 'Cannot reach Cairn';
+        this.#options.log.warn({ reason: (error as Error).message }, what);
         if (isFull) this.#waitForCairn();
         await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
       }
     }
   }
 
-  /** Peers and clients ask another front until this one has caught up. */
+  /** Stops serving, so that peers and clients use another adapter until this one has caught up. */
   #waitForCairn(): void {
     this.#cairnHeightAtStart = Number.POSITIVE_INFINITY;
     this.#wake();
   }
 
   async #followCairn(): Promise<void> {
-    const { orders, store } = this.#needs;
+    const { orders, store } = this.#options;
     const signal = this.#stop.signal;
     const place = store.placeAfter(store.height - 1);
-    const first = place === null ? this.#beginning() : null;
-    if (first !== null) await this.#submitBeginning(first);
-    this.#state = place === null ? null : this.#restored();
+    const first = place === null ? this.#buildStartRecord() : null;
+    if (first !== null) await this.#submitStartRecord(first);
+    this.#state = place === null ? null : this.#restoreState();
     const { height, frozen } = await orders.info({ signal });
     this.#cairnHeightAtStart = height;
     this.isFrozen = frozen;
     const { block: number, previousHash: hash } = place ?? {};
     const from = number === undefined || hash === undefined ? 1 : { number: number - 1, hash };
-    const onConnectionChange = (connected: boolean): void => this.#contact(connected);
+    const onConnectionChange = (connected: boolean): void => this.#onConnectionChange(connected);
     for await (const next of orders.follow({ from, until: signal, onConnectionChange })) {
-      this.#take(next, next.number === number ? (place?.index ?? 0) : 0, first);
+      this.#processBlock(next, next.number === number ? (place?.index ?? 0) : 0, first);
       this.#cairnHeight = next.number + 1;
-      if (this.#cairnHeight === height) this.#needs.log.info({}, 'Serving the channel');
-      this.#askForCut();
+      if (this.#cairnHeight === height) this.#options.log.info({}, 'Serving the channel');
+      this.#scheduleCut();
       this.#wake();
     }
   }
 
-  /** Another front may have signed the same bytes, which counts as a conflict. They are compared later. */
-  async #submitBeginning(first: Buffer): Promise<void> {
-    const { orders } = this.#needs;
+  /**
+   * Submits the start record. If another adapter submitted the same bytes with its own signature,
+   * Cairn reports a conflict, so the bytes are compared later instead.
+   */
+  async #submitStartRecord(first: Buffer): Promise<void> {
+    const { orders } = this.#options;
     await orders.submit(first, { id: 'fabric' }).catch((error: unknown) => {
       if (!(error instanceof CairnError) || error.code !== 'ID_CONFLICT') throw error;
     });
   }
 
-  /** What the Cairn channel must begin with. All fronts that have the same old blocks make the same bytes. */
-  #beginning(): Buffer {
-    const { store, channelId } = this.#needs;
+  /**
+   * Builds the start record that the Cairn channel must begin with. Adapters with the same
+   * pre-migration blocks produce the same bytes.
+   */
+  #buildStartRecord(): Buffer {
+    const { store, channelId } = this.#options;
     const next = store.height;
     const { bytes, lastConfig } = store.read(next - 1);
     const configuration = block.read(this.read(lastConfig)).data!.items[0]!;
     const previous = hashOf(block.read(bytes).header!).toString('hex');
-    return writeBeginning(
+    return writeStartRecord(
       { channel: channelId, config: lastConfig, next, previous },
       configuration,
     );
   }
 
-  #restored(): Derivation {
-    const { store } = this.#needs;
+  #restoreState(): Derivation {
+    const { store } = this.#options;
     const { bytes, lastConfig } = store.read(store.height - 1);
     const configuration = configurationIn(block.read(this.read(lastConfig)).data!.items[0]!);
     return {
-      ...{ configuration, lastConfig: BigInt(lastConfig), next: BigInt(store.height) },
+      configuration,
+      lastConfig: BigInt(lastConfig),
+      next: BigInt(store.height),
       previousHash: hashOf(block.read(bytes).header!),
-      ...{ pending: [], pendingBytes: 0, hasEnded: false },
+      pending: [],
+      pendingBytes: 0,
+      hasEnded: false,
     };
   }
 
-  #take(cairn: VerifiedBlock, start: number, first: Buffer | null): void {
+  #processBlock(cairn: VerifiedBlock, start: number, first: Buffer | null): void {
     const { number, previousHash, kind, transactions } = cairn;
     const place = (index: number): CairnPlace => ({ block: number, index, previousHash });
     if (kind === 'config') {
       const document = jsonOf(transactions[0]!) as ConfigDocument;
       const isRecovered = document.recovered === true;
       this.isFrozen = document.config?.frozen === true;
-      if (this.#state !== null) this.#keep(passConfigBlock(this.#state, isRecovered), place(1));
+      if (this.#state !== null)
+        this.#storeBlocks(processConfigBlock(this.#state, isRecovered), place(1));
       if (isRecovered) {
-        this.#needs.log.warn({}, 'Cairn has lost blocks: this channel goes on in another one');
+        this.#options.log.warn(
+          {},
+          'Cairn has lost blocks: the Fabric chain must continue in another Cairn channel',
+        );
       }
       return;
     }
@@ -268,8 +292,8 @@ export class FollowedChannel {
       const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
       if (this.#state === null) {
         if (first?.equals(bytes) !== true) {
-          throw new NotJudged(
-            'The Cairn channel begins with another Fabric channel, or after another block.',
+          throw new UnsupportedInput(
+            'The Cairn channel begins with another Fabric channel, or at a different Fabric block.',
           );
         }
         this.#state = begin(bytes);
@@ -278,20 +302,23 @@ export class FollowedChannel {
       const order = this.#orders.get(id);
       const known = order?.bytes.equals(bytes) === true ? order.read : undefined;
       const step: Step = derive(this.#state, id, bytes, known);
-      this.#keep(step.before, place(index));
-      this.#keep(step.after, place(index + 1));
+      this.#storeBlocks(step.before, place(index));
+      this.#storeBlocks(step.after, place(index + 1));
       if (order !== undefined) order.outcome = step.refusal;
       if (step.refusal === null) {
         if (this.#state.pending.length === 1) this.#times.firstAtMs = nowMs;
         this.#times.lastAtMs = nowMs;
       } else if (!id.startsWith('cut-')) {
-        this.#needs.log.warn({ transaction: id, reason: step.refusal }, 'Ordered, but in no block');
+        this.#options.log.warn(
+          { transaction: id, reason: step.refusal },
+          'Ordered by Cairn but excluded from the Fabric chain',
+        );
       }
     }
   }
 
-  #keep(blocks: readonly DerivedBlock[], place: CairnPlace): void {
-    const { store, signer } = this.#needs;
+  #storeBlocks(blocks: readonly DerivedBlock[], place: CairnPlace): void {
+    const { store, signer } = this.#options;
     for (const derived of blocks) {
       const bytes = signedBlock(derived, signer);
       store.append({ bytes, lastConfig: Number(derived.lastConfig), place });
@@ -299,7 +326,7 @@ export class FollowedChannel {
     }
   }
 
-  #askForCut(): void {
+  #scheduleCut(): void {
     clearTimeout(this.#cut);
     const state = this.#state;
     if (state === null || this.#isCutting || !this.#isPending(state.next)) return;
@@ -309,21 +336,22 @@ export class FollowedChannel {
   }
 
   async #submitCut(): Promise<void> {
-    const { orders } = this.#needs;
+    const { orders } = this.#options;
     const next = this.#state?.next ?? 0n;
     this.#isCutting = true;
-    // What has gathered goes in the same message, and into this block.
-    this.#gathering.release();
-    // All fronts use the same id at first, so that one cut is ordered.
+    // Flush the batched transactions, so that they share a message with the cut and enter this
+    // block.
+    this.#batcher.release();
+    // All adapters use the same id for the first attempt, so that only one cut is ordered.
     for (let attempt = 0; this.#isPending(next); attempt++) {
       const id =
         attempt === 0 ? `cut-${next}` : `cut-${next}-${Math.random().toString(36).slice(2)}`;
-      await orders.submit(writeCut(next), { id }).catch(() => {}); // it is tried again below
+      await orders.submit(writeCut(next), { id }).catch(() => {}); // The loop retries.
       const signal = AbortSignal.timeout(CUT_RETRY_MS);
       while (this.#isPending(next) && !signal.aborted) await this.changed(signal);
     }
     this.#isCutting = false;
-    this.#askForCut();
+    this.#scheduleCut();
   }
 
   #isPending(next: bigint): boolean {
@@ -331,9 +359,9 @@ export class FollowedChannel {
     return !aborted && this.#state?.next === next && this.#state.pending.length > 0;
   }
 
-  /** Of a transaction that was derived before this front was given it. */
+  /** Looks up the outcome of a transaction that was derived before this adapter received it. */
   #storedOutcome(id: string, at: { readonly block: number; readonly index: number }): Outcome {
-    const { store } = this.#needs;
+    const { store } = this.#options;
     const isAfter = (number: number): boolean => {
       const place = store.placeAfter(number);
       return (
@@ -351,23 +379,23 @@ export class FollowedChannel {
     const isThere = [...items, ...(this.#state?.pending ?? [])].some(
       (bytes) => bytes.includes(id) && readEnvelope(bytes).transactionId === id,
     );
-    return isThere ? null : 'It was ordered before, but is in no block.';
+    return isThere ? null : 'The transaction was ordered earlier and was not included in a block.';
   }
 
-  #contact(connected: boolean): void {
+  #onConnectionChange(connected: boolean): void {
     clearTimeout(this.#lost);
     const settle = (): void => {
       this.#hasContact = connected;
       this.#wake();
     };
     if (connected) settle();
-    else this.#lost = setTimeout(settle, CONTACT_MS);
+    else this.#lost = setTimeout(settle, DISCONNECT_GRACE_MS);
   }
 
   #fail(error: unknown): void {
     if (this.#stop.signal.aborted) return;
     this.failure = error instanceof Error ? error.message : String(error);
-    this.#needs.log.error({ reason: this.failure }, 'The channel is not served');
+    this.#options.log.error({ reason: this.failure }, 'Stopped serving the channel');
     this.#wake();
   }
 

@@ -1,4 +1,7 @@
-/** gRPC over HTTP/2, as far as streams of messages need it. A message is a zero byte, its length in four bytes, and its bytes. */
+/**
+ * The subset of gRPC over HTTP/2 that streaming RPCs need. Each message is framed as a zero byte, a
+ * four-byte length, and the message bytes.
+ */
 import { createHash } from 'node:crypto';
 import { once, setMaxListeners } from 'node:events';
 import {
@@ -12,31 +15,34 @@ import type { TLSSocket } from 'node:tls';
 export interface TlsFiles {
   readonly cert: Buffer;
   readonly key: Buffer;
-  /** Clients need a certificate from one of these authorities, or from one that `channelAuthorities` names. */
+  /**
+   * If set, clients need a certificate issued by one of these CAs or by one of
+   * `channelAuthorities`.
+   */
   readonly clientAuthorities?: readonly Buffer[] | undefined;
 }
 
 export interface Call {
   readonly messages: AsyncIterable<Buffer>;
-  /** Resolves once there is room for the next one. */
+  /** Resolves when the stream can accept another message. */
   send(message: Buffer): Promise<void>;
-  /** Aborted when the client is gone. */
+  /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
-  /** SHA-256 of the client's certificate, or null. */
+  /** The SHA-256 hash of the client's TLS certificate, or null if it sent none. */
   readonly certificateHash: Buffer | null;
   readonly address: string;
 }
 
 export type Method = (call: Call) => Promise<void>;
 
-/** Cairn orders transactions of up to 640 KiB, and no other message is larger. */
+/** Cairn orders transactions of up to 640 KiB, and all other messages are smaller. */
 const MESSAGE_BYTES_MAX = 2 ** 20;
 
 const KEEP_ALIVE_MS = 60_000;
 
 /**
- * Once a client has cancelled 1,000 streams, Node.js breaks off the connection, with all that is open on it. A peer cancels up to
- * 500 at once, because it has no more requests of applications at a time.
+ * Node.js destroys a connection and its open streams once the client has canceled 1,000 streams. A
+ * peer handles at most 500 application requests concurrently, so it may cancel 500 more at once.
  */
 const ENDED_STREAMS_MAX = 500;
 
@@ -74,7 +80,7 @@ export async function* messagesIn(
         throw new GrpcError(codes.unimplemented, 'Compression is not supported.');
       }
       if (size > bytesMax) {
-        const message = `A message has ${size} bytes. The limit is ${bytesMax}.`;
+        const message = `The message is ${size} bytes, which exceeds the limit of ${bytesMax}.`;
         throw new GrpcError(codes.tooLarge, message);
       }
       needed = 5 + size;
@@ -94,7 +100,7 @@ function callOf(stream: ServerHttp2Stream): Call {
   const socket = stream.session?.socket as TLSSocket | undefined;
   const certificate = socket?.getPeerX509Certificate?.();
   return {
-    // The answer still has to leave when no more messages are read.
+    // Keep the stream open after the last read, because the response still has to be sent.
     messages: messagesIn(stream.iterator({ destroyOnReturn: false }), MESSAGE_BYTES_MAX),
     async send(message) {
       if (gone.signal.aborted || stream.write(framed(message))) return;
@@ -108,14 +114,14 @@ function callOf(stream: ServerHttp2Stream): Call {
 
 async function serveStream(stream: ServerHttp2Stream, method: Method | undefined): Promise<void> {
   let status: { readonly code: number; readonly message: string } = { code: codes.ok, message: '' };
-  stream.on('error', () => {}); // `close` follows, which ends the call
+  stream.on('error', () => {}); // The `close` event follows and ends the call.
   stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true });
   stream.once('wantTrailers', () => {
     const message = encodeURIComponent(status.message);
     stream.sendTrailers({ 'grpc-status': `${status.code}`, 'grpc-message': message });
   });
   try {
-    if (method === undefined) throw new GrpcError(codes.unimplemented, 'There is no such method.');
+    if (method === undefined) throw new GrpcError(codes.unimplemented, 'Unknown method.');
     await method(callOf(stream));
   } catch (error) {
     const isKnown = error instanceof GrpcError;
@@ -128,65 +134,71 @@ async function serveStream(stream: ServerHttp2Stream, method: Method | undefined
 }
 
 /**
- * A peer opens a stream for each transaction and cancels it after the answer, so it would reach the limit of Node.js. In time,
- * it is told to go on with a new connection (GOAWAY). Open streams finish here. Those that came too late are refused, and gRPC
- * repeats them by itself.
+ * A peer opens a stream for each transaction and cancels it after the response, so it would hit the
+ * Node.js limit. This function sends GOAWAY first, which moves the peer to a new connection. Open
+ * streams finish normally. Streams that arrive later are refused, and gRPC retries them.
  */
 function endBeforeLimit(session: ServerHttp2Session): void {
   let ended = 0;
   session.on('stream', (stream) => {
     stream.once('close', () => ended++);
-    // Told with a stream that has just begun: it keeps the connection open until the client knows.
+    // Send GOAWAY when a stream starts: that stream keeps the connection open until the client has
+    // received the frame.
     if (ended >= ENDED_STREAMS_MAX) session.close();
   });
 }
 
-export interface ServerSurroundings {
-  /** In PEM. Asked for each connection, because a new configuration of a channel can bring new organisations. */
+export interface ServerHooks {
+  /**
+   * Returns PEM certificates. Called for each connection, because a config update can add
+   * organizations.
+   */
   channelAuthorities(): string;
   onError(error: unknown): void;
-  /** A client without TLS, or one that does not trust the certificate. */
+  /** Called when a client does not use TLS or does not trust the server certificate. */
   onHandshakeError(reason: string, address: string | undefined): void;
-  /** Ends all sessions. */
+  /** Aborting this signal closes all sessions. */
   readonly signal: AbortSignal;
 }
 
-/** `methods`: by path, such as `/orderer.AtomicBroadcast/Deliver`. */
+/** Creates the server. `methods` is keyed by path, such as `/orderer.AtomicBroadcast/Deliver`. */
 export function createGrpcServer(
   { cert, key, clientAuthorities }: TlsFiles,
   methods: Readonly<Record<string, Method>>,
-  { channelAuthorities, onError, onHandshakeError, signal }: ServerSurroundings,
+  { channelAuthorities, onError, onHandshakeError, signal }: ServerHooks,
 ): Http2SecureServer {
   const needed = clientAuthorities && {
-    ...{ ca: [...clientAuthorities], requestCert: true, rejectUnauthorized: true },
+    ca: [...clientAuthorities],
+    requestCert: true,
+    rejectUnauthorized: true,
   };
-  // A machine that is gone does not close its connections.
+  // TCP keepalive detects hosts that disappear without closing their connections.
   const alive = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS };
   const server = createSecureServer({ cert, key, ...needed, ...alive });
   let known = '';
-  const trustNewcomers = (own: readonly Buffer[]): void => {
+  const refreshAuthorities = (own: readonly Buffer[]): void => {
     const others = channelAuthorities();
     if (others === known) return;
     known = others;
     server.setSecureContext({ cert, key, ca: [...own, others].join('\n') });
   };
-  // Runs before TLS begins.
+  // This listener runs before the TLS handshake.
   server.prependListener('connection', () => {
     try {
-      if (clientAuthorities) trustNewcomers(clientAuthorities);
+      if (clientAuthorities) refreshAuthorities(clientAuthorities);
     } catch (error) {
       onError(error);
     }
   });
   setMaxListeners(0, signal);
   server.on('tlsClientError', (error: NodeJS.ErrnoException & { reason?: string }, socket) => {
-    // A health check opens and closes the connection: that is no mistake.
+    // Health checks open and close a connection without a handshake, which is not an error.
     if (error.code === 'ECONNRESET') return;
     onHandshakeError(error.reason ?? error.message, socket.remoteAddress);
   });
   server.on('session', (session) => {
     const end = (): void => session.destroy();
-    session.on('error', () => {}); // the streams have ended, too
+    session.on('error', () => {}); // The session's streams are closed as well.
     signal.addEventListener('abort', end);
     session.once('close', () => signal.removeEventListener('abort', end));
     endBeforeLimit(session);

@@ -1,11 +1,11 @@
-/** The channel participation API, which `osnadmin` uses: which channels there are, joining one, and leaving it. */
+/** Fabric's channel participation API, which `osnadmin` uses to list, join and remove channels. */
 import type { IncomingMessage } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import { CairnError } from '@cairn/client';
 import { isChannelId } from '../configuration/channel.ts';
-import { Refused } from '../refused.ts';
+import { Rejected } from '../errors.ts';
+import { type Adapter, ChannelExists } from './adapter.ts';
 import type { FollowedChannel } from './followed-channel.ts';
-import { ChannelExists, type Front } from './front.ts';
 import type { TlsFiles } from './grpc.ts';
 
 const ROOT = '/participation/v1/channels';
@@ -18,12 +18,15 @@ interface Reply {
 }
 
 const failed = (status: number, error: string, allow?: string): Reply => ({
-  ...{ status, body: { error } },
+  status,
+  body: { error },
   ...(allow !== undefined && { headers: { Allow: allow } }),
 });
 
 const infoOf = (name: string, { height, failure, isServing }: FollowedChannel): object => ({
-  ...{ name, url: `${ROOT}/${name}`, consensusRelation: 'consenter' },
+  name,
+  url: `${ROOT}/${name}`,
+  consensusRelation: 'consenter',
   status: failure !== null ? 'failed' : isServing ? 'active' : 'onboarding',
   height,
 });
@@ -39,42 +42,42 @@ async function blockIn(request: IncomingMessage): Promise<Buffer | string> {
   const headers = { 'content-type': request.headers['content-type'] ?? '' };
   const form = await new Response(Buffer.concat(chunks), { headers }).formData().catch(() => null);
   const part = form?.get('config-block');
-  if (!(part instanceof Blob)) return 'The form does not contain the part config-block.';
+  if (!(part instanceof Blob)) return 'The form has no config-block part.';
   return Buffer.from(await part.arrayBuffer());
 }
 
-async function join(front: Front, request: IncomingMessage): Promise<Reply> {
+async function join(adapter: Adapter, request: IncomingMessage): Promise<Reply> {
   const bytes = await blockIn(request);
   if (typeof bytes === 'string') return failed(400, bytes);
   try {
-    const name = await front.join(bytes);
+    const name = await adapter.join(bytes);
     const headers = { Location: `${ROOT}/${name}` };
-    return { status: 201, body: infoOf(name, front.channels.get(name)!), headers };
+    return { status: 201, body: infoOf(name, adapter.channels.get(name)!), headers };
   } catch (error) {
     if (error instanceof ChannelExists) {
       return failed(405, 'cannot join: channel already exists', 'GET, DELETE');
     }
-    const isKnown = error instanceof Refused || error instanceof CairnError;
+    const isKnown = error instanceof Rejected || error instanceof CairnError;
     if (!isKnown) throw error;
     return failed(400, `cannot join: ${error.message}`);
   }
 }
 
-function answer(front: Front, request: IncomingMessage): Reply | Promise<Reply> {
+function answer(adapter: Adapter, request: IncomingMessage): Reply | Promise<Reply> {
   const { method } = request;
   const [url = ''] = (request.url ?? '').split('?');
   if (url === ROOT) {
-    if (method === 'POST') return join(front, request);
+    if (method === 'POST') return join(adapter, request);
     if (method !== 'GET') return failed(405, `invalid request method: ${method}`, 'GET, POST');
-    const channels = [...front.channels.keys()].map((name) => ({ name, url: `${ROOT}/${name}` }));
+    const channels = [...adapter.channels.keys()].map((name) => ({ name, url: `${ROOT}/${name}` }));
     return {
       status: 200,
       body: { systemChannel: null, channels: channels.length ? channels : null },
     };
   }
   const [, name] = /^\/([^/]+)$/.exec(url.startsWith(ROOT) ? url.slice(ROOT.length) : '') ?? [];
-  if (name === undefined) return failed(404, 'There is no such page.');
-  const channel = front.channels.get(name);
+  if (name === undefined) return failed(404, 'Not found.');
+  const channel = adapter.channels.get(name);
   if (method !== 'GET' && method !== 'DELETE') {
     return failed(405, `invalid request method: ${method}`, 'GET, DELETE');
   }
@@ -85,14 +88,14 @@ function answer(front: Front, request: IncomingMessage): Reply | Promise<Reply> 
     return failed(404, `${method === 'DELETE' ? 'cannot remove: ' : ''}channel does not exist`);
   }
   if (method === 'GET') return { status: 200, body: infoOf(name, channel) };
-  front.remove(name);
+  adapter.remove(name);
   return { status: 204 };
 }
 
-/** Administrators need a certificate. */
+/** Creates the admin server, which requires a TLS client certificate. */
 export function createParticipationServer(
   { cert, key, clientAuthorities }: Required<TlsFiles>,
-  front: Front,
+  adapter: Adapter,
   onError: (error: unknown) => void,
 ): Server {
   const ca = clientAuthorities && [...clientAuthorities];
@@ -100,13 +103,14 @@ export function createParticipationServer(
   return createServer(tls, async (request, response) => {
     let reply = failed(500, 'The request failed.');
     try {
-      reply = await answer(front, request);
+      reply = await answer(adapter, request);
     } catch (error) {
       onError(error);
     }
     const { status, body, headers } = reply;
     response.writeHead(status, {
-      ...{ 'Content-Type': 'application/json', 'Cache-Control': 'no-store' },
+      'Content-Type': 'application/json',
+      'Cache-Control': 'no-store',
       ...headers,
     });
     response.end(body && `${JSON.stringify(body)}\n`);

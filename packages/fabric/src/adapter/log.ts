@@ -1,4 +1,7 @@
-/** Where a front tells what it does. Each line may name a channel, a transaction, an organisation and a policy. */
+/**
+ * The adapter's logger. The fields of a line may include a channel, transaction, organization and
+ * policy.
+ */
 export interface Log {
   info(fields: Readonly<Record<string, unknown>>, message: string): void;
   warn(fields: Readonly<Record<string, unknown>>, message: string): void;

@@ -1,12 +1,12 @@
-/** The process of a front: its listeners for peers, administrators and Prometheus. */
+/** Runs an adapter with its listeners for peers, administrators and Prometheus. */
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo, Server as NetServer } from 'node:net';
-import { Refused } from '../refused.ts';
+import { Rejected } from '../errors.ts';
+import { Adapter, type AdapterOptions, ChannelExists } from './adapter.ts';
 import { broadcast } from './broadcast.ts';
 import { deliver } from './deliver.ts';
-import { ChannelExists, Front, type FrontNeeds } from './front.ts';
 import { createGrpcServer, type TlsFiles } from './grpc.ts';
 import { Metrics } from './metrics.ts';
 import { createParticipationServer } from './participation.ts';
@@ -16,46 +16,46 @@ export interface Address {
   readonly port: number;
 }
 
-export interface ServeOptions extends FrontNeeds {
-  /** Blocks with the configurations of channels that it joins, unless it has them. */
+export interface ServeOptions extends AdapterOptions {
+  /** The config blocks of the channels to join. Channels that are already joined are skipped. */
   readonly join: readonly { readonly path: string; readonly bytes: Buffer }[];
   readonly listen: Address;
   readonly tls: TlsFiles;
-  /** For `osnadmin`, with the authorities of the administrators' certificates. */
+  /** The listener for `osnadmin`, and the CAs that issue administrators' certificates. */
   readonly admin: (Address & { readonly clientAuthorities: readonly Buffer[] }) | null;
-  /** `/metrics` and `/healthz`, without TLS. */
+  /** The plain HTTP listener for `/metrics` and `/healthz`. */
   readonly operations: Address | null;
-  /** When its certificates expire, in milliseconds of Unix time. */
+  /** The expiration times of the adapter's certificates, in Unix milliseconds. */
   readonly expiresMs: { readonly tls: number; readonly signing: number };
 }
 
-export interface RunningFront {
-  readonly front: Front;
+export interface RunningAdapter {
+  readonly adapter: Adapter;
   readonly port: number;
   readonly adminPort: number | null;
   readonly operationsPort: number | null;
   close(): Promise<void>;
 }
 
-/** As Fabric's orderer answers `/healthz`, and with `failing`, the names alone. */
-function healthOf(front: Front): { readonly isWell: boolean; readonly text: string } {
-  const ill = [...front.channels].filter(([, { isServing }]) => !isServing);
-  const failed = ill.map(([component, { failure }]) => ({
+/** Builds the `/healthz` response in Fabric's format, plus a `failing` list of channel names. */
+function healthOf(adapter: Adapter): { readonly isHealthy: boolean; readonly text: string } {
+  const unhealthy = [...adapter.channels].filter(([, { isServing }]) => !isServing);
+  const failed = unhealthy.map(([component, { failure }]) => ({
     component,
-    reason: failure ?? 'It has no contact to Cairn, or has not caught up yet.',
+    reason: failure ?? 'The adapter cannot reach Cairn or has not caught up yet.',
   }));
-  const isWell = failed.length === 0;
+  const isHealthy = failed.length === 0;
   const health = {
-    status: isWell ? 'OK' : 'Service Unavailable',
+    status: isHealthy ? 'OK' : 'Service Unavailable',
     time: new Date().toISOString(),
-    ...(!isWell && { failed_checks: failed }),
-    failing: ill.map(([name]) => name),
+    ...(!isHealthy && { failed_checks: failed }),
+    failing: unhealthy.map(([name]) => name),
   };
-  return { isWell, text: `${JSON.stringify(health)}\n` };
+  return { isHealthy, text: `${JSON.stringify(health)}\n` };
 }
 
-function metricsOf(front: Front, metrics: Metrics): string {
-  const channels = [...front.channels].map(([channel, state]) => [{ channel }, state] as const);
+function metricsOf(adapter: Adapter, metrics: Metrics): string {
+  const channels = [...adapter.channels].map(([channel, state]) => [{ channel }, state] as const);
   metrics.set(
     'ledger_blockchain_height',
     channels.map(([labels, { height }]) => [labels, height]),
@@ -67,15 +67,15 @@ function metricsOf(front: Front, metrics: Metrics): string {
   return metrics.text();
 }
 
-function createOperationsServer(front: Front, metrics: Metrics): Server {
+function createOperationsServer(adapter: Adapter, metrics: Metrics): Server {
   return createServer(({ url }, response) => {
     const path = url?.replace(/\?.*/, '');
     if (path === '/metrics') {
       response.setHeader('Content-Type', 'text/plain; version=0.0.4');
-      response.end(metricsOf(front, metrics));
+      response.end(metricsOf(adapter, metrics));
     } else if (path === '/healthz') {
-      const { isWell, text } = healthOf(front);
-      response.writeHead(isWell ? 200 : 503, { 'Content-Type': 'application/json' });
+      const { isHealthy, text } = healthOf(adapter);
+      response.writeHead(isHealthy ? 200 : 503, { 'Content-Type': 'application/json' });
       response.end(text);
     } else {
       response.writeHead(404).end();
@@ -83,7 +83,7 @@ function createOperationsServer(front: Front, metrics: Metrics): Server {
   });
 }
 
-export async function serveFront(options: ServeOptions): Promise<RunningFront> {
+export async function serveAdapter(options: ServeOptions): Promise<RunningAdapter> {
   const { tls, admin, operations, signer, logOf } = options;
   const log = logOf(null);
   const metrics = new Metrics();
@@ -92,13 +92,13 @@ export async function serveFront(options: ServeOptions): Promise<RunningFront> {
     [{ certificate: 'tls' }, tlsMs / 1000],
     [{ certificate: 'signing' }, signingMs / 1000],
   ]);
-  const front = new Front(options);
-  const { channels } = front;
+  const adapter = new Adapter(options);
+  const { channels } = adapter;
   const onError = (error: unknown): void => {
     log.error({ reason: error instanceof Error ? error.stack : String(error) }, 'A request failed');
   };
   const onHandshakeError = (reason: string, address: string | undefined): void => {
-    log.warn({ address, reason }, 'No TLS connection');
+    log.warn({ address, reason }, 'TLS handshake failed');
   };
   const needsCertificates = tls.clientAuthorities !== undefined;
   const channelAuthorities = (): string => {
@@ -108,7 +108,10 @@ export async function serveFront(options: ServeOptions): Promise<RunningFront> {
   const methods = {
     '/orderer.AtomicBroadcast/Broadcast': broadcast.bind(null, { channels, signer, metrics, log }),
     '/orderer.AtomicBroadcast/Deliver': deliver.bind(null, {
-      ...{ channels, needsCertificates, metrics, log },
+      channels,
+      needsCertificates,
+      metrics,
+      log,
     }),
   };
   const stop = new AbortController();
@@ -116,7 +119,7 @@ export async function serveFront(options: ServeOptions): Promise<RunningFront> {
   const listen = async (server: NetServer, { host, port }: Address): Promise<number> => {
     server.listen(port, host);
     await once(server, 'listening').catch((error: Error) => {
-      throw new Refused(`Cannot listen on ${host}:${port}: ${error.message}.`);
+      throw new Rejected(`Cannot listen on ${host}:${port}: ${error.message}.`);
     });
     signal.addEventListener('abort', () => {
       server.close();
@@ -125,26 +128,29 @@ export async function serveFront(options: ServeOptions): Promise<RunningFront> {
     return (server.address() as AddressInfo).port;
   };
   const close = async (): Promise<void> => {
-    front.close();
+    adapter.close();
     stop.abort();
   };
   try {
-    const surroundings = { channelAuthorities, onError, onHandshakeError, signal };
-    const port = await listen(createGrpcServer(tls, methods, surroundings), options.listen);
-    front.open();
+    const hooks = { channelAuthorities, onError, onHandshakeError, signal };
+    const port = await listen(createGrpcServer(tls, methods, hooks), options.listen);
+    adapter.open();
     for (const { path, bytes } of options.join) {
-      await front.join(bytes).catch((error: unknown) => {
+      await adapter.join(bytes).catch((error: unknown) => {
         if (error instanceof ChannelExists) return;
-        if (error instanceof Refused) error.message = `Cannot join ${path}: ${error.message}`;
+        if (error instanceof Rejected) error.message = `Cannot join ${path}: ${error.message}`;
         throw error;
       });
     }
-    const participation = admin && createParticipationServer({ ...tls, ...admin }, front, onError);
+    const participation =
+      admin && createParticipationServer({ ...tls, ...admin }, adapter, onError);
     return {
-      ...{ front, port, close },
+      adapter,
+      port,
+      close,
       adminPort: participation && (await listen(participation, admin)),
       operationsPort:
-        operations && (await listen(createOperationsServer(front, metrics), operations)),
+        operations && (await listen(createOperationsServer(adapter, metrics), operations)),
     };
   } catch (error) {
     await close();

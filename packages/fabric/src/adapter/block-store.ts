@@ -1,7 +1,9 @@
 /**
- * The blocks of one Fabric channel on disk, and for each the place in the Cairn channel from which the next one follows.
+ * Stores the blocks of one Fabric channel. Each block records the position in the Cairn channel
+ * from which the next block is derived.
  *
- * Nothing here is worth a sync: what a crash takes away is derived again. Whatever is read is checked first.
+ * Derived blocks are not synced to disk, because they can be derived again after a crash. Blocks
+ * that are read from disk are checked against their checksums.
  */
 import {
   appendFileSync,
@@ -16,25 +18,28 @@ import {
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 
-/** The next transaction to look at. */
+/** The position of the next Cairn transaction to process. */
 export interface CairnPlace {
   readonly block: number;
   readonly index: number;
-  /** Hash of the Cairn block before, in hex. */
+  /** The hex-encoded hash of the previous Cairn block. */
   readonly previousHash: string;
 }
 
 export interface StoredBlock {
   readonly bytes: Buffer;
-  /** Number of the newest block with a configuration. */
+  /** The number of the latest config block. */
   readonly lastConfig: number;
-  /** Null for blocks that were ordered before the channel came to Cairn. */
+  /** Null for blocks that were ordered before the channel migrated to Cairn. */
   readonly place: CairnPlace | null;
 }
 
-/** Offset, length, CRC-32, number of the configuration, and the place. */
+/**
+ * An index entry contains the offset, length, CRC-32, latest config block number and Cairn
+ * position.
+ */
 const ENTRY_BYTES = 64;
-/** Peers that follow read the newest blocks again and again. Each may have megabytes. */
+/** Peers that are up to date read the latest blocks repeatedly. Each block can be megabytes. */
 const CACHED_MAX = 8;
 
 export class DamagedBlock extends Error {
@@ -55,7 +60,7 @@ export class BlockStore {
     this.#data = openSync(join(directory, 'blocks'), 'a+');
     this.#index = openSync(join(directory, 'index'), 'a+');
     this.#height = Math.floor(fstatSync(this.#index).size / ENTRY_BYTES);
-    while (this.#height > 0 && !this.#isWhole(this.#height - 1)) this.#height--;
+    while (this.#height > 0 && !this.#isIntact(this.#height - 1)) this.#height--;
     if (this.#height > 0) {
       const { offset, length } = this.#entry(this.#height - 1);
       this.#end = offset + length;
@@ -63,7 +68,7 @@ export class BlockStore {
     this.#truncate();
   }
 
-  /** Removes what is behind the last whole block. */
+  /** Discards any bytes after the last intact block. */
   #truncate(): void {
     ftruncateSync(this.#index, this.#height * ENTRY_BYTES);
     ftruncateSync(this.#data, this.#end);
@@ -89,7 +94,7 @@ export class BlockStore {
       appendFileSync(this.#data, bytes);
       appendFileSync(this.#index, entry);
     } catch (error) {
-      // A full disk has taken a part of it.
+      // A full disk may have accepted a partial write.
       this.#truncate();
       throw error;
     }
@@ -99,7 +104,7 @@ export class BlockStore {
     this.#end += bytes.length;
   }
 
-  /** Throws `DamagedBlock`. */
+  /** Returns a block. Throws `DamagedBlock` if its checksum does not match. */
   read(number: number): StoredBlock {
     const cached = this.#cache.get(number);
     if (cached !== undefined) return cached;
@@ -108,7 +113,7 @@ export class BlockStore {
     readSync(this.#data, bytes, 0, length, offset);
     if (crc32(bytes) !== checksum) {
       throw new DamagedBlock(
-        `Block ${number} in ${this.#directory} is damaged. Delete this folder and join the channel again.`,
+        `Block ${number} in ${this.#directory} is damaged. Delete this directory and join the channel again.`,
       );
     }
     return { bytes, lastConfig, place };
@@ -118,7 +123,7 @@ export class BlockStore {
     return this.#entry(number).place;
   }
 
-  /** Blocks from elsewhere cannot be derived again. */
+  /** Syncs both files. This is needed for copied blocks, which cannot be derived again. */
   sync(): void {
     fdatasyncSync(this.#data);
     fdatasyncSync(this.#index);
@@ -129,7 +134,7 @@ export class BlockStore {
     closeSync(this.#index);
   }
 
-  #isWhole(number: number): boolean {
+  #isIntact(number: number): boolean {
     const { offset, length } = this.#entry(number);
     if (offset + length > fstatSync(this.#data).size) return false;
     try {

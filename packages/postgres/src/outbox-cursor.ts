@@ -1,9 +1,10 @@
 /**
- * Which numbers of the outbox a poll reads: larger ones than before, and the gaps below them, because a smaller number may
- * commit later.
+ * Tracks which outbox sequence numbers each poll reads: those above the highest number seen, and
+ * the gaps below it, because a lower number may commit later.
  *
- * A poll must not read again what is gone: while a backup runs, PostgreSQL keeps all deleted rows, and a scan meets them. So
- * gaps are watched for a while only. What was committed in others, the next sweep over all numbers finds.
+ * A poll must not rescan deleted rows, because PostgreSQL retains dead rows while a backup runs and
+ * a scan visits them all. Gaps are therefore watched only for a limited time. The next full sweep
+ * finds rows that commit in a gap after that.
  */
 
 export interface Range {
@@ -16,39 +17,42 @@ interface Gap extends Range {
 }
 
 const WATCHED_MS = 60_000;
-/** Of a wider one, only the newest numbers are likely to be of transactions that still run. */
+/** In a wider gap, only the highest numbers are likely to belong to open transactions. */
 const WIDTH_MAX = 10_000;
 const GAPS_MAX = 500;
 
-export class Places {
-  /** No row with this number or a larger one was read. */
+export class OutboxCursor {
+  /** No row with this sequence number or a higher one has been read. */
   #next = 0;
   #gaps: readonly Gap[] = [];
-  /** What is left of the sweep over all numbers below `#next`. */
+  /** The remainder of the current sweep over all numbers below `#next`. */
   #sweep: Range | null = null;
 
-  /** `last`: the newest number that the database has given away. */
+  /** Starts a full sweep. `last` is the highest sequence number that the database has assigned. */
   sweep(last: number, nowMs: number): void {
     const untilMs = nowMs + WATCHED_MS;
     const open = { low: this.#next, high: last, untilMs };
     this.#gaps = [...this.#gaps, open].filter(({ low, high }) => low <= high && high <= last);
-    // An old backup sets the numbers back.
+    // Restoring an old backup moves the sequence backward.
     this.#next = last + 1;
     this.#sweep = { low: 0, high: last };
   }
 
-  /** Ascending, none overlapping. */
+  /** The ranges to poll, in ascending order and without overlaps. */
   get ranges(): readonly Range[] {
     const below = this.#sweep === null ? this.#gaps : [this.#sweep];
     return [...below, { low: this.#next, high: Number.MAX_SAFE_INTEGER }];
   }
 
-  /** `numbers`: ascending, all there were in the ranges; with `isCut` only the first of them. */
-  read(numbers: readonly number[], isCut: boolean, nowMs: number): void {
+  /**
+   * Records the result of a poll. `numbers` lists, in ascending order, all rows in the ranges, or
+   * only the first rows if `isTruncated` is true.
+   */
+  read(numbers: readonly number[], isTruncated: boolean, nowMs: number): void {
     const last = numbers.at(-1) ?? -1;
     if (this.#sweep !== null) {
       const { high } = this.#sweep;
-      this.#sweep = isCut && last < high ? { low: last + 1, high } : null;
+      this.#sweep = isTruncated && last < high ? { low: last + 1, high } : null;
     }
     const untilMs = nowMs + WATCHED_MS;
     const gaps: Gap[] = [];

@@ -1,11 +1,13 @@
 /**
- * Copies the blocks that a channel had before it came to Cairn: from one of its old orderers, or from another front.
+ * Copies the blocks that a channel had before it migrated to Cairn, either from one of its previous
+ * orderers or from another adapter.
  *
- * Each is checked by its hashes, so the source only has to be complete.
+ * Each block is verified by its hashes, so the source is trusted only to be complete.
  */
 import { connect } from 'node:http2';
 import type { PeerCertificate } from 'node:tls';
 import { type BlockSigner, dataHashOf, hashOf, sha256 } from '../blocks.ts';
+import { Rejected, UnsupportedInput } from '../errors.ts';
 import {
   type BlockHeader,
   block,
@@ -17,39 +19,38 @@ import {
   seekInfo,
   signatureHeader,
 } from '../messages.ts';
-import { NotJudged, Refused } from '../refused.ts';
 import { fromPem } from '../x509/certificate.ts';
 import type { BlockStore } from './block-store.ts';
 import { framed, messagesIn } from './grpc.ts';
 
-export interface CopyNeeds {
-  /** Such as `127.0.0.1:7050`. */
+export interface CopyOptions {
+  /** The address of the source, such as `127.0.0.1:7050`. */
   readonly source: string;
   readonly tls: {
     readonly ca: Buffer;
     readonly cert: Buffer;
     readonly key: Buffer;
-    /** The name in the certificate of the source, if that is not its address. */
+    /** The name in the source's TLS certificate, if it differs from the address. */
     readonly servername?: string;
   };
   readonly signer: BlockSigner;
   readonly channelId: string;
   readonly store: BlockStore;
-  /** Number of the first block that is not needed; null for all there are. */
+  /** The number of the first block that is not needed, or null to copy all blocks. */
   readonly end: number | null;
 }
 
-/** Type of the header of a request for blocks. */
+/** The header type of a Deliver request. */
 const SEEK = 5n;
 const FAIL_IF_NOT_READY = 1;
-/** Also of one that orders nothing now. */
+/** Asks the source to deliver blocks even if it cannot currently order transactions. */
 const BEST_EFFORT = 1;
 const [SUCCESS, NOT_FOUND] = [200, 404];
 const BLOCK_BYTES_MAX = 128 * 2 ** 20;
 
-/** All from `start` that the source has now. */
-function requestFor(needs: CopyNeeds, start: number): Buffer {
-  const { signer, channelId, tls, end } = needs;
+/** Builds a request for the blocks from `start` on that the source already has. */
+function requestFor(options: CopyOptions, start: number): Buffer {
+  const { signer, channelId, tls, end } = options;
   const none = {
     newest: undefined,
     oldest: undefined,
@@ -60,7 +61,8 @@ function requestFor(needs: CopyNeeds, start: number): Buffer {
   const data = seekInfo.write({
     start: at(start),
     stop: end === null ? { ...none, newest: {} } : at(end - 1),
-    ...{ behaviour: FAIL_IF_NOT_READY, errorResponse: BEST_EFFORT },
+    behaviour: FAIL_IF_NOT_READY,
+    errorResponse: BEST_EFFORT,
   });
   const timestamp = { seconds: BigInt(Math.floor(Date.now() / 1_000)), nanoseconds: 0n };
   const tlsCertificateHash = sha256(fromPem(tls.cert));
@@ -79,34 +81,36 @@ function isConfiguration(bytes: Buffer): boolean {
   );
 }
 
-/** Certificates of orderers mostly name only their host. */
-function nameMissing(source: string, error: NodeJS.ErrnoException): Refused | null {
+/** Explains a TLS name mismatch. Orderer certificates usually list only a host name. */
+function nameMismatchError(source: string, error: NodeJS.ErrnoException): Rejected | null {
   if (error.code !== 'ERR_TLS_CERT_ALTNAME_INVALID') return null;
   const { cert } = error as { readonly cert?: Partial<PeerCertificate> };
   const names = cert?.subjectaltname?.replaceAll(/DNS:|IP Address:/g, '') ?? cert?.subject?.CN;
-  return new Refused(`The certificate of ${source} is one for ${names}: name it with --from-name.`);
+  return new Rejected(
+    `The certificate of ${source} was issued for ${names}. Specify the name with --from-name.`,
+  );
 }
 
-/** Returns how many blocks the store has now. */
-export async function copyBlocks(needs: CopyNeeds): Promise<number> {
-  const { store, source, tls, end } = needs;
+/** Copies the missing blocks, and returns the new height of the store. */
+export async function copyBlocks(options: CopyOptions): Promise<number> {
+  const { store, source, tls, end } = options;
   if (end !== null && store.height >= end) return store.height;
   let last = store.height === 0 ? null : store.read(store.height - 1);
   let previous: BlockHeader | null = last && (block.read(last.bytes).header ?? null);
   const session = connect(`https://${source}`, { ...tls });
   const failed = new Promise<never>((_, reject) => {
-    session.once('error', (error) => reject(nameMissing(source, error) ?? error));
+    session.once('error', (error) => reject(nameMismatchError(source, error) ?? error));
   });
   const headers = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' };
   const stream = session.request({ ...headers, ':path': '/orderer.AtomicBroadcast/Deliver' });
   const copy = async (): Promise<void> => {
-    stream.write(framed(requestFor(needs, store.height)));
+    stream.write(framed(requestFor(options, store.height)));
     for await (const message of messagesIn(stream, BLOCK_BYTES_MAX)) {
       const { status, block: bytes } = deliverResponse.read(message);
       if (bytes.length === 0) {
         const isComplete = status === NOT_FOUND && end === null && store.height > 0;
         if (status === SUCCESS || isComplete) return;
-        throw new NotJudged(`${source} answers with status ${status}.`);
+        throw new UnsupportedInput(`${source} responded with status ${status}.`);
       }
       const { header, data } = block.read(bytes);
       const items = data?.items ?? [];
@@ -115,13 +119,15 @@ export async function copyBlocks(needs: CopyNeeds): Promise<number> {
         header.dataHash.equals(dataHashOf(items)) &&
         (previous === null || header.previousHash.equals(hashOf(previous)));
       if (!isNext)
-        throw new NotJudged(`${source} sends a block that does not follow ${store.height - 1}.`);
+        throw new UnsupportedInput(
+          `${source} sent a block that does not follow block ${store.height - 1}.`,
+        );
       const isConfig = items.length === 1 && isConfiguration(items[0]!);
       last = { bytes, lastConfig: isConfig ? store.height : (last?.lastConfig ?? 0), place: null };
       store.append(last);
       previous = header;
     }
-    throw new NotJudged(`${source} has ended the stream.`);
+    throw new UnsupportedInput(`${source} closed the stream before the copy was complete.`);
   };
   try {
     await Promise.race([copy(), failed]);
