@@ -4,8 +4,9 @@
  */
 import { existsSync } from 'node:fs';
 import { join, posix } from 'node:path';
-import { commands, postgresMetrics } from '@cairn/cli';
+import { commands } from '@cairn/cli';
 import { metricNames, ordererSettings } from '@cairn/orderer/settings';
+import { postgresMetrics } from '@cairn/postgres';
 import { errorCodes } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { checkout } from './docs/checkout.ts';

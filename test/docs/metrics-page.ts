@@ -1,6 +1,7 @@
 /** `docs/reference/metrics.md`: the table of the metrics. */
-import { postgresMetrics } from '@cairn/cli';
+
 import { metricNames, metricTable, metricType } from '@cairn/orderer/settings';
+import { postgresMetrics } from '@cairn/postgres';
 
 const introduction = `# Metrics
 

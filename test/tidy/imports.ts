@@ -18,7 +18,7 @@ export const importLaw: Readonly<Record<string, readonly string[]>> = {
   console: ['client', 'ledger', 'transport'],
   gateway: ['client', 'console', 'ledger', 'platform', 'transport'],
   fabric: ['client'],
-  postgres: ['client', 'platform'],
+  postgres: ['client', 'gateway', 'platform', 'toolkit'],
   toolkit: ['ledger', 'orderer', 'platform', 'store', 'transport'],
   archiver: ['client', 'gateway', 'ledger', 'platform', 'store', 'toolkit', 'transport'],
   witness: ['client', 'ledger', 'orderer', 'platform', 'toolkit', 'transport'],

@@ -1,10 +1,10 @@
 /** The committed dashboards, held against the code that makes them, the metrics there are, and the manners they need. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { postgresMetrics } from '@cairn/cli';
 import { adapterMetricNames } from '@cairn/fabric';
 import { dashboardFiles } from '@cairn/grafana';
 import { metricNames } from '@cairn/orderer/settings';
+import { postgresMetrics } from '@cairn/postgres';
 import { describe, expect, test } from 'vitest';
 import {
   type Dashboard,

@@ -13,5 +13,4 @@ export type { Command, Option, Session } from './command.ts';
 export { commands } from './commands/index.ts';
 export { cairnVersion } from './commands/version.ts';
 export { main, run } from './main.ts';
-export { postgresMetrics } from './postgres-operations.ts';
 export { type Terminal, terminalOn } from './terminal.ts';

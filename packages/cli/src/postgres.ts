@@ -101,14 +101,9 @@ export interface TablesState extends TablesStatus {
 
 /** Reads the tables before the channel height, so that the tables never appear to be ahead. */
 export async function tablesState(database: Database, client: Client): Promise<TablesState> {
-  const { tablesStatus } = await import('@cairn/postgres');
+  const { blocksBehind, tablesStatus } = await import('@cairn/postgres');
   const status = await tablesStatus(database);
   return { ...status, blocksBehind: await blocksBehind(status, client) };
-}
-
-export async function blocksBehind(status: TablesStatus, client: Client): Promise<number> {
-  const { height, channelId } = await client.info(status.channel);
-  return channelId === status.channelId ? Math.max(0, height - status.height) : height;
 }
 
 export function tablesView({

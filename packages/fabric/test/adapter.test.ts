@@ -528,7 +528,7 @@ describe('an adapter', () => {
     const labels = 'channel="trial",type="ENDORSER_TRANSACTION",status="SUCCESS"';
     expect(metrics).toContain(`broadcast_processed_count{${labels}} 1`);
     expect(metrics).toContain(`broadcast_validate_duration_count{${labels}} 1`);
-    expect(metrics).toContain(`broadcast_enqueue_duration_bucket{${labels},le="+Inf"} 1`);
+    expect(metrics).toContain(`broadcast_enqueue_duration_bucket{le="+Inf",${labels}} 1`);
     expect(metrics).toContain('ledger_blockchain_height{channel="trial"} 2');
     expect(metrics).toMatch(
       /^front_channel_is_serving\{channel="trial",ledger="[0-9a-f]{16}"\} 1$/m,
@@ -538,10 +538,10 @@ describe('an adapter', () => {
   });
 });
 
-test('buckets count what is as long or shorter', () => {
-  const metrics = new Metrics();
+test('buckets count what is as long or shorter', async () => {
+  const metrics = await Metrics.create();
   for (const seconds of [0.004, 0.25, 11]) metrics.add('broadcast_enqueue_duration', {}, seconds);
-  const counts = [...metrics.text().matchAll(/_bucket\{le="(.*)"\} (\d)/g)];
+  const counts = [...(await metrics.text()).matchAll(/_bucket\{le="(.*)"\} (\d)/g)];
   expect(counts.map(([, bucket, count]) => `${bucket}: ${count}`).join()).toBe(
     '0.005: 1,0.01: 1,0.025: 1,0.05: 1,0.1: 1,0.25: 2,0.5: 2,1: 2,2.5: 2,5: 2,10: 2,+Inf: 3',
   );

@@ -14,7 +14,7 @@ test('a client that is gone while its first answer is sent does not end the proc
   const log = { info: () => {}, warn: () => {}, error: () => {} };
   let answers = 0;
   await broadcast(
-    { channels: new Map(), signer: null as never, metrics: new Metrics(), log },
+    { channels: new Map(), signer: null as never, metrics: await Metrics.create(), log },
     {
       messages: messages(),
       send: async () => {

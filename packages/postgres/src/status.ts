@@ -1,4 +1,5 @@
 /** Reads the status of the tables for operators. */
+import type { Client } from '@cairn/client';
 import { type Database, queryOne, type Row } from './database.ts';
 
 export interface TablesStatus {
@@ -26,3 +27,9 @@ FROM "SCHEMA".ledger, (SELECT count(*) - count(refused) AS waiting, count(refuse
 
 export const tablesStatus = async (database: Database): Promise<TablesStatus> =>
   (await queryOne(database, readStatus)) as Row & TablesStatus;
+
+/** Reads the channel's height after `status` was read, so that the tables never appear ahead. */
+export async function blocksBehind(status: TablesStatus, client: Client): Promise<number> {
+  const { height, channelId } = await client.info(status.channel);
+  return channelId === status.channelId ? Math.max(0, height - status.height) : height;
+}

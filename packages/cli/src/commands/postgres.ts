@@ -6,7 +6,7 @@
  */
 
 import { authorFile } from '@cairn/cluster';
-import type { Database, RunOptions } from '@cairn/postgres';
+import type { Database, OperationsOptions, RunOptions } from '@cairn/postgres';
 import { describeFailure, formatCount, interrupted } from '@cairn/toolkit';
 import { z } from 'zod';
 import { type CommandSession, defineCommand, type Result, type Session } from '../command.ts';
@@ -20,7 +20,6 @@ import {
   wholeNumber,
 } from '../options.ts';
 import { schemaOption, withDatabase } from '../postgres.ts';
-import { type OperationsOptions, startOperations } from '../postgres-operations.ts';
 import { urlOf } from '../present.ts';
 import { namingState, stateIn } from '../verify/given-file.ts';
 
@@ -104,6 +103,7 @@ async function listen(
   parts: Pick<OperationsOptions, 'database' | 'client'>,
 ) {
   if (operationsPort === undefined) return null;
+  const { startOperations } = await import('@cairn/postgres');
   const operations = await startOperations({ ...parts, channel, host, port: operationsPort });
   const { port } = operations;
   const url = `${urlOf(host, port)}/metrics`;

@@ -54,7 +54,7 @@ function healthOf(adapter: Adapter): { readonly isHealthy: boolean; readonly tex
   return { isHealthy, text: `${JSON.stringify(health)}\n` };
 }
 
-function metricsOf(adapter: Adapter, metrics: Metrics): string {
+function metricsOf(adapter: Adapter, metrics: Metrics): Promise<string> {
   const channels = [...adapter.channels].map(([channel, state]) => [{ channel }, state] as const);
   metrics.set(
     'ledger_blockchain_height',
@@ -68,11 +68,11 @@ function metricsOf(adapter: Adapter, metrics: Metrics): string {
 }
 
 function createOperationsServer(adapter: Adapter, metrics: Metrics): Server {
-  return createServer(({ url }, response) => {
+  return createServer(async ({ url }, response) => {
     const path = url?.replace(/\?.*/, '');
     if (path === '/metrics') {
       response.setHeader('Content-Type', 'text/plain; version=0.0.4');
-      response.end(metricsOf(adapter, metrics));
+      response.end(await metricsOf(adapter, metrics));
     } else if (path === '/healthz') {
       const { isHealthy, text } = healthOf(adapter);
       response.writeHead(isHealthy ? 200 : 503, { 'Content-Type': 'application/json' });
@@ -86,7 +86,7 @@ function createOperationsServer(adapter: Adapter, metrics: Metrics): Server {
 export async function serveAdapter(options: ServeOptions): Promise<RunningAdapter> {
   const { tls, admin, operations, signer, logOf } = options;
   const log = logOf(null);
-  const metrics = new Metrics();
+  const metrics = await Metrics.create();
   const { tls: tlsMs, signing: signingMs } = options.expiresMs;
   metrics.set('front_certificate_expire_timestamp_seconds', [
     [{ certificate: 'tls' }, tlsMs / 1000],

@@ -1,13 +1,17 @@
 /**
- * The operations listener of `cairn postgres`: `/livez`, `/readyz` and `/metrics`, as orderers have them.
+ * The operations listener of `cairn postgres`, which serves `/livez`, `/readyz` and `/metrics` like
+ * an orderer.
  *
- * The tables are read every few seconds, so neither a scrape nor a probe waits for a slow database.
+ * The tables are polled every few seconds, so that scrapes and probes never wait for a slow
+ * database.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from '@cairn/client';
-import type { Database, TablesStatus } from '@cairn/postgres';
 import { describeFailure } from '@cairn/toolkit';
-import { blocksBehind } from './postgres.ts';
+import type { Registry } from 'prom-client';
+import type { Database } from './database.ts';
+import { explained } from './errors.ts';
+import { blocksBehind, type TablesStatus, tablesStatus } from './status.ts';
 
 export interface OperationsOptions {
   readonly host: string;
@@ -18,76 +22,92 @@ export interface OperationsOptions {
 }
 
 interface Reading {
-  /** Null while the database does not answer. */
+  /** Null while the database is unreachable. */
   readonly status: TablesStatus | null;
-  /** Null while the orderers do not answer, too. */
+  /** Null while the database or the orderers are unreachable. */
   readonly behind: number | null;
   readonly problem: string | null;
 }
 
 type Metric = readonly [help: string, valueIn: (reading: Reading) => number | null | undefined];
 
-/** All are gauges with the label `channel`. A metric whose value is not known is left out. */
+/**
+ * All metrics are gauges with a `channel` label. A series is omitted while its value is unknown.
+ */
 const metrics: Readonly<Record<string, Metric>> = {
   cairn_postgres_working: [
-    '1 while a "cairn postgres" keeps the tables. 0 while none does, or the database does not answer.',
+    '1 while an instance of "cairn postgres" is updating the tables. 0 if no instance is active or the database is unreachable.',
     ({ status }) => Number(status?.isWorking ?? false),
   ],
   cairn_postgres_lag_blocks: [
-    'Committed blocks of the channel that are not in the tables.',
+    'Committed blocks that have not been copied to the tables.',
     ({ behind }) => behind,
   ],
   cairn_postgres_waiting_rows: [
-    'Rows of the outbox that are not ordered yet, or whose block is not in the tables.',
+    'Outbox rows that are not yet ordered, or whose block has not been copied to the tables.',
     ({ status }) => status?.waiting,
   ],
   cairn_postgres_waiting_seconds: [
-    'Time since the oldest waiting row was inserted; 0 if none waits.',
+    'Age of the oldest pending outbox row, or 0 if there is none.',
     ({ status }) => status?.waitingSeconds,
   ],
   cairn_postgres_refused_rows: [
-    'Rows of the outbox that the ledger has refused and will never have.',
+    'Outbox rows that the ledger has permanently rejected.',
     ({ status }) => status?.refused,
   ],
 };
 
-/** Name and meaning, for the reference page. */
+/** The name and help text of each metric, for the reference page. */
 export const postgresMetrics = Object.entries(metrics).map(([name, [help]]) => ({ name, help }));
 
 const READ_EVERY_MS = 5_000;
-const CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 
-function textOf(channel: string, reading: Reading): string {
-  const lines = Object.entries(metrics).flatMap(([name, [help, valueIn]]) => {
-    const value = valueIn(reading) ?? null;
-    const head = [`# HELP ${name} ${help}`, `# TYPE ${name} gauge`];
-    return value === null ? head : [...head, `${name}{channel="${channel}"} ${value}`];
-  });
-  return `${lines.join('\n')}\n`;
+/** Loads `prom-client` on demand, because it is needed only when an operations port is set. */
+async function createRegistry(channel: string, latest: () => Reading): Promise<Registry> {
+  const { default: library } = await import('prom-client');
+  const registry = new library.Registry();
+  for (const [name, [help, valueIn]] of Object.entries(metrics)) {
+    new library.Gauge({
+      name,
+      help,
+      labelNames: ['channel'],
+      registers: [registry],
+      collect() {
+        const value = valueIn(latest()) ?? null;
+        if (value === null) this.reset();
+        else this.set({ channel }, value);
+      },
+    });
+  }
+  return registry;
 }
 
 async function read({ database, client }: OperationsOptions): Promise<Reading> {
-  const { explained, tablesStatus } = await import('@cairn/postgres');
   let status: TablesStatus | null = null;
   try {
     status = await tablesStatus(database);
     const behind = await blocksBehind(status, client);
-    const problem = status.isWorking ? null : 'No "cairn postgres" keeps the tables.';
+    const problem = status.isWorking ? null : 'No instance of "cairn postgres" is active.';
     return { status, behind, problem };
   } catch (error) {
     return { status, behind: null, problem: describeFailure(explained(error)).message };
   }
 }
 
-/** Resolves once it listens. `close` also ends the reading. */
+/** Resolves once the server is listening. `close` stops both the server and the polling. */
 export async function startOperations(
   options: OperationsOptions,
 ): Promise<{ readonly port: number; close(): Promise<void> }> {
   const { host, port, channel } = options;
-  // Loaded only here: without a port, nothing needs an HTTP server.
+  // Loaded on demand, because the HTTP server is needed only when an operations port is set.
   const { AllowedHosts, json, refuseWith, startServer } = await import('@cairn/gateway');
-  let reading: Reading = { status: null, behind: null, problem: 'The tables were not read yet.' };
-  const fetch = ({ method, url }: Request): Response => {
+  let reading: Reading = {
+    status: null,
+    behind: null,
+    problem: 'The tables have not been read yet.',
+  };
+  const registry = await createRegistry(channel, () => reading);
+  const fetch = async ({ method, url }: Request): Promise<Response> => {
     if (method !== 'GET' && method !== 'HEAD') return refuseWith('METHOD_NOT_ALLOWED');
     const { pathname } = new URL(url);
     const { problem } = reading;
@@ -97,9 +117,10 @@ export async function startOperations(
       return json(problem === null ? 200 : 503, { ready: problem === null, channels });
     }
     if (pathname !== '/metrics') {
-      return refuseWith('NOT_FOUND', { message: 'There are only /livez, /readyz and /metrics.' });
+      return refuseWith('NOT_FOUND', { message: 'Not found. Use /livez, /readyz or /metrics.' });
     }
-    return new Response(textOf(channel, reading), { headers: { 'Content-Type': CONTENT_TYPE } });
+    const headers = { 'Content-Type': registry.contentType };
+    return new Response(await registry.metrics(), { headers });
   };
   const hosts = new AllowedHosts([host]);
   const server = await startServer({ fetch }, { host, port, setting: '--operations-', hosts });
