@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=./channel.schema.json
 #
-# A second channel on the same orderers, with its own Raft group and its own blocks, which are small and cut soon.
+# A second channel on the same orderers, with its own Raft group. Its blocks are small and are cut quickly.
 channel: audit
-description: Few, small records that should stand in a block soon.
+description: A low volume of small records that should be committed quickly.
 members: all
 batch:
   maxTransactions: 100

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=./channel.schema.json
 #
-# The definition of one channel. Block 0 is made from it once, by "cairn init"; edits made afterwards change nothing.
+# A channel definition. "cairn init" creates the genesis block from it once. Later edits have no effect.
 channel: mychannel
-description: The channel of the examples.
+description: The channel used in the examples.
 members: all

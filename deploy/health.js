@@ -1,9 +1,10 @@
 /**
- * The health check of the image, whatever command it runs: every HTTP listener of the container's
- * process answers. A command without listeners is healthy while it runs.
+ * The image's health check for all commands. It passes if every HTTP listener of the container's
+ * process responds. A command without listeners is healthy as long as it runs.
  *
- * The ports are read from the kernel, because a configuration file, a variable or an option may have
- * set them. The argument is the id of the process; in a container it is 1.
+ * The ports are read from the kernel, because they may come from a configuration file, an
+ * environment variable or a flag. The optional argument is the process id, which is 1 in a
+ * container.
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { Agent, get } from 'node:http';
@@ -12,7 +13,9 @@ const TIMEOUT_MS = 2_500;
 const LISTENING = '0A';
 const root = process.argv[2] ?? '1';
 
-/** The process and its children, because `docker run --init` puts a process of its own before it. */
+/**
+ * Returns the process and its children, because `docker run --init` starts the command as a child.
+ */
 function processes() {
   const isOurs = (id) => id === root || parentOf(id) === root;
   return readdirSync('/proc').filter((name) => /^\d+$/.test(name) && isOurs(name));
@@ -20,14 +23,14 @@ function processes() {
 
 function parentOf(id) {
   try {
-    // The name, in brackets, may contain spaces.
+    // The process name, in parentheses, may contain spaces.
     return readFileSync(`/proc/${id}/stat`, 'utf8').split(') ').at(-1).split(' ')[1];
   } catch {
     return null;
   }
 }
 
-/** The sockets that a process has open, by inode. */
+/** Returns the inodes of a process's open sockets. */
 function socketsOf(id) {
   try {
     const folder = `/proc/${id}/fd`;
@@ -46,7 +49,9 @@ function linkAt(path) {
   }
 }
 
-/** An address of `/proc/net/tcp`: words of four bytes, the lowest byte first, in hexadecimal. */
+/**
+ * Converts an address from `/proc/net/tcp`, which consists of little-endian 32-bit words in hex.
+ */
 function urlOf(address) {
   const [host, port] = address.split(':');
   const bytes = host.match(/.{8}/g).flatMap((word) => word.match(/../g).reverse());
@@ -70,10 +75,10 @@ const sockets = new Set(processes().flatMap(socketsOf));
 const tables = ['tcp', 'tcp6'].filter((name) => readdirSync('/proc/net').includes(name));
 const urls = tables.flatMap((name) => listenersIn(`/proc/net/${name}`, sockets));
 
-/** Any answer proves that the process responds, also one that asks for a token. */
+/** Any response proves that the process is responsive, even one that demands a token. */
 function ask(url) {
   return new Promise((resolve, reject) => {
-    // An agent of its own, because the shared one may send requests to the proxy that variables name.
+    // Use a separate agent, because the global one may honor the proxy environment variables.
     const options = { agent: new Agent(), signal: AbortSignal.timeout(TIMEOUT_MS) };
     get(url, options, resolve).once('error', reject);
   });

@@ -1,4 +1,4 @@
-# The committed dashboards as a ConfigMap, with the label by which Grafana's sidecar finds them.
+# Provides the dashboards as a ConfigMap, with the label that Grafana's sidecar looks for.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 configMapGenerator:

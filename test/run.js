@@ -1,18 +1,18 @@
 /**
- * What `npm test` runs: prepares the machine, builds, runs every test, and says plainly what was skipped and why.
+ * `npm test` prepares the machine, builds, runs the tests, and reports which were skipped and why.
  *
- *   npm test                             everything but the long proofs
- *   npm test -- --long                   the long proofs alone: files named *.long.test.ts
- *   npm test -- packages/raft            files whose path contains this
- *   npm test -- -t 'a part of a name'    tests whose names contain this
- *   npm test -- --install                first installs with apt what single tests need; CI=true does, too
- *   npm test -- --bail 1 --retry 1       and the other flags of vitest in "vitestOptions" below
+ *   npm test                             run all tests except the long ones
+ *   npm test -- --long                   run only the files named *.long.test.ts
+ *   npm test -- packages/raft            run the files whose path contains this text
+ *   npm test -- -t 'a part of a name'    run the tests whose name contains this text
+ *   npm test -- --install                first install missing tools with apt (implied by CI=true)
+ *   npm test -- --bail 1 --retry 1       pass flags to vitest (see "vitestOptions" in test/run.js)
  *
- * With --retry, files that failed all the same run once more at the end, one after the other: on a machine that other
- * tests keep busy, the second try of a test often meets what the first one met. The report names them.
+ * With --retry, files that still fail are rerun one at a time at the end, because an immediate
+ * retry on a busy machine often fails for the same reason. The report lists those files.
  *
- * Plain JavaScript, because nothing is built before it. The last line is always `N passed, N failed`; a test file that
- * cannot even be loaded counts as one failure.
+ * The last line of output is always `N passed, N failed`. A test file that cannot be loaded counts
+ * as one failure. This file is plain JavaScript, because it runs before the build.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -20,7 +20,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { printHelp, refuseWords } from '../deploy/local/help.js';
+import { exitOnUsageError, printHelp } from '../deploy/local/help.js';
 
 const checkout = fileURLToPath(new URL('..', import.meta.url));
 const startMs = performance.now();
@@ -35,16 +35,21 @@ const words = process.argv.slice(2).filter((word) => !ownWords.includes(word));
 const vitestOptions = {
   testNamePattern: { type: 'string', short: 't' },
   update: { type: 'boolean', short: 'u' },
-  ...{ bail: text, retry: text, testTimeout: text, maxWorkers: text, exclude: text, shard: text },
+  bail: text,
+  retry: text,
+  testTimeout: text,
+  maxWorkers: text,
+  exclude: text,
+  shard: text,
 };
 
-/** Before anything is built or installed. */
+/** Parses the arguments before anything is built or installed. */
 function parseWords() {
   if (process.argv.includes('--help')) printHelp('test/run.js');
   try {
     return parseArgs({ args: words, options: vitestOptions, allowPositionals: true });
   } catch (error) {
-    refuseWords(error);
+    exitOnUsageError(error);
   }
 }
 
@@ -61,7 +66,10 @@ function step(name, command, parameters) {
   finish(0, 1, 1);
 }
 
-/** Tools that single tests need. Without them these tests are skipped, and the report names them. */
+/**
+ * Checks for an optional tool. Returns null if it is available, and otherwise a message about the
+ * tests that are skipped.
+ */
 function checkTool(name, purpose, packageName = name, probe = [name, '--version']) {
   const [program, ...question] = probe;
   const isThere = () => spawnSync(program, question, { stdio: 'ignore' }).status === 0;
@@ -81,14 +89,17 @@ function checkTool(name, purpose, packageName = name, probe = [name, '--version'
     if (!install()) spawnSync('apt-get', ['update', '-q'], options) && install();
   }
   if (isThere()) return null;
-  return `no ${name} on this machine: ${purpose}`;
+  return `${name} is not installed: ${purpose}`;
 }
 
-/** Debian's kubectl is too old to judge our own writing of kustomize, so it is not installed. */
+/**
+ * kubectl is never installed automatically, because Debian's version is too old to validate our
+ * kustomize implementation.
+ */
 function checkKubectl() {
   const { status, stdout } = spawnSync('kubectl', ['version', '--client'], { encoding: 'utf8' });
   if (status === 0 && /^Kustomize Version: v[5-9]/m.test(stdout)) return null;
-  return 'no kubectl with kustomize 5 on this machine: what the tests make of the overlays is not compared with it';
+  return 'kubectl with kustomize 5 is not installed: the rendered overlays are not compared with its output';
 }
 
 async function prepareNats() {
@@ -111,7 +122,7 @@ async function checkPrometheus() {
   const { ensurePrometheus, findPrometheus } = await import('@cairn/grafana');
   const path = mayInstall ? ensurePrometheus(process.env, say) : findPrometheus(process.env);
   if (path !== null) return null;
-  return 'no prometheus on this machine: the tests that ask a real one, and promtool, cannot run';
+  return 'prometheus is not installed: the tests that need Prometheus or promtool cannot run';
 }
 
 function runVitest(natsServer, report, parametersMore, selection) {
@@ -125,9 +136,12 @@ function runVitest(natsServer, report, parametersMore, selection) {
   const path = `${process.env.PATH}${delimiter}/usr/sbin`;
   const env = {
     ...process.env,
-    ...{ PATH: path, NATS_SERVER_BIN: natsServer, CAIRN_TESTS: selection },
+    PATH: path,
+    NATS_SERVER_BIN: natsServer,
+    CAIRN_TESTS: selection,
   };
-  // The channel tells vitest when this process has ended, however it did (vitest.config.ts).
+  // The IPC channel lets vitest detect that this process has exited for any reason
+  // (vitest.config.ts).
   const stdio = ['inherit', 'inherit', 'inherit', 'ipc'];
   const child = spawn(process.execPath, parameters, { cwd: checkout, stdio, env });
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
@@ -143,7 +157,9 @@ function readReport(path) {
   }
 }
 
-/** Files that failed as a whole: not one of their tests ran. */
+/**
+ * Returns the files that failed without any failing test, for example because they did not load.
+ */
 function brokenFiles({ testResults }) {
   return testResults.filter(
     ({ status, assertionResults }) =>
@@ -151,11 +167,11 @@ function brokenFiles({ testResults }) {
   );
 }
 
-/** Files that failed, tried again by themselves; their results take the place of the first ones. */
+/** Reruns the failed files one at a time, and replaces their results in the report. */
 async function tryAgain(natsServer, report, path, selection) {
   const isFailed = ({ status }) => status === 'failed';
   const names = report.testResults.filter(isFailed).map(({ name }) => name);
-  say(`\n── Once more, one after the other: ${names.length} files`);
+  say(`\n── Rerunning ${names.length} failed files, one at a time`);
   const ofNames =
     values.testNamePattern === undefined ? [] : ['--testNamePattern', values.testNamePattern];
   const parameters = [...names, '--maxWorkers', '1', ...ofNames];
@@ -188,7 +204,9 @@ function saySkipped({ testResults }, missingTools) {
   for (const { fullName } of skipped) say(`  ${fullName}`);
 }
 
-/** Who kills npm alone, by SIGKILL or a time limit, means the tests. */
+/**
+ * Exits when npm does, because SIGKILL or a timeout that ends npm is meant to stop the tests too.
+ */
 function endWithNpm() {
   if (process.env.npm_lifecycle_event === undefined) return;
   const npm = process.ppid;
@@ -202,10 +220,10 @@ say('\n── Set-up');
 const natsServer = await prepareNats();
 say(`nats-server: ${natsServer}`);
 const missingTools = [
-  checkTool('strace', 'the tests that watch what reaches the disk cannot run'),
+  checkTool('strace', 'the tests that trace disk writes cannot run'),
   checkTool('faketime', 'the tests of orderers with wrong clocks cannot run'),
-  checkTool('gcc', 'the tests that stand between the process and the disk cannot run'),
-  checkTool('docker-compose', 'the compose file is not held against its schema'),
+  checkTool('gcc', 'the tests that intercept disk calls cannot run'),
+  checkTool('docker-compose', 'the compose file is not validated against its schema'),
   checkTool('systemd-analyze', 'the systemd units are not verified', 'systemd'),
   checkTool('chromium', 'the web console is not opened in a browser'),
   checkTool('PyNaCl', 'the example in Python cannot run', 'python3-nacl', [
@@ -219,7 +237,7 @@ const missingTools = [
   checkTool('postgres', 'a channel in PostgreSQL is not tested', 'postgresql', [
     ...['sh', '-c', 'ls /usr/lib/postgresql/*/bin/initdb || ls "$POSTGRES_BIN/initdb"'],
   ]),
-  checkTool('pgbouncer', 'nothing shows that a channel in PostgreSQL works behind it'),
+  checkTool('pgbouncer', 'PostgreSQL is not tested through PgBouncer'),
   checkTool('psycopg2', 'the shop in Python cannot run', 'python3-psycopg2', [
     ...['/usr/bin/python3', '-c', 'import psycopg2'],
   ]),
@@ -231,12 +249,12 @@ const missingTools = [
   await checkPrometheus(),
 ].filter((sentence) => sentence !== null);
 for (const sentence of missingTools) say(`SKIPPING: ${sentence}`);
-if (missingTools.length > 0 && !mayInstall) say('With --install, what apt has is installed first.');
+if (missingTools.length > 0 && !mayInstall) say('Use --install to install missing tools with apt.');
 
 say('\n── Tests');
 const folder = mkdtempSync(join(tmpdir(), 'cairn-tests-'));
 const reportPath = join(folder, 'report.json');
-// Files and tests that are named run, however long they take.
+// Explicitly selected files and tests run even if they are long.
 const isSelection = positionals.length > 0 || values.testNamePattern !== undefined;
 const selection = isLong ? 'long' : isSelection ? 'all' : 'quick';
 let exitCode = await runVitest(natsServer, reportPath, words, selection);
@@ -250,5 +268,5 @@ rmSync(folder, { recursive: true, force: true });
 if (report === null) finish(0, 1, exitCode === 0 ? 1 : exitCode);
 saySkipped(report, missingTools);
 const failed = count(report, 'failed') + brokenFiles(report).length;
-say(`\n${((performance.now() - startMs) / 1000).toFixed(0)} s in all`);
+say(`\n${((performance.now() - startMs) / 1000).toFixed(0)} s in total`);
 finish(count(report, 'passed'), failed, failed > 0 ? 1 : exitCode);

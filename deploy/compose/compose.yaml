@@ -1,16 +1,24 @@
-# A whole deployment on one machine: three clustered NATS servers, five orderers, Prometheus, Grafana.
+# A complete deployment on one machine: three clustered NATS servers, five orderers, Prometheus and
+# Grafana. Run these commands in this directory:
 #
-#   docker compose up                          from this folder; nothing else is needed, nothing is to be clicked
-#   docker compose up --wait                   the same in the background; returns when everything is healthy
-#   docker compose run --rm cairn status       the command, as the client that init made a key for
-#   docker compose stop orderer3               the others elect; watch it in Grafana
-#   docker compose down                        data and keys stay; with --volumes they go
+#   docker compose up                      start everything; no other setup is needed
+#   docker compose up --wait               start in the background and wait until healthy
+#   docker compose run --rm cairn status   run the CLI as the client that init created
+#   docker compose stop orderer3           stop an orderer and watch the election in Grafana
+#   docker compose down                    stop; add --volumes to delete data and keys too
 #
-# On this machine alone: Grafana http://127.0.0.1:3000, Prometheus :9090, HTTP of orderer i on 8080 + i, its operations on
-# 9100 + i, NATS on 4222. Keys and the users of NATS are made by the service `init`, once; the service `founding` founds the
-# channels when all orderers run for the first time, and finds them there later.
-# All of one machine share one volume of keys here; across machines give each orderer its own (docs/operations/deploy.md).
-# Images have exact versions, which get security fixes until the days in deploy/release/supported.json. To pin one by digest, append what `docker buildx imagetools inspect` prints.
+# All ports are bound to localhost: Grafana at http://127.0.0.1:3000, Prometheus on 9090, NATS on
+# 4222, and orderer i on 8080 + i (HTTP) and 9100 + i (operations).
+#
+# The `init` service generates the keys and NATS users once. The `founding` service creates the
+# channels when all orderers first run, and leaves existing channels unchanged.
+#
+# Here all orderers share one key volume. Across machines, give each orderer only its own keys
+# (docs/operations/deploy.md).
+#
+# Images are pinned to exact versions, whose end-of-support dates are in
+# deploy/release/supported.json. To pin an image by digest, append the digest that `docker buildx
+# imagetools inspect` prints.
 
 x-hardened: &hardened
   read_only: true
@@ -23,19 +31,21 @@ x-hardened: &hardened
 
 x-cairn: &cairn
   <<: *hardened
-  # Built by `init`, which all of them wait for: the same image built at the same time by several is refused by some engines.
+  # Only `init` builds the image, and the other services wait for it. Some engines fail if several
+  # services build the same image concurrently.
   image: cairn:local
   pull_policy: never
   tmpfs: [/tmp]
 
-# What the files that init writes say for one machine, said again for a network of containers.
+# Overrides the single-machine settings that init writes with those for a container network.
 x-orderer-environment: &orderer-environment
   CAIRN_NATS_SERVERS: nats://nats1:4222,nats://nats2:4222,nats://nats3:4222
   CAIRN_DIRECTORY: /var/lib/cairn
-  # The names by which Prometheus and other containers ask; from this machine it is localhost or 127.0.0.1.
+  # The host names that Prometheus and other containers use. The host machine uses localhost or
+  # 127.0.0.1.
   CAIRN_HOSTS: orderer1,orderer2,orderer3,orderer4,orderer5
   CAIRN_HTTP_HOST: 0.0.0.0
-  # Written by `user add --http`; until then callers need no token.
+  # Written by `user add --http`. Until then, callers need no token.
   CAIRN_HTTP_USERS_FILE: /etc/cairn/http-users.json
   CAIRN_HTTP_PORT: "8080"
   CAIRN_OPERATIONS_HOST: 0.0.0.0
@@ -51,7 +61,8 @@ x-orderer: &orderer
     nats2: { condition: service_healthy }
     nats3: { condition: service_healthy }
   stop_grace_period: 15s
-  # Ready, not only alive: what `docker compose ps` shows and `up --wait` waits for.
+  # Checks readiness and not just liveness. `docker compose ps` shows the result, and `up --wait`
+  # waits for it.
   healthcheck:
     test:
       - CMD
@@ -64,7 +75,8 @@ x-orderer: &orderer
     retries: 3
   networks: [cairn]
 
-# Go's collector: a server that only passes messages on spends half as much (docs/internals/design-decisions.md).
+# Less frequent garbage collection halves the cost of a NATS server that only forwards messages
+# (docs/internals/design-decisions.md).
 x-gogc: &gogc "1000"
 
 x-nats: &nats
@@ -159,9 +171,9 @@ services:
       orderer3: { condition: service_started }
       orderer4: { condition: service_started }
       orderer5: { condition: service_started }
-    # It keeps block 0 of each channel there.
+    # The service saves each channel's genesis block in this volume.
     volumes: ["cluster:/etc/cairn"]
-    # Until all orderers answer.
+    # Retry until all orderers respond.
     restart: "on-failure:20"
     healthcheck: { disable: true }
     networks: [cairn]
@@ -183,12 +195,12 @@ services:
   grafana:
     <<: *hardened
     image: grafana/grafana:13.4.0
-    # `up --wait` expects every service to keep running, except those that another one waits for in this way.
+    # `up --wait` fails if a service exits, unless another service depends on its completion.
     depends_on:
       founding: { condition: service_completed_successfully }
     environment:
       PROMETHEUS_URL: http://prometheus:9090
-      # Whoever is on this machine may look; nobody may change anything.
+      # Anonymous users on this machine have read-only access.
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer
       GF_AUTH_DISABLE_LOGIN_FORM: "true"
@@ -205,7 +217,7 @@ services:
     ports: ["127.0.0.1:3000:3000"]
     networks: [cairn]
 
-  # Not started by `up`: the command, for `docker compose run --rm cairn ...`.
+  # The CLI, for `docker compose run --rm cairn ...`. `up` does not start it.
   cairn:
     <<: *cairn
     profiles: [tools]
@@ -221,7 +233,7 @@ services:
 
 networks:
   cairn:
-  # Between the NATS servers alone: whoever reaches their cluster port is one of them.
+  # Only the NATS servers join this network, because their cluster port trusts every connection.
   nats-routes:
     internal: true
 

@@ -1,9 +1,9 @@
 /**
- * What `npm run build` runs, and what every script that needs a build begins with. Plain
- * JavaScript, because nothing is built before it.
+ * Builds the packages. Other scripts that need a build call this one first, so it is plain
+ * JavaScript.
  *
- *   npm run build                    everything that changed
- *   npm run build -- packages/cli    one package and what it uses
+ *   npm run build                    build everything that changed
+ *   npm run build -- packages/cli    build one package and its dependencies
  */
 import '../../packages/cli/bin/node-version.js';
 import { spawnSync } from 'node:child_process';
@@ -11,35 +11,35 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { printHelp, refuseWords } from './help.js';
+import { exitOnUsageError, printHelp } from './help.js';
 
 export const checkout = fileURLToPath(new URL('../../', import.meta.url));
 
-/** Ends the process with a sentence if the tools of development are not there. */
+/** Returns the path of a development tool, or exits with an error if it is not installed. */
 export function requireTool(...path) {
   const tool = join(checkout, 'node_modules', ...path);
   if (existsSync(tool)) return tool;
   const sentence = existsSync(join(checkout, 'node_modules'))
-    ? 'The compiler is not installed: npm leaves it out with NODE_ENV=production or --omit=dev.'
+    ? 'The compiler is not installed, because npm omits it with NODE_ENV=production or --omit=dev.'
     : 'The dependencies are not installed.';
   process.stderr.write(`${sentence} Run "npm ci --include=dev" first.\n`);
   process.exit(1);
 }
 
-/** Ends the process with a sentence if a package is newer than the installed dependencies. */
+/** Exits with an error if a package was added after the dependencies were installed. */
 function requireLinks() {
   const isMissing = (name) =>
     existsSync(join(checkout, 'packages', name, 'package.json')) &&
     !existsSync(join(checkout, 'node_modules', '@cairn', name));
   const missing = readdirSync(join(checkout, 'packages')).filter(isMissing);
   if (missing.length === 0) return;
-  process.stderr.write(`packages/${missing[0]} is new here. Run "npm ci" first.\n`);
+  process.stderr.write(`packages/${missing[0]} is not installed yet. Run "npm ci" first.\n`);
   process.exit(1);
 }
 
 /**
- * Returns when the packages are built, by default all of them, each with what it uses. turbo builds
- * only what has changed. A build that fails ends the process.
+ * Builds the given packages and their dependencies, or all packages by default. turbo skips those
+ * that are unchanged. Exits if the build fails.
  */
 export function build(...packages) {
   const turbo = requireTool('.bin', 'turbo');
@@ -60,6 +60,6 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   try {
     build(...parseArgs({ allowPositionals: true }).positionals);
   } catch (error) {
-    refuseWords(error);
+    exitOnUsageError(error);
   }
 }

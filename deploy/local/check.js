@@ -1,12 +1,12 @@
 /**
- * npm run check: format and lint (Biome), and types.
+ * npm run check: Checks formatting, lint rules (Biome) and types.
  *
- * `npm run format` mends what can be mended by itself.
+ * `npm run format` applies the automatic fixes.
  */
 import { spawnSync } from 'node:child_process';
 import { parseArgs } from 'node:util';
 import { build, checkout, requireTool } from './build.js';
-import { printHelp, refuseWords } from './help.js';
+import { exitOnUsageError, printHelp } from './help.js';
 
 function run(tool, ...parameters) {
   const { status } = spawnSync(tool, parameters, { cwd: checkout, stdio: 'inherit' });
@@ -17,7 +17,7 @@ if (process.argv.includes('--help')) printHelp('deploy/local/check.js');
 try {
   parseArgs();
 } catch (error) {
-  refuseWords(error);
+  exitOnUsageError(error);
 }
 run(requireTool('.bin', 'biome'), 'check', '.');
 build();

@@ -1,13 +1,15 @@
 /**
- * Gives the data of orderers back to the first release (0.1), with all that was ordered since.
+ * Converts data directories back to the format of release 0.1, keeping all blocks ordered since the
+ * upgrade.
  *
  *   node deploy/local/go-back.js .cairn/data/*      data directories of stopped orderers
  *
- * Possible until a channel was created or changed. All orderers of a cluster go back together.
+ * This works only if no channel has been created or changed since then. Downgrade all orderers of a
+ * cluster together.
  */
 import { parseArgs } from 'node:util';
 import { returnToFirstRelease } from '@cairn/store';
-import { printHelp, refuseWords } from './help.js';
+import { exitOnUsageError, printHelp } from './help.js';
 
 if (process.argv.includes('--help')) printHelp('deploy/local/go-back.js');
 try {
@@ -18,7 +20,7 @@ try {
     process.stdout.write(`${directory} can be used by the first release.\n`);
   }
 } catch (error) {
-  if (error.name !== 'StoreError') refuseWords(error);
+  if (error.name !== 'StoreError') exitOnUsageError(error);
   process.stderr.write(`${error.message}\n`);
   process.exitCode = 1;
 }

@@ -1,9 +1,7 @@
-/** Help that cannot be out of date by much: the comment that a script begins with. */
+/** Uses a script's header comment as its help text, so that the two cannot diverge. */
 import { readFileSync } from 'node:fs';
 
-/**
- * Prints the first comment of the file, and ends the process. `path` is relative to the checkout.
- */
+/** Prints the first comment of a file and exits. `path` is relative to the checkout. */
 export function printHelp(path) {
   const [, header = ''] =
     /^\/\*\*(.*?)\*\//s.exec(readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')) ?? [];
@@ -11,11 +9,9 @@ export function printHelp(path) {
   process.exit(0);
 }
 
-/**
- * For words that `parseArgs` refuses: one sentence and exit code 2. Throws what is anything else.
- */
-export function refuseWords(error) {
+/** Reports a `parseArgs` error and exits with code 2. Rethrows any other error. */
+export function exitOnUsageError(error) {
   if (!/^ERR_PARSE_ARGS/.test(error.code)) throw error;
-  process.stderr.write(`${error.message.split('. ')[0]}. "--help" says what there is.\n`);
+  process.stderr.write(`${error.message.split('. ')[0]}. Use --help to list the options.\n`);
   process.exit(2);
 }

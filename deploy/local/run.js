@@ -1,15 +1,15 @@
 /**
- * What `npm run NAME` runs for a script in TypeScript: builds, then runs it.
+ * Builds the packages and runs a TypeScript script, on behalf of `npm run NAME`.
  *
  *   node deploy/local/run.js test/chaos/main.ts --seconds 20
  *
- * `--help` builds and runs nothing: it prints the comment that the script begins with.
+ * With `--help`, it only prints the script's header comment.
  */
 import { join } from 'node:path';
 import { build, checkout } from './build.js';
-import { printHelp, refuseWords } from './help.js';
+import { exitOnUsageError, printHelp } from './help.js';
 
-/** Where the compiler puts it. */
+/** Returns the path of the compiled script. */
 function builtPath(path) {
   const inFolder = path.startsWith('test/')
     ? path.replace('test/', 'test/dist/')
@@ -21,4 +21,4 @@ const [entry = '', ...words] = process.argv.slice(2);
 if (words.includes('--help')) printHelp(entry);
 build();
 process.argv = [process.execPath, builtPath(entry), ...words];
-await import(builtPath(entry)).catch(refuseWords);
+await import(builtPath(entry)).catch(exitOnUsageError);

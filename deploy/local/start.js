@@ -1,11 +1,13 @@
 /**
- * `npm start` builds Cairn, starts a cluster on this machine, and submits a first few transactions.
+ * `npm start` builds Cairn, starts a cluster on this machine, and submits a few transactions.
  *
- *   npm start                    NATS and five orderers; stays until Ctrl-C
- *   npm start -- --exit          the same, and stops at the end
- *   npm start -- --http-port 0   on any free port; the other options are those of `cairn up` in docs/reference/cli.md
+ *   npm start                    run NATS and five orderers until you press Ctrl-C
+ *   npm start -- --exit          stop the cluster after submitting the transactions
+ *   npm start -- --http-port 0   use any free HTTP port
+ *
+ * The other options are those of `cairn up` in docs/reference/cli.md.
  */
-// This file is plain JavaScript, because nothing is built before it.
+// This file is plain JavaScript, because it runs before the build.
 import { build } from './build.js';
 import { printHelp } from './help.js';
 

@@ -1,10 +1,10 @@
 /**
- * What `npm run watch` runs: builds, then `grafana/src/watch/main.ts`, which describes the options.
- * Plain JavaScript, because nothing is built before it.
+ * `npm run watch` builds the packages and runs `grafana/src/watch/main.ts`, which documents the
+ * options. This file is plain JavaScript, because it runs before the build.
  */
 import { build } from './build.js';
 import { printHelp } from './help.js';
 
 if (process.argv.includes('--help')) printHelp('grafana/src/watch/main.ts');
-build('packages/cli', 'grafana');
+build('packages/cli', process.argv.includes('--replay') ? 'test' : 'grafana');
 await import('../../grafana/dist/watch/main.js');

@@ -1,4 +1,4 @@
-# The same file that compose uses, as a ConfigMap.
+# Provides the NATS configuration file that Compose uses as a ConfigMap.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 configMapGenerator:

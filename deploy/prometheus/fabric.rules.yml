@@ -1,8 +1,11 @@
-# The names that Hyperledger Fabric's orderer gives to the same things, so that queries, dashboards and alerts written for it
-# run here unchanged. Only what means the same has a name here; docs/operations/monitoring.md says what differs and what has none.
-# Where Fabric's peers order through fronts (docs/guides/fabric.md), the fronts count transactions and blocks under these names
-# themselves. Each of them has front_channel_is_serving, and its channels are left out here, so that nothing counts twice.
-# Its label `ledger` tells them from channels of the same name in other clusters. Fronts of 0.4 do not have it.
+# Records Cairn's metrics under the names that Hyperledger Fabric's orderer uses, so that existing
+# queries, dashboards and alerts work unchanged. Only equivalent metrics are mapped.
+# docs/operations/monitoring.md lists the differences and omissions.
+#
+# Fabric adapters (docs/guides/fabric.md) export transaction and block counts under these names
+# themselves. To avoid double counting, the rules exclude channels that have
+# front_channel_is_serving. Its `ledger` label distinguishes channels of the same name in other
+# clusters. Adapters of release 0.4 do not export that label.
 groups:
   - name: fabric-consensus
     rules:
@@ -20,7 +23,7 @@ groups:
         expr: sum without (reason) (cairn_raft_proposals_failed_total)
       - record: consensus_etcdraft_config_proposals_received
         expr: sum without (kind) (cairn_raft_proposals_total{kind="config"})
-      # One write holds what all channels had to write: these have no channel.
+      # These metrics have no channel label, because one write covers all channels.
       - record: consensus_etcdraft_data_persist_duration_bucket
         expr: cairn_store_persist_seconds_bucket
       - record: consensus_etcdraft_data_persist_duration_sum

@@ -1,10 +1,10 @@
-# Prometheus beside a Cairn cluster. `npm run watch` starts it with this file, intervals of 2 s and the orderers of the
-# local cluster; anywhere else, write your orderers into targets/ and start it in this directory:
+# Prometheus configuration for a Cairn cluster. `npm run watch` uses it for the local cluster, with
+# 2 s intervals. Elsewhere, list your orderers in targets/ and start Prometheus in this directory:
 #
 #   prometheus --config.file=prometheus.yml
 #
-# `instance` is the orderer's name: dashboards and alerts call it by that. `job` is the cluster: give each its own, with
-# "cairn" in it, which is how the alert about a silent orderer finds its targets.
+# Dashboards and alerts expect `instance` to be the orderer's name. Use one `job` per cluster, and
+# include "cairn" in its name so that CairnOrdererDown can find its targets.
 global:
   scrape_interval: 5s
   scrape_timeout: 2s
@@ -13,7 +13,7 @@ global:
 rule_files:
   - "*.rules.yml"
 
-# Where alerts are sent: docs/operations/monitoring.md has an example of such a file.
+# The Alertmanagers that receive alerts. See docs/operations/monitoring.md for an example file.
 alerting:
   alertmanagers:
     - file_sd_configs:

@@ -16,7 +16,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { rolldown } from 'rolldown';
 import { checkout } from '../local/build.js';
-import { printHelp, refuseWords } from '../local/help.js';
+import { exitOnUsageError, printHelp } from '../local/help.js';
 
 const readManifest = (folder) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
 
@@ -83,6 +83,6 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
     const { values } = parseArgs({ options: { from: { type: 'string' }, to: { type: 'string' } } });
     await keepLibrary(values.from ?? checkout, values.to);
   } catch (error) {
-    refuseWords(error);
+    exitOnUsageError(error);
   }
 }

@@ -1,15 +1,15 @@
 /**
- * npm run pack: makes the two packages that users install, `@cairn/client` and `@cairn/cli`.
+ * npm run pack: Creates the two published packages, `@cairn/client` and `@cairn/cli`.
  *
- *   npm run pack                   into ./release
- *   npm run pack -- --to DIR       into another directory
- *   npm run pack -- --built        without building again
+ *   npm run pack                   write them to ./release
+ *   npm run pack -- --to DIR       write them to another directory
+ *   npm run pack -- --built        skip the build
  *
- * Beside each tarball stands its bill of materials (SBOM), `.cdx.json`.
+ * A software bill of materials (SBOM) is written next to each tarball, as `.cdx.json`.
  *
- * Each contains the parts of this checkout that it needs, in the same places, so that files find one
- * another as they do here. The library has our other packages inside, the command is bundled; only
- * libraries of others are dependencies.
+ * Each package keeps the directory layout of this checkout, so relative paths still resolve. The
+ * library includes the Cairn packages that it uses, and the CLI is bundled. Only third-party
+ * libraries are listed as dependencies.
  */
 import { spawnSync } from 'node:child_process';
 import {
@@ -27,7 +27,7 @@ import { dirname, join, posix, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build, checkout } from '../local/build.js';
-import { printHelp, refuseWords } from '../local/help.js';
+import { exitOnUsageError, printHelp } from '../local/help.js';
 
 const read = (path) => readFileSync(join(checkout, path), 'utf8');
 const manifestOf = (workspace) => JSON.parse(read(`packages/${workspace}/package.json`));
@@ -36,7 +36,7 @@ const filesIn = (folder) =>
     .filter((entry) => entry.isFile())
     .map(({ parentPath, name }) => posix.relative(checkout, posix.join(parentPath, name)));
 
-/** The package and those of ours that it imports. */
+/** Returns a package and all Cairn packages that it depends on. */
 export function workspacesOf(workspace, known = new Set()) {
   if (known.has(workspace)) return known;
   known.add(workspace);
@@ -46,7 +46,10 @@ export function workspacesOf(workspace, known = new Set()) {
   return known;
 }
 
-/** Sources are there for source maps and editors. The compiler leaves files of sources that are gone. */
+/**
+ * Lists the sources, for source maps and editors, and their compiled files. The list is derived
+ * from the sources, because `dist` may contain stale output.
+ */
 export function libraryFiles(workspace) {
   const sources = filesIn(`packages/${workspace}/src`);
   const built = sources.flatMap((path) => {
@@ -56,8 +59,8 @@ export function libraryFiles(workspace) {
   return [...sources, ...built];
 }
 
-/** Our packages are found by their place instead of their name. */
-export function withPlaces(path, text) {
+/** Rewrites imports of Cairn packages to relative paths. */
+export function withRelativeImports(path, text) {
   return text.replace(/(['"])@cairn\/(\w+)(\/\w+)?\1/g, (_, quote, workspace, part = '') => {
     const file = posix.join(
       'packages',
@@ -69,7 +72,9 @@ export function withPlaces(path, text) {
   });
 }
 
-/** The file and those that it loads: parts of older builds are beside them. */
+/**
+ * Returns the entry file and the chunks that it loads. The directory may also contain stale chunks.
+ */
 function bundledFiles(path = 'packages/cli/dist/bundle/main.js', known = new Set()) {
   if (known.has(path)) return known;
   known.add(path);
@@ -81,8 +86,9 @@ function bundledFiles(path = 'packages/cli/dist/bundle/main.js', known = new Set
 }
 
 /**
- * Types for CommonJS, where TypeScript with `module: node16` does not read those of ES modules.
- * Classes are named like ThisOne, so each name is known as a type, a class or another value.
+ * Generates CommonJS type declarations, because TypeScript with `module: node16` cannot use those
+ * of ES modules. Exports with PascalCase names are treated as classes, which are both types and
+ * values.
  */
 function commonJsTypes(name) {
   const text = read(`packages/client/dist/${name}.d.ts`);
@@ -104,8 +110,8 @@ function commonJsTypes(name) {
 }
 
 /**
- * What `require` loads. Releases of Node.js between 22.0 and 22.11 cannot load an ES module that way, and their own message
- * names neither the package that is meant nor the release that can.
+ * Generates the entry point for `require`. Node.js 22.0 to 22.11 cannot `require` an ES module, and
+ * their own error mentions neither this package nor the version that can.
  */
 function commonJsEntry(name, place) {
   return `'use strict';
@@ -121,7 +127,7 @@ try {
 `;
 }
 
-/** The exports of the library, and the files for CommonJS, by their place in this checkout. */
+/** Returns the library's exports map, and the generated CommonJS files keyed by path. */
 export function libraryExports() {
   const exports = {};
   const written = {};
@@ -154,7 +160,8 @@ function clientPackage() {
       main,
       types,
       exports,
-      // Bundlers for browsers leave out what `verification` does not use: the NATS client, files.
+      // Lets browser bundlers drop the code that `verification` does not use, such as the NATS
+      // client and file access.
       sideEffects: ['./packages/client/dist/node-version.js'],
       dependencies: Object.fromEntries(libraries.filter(([name]) => !name.startsWith('@cairn/'))),
     },
@@ -176,13 +183,16 @@ function commandPackage() {
   };
 }
 
-/** npm compares it with the repository that the provenance names. */
+/** Returns the `repository` field, which npm compares with the provenance statement. */
 function repository() {
   const { stdout, status } = spawnSync('git', ['remote', 'get-url', 'origin'], { cwd: checkout });
   return status === 0 ? { repository: `git+${stdout.toString().trim()}` } : {};
 }
 
-/** In CycloneDX' form: all that the package contains or installs, with versions, licences and checksums. */
+/**
+ * Returns a CycloneDX SBOM of everything that the package contains or installs, with versions,
+ * licenses and checksums.
+ */
 function billOfMaterials(workspace) {
   const words = ['sbom', '--omit=dev', '--sbom-format=cyclonedx', '--workspace'];
   const options = { cwd: checkout, encoding: 'utf8', maxBuffer: 64 * 1024 * 1024 };
@@ -199,7 +209,7 @@ function pack({ workspace, files, written = {}, manifest }, target) {
     for (const path of files) {
       mkdirSync(join(folder, dirname(path)), { recursive: true });
       const isLibrary = /\/dist\/.*\.(js|d\.ts)$/.test(path) && workspace === 'client';
-      if (isLibrary) writeFileSync(join(folder, path), withPlaces(path, read(path)));
+      if (isLibrary) writeFileSync(join(folder, path), withRelativeImports(path, read(path)));
       else cpSync(join(checkout, path), join(folder, path));
     }
     for (const [path, text] of Object.entries(written)) writeFileSync(join(folder, path), text);
@@ -214,7 +224,7 @@ function pack({ workspace, files, written = {}, manifest }, target) {
     const words = ['pack', '--ignore-scripts', '--pack-destination', target];
     const { status, stderr } = spawnSync('npm', words, { cwd: folder, encoding: 'utf8' });
     if (status !== 0) throw new Error(stderr);
-    // As npm names it. What it prints differs between its versions.
+    // Derive the file name as npm does, because npm's output differs between versions.
     const path = join(target, `${name.slice(1).replace('/', '-')}-${version}.tgz`);
     writeFileSync(path.replace(/\.tgz$/, '.cdx.json'), billOfMaterials(workspace));
     return path;
@@ -238,6 +248,6 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
     if (!values.built) build();
     for (const path of packAll(values.to)) process.stdout.write(`${path}\n`);
   } catch (error) {
-    refuseWords(error);
+    exitOnUsageError(error);
   }
 }

@@ -1,13 +1,14 @@
 /**
- * npm run release: gives all packages a new version, commits it and tags it.
+ * npm run release: Sets a new version in all packages, commits it and tags it.
  *
- *   npm run release -- 0.2.0       the version; CHANGELOG.md says what is new under "Unreleased"
+ *   npm run release -- 0.2.0       list the changes under "Unreleased" in CHANGELOG.md first
  *
- * Nothing is published by it. In the job that the registry trusts, after the tag was pushed:
+ * This script publishes nothing. After you push the tag, run this in the CI job that the registry
+ * trusts:
  *
  *   npm run pack && for file in ./release/*.tgz; do npm publish --provenance "$file"; done
  *
- * Without `./`, npm takes the path for a repository on GitHub. Elsewhere than in such a job, leave out
+ * Without `./`, npm interprets the path as a GitHub repository. Outside a trusted job, omit
  * `--provenance`.
  */
 import { spawnSync } from 'node:child_process';
@@ -15,7 +16,7 @@ import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build, checkout } from '../local/build.js';
-import { printHelp, refuseWords } from '../local/help.js';
+import { exitOnUsageError, printHelp } from '../local/help.js';
 import { keepLibrary } from './keep-library.js';
 import { unsupported } from './supported.js';
 
@@ -35,7 +36,7 @@ function change(path, edit) {
   writeFileSync(file, edit(readFileSync(file, 'utf8')));
 }
 
-/** Our packages have one version, and name one another by it. */
+/** All Cairn packages share one version, and depend on each other at exactly that version. */
 function setVersion(version) {
   const packages = readdirSync(join(checkout, 'packages')).map((name) => `packages/${name}`);
   for (const folder of ['.', ...packages, 'grafana', 'test']) {
@@ -47,8 +48,8 @@ function setVersion(version) {
 }
 
 /**
- * Adds the folder of this release to test/releases: its library and data, and the programs that the
- * release before could run.
+ * Adds this release to test/releases: its library, its data, and a copy of the previous release's
+ * test programs.
  */
 async function keepRelease(version) {
   build();
@@ -70,7 +71,7 @@ async function release(version) {
   if (run('git', 'status', '--porcelain') !== '') stop('Commit your changes first.');
   const heading = '## Unreleased\n';
   if (/## Unreleased\s+(##|$)/.test(readFileSync(join(checkout, 'CHANGELOG.md'), 'utf8'))) {
-    stop('CHANGELOG.md says nothing under "Unreleased".');
+    stop('CHANGELOG.md has no entries under "Unreleased".');
   }
   const today = new Date().toISOString().slice(0, 10);
   const old = unsupported(today);
@@ -79,7 +80,7 @@ async function release(version) {
   setVersion(version);
   await keepRelease(version);
   run('git', 'commit', '--all', '--message', `chore: release ${version}`);
-  // `--follow-tags` pushes only annotated ones.
+  // `git push --follow-tags` pushes only annotated tags.
   run('git', 'tag', '--annotate', `--message=v${version}`, `v${version}`);
   process.stdout.write(`v${version} is committed and tagged. Push it: git push --follow-tags\n`);
 }
@@ -89,5 +90,5 @@ try {
   const { positionals } = parseArgs({ allowPositionals: true });
   await release(positionals[0] ?? '');
 } catch (error) {
-  refuseWords(error);
+  exitOnUsageError(error);
 }

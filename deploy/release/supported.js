@@ -1,11 +1,12 @@
 /**
- * Whether the programs that our deployments pin still get security fixes. `npm run release` stops if one does not. Tests
- * never ask for the day, so an old checkout still passes its own.
+ * Checks that the software pinned by the deployments still receives security fixes. `npm run
+ * release` fails if it does not. Tests never use the current date, so an old checkout still passes.
  *
- *   node deploy/release/supported.js                       today
- *   node deploy/release/supported.js --today 2027-08-01    on another day
+ *   node deploy/release/supported.js                       check for today
+ *   node deploy/release/supported.js --today 2027-08-01    check for another date
  *
- * deploy/release/supported.json is the table. To renew a row, read its source, and write the version into all its pins.
+ * The dates are in deploy/release/supported.json. To update an entry, consult its source, and set
+ * the new version in all of its pins.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,7 +16,9 @@ import { parseArgs } from 'node:util';
 const checkout = fileURLToPath(new URL('../../', import.meta.url));
 const { programs } = JSON.parse(readFileSync(new URL('supported.json', import.meta.url), 'utf8'));
 
-/** A sentence for each program whose support ends before `today`, such as 2027-08-01. */
+/**
+ * Returns a message for each program whose support ends before `today`, a date such as 2027-08-01.
+ */
 export function unsupported(today) {
   return programs
     .filter(({ until }) => until < today)
@@ -26,7 +29,7 @@ export function unsupported(today) {
     );
 }
 
-/** A sentence for each pin that is not what the table says. */
+/** Returns a message for each pinned version that differs from supported.json. */
 export function differing() {
   return programs.flatMap(({ name, version, pins }) =>
     pins
@@ -34,7 +37,7 @@ export function differing() {
         const [, ...found] = readFileSync(join(checkout, file), 'utf8').split(before);
         return found.length === 0 || found.some((rest) => !/^[\d.]+/.exec(rest)?.includes(version));
       })
-      .map(({ file }) => `${file} pins another version of ${name} than ${version}.`),
+      .map(({ file }) => `${file} does not pin ${name} ${version}.`),
   );
 }
 

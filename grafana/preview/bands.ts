@@ -1,4 +1,4 @@
-/** State timelines, whose picture is made of rectangles. */
+/** Draws state timelines. */
 import type { FieldDefaults, Panel, PanelData, Place } from './model.ts';
 import { colorOf, textOf } from './words.ts';
 
@@ -15,7 +15,7 @@ function box(parent: HTMLElement, style: Partial<CSSStyleDeclaration>, text = ''
 
 const px = (pixels: number): string => `${pixels}px`;
 
-/** Times along the bottom, in UTC. */
+/** Draws the time axis in UTC. */
 function drawTimes({ element, width, height, from, to }: Place, left: number): void {
   const count = Math.max(2, Math.floor((width - left) / 130));
   for (let at = 0; at < count; at++) {
@@ -29,11 +29,11 @@ function drawTimes({ element, width, height, from, to }: Place, left: number): v
 interface Run {
   readonly value: number;
   readonly first: number;
-  /** The step after the last. */
+  /** The index after the last step. */
   end: number;
 }
 
-/** Neighbouring points of the same value as one. */
+/** Merges adjacent points that have the same value. */
 function runsOf(values: readonly (number | null)[]): Run[] {
   const runs: Run[] = [];
   for (const [at, value] of values.entries()) {

@@ -1,4 +1,7 @@
-/** What a panel shows, asked of Prometheus as Grafana would: variables filled in, one query for each target. */
+/**
+ * Queries Prometheus for a panel's data as Grafana does, with one query per target and the
+ * variables substituted.
+ */
 import type { Panel, PanelData, Series, Target } from './model.ts';
 
 export interface Window {
@@ -65,7 +68,7 @@ function seriesOf(
   };
 }
 
-/** Times are those of the first instant, or of every step. */
+/** Returns one point for an instant query, and otherwise one point per step. */
 export async function dataOf({ targets = [] }: Panel, window: Window): Promise<PanelData> {
   const { from, to, stepSeconds } = window;
   const isInstant = targets.some(({ instant }) => instant === true);

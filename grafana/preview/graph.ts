@@ -1,9 +1,9 @@
-/** Lines over time, with uPlot; changes of leader as lines from top to bottom. */
+/** Draws time series with uPlot, and marks leader changes with vertical lines. */
 import uPlot from 'uplot';
 import type { Panel, PanelData, Place, Series } from './model.ts';
 import { withUnit } from './words.ts';
 
-/** As Grafana gives them out. */
+/** Grafana's series colors, in order. */
 const palette = [
   ...['#73BF69', '#F2CC0C', '#8AB8FF', '#FF780A', '#F2495C', '#5794F2', '#B877D9', '#705DA0'],
   ...['#37872D', '#FADE2A', '#447EBC', '#C15C17', '#890F02', '#0A437C', '#6D1F62', '#584477'],
@@ -23,14 +23,14 @@ const timeOf = (seconds: number): string => new Date(seconds * 1e3).toISOString(
 const powers = (base: number, from: number, to: number): number[] =>
   Array.from({ length: to - from + 1 }, (_, at) => base ** (from + at));
 
-/** Steps between the ticks of an axis that look round in its unit. */
+/** Returns the tick increments that give round numbers in the axis's unit. */
 function incrementsOf(unit: string | undefined, decimals: number | undefined): number[] {
   if (unit === 'bytes') return powers(2, 0, 50);
   const from = decimals === 0 ? 0 : -9;
   return powers(10, from, 15).flatMap((power) => [power, 2 * power, 5 * power]);
 }
 
-/** Vertical lines where something happened. */
+/** Returns a uPlot hook that draws a vertical line at each annotation. */
 function drawMarks(marks: readonly Mark[]) {
   return (plot: uPlot): void => {
     const { ctx, bbox } = plot;
@@ -105,7 +105,7 @@ export function drawGraph(
 const PIXELS_PER_CHARACTER = 6.6;
 const PIXELS_PER_NAME = 30;
 
-/** About. */
+/** Estimates the width of the legend in pixels. */
 const textWidth = (series: readonly Series[]): number =>
   series.reduce((sum, { name }) => sum + name.length * PIXELS_PER_CHARACTER + PIXELS_PER_NAME, 0);
 

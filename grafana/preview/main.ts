@@ -1,9 +1,11 @@
 /**
- * The page: lays out one committed dashboard by its grid and draws its panels from a live Prometheus. Enough to see
- * overlaps, wrong units and empty panels; it is not Grafana and does not want to be.
+ * The preview page lays out one dashboard and draws its panels from a live Prometheus. It reveals
+ * overlaps, wrong units and empty panels, but is not a replacement for Grafana.
  *
- * Asked for as `?dashboard=channel&from=UNIX&to=UNIX&job=cairn&channel=.*&instance=.*`. `document.body.dataset.state` is
- * `drawn` when everything stands; a panel without data says so and is counted in `data-empty`.
+ * The query string has the form
+ * `?dashboard=channel&from=UNIX&to=UNIX&job=cairn&channel=.*&instance=.*`. When rendering is
+ * complete, `document.body.dataset.state` is `drawn`. Panels without data are labeled and counted
+ * in `data-empty`.
  */
 import { drawTimeline } from './bands.ts';
 import { dataOf, resultsOf, type Window } from './data.ts';
@@ -17,12 +19,12 @@ const GAP = 8;
 const COLUMNS = 24;
 const HEADER_HEIGHT = 30;
 const PADDING = 8;
-/** Points in a graph. */
+/** The maximum number of points in a graph. */
 const STEPS_MAX = 240;
 
 const usual: Readonly<Record<string, string>> = { job: 'cairn', channel: '.*', instance: '.*' };
 
-/** A dashboard of one channel shows the first one, unless another is asked for. */
+/** Selects the first channel on a single-channel dashboard, unless the URL specifies one. */
 async function chooseChannel({ templating }: Dashboard, parameters: URLSearchParams) {
   const isOfOne = templating.list.some(({ name, multi }) => name === 'channel' && multi !== true);
   if (!isOfOne || parameters.has('channel')) return;
@@ -52,7 +54,7 @@ async function marksOf({ annotations }: Dashboard, window: Window): Promise<Mark
   return (await Promise.all(marks)).flat();
 }
 
-/** The frame of a panel, where the grid puts it. */
+/** Creates a panel's frame at its grid position. */
 function framed(panel: Panel, grid: HTMLElement, { from, to }: Window): Place {
   const { x, y, w, h } = panel.gridPos;
   const column = (grid.clientWidth + GAP) / COLUMNS;

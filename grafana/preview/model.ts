@@ -1,4 +1,4 @@
-/** As much of Grafana's dashboard model as our dashboards use. */
+/** The subset of Grafana's dashboard model that Cairn's dashboards use. */
 
 export interface Mapping {
   readonly type: 'value' | 'range';
@@ -72,7 +72,7 @@ export interface Dashboard {
   };
 }
 
-/** One series of a panel. A point that is missing is null. */
+/** One series of a panel. Missing points are null. */
 export interface Series {
   readonly refId: string;
   readonly name: string;
@@ -81,12 +81,12 @@ export interface Series {
 }
 
 export interface PanelData {
-  /** Seconds, evenly spaced; one for an instant query. */
+  /** Evenly spaced timestamps in seconds. An instant query has only one. */
   readonly times: readonly number[];
   readonly series: readonly Series[];
 }
 
-/** What a panel is drawn into, in pixels, and the window of time. */
+/** A panel's drawing area in pixels, and its time range. */
 export interface Place {
   readonly element: HTMLElement;
   readonly width: number;

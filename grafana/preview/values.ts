@@ -1,4 +1,4 @@
-/** Panels of text: big values, and tables. */
+/** Draws stat and table panels. */
 import type { FieldDefaults, Panel, PanelData, Place, Series } from './model.ts';
 import { colorOf, textOf } from './words.ts';
 
@@ -10,7 +10,7 @@ function part(parent: HTMLElement, tag: string, className: string, text = ''): H
   return element;
 }
 
-/** What is said of a series, and what stands small above it. */
+/** Returns the main text of a stat tile and the caption above it. */
 function tileWords(panel: Panel, { name, values }: Series): readonly [big: string, small: string] {
   const value = values[0] ?? null;
   const said = value === null ? '' : textOf(value, panel.fieldConfig?.defaults ?? {});
@@ -46,7 +46,7 @@ export function drawStat(
 
 type Row = Map<string, string | number>;
 
-/** One row a series, or a value of the label by which the queries are joined. */
+/** Returns one row per series, or one row per value of the join label. */
 function rowsOf({ transformations = [], targets = [] }: Panel, series: readonly Series[]): Row[] {
   const by = transformations.find(({ id }) => id === 'joinByField')?.options.byField;
   const rows = new Map<string, Row>();
@@ -60,7 +60,7 @@ function rowsOf({ transformations = [], targets = [] }: Panel, series: readonly 
   return [...rows.values()];
 }
 
-/** The lowest first, as our tables are sorted. */
+/** Sorts rows in ascending order. */
 function sorted(rows: readonly Row[], field: string | undefined): readonly Row[] {
   if (field === undefined) return rows;
   const order = (left: Row, right: Row): number => {

@@ -1,10 +1,10 @@
-/** Numbers as Grafana writes them: units, decimals, the words and colours that are mapped to values. */
+/** Formats numbers as Grafana does, with units, decimals and value mappings. */
 import type { FieldDefaults, MappedText } from './model.ts';
 
 const bytesUnits = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
 const shortUnits = ['', ' K', ' Mil', ' Bil'];
 
-/** As many digits as distinguish it. */
+/** Formats a number with about three significant digits, unless `decimals` is set. */
 function digits(value: number, decimals: number | undefined): string {
   if (decimals !== undefined) return value.toFixed(decimals);
   if (Number.isInteger(value)) return `${value}`;
@@ -39,7 +39,7 @@ function seconds(value: number, decimals: number | undefined): string {
     : `${digits(value / 86_400, decimals)} days`;
 }
 
-/** The two largest parts of a duration. */
+/** Formats a duration in its largest whole unit. */
 function duration(value: number): string {
   const parts: readonly (readonly [number, string])[] = [
     [86_400, 'day'],

@@ -35,7 +35,7 @@ const now: Section = {
   panels: [
     stat({
       title: 'Leader',
-      description: 'The orderer that leads.',
+      description: 'The current leader.',
       width: 6,
       unit: 'short',
       queries: [[`${perOrderer(leads)} == 1`, '{{instance}}']],
@@ -45,7 +45,7 @@ const now: Section = {
     }),
     stat({
       title: 'Members',
-      description: 'Voters up, voters needed for a majority, and all voters.',
+      description: 'Active voters, the quorum, and the total number of voters.',
       width: 7,
       unit: 'short',
       queries: [
@@ -58,7 +58,8 @@ const now: Section = {
     }),
     stat({
       title: 'Failures tolerated',
-      description: 'Further members that can fail before ordering stops; below 0 it has stopped.',
+      description:
+        'The number of additional voters that can fail before ordering stops. A negative value means that it has stopped.',
       width: 3,
       unit: 'short',
       queries: [[`${votersUp} - (${neededOf(clusterSize)})`, '{{channel}}']],
@@ -70,14 +71,14 @@ const now: Section = {
     }),
     stat({
       title: 'Height',
-      description: 'Committed blocks: newest number + 1.',
+      description: 'The number of committed blocks, which is the latest block number + 1.',
       width: 4,
       unit: 'none',
       queries: [[perChannel(height), '{{channel}}']],
       thresholds: always(plain),
     }),
     stat({
-      title: 'Leads since',
+      title: 'Leader for',
       description: 'Time since the current leader was elected.',
       width: 4,
       unit: 'dtdurations',
@@ -102,7 +103,7 @@ const leadership: Section = {
     timeline({
       title: 'Knows a leader',
       description:
-        'Red while the orderer knows no leader. One red orderer is cut off; if most are red, the channel has no leader.',
+        'Red while the orderer knows no leader. A single red orderer is disconnected. If most are red, the channel has no leader.',
       width: 8,
       unit: 'short',
       queries: [[`${perOrderer(ofChannel('cairn_raft_leader_id'))} > bool 0`, each]],
@@ -131,20 +132,20 @@ const members: Section = {
     graph({
       title: 'Elections',
       description:
-        'Campaigns started (pre-votes included), new leaders, and planned handovers to them, in the interval.',
+        'Elections started (including pre-votes), leader changes, and leadership transfers in each interval.',
       width: 12,
       unit: 'short',
       queries: [
         [sumBy(['channel'], timesOf(ofChannel('cairn_raft_elections_total'))), 'campaigns'],
         [perChannel(timesOf(ofChannel('cairn_raft_leader_changes_total'))), 'leader changes'],
-        [sumBy(['channel'], timesOf(ofChannel('cairn_raft_handovers_total'))), 'handed over'],
+        [sumBy(['channel'], timesOf(ofChannel('cairn_raft_handovers_total'))), 'transfers'],
       ],
     }),
   ],
 };
 
 const chain: Section = {
-  title: 'The chain',
+  title: 'Ledger',
   height: 8,
   panels: [
     graph({
@@ -160,7 +161,7 @@ const chain: Section = {
     graph({
       title: 'Blocks to certify',
       description:
-        'Committed blocks that no majority of the voters has signed yet, and the seconds for which they have waited. Both stay near 0 while a majority runs.',
+        'Committed blocks that are not yet certified, and how many seconds they have waited. Both stay near 0 while a quorum is running.',
       width: 6,
       unit: 'short',
       queries: [
@@ -177,7 +178,7 @@ const chain: Section = {
     graph({
       title: 'Old blocks',
       description:
-        'Blocks that all archives have, and the first block that each orderer still has on its disk. Empty without an archive.',
+        'The height that all archives have reached, and the first unpruned block on each orderer. Empty without an archive.',
       width: 6,
       unit: 'short',
       queries: [
@@ -209,7 +210,7 @@ const submissions: Section = {
   panels: [
     graph({
       title: 'Submit to commit',
-      description: 'From arrival at the leader until a majority has the block on disk.',
+      description: 'Time from arrival at the leader until a quorum has the block on disk.',
       width: 6,
       unit: 's',
       queries: [
@@ -220,7 +221,7 @@ const submissions: Section = {
     graph({
       title: 'Disk, p99',
       description:
-        'Duration of a disk transaction of each orderer, sync included. Every commit waits for it.',
+        'Duration of a disk transaction on each orderer, including the sync. Every commit waits for it.',
       width: 6,
       unit: 's',
       queries: [
@@ -231,8 +232,8 @@ const submissions: Section = {
       ],
     }),
     graph({
-      title: 'Refusals by reason',
-      description: 'Submissions refused per second. NOT_LEADER is normal after an election.',
+      title: 'Rejections by reason',
+      description: 'Submissions rejected per second. NOT_LEADER is normal after an election.',
       width: 6,
       unit: 'count:tx/s',
       queries: [
@@ -259,13 +260,13 @@ const faults: Section = {
     stat({
       title: 'Faults',
       description:
-        'What never happens on a healthy cluster, in the selected time. The alert of each says what to do.',
+        'Faults in the selected time range. All are 0 on a healthy cluster. See the corresponding alert for the remedy.',
       width: 16,
       unit: 'none',
       decimals: 0,
       queries: [
-        [timesEver('cairn_ledger_verify_failures_total'), 'blocks refused'],
-        [timesEver('cairn_ledger_clock_skewed_total'), 'clocks apart'],
+        [timesEver('cairn_ledger_verify_failures_total'), 'blocks rejected'],
+        [timesEver('cairn_ledger_clock_skewed_total'), 'clock skew'],
         [`sum(${ofChannel('cairn_store_damaged_records')})`, 'damaged records'],
         [`sum(${ofChannel('cairn_channel_forked')})`, 'forked orderers'],
         [timesEver('cairn_ledger_evidence_total'), 'contradictions'],
@@ -275,7 +276,7 @@ const faults: Section = {
     }),
     timeline({
       title: 'State of the channel on each orderer',
-      description: 'A channel that has failed reads on, but neither votes nor orders.',
+      description: 'A failed channel still serves reads, but does not vote or order transactions.',
       width: 8,
       unit: 'short',
       queries: [[perOrderer(ofChannel('cairn_channel_status')), each]],
@@ -294,18 +295,18 @@ const postgres: Section = {
     graph({
       title: 'PostgreSQL',
       description:
-        'Committed blocks that are not in the tables of "cairn postgres", and rows of the outbox that wait or were refused. Empty without that command.',
+        'Committed blocks that "cairn postgres" has not copied yet, and pending or rejected outbox rows. Empty unless "cairn postgres" is running.',
       width: 16,
       unit: 'short',
       queries: [
         [tables('lag_blocks'), 'blocks behind'],
         [tables('waiting_rows'), 'rows waiting'],
-        [tables('refused_rows'), 'rows refused'],
+        [tables('refused_rows'), 'rows rejected'],
       ],
     }),
     graph({
       title: 'Oldest waiting row',
-      description: 'Time since it was inserted into the outbox. Normal is less than a second.',
+      description: 'Age of the oldest pending outbox row. It is normally less than one second.',
       width: 8,
       unit: 's',
       queries: [[tables('waiting_seconds'), 'waits']],

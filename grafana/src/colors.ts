@@ -1,6 +1,4 @@
-/**
- * The colours of states, and the mappings that put words and colours in the place of numbers.
- */
+/** State colors, and the value mappings that replace numbers with text and colors. */
 import { MappingType, type ValueMapping } from '@grafana/grafana-foundation-sdk/dashboard';
 import type { Threshold } from './panels.ts';
 
@@ -15,7 +13,7 @@ interface Word {
   readonly color: string;
 }
 
-/** Words and colours by value. */
+/** Creates a mapping from values to text and colors. */
 export function words(byValue: Readonly<Record<string, Word>>): ValueMapping {
   const options = Object.entries(byValue).map(([value, word], index) => [
     value,
@@ -24,7 +22,7 @@ export function words(byValue: Readonly<Record<string, Word>>): ValueMapping {
   return { type: MappingType.ValueToText, options: Object.fromEntries(options) };
 }
 
-/** Of `cairn_raft_is_leader`. */
+/** The mapping for `cairn_raft_is_leader`. */
 export const leaderWords = words({
   '0': { text: 'no leader', color: bad },
   '1': { text: 'leads', color: good },
@@ -42,7 +40,7 @@ export const yesOrNo = words({
   '1': { text: 'yes', color: good },
 });
 
-/** A login without an end is told as +Inf, which no date reaches. */
+/** Credentials that never expire are reported as +Inf, which is above any real timestamp. */
 export const neverMapping: ValueMapping = {
   type: MappingType.RangeToText,
   options: { from: 1e12, to: null, result: { text: 'never', color: good, index: 0 } },
@@ -50,7 +48,7 @@ export const neverMapping: ValueMapping = {
 
 export const always = (color: string): Threshold[] => [{ from: null, color }];
 
-/** Good at 0, bad from the first. */
+/** Green at 0, and red from 1. */
 export const badFromOne: Threshold[] = [
   { from: null, color: good },
   { from: 1, color: bad },

@@ -1,4 +1,7 @@
-/** The web console's pictures: an election before, during and after, a block, and a phone. */
+/**
+ * Takes screenshots of the web console: before, during and after an election, of a block, and at
+ * phone size.
+ */
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 
@@ -7,7 +10,7 @@ const PHONE = { width: 390, height: 844 };
 
 export interface ConsolePictures {
   readonly url: string;
-  /** Of the buttons. */
+  /** The console key that enables the control buttons. */
   readonly key: string;
   readonly folder: string;
   say(line: string): void;
@@ -29,7 +32,7 @@ export async function takeConsolePictures(
   const leader = await page.locator('tr.leader th').textContent();
   await page.getByRole('button', { name: `kill ${leader}` }).click();
   await page.locator('.scene', { hasText: /\d vote for/ }).waitFor({ timeout: 30_000 });
-  // The arrows have arrived.
+  // Wait for the arrow animation to finish.
   await page.waitForTimeout(500);
   await shoot(page, 'console-election.png');
   await page.locator('tr.leader').waitFor();

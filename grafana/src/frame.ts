@@ -1,7 +1,6 @@
 /**
- * What every dashboard has around its panels: a fixed uid, tags, links to the others, the
- * variables, UTC, one crosshair over all panels, and the changes of leader as annotations on each
- * of them.
+ * The settings that all dashboards share: a fixed uid, tags, links, variables, UTC, a shared
+ * crosshair, and annotations for leader changes.
  */
 import {
   AdHocVariableBuilder,
@@ -25,12 +24,15 @@ export interface Frame {
   readonly title: string;
   readonly description: string;
   readonly variables: readonly ('channel' | 'instance')[];
-  /** Shows one channel at a time, the first one at first; otherwise several, at first all. */
+  /**
+   * If true, the dashboard shows one channel and defaults to the first. Otherwise it defaults to
+   * all.
+   */
   readonly isOfOne?: boolean;
   readonly sections: readonly Section[];
 }
 
-/** Every dashboard of ours carries it: the links between them go by it. */
+/** Every Cairn dashboard has this tag, and the links between dashboards select by it. */
 const TAG = 'cairn';
 
 const all = { text: 'All', value: '$__all', selected: true } as const;
@@ -45,16 +47,16 @@ function chosenFrom(name: string, label: string, query: string): QueryVariableBu
     .sort(VariableSort.AlphabeticalAsc);
 }
 
-/** One after the other: what is chosen from the first ones is what the next one can be. */
+/** Chained variables: each selection limits the options of the next. */
 const clusterChoices = (): readonly QueryVariableBuilder[] => [
   chosenFrom('job', 'Cluster', 'label_values(cairn_build_info, job)').description(
-    'The scrape job: best one for each cluster.',
+    'The scrape job. Use one job per cluster.',
   ),
   chosenFrom(
     'cluster',
-    'Label cluster',
+    'Cluster label',
     'label_values(cairn_build_info{job="$job"}, cluster)',
-  ).description('Empty where Prometheus adds no such label.'),
+  ).description('Empty unless Prometheus adds a cluster label.'),
   chosenFrom(
     'namespace',
     'Namespace',
@@ -107,7 +109,7 @@ export function dashboardOf(frame: Frame): Dashboard {
         .keepTime(true),
     );
   for (const choice of clusterChoices()) builder.withVariable(choice);
-  // For labels of your own that tell clusters apart.
+  // Ad hoc filters support custom labels that distinguish clusters.
   builder.withVariable(new AdHocVariableBuilder('filters').label('Filters').datasource(datasource));
   for (const name of frame.variables) {
     const choice = choices[name]();

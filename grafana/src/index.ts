@@ -1,6 +1,6 @@
 /**
- * The dashboards as the JSON that Grafana reads: what stands in `grafana/dashboards` is this text. And what tests need of
- * `npm run watch`: Prometheus beside a cluster, questions to it, the blog's demonstration.
+ * Generates the dashboard JSON in `grafana/dashboards`, and exports the parts of `npm run watch`
+ * that tests use.
  */
 import { channel } from './channel.ts';
 import { dashboardOf } from './frame.ts';
@@ -9,12 +9,12 @@ import { overview } from './overview.ts';
 
 export { startPreview } from './preview.ts';
 export { ask, labelValues, type Sample } from './watch/ask.ts';
-export { replayBlog } from './watch/blog.ts';
-export { electionLines, electionOf, inOrder } from './watch/log-lines.ts';
+export { exitCodes, WatchError } from './watch/errors.ts';
+export { type ReplayOptions, silentOrderers } from './watch/local-cluster.ts';
 export { ensurePrometheus, findPrometheus } from './watch/programs.ts';
 export { type RunningPrometheus, startPrometheus } from './watch/prometheus.ts';
 
-/** By file name. */
+/** Returns the JSON of each dashboard, keyed by file name. */
 export function dashboardFiles(): ReadonlyMap<string, string> {
   return new Map(
     [overview, channel, orderer].map((frame) => [

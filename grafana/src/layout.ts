@@ -1,6 +1,6 @@
 /**
- * Where panels stand: sections below one another, in each the panels from left to right, 24 columns a line. Places are
- * counted here and nowhere typed, so nothing can overlap.
+ * Stacks sections vertically and places their panels from left to right on a 24-column grid. All
+ * positions are computed, so panels cannot overlap.
  */
 import {
   type DashboardBuilder,
@@ -13,12 +13,12 @@ const COLUMNS = 24;
 
 export interface Section {
   readonly title: string;
-  /** Of every panel in it, in units of the grid (30 pixels). */
+  /** The height of each panel in grid units of 30 pixels. */
   readonly height: number;
   readonly panels: readonly PlacedPanel[];
 }
 
-/** A panel of Grafana that is there already, where it is to stand. */
+/** Wraps a finished panel as a builder. */
 const asIs = (panel: Panel) => ({ build: () => panel });
 
 export function placeSections(builder: DashboardBuilder, sections: readonly Section[]): void {
@@ -26,7 +26,7 @@ export function placeSections(builder: DashboardBuilder, sections: readonly Sect
   let id = 1;
   for (const { title, height, panels } of sections) {
     const row = new RowBuilder(title).id(id++).gridPos({ x: 0, y, w: COLUMNS, h: 1 });
-    // `withRow` counts places by itself; as a panel it stays where it was put.
+    // `withRow` would compute its own position, so the row is added as a panel.
     builder.withPanel(asIs(row.build() as unknown as Panel));
     y += 1;
     let x = 0;

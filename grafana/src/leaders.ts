@@ -1,19 +1,19 @@
-/** Leaders over time: of one channel by name, of many by their number. */
+/** Panels that show leaders over time: by name for one channel, and as counts for many. */
 import { leaderWords } from './colors.ts';
 import { graph, type PlacedPanel, timeline } from './panels.ts';
 import { maxBy, ofChannel, sumBy } from './selectors.ts';
 
 const leads = ofChannel('cairn_raft_is_leader');
 
-/** No member knows a leader, and the channel was not removed. */
+/** Selects channels that have not been removed and in which no member knows a leader. */
 export const channelsWithoutLeader = `(${maxBy(['channel'], ofChannel('cairn_raft_leader_id'))} and ${maxBy(['channel'], ofChannel('cairn_raft_cluster_size'))} > 0) == 0`;
 
-/** A line for each orderer, however many channels there are. */
+/** Draws one line per orderer, regardless of the number of channels. */
 export const channelsLed = (width: number): PlacedPanel =>
   graph({
     title: 'Leaders',
     description:
-      'Channels that each orderer leads, and channels without a leader. The dashboard of a channel shows its leaders by name.',
+      'Channels that each orderer leads, and channels without a leader. The channel dashboard shows leaders by name.',
     width,
     unit: 'short',
     decimals: 0,

@@ -1,4 +1,7 @@
-/** Work for a cluster whose dashboards are to be seen: bursts on a channel, now and then a duplicate and a refusal. */
+/**
+ * Generates load for dashboard screenshots: waves of transactions, with occasional duplicates and
+ * rejections.
+ */
 import { spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -6,18 +9,18 @@ export interface LoadOptions {
   readonly cairnProgram: string;
   readonly directory: string;
   readonly channel: string;
-  /** URLs of REST APIs. */
-  readonly doors: readonly string[];
-  /** Transactions a second on the average. */
+  /** The URLs of the REST APIs. */
+  readonly restUrls: readonly string[];
+  /** The average number of transactions per second. */
   readonly rate: number;
 }
 
 const TURN_MS = 50;
-/** The load rises and falls this often, so that graphs have a shape. */
+/** The load varies with this period, so that the graphs are not flat. */
 const PERIOD_MS = 40_000;
 const ODD_REQUESTS_EVERY = 10;
 
-/** Returns a function that ends it. */
+/** Starts the load, and returns a function that stops it. */
 export function startLoad(options: LoadOptions): () => Promise<void> {
   const { cairnProgram, directory, channel, rate } = options;
   const words = ['submit', '-c', channel, '--lines', '-', '--json', '--dir', directory];
@@ -32,7 +35,7 @@ export function startLoad(options: LoadOptions): () => Promise<void> {
       const count = Math.floor((rate * TURN_MS * swing) / 1000 + Math.random());
       for (let at = 0; at < count; at++)
         child.stdin.write(`${'pay '.repeat(1 + (at % 40))}${turn}\n`);
-      if (turn % ODD_REQUESTS_EVERY === 0) void askOddly(options, turn);
+      if (turn % ODD_REQUESTS_EVERY === 0) void resubmitId(options, turn);
       await sleep(TURN_MS);
     }
   })();
@@ -44,12 +47,14 @@ export function startLoad(options: LoadOptions): () => Promise<void> {
   };
 }
 
-/** The same id over and over: with the same bytes a duplicate, with others refused. */
-async function askOddly({ doors, channel }: LoadOptions, turn: number): Promise<void> {
+/**
+ * Resubmits one id. The same payload counts as a duplicate, and a different payload is rejected.
+ */
+async function resubmitId({ restUrls, channel }: LoadOptions, turn: number): Promise<void> {
   const bodies = ['once', 'once', 'not the same'];
   const body = bodies[(turn / ODD_REQUESTS_EVERY) % bodies.length] ?? '';
-  const door = doors[(turn / ODD_REQUESTS_EVERY) % doors.length];
+  const restUrl = restUrls[(turn / ODD_REQUESTS_EVERY) % restUrls.length];
   const headers = { 'idempotency-key': 'once-and-for-all' };
   const request = { method: 'POST', headers, body, signal: AbortSignal.timeout(2_000) };
-  await fetch(`${door}/v1/channels/${channel}/transactions`, request).catch(() => null);
+  await fetch(`${restUrl}/v1/channels/${channel}/transactions`, request).catch(() => null);
 }

@@ -1,4 +1,4 @@
-/** One process: the channels it leads, event loop, memory, disk and connection to NATS. */
+/** The orderer dashboard: leadership, event loop, memory, disk and NATS connection. */
 import { always, bad, good, neverMapping, plain, warning, yesOrNo } from './colors.ts';
 import type { Frame } from './frame.ts';
 import type { Section } from './layout.ts';
@@ -55,7 +55,7 @@ const now: Section = {
     stat({
       title: 'Credentials expire in',
       description:
-        'Time until the first NATS credentials expire, which nkeys never do, and the first certificate.',
+        'Time until the earliest NATS credentials and the earliest certificate expire. NKeys never expire.',
       width: 4,
       unit: 's',
       queries: [
@@ -123,7 +123,7 @@ const disk: Section = {
     graph({
       title: 'Disk transaction time',
       description:
-        'One disk transaction for all channels. Every commit waits for it: p99 of each orderer, and p50 of all.',
+        'Duration of a disk transaction, which covers all channels and delays every commit. Shows p99 per orderer and the overall p50.',
       width: 6,
       unit: 's',
       queries: [
@@ -155,7 +155,7 @@ const disk: Section = {
     }),
     graph({
       title: 'Days left',
-      description: 'Days until free space reaches the reserve, at that growth.',
+      description: 'Days until free space reaches the reserve, at the recent growth rate.',
       width: 6,
       unit: 'd',
       queries: [[perOrderer(ofOrderer('cairn_store_disk_left_days')), each]],
@@ -184,9 +184,9 @@ const nats: Section = {
       ],
     }),
     graph({
-      title: 'Releases too far apart',
+      title: 'Incompatible releases',
       description:
-        'Version of the frames of a member that an orderer cannot read. Empty when all order together.',
+        'The frame version of each member whose messages an orderer cannot decode. Empty when all releases are compatible.',
       width: 8,
       unit: 'none',
       queries: [

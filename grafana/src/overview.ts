@@ -1,6 +1,6 @@
 /**
- * The overview: every channel on one screen. Who leads, how many are up of how many, how high, how fast, and what is
- * wrong. The blog's three panels are here as they were, on the names they were written for.
+ * The overview dashboard shows every channel's leader, members, height, throughput and problems. It
+ * also has the blog's three panels, which use Fabric's metric names.
  */
 import { always, bad, badFromOne, good, plain, warning } from './colors.ts';
 import type { Frame } from './frame.ts';
@@ -27,9 +27,9 @@ const leads = ofChannel('cairn_raft_is_leader');
 const transactionRate = medianBy(['channel'], rateOf(ofChannel('cairn_ledger_transactions_total')));
 const firing = (severity: string): string =>
   `count(${alertsOf(`alertstate="firing",severity${severity}`)}) or vector(0)`;
-/** A matcher that is `.*` also takes alerts that have no channel. */
+/** A `.*` matcher would also match alerts without a channel, so those are excluded explicitly. */
 const alertsOfChannels = alertsOf('channel=~"$channel",channel!=""');
-/** Whatever else has the same job: orderers are known by what they have told. */
+/** Counts orderers by their metrics, because other targets may share the job. */
 const orderersOf = (expression: string): string => `count(group by (instance) (${expression}))`;
 
 const glance: Section = {
@@ -47,7 +47,8 @@ const glance: Section = {
     }),
     stat({
       title: 'Without a leader',
-      description: 'Channels that order nothing because they have no leader. 0 is normal.',
+      description:
+        'Channels that cannot order transactions because they have no leader. Normally 0.',
       width: 4,
       unit: 'short',
       queries: [[`count(${channelsWithoutLeader}) or vector(0)`, 'without a leader']],
@@ -55,7 +56,8 @@ const glance: Section = {
     }),
     stat({
       title: 'Orderers',
-      description: 'Orderers that Prometheus can scrape, and those it could within a day.',
+      description:
+        'Orderers that Prometheus can scrape now, and orderers seen in the last 24 hours.',
       width: 4,
       unit: 'short',
       queries: [
@@ -67,7 +69,7 @@ const glance: Section = {
     }),
     stat({
       title: 'Alerts firing',
-      description: 'Alerts that fire now, by severity; the table below has their names.',
+      description: 'Firing alerts by severity. The table below lists them.',
       width: 4,
       unit: 'short',
       queries: [
@@ -126,7 +128,7 @@ const channels: Section = {
     table({
       title: 'Channels',
       description:
-        'One row per channel. "Failures tolerated": further members that can fail before ordering stops; below 0 it has stopped. "Alerts": pending and firing alerts of the channel.',
+        'One row per channel. "Failures tolerated": the number of additional voters that can fail before ordering stops; negative if it has stopped. "Alerts": pending and firing alerts of the channel.',
       width: 24,
       unit: 'short',
       rowsBy: 'channel',
@@ -175,7 +177,7 @@ const blog: Section = {
     }),
     graph({
       title: 'Active nodes',
-      description: 'Running members: one less while one is stopped.',
+      description: 'The number of running members.',
       width: 8,
       unit: 'short',
       queries: [
@@ -188,7 +190,7 @@ const blog: Section = {
 };
 
 const work: Section = {
-  title: 'Work',
+  title: 'Throughput',
   height: 7,
   panels: [
     graph({
@@ -201,7 +203,7 @@ const work: Section = {
     graph({
       title: 'Submit to commit, p99',
       description:
-        'From arrival at the leader until a majority has the block on disk, in the ten slowest channels.',
+        'Time from arrival at the leader until a quorum has the block on disk, in the ten slowest channels.',
       width: 8,
       unit: 's',
       queries: [
@@ -212,9 +214,9 @@ const work: Section = {
       ],
     }),
     graph({
-      title: 'Refusals',
+      title: 'Rejections',
       description:
-        'Submissions refused per second, in the ten channels with the most; the channel dashboard shows the reasons.',
+        'Submissions rejected per second, in the ten channels with the most rejections. The channel dashboard shows the reasons.',
       width: 8,
       unit: 'count:tx/s',
       queries: [
@@ -234,7 +236,7 @@ const trouble: Section = {
     table({
       title: 'Alerts',
       description:
-        'Pending and firing alerts, also your own, critical ones first. docs/operations/alerts.md explains ours.',
+        'Pending and firing alerts, including custom ones, with critical alerts first. docs/operations/alerts.md explains the built-in alerts.',
       width: 24,
       unit: 'short',
       sortedBy: 'Severity',

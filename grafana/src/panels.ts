@@ -1,8 +1,9 @@
 /**
- * The kinds of panels our dashboards use, each with the manners it always has: what it means as its description, a unit, a
- * legend that says who.
+ * Builders for the panel types that the dashboards use. Every panel has a description, a unit and a
+ * legend.
  *
- * What a panel shows is said in one object; here it becomes what Grafana reads. Where it stands is counted in `layout.ts`.
+ * Each function converts a plain description to Grafana's model. `layout.ts` computes the
+ * positions.
  */
 import type { Builder } from '@grafana/grafana-foundation-sdk/cog';
 import {
@@ -35,23 +36,23 @@ import { PanelBuilder as TableBuilder } from '@grafana/grafana-foundation-sdk/ta
 import { PanelBuilder as GraphBuilder } from '@grafana/grafana-foundation-sdk/timeseries';
 import { clusterLabels } from './selectors.ts';
 
-/** The data source that the dashboard's variable names. */
+/** The data source that the dashboard's variable selects. */
 export const datasource = { type: 'prometheus', uid: `\${datasource}` } as const;
 
-/** Expression and legend. */
+/** A PromQL expression and its legend. */
 export type Query = readonly [expression: string, legend: string];
 
 export interface Threshold {
-  /** From this value on; null for everything below the first. */
+  /** The lower bound, or null for the base color. */
   readonly from: number | null;
   readonly color: string;
 }
 
 interface Common {
   readonly title: string;
-  /** What it shows and how to read it. */
+  /** Explains what the panel shows and how to read it. */
   readonly description: string;
-  /** Of the 24 columns of the grid. */
+  /** The width in grid columns, out of 24. */
   readonly width: number;
   /** One of Grafana's unit ids. */
   readonly unit: string;
@@ -112,11 +113,11 @@ const legend = (): VizLegendOptionsBuilder =>
     .calcs([]);
 
 export interface Graph extends Common {
-  /** Values that jump, such as a count of members, are drawn as steps. */
+  /** Draws steps instead of slopes, for discrete values such as a member count. */
   readonly steps?: boolean;
 }
 
-/** Lines over time, from 0. */
+/** Creates a time series panel whose axis starts at 0. */
 export function graph(panel: Graph): PlacedPanel {
   const builder = new GraphBuilder()
     .min(0)
@@ -131,9 +132,9 @@ export function graph(panel: Graph): PlacedPanel {
 
 export interface Stat extends Common {
   readonly thresholds: readonly Threshold[];
-  /** What is said: the value, the name of the series, or both. */
+  /** Whether to show the value, the series name, or both. */
   readonly says?: 'value' | 'name' | 'both';
-  /** What stands there when there is no series. */
+  /** The text to show when there is no data. */
   readonly nothing?: string;
 }
 
@@ -143,7 +144,7 @@ const textModes = {
   both: BigValueTextMode.ValueAndName,
 } as const;
 
-/** One big value, of now. */
+/** Creates a stat panel that shows the current value. */
 export function stat(panel: Stat): PlacedPanel {
   const builder = new StatBuilder()
     .graphMode(BigValueGraphMode.None)
@@ -156,7 +157,7 @@ export function stat(panel: Stat): PlacedPanel {
   return placed(builder, panel, instant);
 }
 
-/** One bar a series whose colour is its value: a change is seen from across the room. */
+/** Creates a state timeline, with one bar per series that is colored by value. */
 export function timeline(panel: Common): PlacedPanel {
   const builder = new TimelineBuilder()
     .mergeValues(true)
@@ -172,30 +173,33 @@ export function timeline(panel: Common): PlacedPanel {
 }
 
 export interface Column {
-  /** As Grafana names it after the join: a label, or `Value #A`. */
+  /** The field name after the join: either a label or a name such as `Value #A`. */
   readonly field: string;
   readonly title: string;
   readonly unit?: string;
   readonly decimals?: number;
   readonly thresholds?: readonly Threshold[];
   readonly mappings?: ValueMapping[];
-  /** The dashboard that a click on the value opens, with the value as its channel. */
+  /** The dashboard that a click opens, with the cell's value as its channel. */
   readonly opens?: string;
 }
 
 export interface Table extends Common {
   /** The label by which the rows of several queries are joined. */
   readonly rowsBy?: string;
-  /** In this order; what is not named here is not shown. */
+  /** The columns to show, in order. */
   readonly columns: readonly Column[];
-  /** Labels and values that come with the queries and are not shown. */
+  /** The labels and values in the query results to hide. */
   readonly hidden: readonly string[];
   readonly nothing?: string;
-  /** The title of a column; its lowest value is in the first row. */
+  /** The title of the column to sort by, in ascending order. */
   readonly sortedBy?: string;
 }
 
-/** The newest values of a query, one row a series; of several queries, one row a value of a label. */
+/**
+ * Creates a table of current values, with one row per series, or per label value if several queries
+ * are joined.
+ */
 export function table(panel: Table): PlacedPanel {
   const { columns, hidden, rowsBy, nothing, sortedBy } = panel;
   const builder = new TableBuilder().showHeader(true);

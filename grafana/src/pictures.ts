@@ -1,10 +1,11 @@
 /**
- * `npm run pictures`: the pictures of the documentation. A cluster of five, work on it, a real Prometheus beside it; the
- * committed dashboards in the previewer, photographed with headless Chromium before, while and after the leader is down.
+ * `npm run pictures` takes the screenshots for the documentation. It runs five orderers under load
+ * with Prometheus, and captures the dashboard previews in headless Chromium before, during and
+ * after a leader failure.
  *
- *   npm run pictures                 all of them, into docs/pictures
- *   npm run pictures -- --console    only those of the web console
- *   npm run pictures -- --preview    the same set-up, and the previewer to look at, until Ctrl-C
+ *   npm run pictures                 write all screenshots to docs/pictures
+ *   npm run pictures -- --console    capture only the web console
+ *   npm run pictures -- --preview    serve the dashboard previews until you press Ctrl-C
  */
 import { execFile, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -28,7 +29,7 @@ const pictures = join(checkout, 'docs', 'pictures');
 const CHANNEL = 'mychannel';
 const WINDOW_SECONDS = 180;
 const WARM_UP_MS = (WINDOW_SECONDS + 20) * 1000;
-/** Longer than it takes the alerts to fire. */
+/** Long enough for the alerts to fire. */
 const DOWN_MS = 80_000;
 const BACK_MS = 50_000;
 const WIDTH = 1600;
@@ -59,9 +60,7 @@ function ensureChromium(): string {
     spawnSync('apt-get', words, { stdio: ['ignore', 2, 2] });
   }
   if (existsSync(program)) return program;
-  throw new Error(
-    'There is no /usr/bin/chromium on this machine. Install it ("apt install chromium").',
-  );
+  throw new Error('/usr/bin/chromium was not found. Install it ("apt install chromium").');
 }
 
 interface Shot {
@@ -89,7 +88,7 @@ async function shoot(browser: Browser, previewUrl: string, shot: Shot): Promise<
   say(`docs/pictures/${file}  (panels without data: ${empty})`);
 }
 
-/** Before, while and after the leader is down. */
+/** Captures the dashboards before, during and after a leader failure. */
 async function takeAll(browser: Browser, previewUrl: string, stage: Stage): Promise<void> {
   const { prometheusUrl, cairn } = stage;
   const channelShot = (when: string): Shot => ({
@@ -134,7 +133,7 @@ async function onStage(directory: string, act: (stage: Stage) => Promise<void>):
   const { orderers }: ClusterFile = JSON.parse(file);
   const place = { program, directory: join(directory, 'prometheus'), port: 9490 };
   const prometheus = await startPrometheus({ ...place, intervalSeconds: 2, orderers });
-  const work = { cairnProgram, directory, doors: orderers.map(({ http }) => http) };
+  const work = { cairnProgram, directory, restUrls: orderers.map(({ http }) => http) };
   const loads = [
     startLoad({ ...work, channel: CHANNEL, rate: 300 }),
     startLoad({ ...work, channel: 'audit', rate: 20 }),
@@ -148,7 +147,7 @@ async function onStage(directory: string, act: (stage: Stage) => Promise<void>):
   }
 }
 
-/** On a cluster of its own: the buttons and the load are those of the page. */
+/** Uses a separate cluster, because the console's own buttons generate the load. */
 async function takeConsole(browser: Browser): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'cairn-console-'));
   const cairn = cairnIn(directory);

@@ -1,6 +1,6 @@
 /**
- * The server of the previewer: the page, the committed dashboards, uPlot, and everything below `prometheus/` from a real
- * Prometheus. For development and for the pictures of the documentation; it listens on loopback only.
+ * Serves the preview page, the dashboards and uPlot, and proxies `prometheus/` to a real
+ * Prometheus. It is for development and screenshots, and listens only on loopback.
  */
 import { readFileSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
@@ -19,7 +19,10 @@ const types: Readonly<Record<string, string>> = {
   '.json': 'application/json',
 };
 
-/** Only names of files in three places: nothing of a path is followed. */
+/**
+ * Maps a URL path to a file in one of three directories. Only plain file names are accepted, which
+ * prevents path traversal.
+ */
 function fileOf(path: string): string | null {
   const parts = /^\/(?:(page|dashboards)\/)?([\w.-]*)$/.exec(path);
   const [, folder = '', name = ''] = parts ?? [];
@@ -56,7 +59,7 @@ export interface Preview {
   close(): void;
 }
 
-/** Port 0 is any free one. */
+/** Starts the server. Port 0 selects any free port. */
 export async function startPreview(prometheus: string, port: number): Promise<Preview> {
   const server = createServer((request, response) => {
     const { pathname, search } = new URL(request.url ?? '/', 'http://preview');

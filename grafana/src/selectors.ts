@@ -1,14 +1,13 @@
 /**
- * Selectors of PromQL as the dashboards use them: a metric of the one table, and the dashboard's
- * variables as matchers.
+ * Builds PromQL selectors from a metric name and the dashboard's variables.
  *
- * A metric that does not exist is an error of the compiler here, not an empty panel later.
+ * Metric names are typed, so an unknown metric is a compile error instead of an empty panel.
  */
 import type { metricNames } from '@cairn/orderer/settings';
 
 export type MetricName = (typeof metricNames)[number];
 
-/** Of the process and of Node.js, as prom-client names them. */
+/** The process and Node.js metrics that prom-client exports. */
 export type ProcessMetric =
   | 'nodejs_eventloop_lag_mean_seconds'
   | 'nodejs_eventloop_lag_p99_seconds'
@@ -26,27 +25,27 @@ const matchers = (...all: readonly string[]): string =>
   `{${all.filter((one) => one !== '').join(',')}}`;
 
 /**
- * The labels that usually tell clusters apart, in every selector of every panel. A variable without any value
- * takes series without the label.
+ * The labels that usually distinguish clusters, which every selector matches. An empty variable
+ * matches series without the label.
  */
 export const clusterLabels = ['job', 'cluster', 'namespace'] as const;
 const ofCluster = clusterLabels.map((name) => `${name}="$${name}"`).join(',');
 
-/** What only has the names that others have given: Prometheus' own `up`, and the names of Fabric. */
+/** Selects a metric with an untyped name, such as Prometheus's `up` or a Fabric metric. */
 export const ofAny = (metric: string, more = ''): string => `${metric}${matchers(ofCluster, more)}`;
 
-/** Alerts of the cluster, of whatever name, and those that name no cluster, as a sum has no labels. */
+/** Selects all alerts of the cluster, including aggregated alerts that have no cluster labels. */
 export const alertsOf = (more = ''): string => {
   const labels = clusterLabels.map((name) => `${name}=~"$${name}|"`).join(',');
   return `ALERTS${matchers(labels, 'alertname!~"Watchdog|InfoInhibitor"', more)}`;
 };
 
-/** The series of the channels and the cluster that are chosen. `more` is one more matcher. */
+/** Selects the series of the chosen cluster and channels. `more` is an additional matcher. */
 export function ofChannel(metric: `${MetricName}${Part}`, more = ''): string {
   return `${metric}${matchers(ofCluster, 'channel=~"$channel"', more)}`;
 }
 
-/** The series of the orderers that are chosen. */
+/** Selects the series of the chosen orderers. */
 export function ofOrderer(metric: `${MetricName}${Part}` | ProcessMetric, more = ''): string {
   return `${metric}${matchers(ofCluster, 'instance=~"$instance"', more)}`;
 }
@@ -77,7 +76,7 @@ export function medianBy(labels: readonly string[], expression: string): string 
 }
 
 /**
- * A quantile of a histogram, from the rates of its buckets. `by` are the labels that stay beside
+ * Computes a histogram quantile from bucket rates. `by` lists the labels to keep in addition to
  * `le`.
  */
 export function quantileOf(quantile: number, by: readonly string[], buckets: string): string {
@@ -87,19 +86,19 @@ export function quantileOf(quantile: number, by: readonly string[], buckets: str
 const leads = `${ofChannel('cairn_raft_is_leader')} == 1`;
 
 /**
- * Voters as the leader counts them; if no leader is scraped, as any member does. One that lags may still
- * name the voters of an older configuration. Nothing for a removed channel.
+ * The number of voters according to the leader, or according to any member if no leader is scraped.
+ * A lagging member may report an older configuration. Empty for a removed channel.
  */
 export const clusterSize = `((max by (channel) (${ofChannel('cairn_raft_cluster_size')} and ${leads}) or max by (channel) (${ofChannel('cairn_raft_cluster_size')})) > 0)`;
 
 /**
- * Voters up, as the leader counts them. Without a leader: the most that reach any member. Nothing while
- * there is a leader that Prometheus does not reach.
+ * The number of active voters according to the leader or, without a leader, the highest count of
+ * any member. Empty while there is a leader that Prometheus cannot scrape.
  */
 export const votersUp = `(max by (channel) (${ofChannel('cairn_raft_active_nodes')} and ${leads}) or (max by (channel) (${ofChannel('cairn_raft_active_nodes')}) unless max by (channel) (${ofChannel('cairn_raft_leader_id')}) > 0))`;
 
-/** The ten channels with the highest values: more lines than that cannot be told apart. */
+/** Keeps the ten channels with the highest values, because more lines would be unreadable. */
 export const highestOf = (expression: string): string => `topk(10, ${expression})`;
 
-/** Votes that are needed: more than half of the voters. */
+/** The quorum, which is more than half of the voters. */
 export const neededOf = (clusterSize: string): string => `floor(${clusterSize} / 2) + 1`;

@@ -64,6 +64,7 @@ export const startedByName: Exceptions = {
   'grafana/preview/main.ts': "the previewer's page, served by grafana/src/preview.ts",
   'grafana/src/pictures.ts': 'npm run pictures',
   'grafana/src/watch/main.ts': 'npm run watch',
+  'test/watch/replay/replay.ts': 'npm run watch -- --replay',
   'grafana/src/write.ts': 'npm run dashboards',
   'packages/cli/src/write-schemas.ts': 'writes channels/channel.schema.json',
   'packages/store/test/children/folder-user.ts': 'bundled and started by support/children.ts',

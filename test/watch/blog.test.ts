@@ -1,9 +1,10 @@
 /** The replay has teeth: what is not as in the blog ends it, with a sentence that says what was expected. */
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { replayBlog, type Sample } from '@cairn/grafana';
+import type { Sample } from '@cairn/grafana';
 import { afterAll, beforeEach, describe, expect, test } from 'vitest';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
+import { replayBlog } from './replay/blog.ts';
 
 const place = makeGuardedDirectory('cairn-blog-');
 afterAll(() => place.remove());

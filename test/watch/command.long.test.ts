@@ -43,14 +43,14 @@ describe('npm run watch', () => {
     const { exitCode, said } = await watch(words);
     expect(exitCode).toBe(2);
     expect(said).toContain(sentence);
-    expect(said).toMatch(/"npm run watch -- --help" has all options\.\n$/);
+    expect(said).toMatch(/"npm run watch -- --help" lists the options\.\n$/);
   });
 
   test('says where no cluster is', async () => {
     const { exitCode, said } = await watch(['--dir', join(place.path, 'nowhere')]);
     expect(exitCode).toBe(4);
     expect(said).toMatch(
-      /^There is no cluster in .*nowhere; "npm start" makes and starts one\.\n$/,
+      /^There is no cluster in .*nowhere; "npm start" creates and starts one\.\n$/,
     );
   });
 
@@ -76,7 +76,7 @@ describe('npm run watch', () => {
     const text = JSON.stringify({ orderers: [orderer], channels: ['mychannel'] });
     const { exitCode, said } = await watch(['--dir', directoryWith(text)]);
     expect(exitCode).toBe(4);
-    expect(said).toMatch(/^The cluster in .* does not run; "npm start" starts it\.\n$/);
+    expect(said).toMatch(/^The cluster in .* is not running; "npm start" starts it\.\n$/);
   });
 });
 
@@ -97,7 +97,9 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('beside a clust
       PROMETHEUS_BIN: join(place.path, 'no-such-program'),
     });
     expect(exitCode).toBe(4);
-    expect(said).toMatch(/^PROMETHEUS_BIN names .*no-such-program, which is no program\. .*\n$/);
+    expect(said).toMatch(
+      /^PROMETHEUS_BIN names .*no-such-program, which is not an executable\. .*\n$/,
+    );
   });
 
   test('names a port that is taken', async () => {
@@ -122,7 +124,7 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('beside a clust
     await cluster.run(['start', 'orderer2']);
     expect(exitCode).toBe(4);
     expect(said).toMatch(
-      /orderer2 does not run, .*"npx @cairn\/cli start orderer2" starts it\.\n$/,
+      /orderer2 is not running, .*"npx @cairn\/cli start orderer2" starts it\.\n$/,
     );
   });
 
@@ -139,7 +141,7 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('beside a clust
       await watching.ended;
     });
     const output = (): string => readFileSync(outputFile, 'utf8');
-    await until('it watches', () => output().includes('Ctrl-C ends it.'), 60_000);
+    await until('it watches', () => output().includes('Press Ctrl-C to stop.'), 60_000);
     return { ...watching, output };
   }
 
@@ -155,9 +157,9 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('beside a clust
     for (const address of dashboards) expect((await fetch(address)).status).toBe(200);
     const again = await here();
     expect(again.exitCode).toBe(0);
-    expect(again.said).toMatch(/^Prometheus of .* runs already: http.*\. Ctrl-C .*\n$/);
+    expect(again.said).toMatch(/^Prometheus of .* is already running: http.*\. Ctrl-C .*\n$/);
     const { exitCode, said } = await here('--replay');
-    expect(said).toMatch(/\n✓ \d\d log lines and answers, all as they should be, in \d+ s\.\n$/);
+    expect(said).toMatch(/\n✓ \d\d log lines and query results checked in \d+ s\.\n$/);
     expect(exitCode).toBe(0);
     for (const part of ['stop', 'start', 'kill', 'submit -c mychannel']) {
       expect(said).toContain(`\n▸ npx @cairn/cli ${part} `);
@@ -173,7 +175,7 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('beside a clust
     const data = join(cluster.dir, 'prometheus', 'data');
     process.kill(findProcess(`--storage.tsdb.path=${data}`) ?? Number.NaN);
     expect(await watching.ended).toBe(1);
-    expect(watching.output()).toMatch(/\nPrometheus has ended by itself; its log is .*\.log\.\n$/);
+    expect(watching.output()).toMatch(/\nPrometheus exited unexpectedly; its log is .*\.log\.\n$/);
   });
 
   test('that is interrupted in the middle leaves every orderer up', async () => {

@@ -10,7 +10,6 @@ import {
   findPrometheus,
   labelValues,
   type RunningPrometheus,
-  replayBlog,
   startPrometheus,
 } from '@cairn/grafana';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -18,6 +17,7 @@ import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { findFreePorts } from '../support/ports.ts';
 import { until } from '../support/until.ts';
 import { dashboards, panelsOf, rules } from './dashboard-files.ts';
+import { replayBlog } from './replay/blog.ts';
 
 const program = findPrometheus(process.env);
 

@@ -1,6 +1,7 @@
 /** Finding the election that made somebody leader in a log that tells of several. */
-import { electionLines, electionOf, inOrder } from '@cairn/grafana';
+
 import { expect, test } from 'vitest';
+import { electionLines, electionOf, inOrder } from './replay/log-lines.ts';
 
 const byPreVotes = (id: number, before: number): string[] => [
   `${id} is starting a new election at term ${before}`,

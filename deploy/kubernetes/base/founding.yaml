@@ -1,9 +1,10 @@
-# Founds the channels, and those that are defined later. It runs only when it is told to, and harms nothing when it is told
-# again:
+# Creates the channels, including those that are defined later. The job runs only on demand and is
+# idempotent:
 #
 #   kubectl --namespace cairn create job found-channels --from cronjob/found-channels
 #
-# A CronJob that is suspended, because a Job would be refused at the next upgrade: its image cannot be changed.
+# It is a suspended CronJob because a Job's image is immutable, which would make the next upgrade
+# fail.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -15,7 +16,7 @@ spec:
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
-      # Until all orderers answer.
+      # Retry until all orderers respond.
       backoffLimit: 10
       template:
         metadata:
@@ -49,12 +50,12 @@ spec:
                 capabilities: { drop: [ALL] }
               volumeMounts:
                 - { name: channels, mountPath: /etc/cairn/channels, readOnly: true }
-                # The directory of a cluster, as far as the command needs it: the administrator's login, and the public keys
-                # of the administrators that each channel gets.
+                # The parts of a cluster directory that the CLI needs: the administrator's login
+                # key, and the administrators' public keys for each new channel.
                 - { name: home, mountPath: /var/lib/cairn }
                 - { name: key, mountPath: /var/lib/cairn/keys, readOnly: true }
           volumes:
             - { name: channels, configMap: { name: channels } }
-            # 256 is 0400: readable by its owner.
+            # 256 is octal 0400, which is readable only by the owner.
             - { name: key, secret: { secretName: administrator-key, defaultMode: 256 } }
             - { name: home, emptyDir: { medium: Memory, sizeLimit: 16Mi } }

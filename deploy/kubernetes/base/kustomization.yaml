@@ -1,6 +1,6 @@
-# Orderers and NATS servers, without what differs from cluster to cluster: keys, channels, numbers, sizes. An overlay gives
-# the generated ConfigMaps `orderer-configuration`, `channels`, `nats-users`, and the Secrets `orderer-keys` and
-# `administrator-key` (see ../overlays).
+# The orderers and NATS servers, without cluster-specific keys, channels, replica counts or sizes.
+# An overlay generates the ConfigMaps `orderer-configuration`, `channels` and `nats-users`, and the
+# Secrets `orderer-keys` and `administrator-key` (see ../overlays).
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

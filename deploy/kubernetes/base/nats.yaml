@@ -1,4 +1,4 @@
-# Three NATS servers, in the shape of NATS' own chart. Only they reach their cluster port.
+# Three NATS servers, modeled on the official Helm chart. Only they can reach their cluster port.
 apiVersion: v1
 kind: Service
 metadata:
@@ -16,7 +16,7 @@ metadata:
   labels: { app.kubernetes.io/name: nats }
 spec:
   clusterIP: None
-  # They find one another before they are ready.
+  # The servers must discover each other before they are ready.
   publishNotReadyAddresses: true
   selector: { app.kubernetes.io/name: nats }
   ports:
@@ -40,7 +40,8 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # A server that is stopped sends its clients to the others first: 30 s, and some to end.
+      # A stopping server takes 30 s to move its clients to the other servers, and then needs time
+      # to exit.
       terminationGracePeriodSeconds: 45
       securityContext:
         runAsNonRoot: true
@@ -64,7 +65,8 @@ spec:
           env:
             - name: NATS_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            # Go's collector lets garbage pile up (docs/internals/design-decisions.md), and stops doing so well below the limit of memory.
+            # Collect garbage less often (docs/internals/design-decisions.md), but stay well below
+            # the memory limit.
             - { name: GOGC, value: "1000" }
             - { name: GOMEMLIMIT, value: 400MiB }
           ports:
@@ -73,7 +75,7 @@ spec:
           lifecycle:
             preStop:
               exec: { command: [nats-server, "--signal=ldm=/run/nats/nats.pid"] }
-          # Monitoring listens inside the container alone: it has no authentication.
+          # The monitoring port has no authentication, so it listens only inside the container.
           startupProbe:
             exec: { command: [wget, -q, -O, /dev/null, "http://127.0.0.1:8222/healthz"] }
             periodSeconds: 2
@@ -131,9 +133,9 @@ spec:
     matchLabels: { app.kubernetes.io/name: nats }
   policyTypes: [Ingress]
   ingress:
-    # Every client proves a key.
+    # Every client authenticates with a key.
     - ports: [{ port: client, protocol: TCP }]
-    # Whoever reaches the cluster port is believed to be a server.
+    # The cluster port trusts every connection, so only NATS servers may reach it.
     - ports: [{ port: cluster, protocol: TCP }]
       from:
         - podSelector:

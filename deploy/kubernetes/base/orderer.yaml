@@ -1,5 +1,5 @@
-# The orderers: pod orderer-1 is orderer1 of the channels, and so on. Needs Kubernetes 1.28 or newer (the pod's number as a
-# label, and numbers that begin with 1).
+# The orderers. Pod orderer-1 is the channel member orderer1, and so on. Requires Kubernetes 1.28 or
+# later for the pod index label and for ordinals that start at 1.
 apiVersion: v1
 kind: Service
 metadata:
@@ -7,7 +7,7 @@ metadata:
   labels: { app.kubernetes.io/name: orderer }
 spec:
   selector: { app.kubernetes.io/name: orderer }
-  # Any orderer's REST API serves any channel; one that is not ready gets nothing.
+  # Every orderer's REST API serves every channel. Pods that are not ready receive no traffic.
   ports:
     - { name: http, port: 80, targetPort: http }
 ---
@@ -33,9 +33,10 @@ spec:
   serviceName: orderer
   replicas: 3
   ordinals: { start: 1 }
-  # None waits for another to begin: they need a majority to elect a leader. With this policy a rolling update would delete
-  # a pod while one with a lower number is down, and so could stop a majority. Pods take an update when they are evicted,
-  # which the disruption budget below allows one by one (docs/operations/upgrade.md).
+  # Pods start in parallel, because they need a quorum to elect a leader. With this policy, a
+  # rolling update could delete a pod while a lower-numbered one is down, and lose the quorum. Pods
+  # are therefore updated by eviction, which the disruption budget below limits to one at a time
+  # (docs/operations/deploy.md).
   podManagementPolicy: Parallel
   updateStrategy: { type: OnDelete }
   persistentVolumeClaimRetentionPolicy: { whenDeleted: Retain, whenScaled: Retain }
@@ -46,7 +47,7 @@ spec:
       labels: { app.kubernetes.io/name: orderer }
     spec:
       automountServiceAccountToken: false
-      # A service named cairn-http would otherwise give every pod a variable CAIRN_HTTP_PORT.
+      # Otherwise, a service named cairn-http would set CAIRN_HTTP_PORT in every pod.
       enableServiceLinks: false
       terminationGracePeriodSeconds: 30
       securityContext:
@@ -79,8 +80,8 @@ spec:
             - name: POD_NAMESPACE
               valueFrom:
                 fieldRef: { fieldPath: metadata.namespace }
-            # The names of the two services and of the pods, short and in full. Probes and Prometheus ask by address. Add the
-            # name under which an Ingress or load balancer is reached.
+            # The short and fully qualified names of the two services and the pods. Probes and
+            # Prometheus connect by IP address. Add the host name of your Ingress or load balancer.
             - name: CAIRN_HOSTS
               value: cairn,cairn.$(POD_NAMESPACE),*.orderer,*.orderer.$(POD_NAMESPACE),*.svc,*.svc.cluster.local
             - { name: CAIRN_HTTP_HOST, value: 0.0.0.0 }
@@ -102,8 +103,9 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # A started orderer is ready once it has caught up in all channels, so a rolling update waits for it. Later a channel
-          # without a leader does not take it off the services: it still serves blocks.
+          # An orderer becomes ready once it has caught up in all channels, so a rolling update
+          # waits for it. After that it stays ready even if a channel has no leader, because it can
+          # still serve blocks.
           readinessProbe:
             httpGet: { path: /healthz, port: operations }
             periodSeconds: 2
@@ -119,7 +121,8 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/cairn }
             - { name: configuration, mountPath: /etc/cairn/orderers, readOnly: true }
-            # The Secret holds everybody's seeds; a container sees its own two.
+            # The Secret holds the seeds of all orderers, but each container mounts only its own
+            # two.
             - name: keys
               mountPath: /etc/cairn/keys/login.nk
               subPathExpr: $(CAIRN_NAME).nk
@@ -131,7 +134,7 @@ spec:
             - { name: tmp, mountPath: /tmp }
       volumes:
         - { name: configuration, configMap: { name: orderer-configuration } }
-        # 256 is 0400: readable by its owner.
+        # 256 is octal 0400, which is readable only by the owner.
         - { name: keys, secret: { secretName: orderer-keys, defaultMode: 256 } }
         - { name: tmp, emptyDir: { medium: Memory, sizeLimit: 16Mi } }
   volumeClaimTemplates:
@@ -143,7 +146,7 @@ spec:
         resources:
           requests: { storage: 10Gi }
 ---
-# Never two at a time: three orderers order with two, five with three.
+# Evict only one pod at a time. The quorum is two of three orderers, or three of five.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,5 +1,6 @@
-# For clusters with the Prometheus operator, and with Grafana's sidecar that collects dashboards by their label. An operator
-# installed with Helm (kube-prometheus-stack) reads only what is labelled with the name of its release: write yours below.
+# For clusters that run the Prometheus operator and Grafana's dashboard sidecar. An operator
+# installed with Helm (kube-prometheus-stack) reads only resources that are labeled with its release
+# name, so set that name below.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -37,7 +37,7 @@ spec:
             severity: critical
           annotations:
             summary: "{{ $labels.channel }} has no leader"
-            description: No orderer has reported a leader of {{ $labels.channel }} for a minute. Unless only Prometheus has lost them, the channel orders nothing and refuses submissions with NO_LEADER.
+            description: No orderer has reported a leader for {{ $labels.channel }} for one minute. Unless this is only a scrape failure, the channel is rejecting submissions with NO_LEADER.
             runbook_url: docs/operations/alerts.md#cairnnoleader
         - alert: CairnSeveralLeaders
           expr: sum by (job, namespace, cluster, channel, ledger) (cairn_raft_is_leader * ignoring (ledger) group_left (ledger) cairn:member) > 1
@@ -46,7 +46,7 @@ spec:
             severity: critical
           annotations:
             summary: "{{ $labels.channel }} has {{ $value }} leaders"
-            description: "{{ $value }} orderers report that they lead {{ $labels.channel }}. This is normal for a moment, while a disconnected leader has not stepped down yet."
+            description: "{{ $value }} orderers report that they are the leader of {{ $labels.channel }}. This is normal only briefly, until a disconnected leader steps down."
             runbook_url: docs/operations/alerts.md#cairnseveralleaders
         - alert: CairnMembersDown
           expr: |
@@ -77,8 +77,8 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: One more failure stops {{ $labels.channel }}
-            description: Exactly a majority of the voters of {{ $labels.channel }} is up ({{ $value }}). Ordering stops if one of them fails.
+            summary: "{{ $labels.channel }} cannot tolerate another failure"
+            description: Only a bare quorum of the voters of {{ $labels.channel }} is up ({{ $value }}). Ordering stops if one more fails.
             runbook_url: docs/operations/alerts.md#cairnonefailurefromstopping
         - alert: CairnManyLeaderChanges
           expr: |
@@ -98,8 +98,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "{{ $labels.channel }} has changed its leader often"
-            description: The leader of {{ $labels.channel }} has changed {{ $value | humanize }} times in 15 minutes without handing over. Each change stops ordering for a second or two.
+            summary: "{{ $labels.channel }} has frequent leader changes"
+            description: The leader of {{ $labels.channel }} has changed {{ $value | humanize }} times in 15 minutes, excluding leadership transfers. Each change pauses ordering for one or two seconds.
             runbook_url: docs/operations/alerts.md#cairnmanyleaderchanges
         - alert: CairnFollowerLags
           expr: |
@@ -111,7 +111,7 @@ spec:
             severity: warning
           annotations:
             summary: "{{ $labels.peer }} is behind on {{ $labels.channel }}"
-            description: "{{ $labels.peer }} lacks {{ $value }} committed blocks of {{ $labels.channel }} and has not caught up for 5 minutes."
+            description: "{{ $labels.peer }} is missing {{ $value }} committed blocks of {{ $labels.channel }} and has not caught up for 5 minutes."
             runbook_url: docs/operations/alerts.md#cairnfollowerlags
         - alert: CairnReleasesApart
           expr: max without (channel) (cairn_raft_unread_peer_version) > 0
@@ -119,8 +119,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "{{ $labels.instance }} cannot read what {{ $labels.peer }} sends"
-            description: "{{ $labels.peer }} sends frames of version {{ $value }}, which {{ $labels.instance }} does not know. Their releases are too far apart to order together."
+            summary: "{{ $labels.instance }} cannot decode messages from {{ $labels.peer }}"
+            description: "{{ $labels.peer }} uses frame version {{ $value }}, which {{ $labels.instance }} does not support. Their releases are too far apart to run in one cluster."
             runbook_url: docs/operations/alerts.md#cairnreleasesapart
     - name: cairn-blocks
       rules:
@@ -152,15 +152,15 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "{{ $labels.channel }} gets more submissions than it can order"
-            description: The leader of {{ $labels.channel }} refuses {{ $value | humanize }} transactions a second with OVERLOADED.
+            summary: "{{ $labels.channel }} is overloaded"
+            description: The leader of {{ $labels.channel }} is rejecting {{ $value | humanize }} transactions per second with OVERLOADED.
             runbook_url: docs/operations/alerts.md#cairnoverloaded
         - alert: CairnBlocksRefused
           expr: increase(cairn_ledger_verify_failures_total[10m]) > 0
           labels:
             severity: critical
           annotations:
-            summary: "{{ $labels.instance }} refuses blocks of {{ $labels.channel }}"
+            summary: "{{ $labels.instance }} is rejecting blocks of {{ $labels.channel }}"
             description: "{{ $labels.instance }} received blocks of {{ $labels.channel }} that failed verification: {{ $labels.reason }}."
             runbook_url: docs/operations/alerts.md#cairnblocksrefused
         - alert: CairnChannelFailed
@@ -170,7 +170,7 @@ spec:
             severity: critical
           annotations:
             summary: "{{ $labels.channel }} has failed on {{ $labels.instance }}"
-            description: "{{ $labels.instance }} has stopped {{ $labels.channel }} because of a violated rule or damaged data. It no longer votes or acknowledges there."
+            description: "{{ $labels.instance }} has stopped {{ $labels.channel }} because of an invariant violation or damaged data. It no longer votes or acknowledges blocks in this channel."
             runbook_url: docs/operations/alerts.md#cairnchannelfailed
         - alert: CairnChannelForked
           expr: cairn_channel_forked == 1
@@ -195,7 +195,7 @@ spec:
             severity: warning
           annotations:
             summary: "{{ $labels.channel }} is not certified"
-            description: "A majority of the voters of {{ $labels.channel }} orders blocks but has signed no checkpoint for {{ $value | humanizeDuration }}: new transactions cannot be proved, and voters cannot be exchanged."
+            description: "{{ $labels.channel }} is committing blocks, but no checkpoint has been certified for {{ $value | humanizeDuration }}. New transactions cannot be proved, and membership changes cannot complete."
             runbook_url: docs/operations/alerts.md#cairnnotcertified
         - alert: CairnDataDamaged
           expr: cairn_store_damaged_records > 0
@@ -204,7 +204,7 @@ spec:
             severity: critical
           annotations:
             summary: Data of {{ $labels.channel }} is damaged on {{ $labels.instance }}
-            description: "{{ $value }} records of {{ $labels.channel }} on the disk of {{ $labels.instance }} do not match their checksums, and are not repaired. Other orderers serve them."
+            description: "{{ $value }} records of {{ $labels.channel }} on {{ $labels.instance }} fail their checksums and have not been repaired. Other orderers serve them."
             runbook_url: docs/operations/alerts.md#cairndatadamaged
         - alert: CairnClocksApart
           expr: |
@@ -217,8 +217,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "{{ $labels.instance }} reports a clock that is over 10 s off"
-            description: The clock of {{ $labels.instance }} or the newest block is over 10 s from the median of the voters' clocks, or received blocks are over 10 s from its clock. Ordering continues, but a clock is or was wrong.
+            summary: "{{ $labels.instance }} reports clock skew of more than 10 s"
+            description: The clock of {{ $labels.instance }} or the latest block's timestamp is more than 10 s from the voters' median time, or received blocks are more than 10 s from the local clock. Ordering continues, but a clock is or was wrong.
             runbook_url: docs/operations/alerts.md#cairnclocksapart
     - name: cairn-orderers
       rules:
@@ -233,8 +233,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "{{ $labels.instance }} does not answer"
-            description: Prometheus has not been able to read the metrics of {{ $labels.instance }} for a minute.
+            summary: "{{ $labels.instance }} is unreachable"
+            description: Prometheus has been unable to scrape {{ $labels.instance }} for one minute.
             runbook_url: docs/operations/alerts.md#cairnordererdown
         - alert: CairnNatsDisconnected
           expr: cairn_transport_connected == 0
@@ -251,16 +251,16 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: "{{ $labels.instance }} drops messages: {{ $labels.reason }}"
-            description: "{{ $labels.instance }} drops {{ $value | humanize }} messages a second: {{ $labels.reason }}."
+            summary: "{{ $labels.instance }} is dropping messages: {{ $labels.reason }}"
+            description: "{{ $labels.instance }} is dropping {{ $value | humanize }} messages per second: {{ $labels.reason }}."
             runbook_url: docs/operations/alerts.md#cairnmessagesdropped
         - alert: CairnForgedMessages
           expr: sum without (reason) (increase(cairn_transport_dropped_total{reason=~"badCode|repeated"}[10m])) > 100
           labels:
             severity: warning
           annotations:
-            summary: "{{ $labels.instance }} receives forged messages"
-            description: "{{ $labels.instance }} has refused {{ $value | humanize }} messages in ten minutes that came in the name of an orderer, without its signing key."
+            summary: "{{ $labels.instance }} is receiving forged messages"
+            description: In the last ten minutes, {{ $labels.instance }} rejected {{ $value | humanize }} messages that claimed to come from an orderer but failed authentication.
             runbook_url: docs/operations/alerts.md#cairnforgedmessages
         - alert: CairnEventLoopLag
           expr: (nodejs_eventloop_lag_p99_seconds and ignoring (version) cairn_build_info) > 0.2
@@ -268,8 +268,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: The event loop of {{ $labels.instance }} lags
-            description: One in a hundred tasks on the event loop of {{ $labels.instance }} starts {{ $value | humanizeDuration }} late. Late heartbeats cause elections.
+            summary: The event loop of {{ $labels.instance }} is lagging
+            description: The 99th percentile event loop delay on {{ $labels.instance }} is {{ $value | humanizeDuration }}. Late heartbeats cause elections.
             runbook_url: docs/operations/alerts.md#cairneventlooplag
         - alert: CairnCredentialsExpire
           expr: cairn_transport_credentials_expire_timestamp_seconds - time() < 14 * 86400
@@ -277,7 +277,7 @@ spec:
             severity: warning
           annotations:
             summary: The NATS credentials of {{ $labels.instance }} {{ if gt $value 0.0 }}expire in {{ $value | humanizeDuration }}{{ else }}have expired{{ end }}
-            description: NATS disconnects {{ $labels.instance }} at the expiry and refuses its login.
+            description: When the credentials expire, NATS disconnects {{ $labels.instance }} and rejects its login.
             runbook_url: docs/operations/alerts.md#cairncredentialsexpire
         - alert: CairnCertificateExpires
           expr: cairn_transport_certificate_expire_timestamp_seconds - time() < 14 * 86400
@@ -285,7 +285,7 @@ spec:
             severity: warning
           annotations:
             summary: The {{ $labels.certificate }} certificate between {{ $labels.instance }} and NATS {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}
-            description: "After the expiry {{ $labels.instance }} keeps its connection to NATS, and gets no new one: the next restart of either ends its part in all channels."
+            description: After the certificate expires, {{ $labels.instance }} keeps its NATS connection but cannot open a new one. The next restart of the orderer or NATS disconnects it from all channels.
             runbook_url: docs/operations/alerts.md#cairncertificateexpires
     - name: cairn-disks
       rules:
@@ -296,7 +296,7 @@ spec:
             severity: warning
           annotations:
             summary: The disk of {{ $labels.instance }} is slow
-            description: One in a hundred disk transactions of {{ $labels.instance }} takes longer than {{ $value | humanizeDuration }}. Every commit waits for the disk.
+            description: The 99th percentile duration of disk transactions on {{ $labels.instance }} is {{ $value | humanizeDuration }}. Every commit waits for the disk.
             runbook_url: docs/operations/alerts.md#cairnslowdisk
         - alert: CairnDiskFilling
           expr: |
@@ -311,8 +311,8 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: The disk of {{ $labels.instance }} is filling
-            description: At the growth of the last week the disk of {{ $labels.instance }} lasts less than 14 days, or at the rate of the last 6 hours it is full within a day.
+            summary: The disk of {{ $labels.instance }} is filling up
+            description: The disk of {{ $labels.instance }} will be full within 14 days at last week's growth rate, or within one day at the rate of the last 6 hours.
             runbook_url: docs/operations/alerts.md#cairndiskfilling
         - alert: CairnDiskAlmostFull
           expr: |
@@ -324,7 +324,7 @@ spec:
             severity: critical
           annotations:
             summary: The disk of {{ $labels.instance }} is almost full
-            description: "{{ $value | humanize1024 }}B are free. Below limits.diskReserveBytes (64 MiB by default) the orderer leads no channel; below half of it, it takes part in nothing until space is free."
+            description: "{{ $value | humanize1024 }}B are free. Below limits.diskReserveBytes (64 MiB by default), the orderer gives up leadership. Below half of that, it stops participating until space is freed."
             runbook_url: docs/operations/alerts.md#cairndiskalmostfull
         - alert: CairnDataFileNearLimit
           expr: cairn_store_disk_bytes / cairn_store_file_limit_bytes > 0.8
@@ -341,15 +341,15 @@ spec:
             severity: critical
           annotations:
             summary: An archive has lost blocks of {{ $labels.channel }}
-            description: "{{ $labels.file }} lacks a block that {{ $labels.instance }} has looked for, or has other bytes in its place. Until it is whole, {{ $labels.instance }} deletes no blocks of {{ $labels.channel }}."
+            description: "{{ $labels.file }} is missing a block that {{ $labels.instance }} requested, or contains different bytes. {{ $labels.instance }} will not prune {{ $labels.channel }} until the archive is repaired."
             runbook_url: docs/operations/alerts.md#cairnarchivefaulty
         - alert: CairnOldBlocksStay
           expr: cairn_archive_staying_seconds > 6 * 3600
           labels:
             severity: warning
           annotations:
-            summary: Old blocks of {{ $labels.channel }} stay on the disk of {{ $labels.instance }}
-            description: "For {{ $value | humanizeDuration }} an archive has kept them from leaving{{ with $labels.cause }}: {{ . }}{{ end }}. cairn status names it."
+            summary: Pruning of {{ $labels.channel }} is blocked on {{ $labels.instance }}
+            description: "An archive has blocked pruning for {{ $value | humanizeDuration }}{{ with $labels.cause }}: {{ . }}{{ end }}. Run cairn status to identify the archive."
             runbook_url: docs/operations/alerts.md#cairnoldblocksstay
     - name: cairn-postgres
       rules:
@@ -364,16 +364,16 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: The tables of {{ $labels.channel }} in PostgreSQL are behind
-            description: For 5 minutes, {{ $labels.instance }} has seen rows that wait for over a minute, over 64 blocks that are not in the tables, or no "cairn postgres" that works.
+            summary: The PostgreSQL tables of {{ $labels.channel }} are behind
+            description: For 5 minutes, {{ $labels.instance }} has reported rows pending for over a minute, more than 64 blocks missing from the tables, or no active "cairn postgres" instance.
             runbook_url: docs/operations/alerts.md#cairntablesbehind
         - alert: CairnRowsRefused
           expr: cairn_postgres_refused_rows > 0
           labels:
             severity: warning
           annotations:
-            summary: "{{ $labels.channel }} has refused rows of the outbox: {{ $value }}"
-            description: "{{ $labels.instance }} has marked {{ $value }} rows of the outbox as refused. Their database transactions are committed, but the ledger will never have them."
+            summary: "{{ $labels.channel }} has rejected outbox rows: {{ $value }}"
+            description: "{{ $labels.instance }} has marked {{ $value }} outbox rows as rejected. Their database transactions committed, but the rows will never be in the ledger."
             runbook_url: docs/operations/alerts.md#cairnrowsrefused
     - name: fabric-consensus
       rules:

@@ -11,12 +11,13 @@ spec:
       interval: 5s
       scrapeTimeout: 2s
       relabelings:
-        # Dashboards and alerts call an orderer by its name: pod orderer-1 is orderer1.
+        # Dashboards and alerts use the orderer's name: pod orderer-1 becomes orderer1.
         - sourceLabels: [__meta_kubernetes_pod_name]
           regex: orderer-(\d+)
           targetLabel: instance
           replacement: orderer$1
-        # And find the cluster by its job, which has "cairn" in it: there may be one in each namespace.
+        # They identify a cluster by its job name, which must contain "cairn". Each namespace may
+        # have one cluster.
         - sourceLabels: [__meta_kubernetes_namespace]
           targetLabel: job
           replacement: $1/cairn

@@ -1,4 +1,5 @@
-# Every alert fires when it should, with these words, and none fires while all is well. Run by the tests, or by hand:
+# Checks that each alert fires with the expected text, and that none fires on a healthy cluster. The
+# test suite runs this file. To run it manually:
 #
 #   promtool test rules tests/alerts.test.yml
 rule_files: [../alerts.rules.yml]
@@ -212,7 +213,7 @@ tests:
             exp_annotations:
               summary: "mychannel has no leader"
               runbook_url: docs/operations/alerts.md#cairnnoleader
-              description: "No orderer has reported a leader of mychannel for a minute. Unless only Prometheus has lost them, the channel orders nothing and refuses submissions with NO_LEADER."
+              description: "No orderer has reported a leader for mychannel for one minute. Unless this is only a scrape failure, the channel is rejecting submissions with NO_LEADER."
   - name: "a channel whose members are all gone"
     interval: 15s
     input_series:
@@ -241,7 +242,7 @@ tests:
             exp_annotations:
               summary: "mychannel has no leader"
               runbook_url: docs/operations/alerts.md#cairnnoleader
-              description: "No orderer has reported a leader of mychannel for a minute. Unless only Prometheus has lost them, the channel orders nothing and refuses submissions with NO_LEADER."
+              description: "No orderer has reported a leader for mychannel for one minute. Unless this is only a scrape failure, the channel is rejecting submissions with NO_LEADER."
   - name: "two that say they lead: for a moment it is normal, longer it is not"
     interval: 15s
     input_series:
@@ -270,7 +271,7 @@ tests:
             exp_annotations:
               summary: "mychannel has 2 leaders"
               runbook_url: docs/operations/alerts.md#cairnseveralleaders
-              description: "2 orderers report that they lead mychannel. This is normal for a moment, while a disconnected leader has not stepped down yet."
+              description: "2 orderers report that they are the leader of mychannel. This is normal only briefly, until a disconnected leader steps down."
   - name: "one of three is gone"
     interval: 15s
     input_series:
@@ -314,9 +315,9 @@ tests:
               channel: mychannel
               severity: critical
             exp_annotations:
-              summary: "One more failure stops mychannel"
+              summary: "mychannel cannot tolerate another failure"
               runbook_url: docs/operations/alerts.md#cairnonefailurefromstopping
-              description: "Exactly a majority of the voters of mychannel is up (2). Ordering stops if one of them fails."
+              description: "Only a bare quorum of the voters of mychannel is up (2). Ordering stops if one more fails."
       - eval_time: 4m
         alertname: CairnNoLeader
   - name: "one of five is gone: one more may go"
@@ -367,9 +368,9 @@ tests:
               ledger: ab12
               severity: warning
             exp_annotations:
-              summary: "mychannel has changed its leader often"
+              summary: "mychannel has frequent leader changes"
               runbook_url: docs/operations/alerts.md#cairnmanyleaderchanges
-              description: "The leader of mychannel has changed 6 times in 15 minutes without handing over. Each change stops ordering for a second or two."
+              description: "The leader of mychannel has changed 6 times in 15 minutes, excluding leadership transfers. Each change pauses ordering for one or two seconds."
   - name: "three changes of leader, and an orderer that finds the leader again after each of its six restarts"
     interval: 15s
     input_series:
@@ -569,7 +570,7 @@ tests:
             exp_annotations:
               summary: "orderer3 is behind on mychannel"
               runbook_url: docs/operations/alerts.md#cairnfollowerlags
-              description: "orderer3 lacks 1560 committed blocks of mychannel and has not caught up for 5 minutes."
+              description: "orderer3 is missing 1560 committed blocks of mychannel and has not caught up for 5 minutes."
   - name: "releases that are too far apart"
     interval: 15s
     input_series:
@@ -589,9 +590,9 @@ tests:
               peer: orderer3
               severity: warning
             exp_annotations:
-              summary: "orderer1 cannot read what orderer3 sends"
+              summary: "orderer1 cannot decode messages from orderer3"
               runbook_url: docs/operations/alerts.md#cairnreleasesapart
-              description: "orderer3 sends frames of version 7, which orderer1 does not know. Their releases are too far apart to order together."
+              description: "orderer3 uses frame version 7, which orderer1 does not support. Their releases are too far apart to run in one cluster."
   - name: "transactions wait and nothing is committed"
     interval: 15s
     input_series:
@@ -655,9 +656,9 @@ tests:
               ledger: ab12
               severity: warning
             exp_annotations:
-              summary: "mychannel gets more submissions than it can order"
+              summary: "mychannel is overloaded"
               runbook_url: docs/operations/alerts.md#cairnoverloaded
-              description: "The leader of mychannel refuses 20 transactions a second with OVERLOADED."
+              description: "The leader of mychannel is rejecting 20 transactions per second with OVERLOADED."
   - name: "one block that did not verify is enough"
     interval: 15s
     input_series:
@@ -676,7 +677,7 @@ tests:
               reason: SIGNATURE
               severity: critical
             exp_annotations:
-              summary: "orderer1 refuses blocks of mychannel"
+              summary: "orderer1 is rejecting blocks of mychannel"
               runbook_url: docs/operations/alerts.md#cairnblocksrefused
               description: "orderer1 received blocks of mychannel that failed verification: SIGNATURE."
   - name: "voters that have signed contradictory blocks"
@@ -714,7 +715,7 @@ tests:
         values: "0x8 0+15x20"
       - series: 'cairn_ledger_uncertified_seconds{job="cairn",channel="mychannel",instance="orderer2"}'
         values: "0x8 10+15x20"
-      # One that signatures do not reach.
+      # This orderer receives no signatures.
       - series: 'cairn_ledger_uncertified_seconds{job="cairn",channel="audit",instance="orderer1"}'
         values: "0x28"
       - series: 'cairn_ledger_uncertified_seconds{job="cairn",channel="audit",instance="orderer2"}'
@@ -733,7 +734,7 @@ tests:
             exp_annotations:
               summary: "mychannel is not certified"
               runbook_url: docs/operations/alerts.md#cairnnotcertified
-              description: "A majority of the voters of mychannel orders blocks but has signed no checkpoint for 2m 45s: new transactions cannot be proved, and voters cannot be exchanged."
+              description: "mychannel is committing blocks, but no checkpoint has been certified for 2m 45s. New transactions cannot be proved, and membership changes cannot complete."
   - name: "a channel that has failed on one orderer"
     interval: 15s
     input_series:
@@ -753,7 +754,7 @@ tests:
             exp_annotations:
               summary: "mychannel has failed on orderer1"
               runbook_url: docs/operations/alerts.md#cairnchannelfailed
-              description: "orderer1 has stopped mychannel because of a violated rule or damaged data. It no longer votes or acknowledges there."
+              description: "orderer1 has stopped mychannel because of an invariant violation or damaged data. It no longer votes or acknowledges blocks in this channel."
   - name: "a fork"
     interval: 15s
     input_series:
@@ -799,7 +800,7 @@ tests:
             exp_annotations:
               summary: "Data of mychannel is damaged on orderer1"
               runbook_url: docs/operations/alerts.md#cairndatadamaged
-              description: "2 records of mychannel on the disk of orderer1 do not match their checksums, and are not repaired. Other orderers serve them."
+              description: "2 records of mychannel on orderer1 fail their checksums and have not been repaired. Other orderers serve them."
   - name: "a clock that is off while nothing is ordered, and blocks dated ahead"
     interval: 15s
     input_series:
@@ -818,17 +819,17 @@ tests:
               instance: orderer1
               severity: warning
             exp_annotations:
-              summary: "orderer1 reports a clock that is over 10 s off"
+              summary: "orderer1 reports clock skew of more than 10 s"
               runbook_url: docs/operations/alerts.md#cairnclocksapart
-              description: "The clock of orderer1 or the newest block is over 10 s from the median of the voters' clocks, or received blocks are over 10 s from its clock. Ordering continues, but a clock is or was wrong."
+              description: "The clock of orderer1 or the latest block's timestamp is more than 10 s from the voters' median time, or received blocks are more than 10 s from the local clock. Ordering continues, but a clock is or was wrong."
           - exp_labels:
               job: cairn
               instance: orderer3
               severity: warning
             exp_annotations:
-              summary: "orderer3 reports a clock that is over 10 s off"
+              summary: "orderer3 reports clock skew of more than 10 s"
               runbook_url: docs/operations/alerts.md#cairnclocksapart
-              description: "The clock of orderer3 or the newest block is over 10 s from the median of the voters' clocks, or received blocks are over 10 s from its clock. Ordering continues, but a clock is or was wrong."
+              description: "The clock of orderer3 or the latest block's timestamp is more than 10 s from the voters' median time, or received blocks are more than 10 s from the local clock. Ordering continues, but a clock is or was wrong."
   - name: "a clock that is wrong"
     interval: 15s
     input_series:
@@ -843,9 +844,9 @@ tests:
               instance: orderer1
               severity: warning
             exp_annotations:
-              summary: "orderer1 reports a clock that is over 10 s off"
+              summary: "orderer1 reports clock skew of more than 10 s"
               runbook_url: docs/operations/alerts.md#cairnclocksapart
-              description: "The clock of orderer1 or the newest block is over 10 s from the median of the voters' clocks, or received blocks are over 10 s from its clock. Ordering continues, but a clock is or was wrong."
+              description: "The clock of orderer1 or the latest block's timestamp is more than 10 s from the voters' median time, or received blocks are more than 10 s from the local clock. Ordering continues, but a clock is or was wrong."
   - name: "an orderer that does not answer"
     interval: 15s
     input_series:
@@ -864,9 +865,9 @@ tests:
               instance: orderer1
               severity: warning
             exp_annotations:
-              summary: "orderer1 does not answer"
+              summary: "orderer1 is unreachable"
               runbook_url: docs/operations/alerts.md#cairnordererdown
-              description: "Prometheus has not been able to read the metrics of orderer1 for a minute."
+              description: "Prometheus has been unable to scrape orderer1 for one minute."
   - name: "a cairn postgres that does not answer, in a job of any name"
     interval: 15s
     input_series:
@@ -883,9 +884,9 @@ tests:
               instance: bridge
               severity: warning
             exp_annotations:
-              summary: "bridge does not answer"
+              summary: "bridge is unreachable"
               runbook_url: docs/operations/alerts.md#cairnordererdown
-              description: "Prometheus has not been able to read the metrics of bridge for a minute."
+              description: "Prometheus has been unable to scrape bridge for one minute."
   - name: "an orderer without NATS"
     interval: 15s
     input_series:
@@ -920,9 +921,9 @@ tests:
               reason: notMember
               severity: warning
             exp_annotations:
-              summary: "orderer1 drops messages: notMember"
+              summary: "orderer1 is dropping messages: notMember"
               runbook_url: docs/operations/alerts.md#cairnmessagesdropped
-              description: "orderer1 drops 4 messages a second: notMember."
+              description: "orderer1 is dropping 4 messages per second: notMember."
   - name: "a thousand forged messages within a minute"
     interval: 15s
     input_series:
@@ -941,9 +942,9 @@ tests:
               instance: orderer1
               severity: warning
             exp_annotations:
-              summary: "orderer1 receives forged messages"
+              summary: "orderer1 is receiving forged messages"
               runbook_url: docs/operations/alerts.md#cairnforgedmessages
-              description: "orderer1 has refused 1k messages in ten minutes that came in the name of an orderer, without its signing key."
+              description: "In the last ten minutes, orderer1 rejected 1k messages that claimed to come from an orderer but failed authentication."
   - name: "two short bursts, three minutes apart, do not last five minutes"
     interval: 10s
     input_series:
@@ -993,7 +994,7 @@ tests:
             exp_annotations:
               summary: "The server certificate between orderer1 and NATS expires in 5d 0h 0m 0s"
               runbook_url: docs/operations/alerts.md#cairncertificateexpires
-              description: "After the expiry orderer1 keeps its connection to NATS, and gets no new one: the next restart of either ends its part in all channels."
+              description: "After the certificate expires, orderer1 keeps its NATS connection but cannot open a new one. The next restart of the orderer or NATS disconnects it from all channels."
       - eval_time: 2m
         alertname: CairnDiskAlmostFull
         exp_alerts:
@@ -1004,7 +1005,7 @@ tests:
             exp_annotations:
               summary: "The disk of orderer1 is almost full"
               runbook_url: docs/operations/alerts.md#cairndiskalmostfull
-              description: "1GiB are free. Below limits.diskReserveBytes (64 MiB by default) the orderer leads no channel; below half of it, it takes part in nothing until space is free."
+              description: "1GiB are free. Below limits.diskReserveBytes (64 MiB by default), the orderer gives up leadership. Below half of that, it stops participating until space is freed."
   - name: "a data file near its size limit"
     interval: 1m
     input_series:
@@ -1044,9 +1045,9 @@ tests:
               instance: orderer1
               severity: warning
             exp_annotations:
-              summary: "The event loop of orderer1 lags"
+              summary: "The event loop of orderer1 is lagging"
               runbook_url: docs/operations/alerts.md#cairneventlooplag
-              description: "One in a hundred tasks on the event loop of orderer1 starts 500ms late. Late heartbeats cause elections."
+              description: "The 99th percentile event loop delay on orderer1 is 500ms. Late heartbeats cause elections."
   - name: "credentials that end in ten days, and some that have ended"
     interval: 15s
     input_series:
@@ -1065,7 +1066,7 @@ tests:
             exp_annotations:
               summary: "The NATS credentials of orderer1 expire in 10d 0h 0m 0s"
               runbook_url: docs/operations/alerts.md#cairncredentialsexpire
-              description: "NATS disconnects orderer1 at the expiry and refuses its login."
+              description: "When the credentials expire, NATS disconnects orderer1 and rejects its login."
           - exp_labels:
               job: cairn
               instance: orderer2
@@ -1073,7 +1074,7 @@ tests:
             exp_annotations:
               summary: "The NATS credentials of orderer2 have expired"
               runbook_url: docs/operations/alerts.md#cairncredentialsexpire
-              description: "NATS disconnects orderer2 at the expiry and refuses its login."
+              description: "When the credentials expire, NATS disconnects orderer2 and rejects its login."
   - name: "a disk that takes its time"
     interval: 15s
     input_series:
@@ -1096,7 +1097,7 @@ tests:
             exp_annotations:
               summary: "The disk of orderer1 is slow"
               runbook_url: docs/operations/alerts.md#cairnslowdisk
-              description: "One in a hundred disk transactions of orderer1 takes longer than 995ms. Every commit waits for the disk."
+              description: "The 99th percentile duration of disk transactions on orderer1 is 995ms. Every commit waits for the disk."
   - name: "a disk that will be full in half a day"
     interval: 15s
     input_series:
@@ -1115,9 +1116,9 @@ tests:
               instance: orderer1
               severity: warning
             exp_annotations:
-              summary: "The disk of orderer1 is filling"
+              summary: "The disk of orderer1 is filling up"
               runbook_url: docs/operations/alerts.md#cairndiskfilling
-              description: "At the growth of the last week the disk of orderer1 lasts less than 14 days, or at the rate of the last 6 hours it is full within a day."
+              description: "The disk of orderer1 will be full within 14 days at last week's growth rate, or within one day at the rate of the last 6 hours."
   - name: "a disk that lasts twelve days, and one that lasts twenty"
     interval: 15s
     input_series:
@@ -1134,9 +1135,9 @@ tests:
               instance: orderer1
               severity: warning
             exp_annotations:
-              summary: "The disk of orderer1 is filling"
+              summary: "The disk of orderer1 is filling up"
               runbook_url: docs/operations/alerts.md#cairndiskfilling
-              description: "At the growth of the last week the disk of orderer1 lasts less than 14 days, or at the rate of the last 6 hours it is full within a day."
+              description: "The disk of orderer1 will be full within 14 days at last week's growth rate, or within one day at the rate of the last 6 hours."
   - name: "a disk that is almost full"
     interval: 15s
     input_series:
@@ -1155,7 +1156,7 @@ tests:
             exp_annotations:
               summary: "The disk of orderer1 is almost full"
               runbook_url: docs/operations/alerts.md#cairndiskalmostfull
-              description: "256MiB are free. Below limits.diskReserveBytes (64 MiB by default) the orderer leads no channel; below half of it, it takes part in nothing until space is free."
+              description: "256MiB are free. Below limits.diskReserveBytes (64 MiB by default), the orderer gives up leadership. Below half of that, it stops participating until space is freed."
   - name: "an archive that has lost a file, and one that could not be read since the morning"
     interval: 5m
     input_series:
@@ -1178,7 +1179,7 @@ tests:
             exp_annotations:
               summary: "An archive has lost blocks of mychannel"
               runbook_url: docs/operations/alerts.md#cairnarchivefaulty
-              description: "https://archive.example.com/cairn/ab/blocks/012 lacks a block that orderer1 has looked for, or has other bytes in its place. Until it is whole, orderer1 deletes no blocks of mychannel."
+              description: "https://archive.example.com/cairn/ab/blocks/012 is missing a block that orderer1 requested, or contains different bytes. orderer1 will not prune mychannel until the archive is repaired."
       - eval_time: 1h10m
         alertname: CairnArchiveFaulty
       - eval_time: 6h
@@ -1193,9 +1194,9 @@ tests:
               cause: its certificate is not trusted
               severity: warning
             exp_annotations:
-              summary: "Old blocks of mychannel stay on the disk of orderer1"
+              summary: "Pruning of mychannel is blocked on orderer1"
               runbook_url: docs/operations/alerts.md#cairnoldblocksstay
-              description: "For 6h 5m 0s an archive has kept them from leaving: its certificate is not trusted. cairn status names it."
+              description: "An archive has blocked pruning for 6h 5m 0s: its certificate is not trusted. Run cairn status to identify the archive."
   - name: "tables without a command, then with rows that wait, and others that miss blocks"
     interval: 15s
     input_series:
@@ -1221,18 +1222,18 @@ tests:
               instance: shop
               severity: warning
             exp_annotations:
-              summary: "The tables of mychannel in PostgreSQL are behind"
+              summary: "The PostgreSQL tables of mychannel are behind"
               runbook_url: docs/operations/alerts.md#cairntablesbehind
-              description: 'For 5 minutes, shop has seen rows that wait for over a minute, over 64 blocks that are not in the tables, or no "cairn postgres" that works.'
+              description: 'For 5 minutes, shop has reported rows pending for over a minute, more than 64 blocks missing from the tables, or no active "cairn postgres" instance.'
           - exp_labels:
               job: cairn
               channel: mychannel
               instance: reports
               severity: warning
             exp_annotations:
-              summary: "The tables of mychannel in PostgreSQL are behind"
+              summary: "The PostgreSQL tables of mychannel are behind"
               runbook_url: docs/operations/alerts.md#cairntablesbehind
-              description: 'For 5 minutes, reports has seen rows that wait for over a minute, over 64 blocks that are not in the tables, or no "cairn postgres" that works.'
+              description: 'For 5 minutes, reports has reported rows pending for over a minute, more than 64 blocks missing from the tables, or no active "cairn postgres" instance.'
   - name: "two refused rows"
     interval: 15s
     input_series:
@@ -1250,9 +1251,9 @@ tests:
               instance: shop
               severity: warning
             exp_annotations:
-              summary: "mychannel has refused rows of the outbox: 2"
+              summary: "mychannel has rejected outbox rows: 2"
               runbook_url: docs/operations/alerts.md#cairnrowsrefused
-              description: "shop has marked 2 rows of the outbox as refused. Their database transactions are committed, but the ledger will never have them."
+              description: "shop has marked 2 outbox rows as rejected. Their database transactions committed, but the rows will never be in the ledger."
   - name: "each orderer and channel has the ledger that the channel is there, if the orderer names it"
     interval: 15s
     input_series:

@@ -1,4 +1,5 @@
-# Every name of Fabric's gives what our own metric gives. The last group are the blog's queries, letter by letter.
+# Checks that each Fabric metric has the value of its Cairn equivalent. The last group runs the
+# blog's queries verbatim.
 rule_files: [../fabric.rules.yml]
 evaluation_interval: 15s
 tests:

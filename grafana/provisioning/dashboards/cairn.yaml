@@ -1,4 +1,4 @@
-# The committed dashboards, read from where they are mounted (grafana/dashboards of this repository).
+# Loads the dashboards from the mounted grafana/dashboards directory of this repository.
 apiVersion: 1
 providers:
   - name: Cairn

@@ -1,4 +1,4 @@
-# Grafana finds Prometheus here without a click. PROMETHEUS_URL is a variable of Grafana's own process.
+# Provisions the Prometheus data source. Set PROMETHEUS_URL in Grafana's environment.
 apiVersion: 1
 datasources:
   - name: Prometheus
@@ -9,5 +9,6 @@ datasources:
     isDefault: true
     jsonData:
       httpMethod: POST
-      # The scrape interval of deploy/prometheus/prometheus.yml: $__rate_interval is made from it.
+      # The scrape interval in deploy/prometheus/prometheus.yml. Grafana derives $__rate_interval
+      # from it.
       timeInterval: 5s

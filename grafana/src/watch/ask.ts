@@ -1,4 +1,4 @@
-/** Asking Prometheus, over its HTTP API. */
+/** Queries Prometheus through its HTTP API. */
 
 export interface Sample {
   readonly labels: Readonly<Record<string, string>>;
@@ -14,10 +14,10 @@ type Answer<T> =
   | { readonly status: 'success'; readonly data: T }
   | { readonly status: 'error'; readonly error: string };
 
-/** Longer than Prometheus takes for anything that is asked here, on a machine that is overloaded. */
+/** Long enough for any of these queries, even on an overloaded machine. */
 const ANSWER_TIMEOUT_MS = 30_000;
 
-/** Throws what Prometheus says is wrong with the question. */
+/** Returns the data of a response, or throws the error that Prometheus reports. */
 async function answered<T>(url: URL): Promise<T> {
   const response = await fetch(url, { signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) });
   const answer = (await response.json()) as Answer<T>;
@@ -25,10 +25,10 @@ async function answered<T>(url: URL): Promise<T> {
   throw new Error(answer.error);
 }
 
-/** Numbers as Prometheus writes them. */
+/** Parses a number in Prometheus's format. */
 export const numberOf = (text: string): number => Number(text.replace('Inf', 'Infinity'));
 
-/** The value of an expression now. */
+/** Evaluates an expression at the current time. */
 export async function ask(prometheus: string, expression: string): Promise<Sample[]> {
   const url = new URL('/api/v1/query', prometheus);
   url.searchParams.set('query', expression);
@@ -36,7 +36,7 @@ export async function ask(prometheus: string, expression: string): Promise<Sampl
   return result.map(({ metric, value }) => ({ labels: metric, value: numberOf(value[1]) }));
 }
 
-/** What Grafana's `label_values(selector, label)` offers. */
+/** Returns the same values as Grafana's `label_values(selector, label)`. */
 export async function labelValues(
   prometheus: string,
   selector: string,

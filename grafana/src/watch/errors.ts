@@ -1,12 +1,12 @@
-/** A sentence for the person at the terminal, and the exit code that goes with it: those of the command `cairn`. */
+/** Errors of `npm run watch`, with the same exit codes as the CLI. */
 
 export const exitCodes = {
   done: 0,
-  /** A log line or a query was not as in the blog, or Prometheus ended by itself. */
+  /** A log line or query result differed from the blog, or Prometheus exited unexpectedly. */
   failed: 1,
   usage: 2,
   notFound: 3,
-  /** No cluster, no Prometheus, no port. */
+  /** The cluster, Prometheus or the port is unavailable. */
   unavailable: 4,
   interrupted: 130,
 } as const;

@@ -1,13 +1,13 @@
-/** The cluster that `npm start` or `cairn up` runs here, as `cluster.json` tells it; and whether its orderers answer. */
+/** Reads the local cluster's `cluster.json`, and checks whether its orderers respond. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { exitCodes, WatchError } from './errors.ts';
 
 export interface LocalOrderer {
   readonly name: string;
-  /** URL of its operations listener. */
+  /** The URL of the operations listener. */
   readonly operations: string;
-  /** Its log file. */
+  /** The path of the log file. */
   readonly log: string;
 }
 
@@ -17,18 +17,28 @@ export interface LocalCluster {
   readonly channels: readonly string[];
 }
 
+export interface ReplayOptions {
+  readonly cluster: LocalCluster;
+  readonly channel: string;
+  /** The URL of the Prometheus that monitors the cluster. */
+  readonly prometheus: string;
+  /** Aborted when the user presses Ctrl-C. */
+  readonly signal: AbortSignal;
+  print(line: string): void;
+}
+
 const ANSWER_TIMEOUT_MS = 5_000;
 
-/** Throws a `WatchError` where none is, or where the file is not whole. */
+/** Throws a `WatchError` if the file is missing or invalid. */
 export function readLocalCluster(directory: string): LocalCluster {
   const file = join(directory, 'cluster.json');
   if (!existsSync(file)) {
-    const sentence = `There is no cluster in ${directory}; "npm start" makes and starts one.`;
+    const sentence = `There is no cluster in ${directory}; "npm start" creates and starts one.`;
     throw new WatchError(exitCodes.unavailable, sentence);
   }
   const cluster = parsed(readFileSync(file, 'utf8'));
   if (cluster !== null) return { directory, ...cluster };
-  const sentence = `${file} is not a cluster file; remove it, and "npm start" writes it anew.`;
+  const sentence = `${file} is not a cluster file; remove it, and "npm start" recreates it.`;
   throw new WatchError(exitCodes.failed, sentence);
 }
 
@@ -44,7 +54,7 @@ function parsed(text: string): Omit<LocalCluster, 'directory'> | null {
   }
 }
 
-/** Names of the orderers whose process does not answer. */
+/** Returns the names of the orderers that do not respond. */
 export async function silentOrderers({ orderers }: LocalCluster): Promise<string[]> {
   const answers = await Promise.all(orderers.map(({ operations }) => isAlive(operations)));
   return orderers.flatMap(({ name }, at) => (answers[at] ? [] : [name]));

@@ -1,26 +1,31 @@
 /**
  * npm run watch [-- options]
  *
- * Prometheus beside the cluster that "npm start" or "cairn up" runs, until Ctrl-C: recording rules, alerts, and the
- * dashboards without Grafana.
+ * Runs Prometheus for the cluster of "npm start" or "cairn up" until you press Ctrl-C. It evaluates
+ * the recording rules and alerts, and serves the dashboards without Grafana.
  *
- *   --dir <path>      the cluster's directory (CAIRN_DIR, ./.cairn)
- *   --port <number>   where Prometheus listens, on 127.0.0.1 (9090; 0 is any free port)
- *   --replay          stop and kill the leader, start it again, and hold every log line and query to what it should be; on
- *                     the Prometheus of "npm run watch" where one runs, otherwise on one of its own; ends by itself
- *   --channel <name>  the channel of --replay and of the dashboard (mychannel)
+ *   --dir <path>      the cluster directory (default: CAIRN_DIR or ./.cairn)
+ *   --port <number>   the Prometheus port on 127.0.0.1 (default: 9090; 0 selects a free port)
+ *   --replay          stop, kill and restart leaders, check every log line and query, and exit;
+ *                     reuses the Prometheus of "npm run watch" if it is running
+ *   --channel <name>  the channel for --replay and the dashboard (default: mychannel)
  *
- * Exit codes: 0 done, or Prometheus runs already, 1 something was not as it should be, 2 usage, 3 no such channel, 4 no
- * cluster, no Prometheus or no port, 130 interrupted.
+ * Exit codes: 0 success or Prometheus is already running, 1 a check failed, 2 usage error, 3
+ * channel not found, 4 the cluster, Prometheus or the port is unavailable, 130 interrupted.
  */
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { startPreview } from '../preview.ts';
 import { type ExitCode, exitCodes, WatchError } from './errors.ts';
-import { type LocalCluster, readLocalCluster, silentOrderers } from './local-cluster.ts';
+import {
+  type LocalCluster,
+  type ReplayOptions,
+  readLocalCluster,
+  silentOrderers,
+} from './local-cluster.ts';
 import { ensurePrometheus, prometheusMissing } from './programs.ts';
 import { type RunningPrometheus, startPrometheus } from './prometheus.ts';
-import { replay } from './replay.ts';
+
 import { freePort, runningPrometheus } from './running.ts';
 
 const INTERVAL_SECONDS = 2;
@@ -50,7 +55,7 @@ function readOptions(): Options {
   } catch (error) {
     throw new WatchError(
       exitCodes.usage,
-      `${messageOf(error)} "npm run watch -- --help" has all options.`,
+      `${messageOf(error)} "npm run watch -- --help" lists the options.`,
     );
   }
 }
@@ -66,7 +71,7 @@ const messageOf = (error: unknown): string => (error instanceof Error ? error.me
 async function requireSomebodyUp(cluster: LocalCluster): Promise<void> {
   const silent = await silentOrderers(cluster);
   if (silent.length < cluster.orderers.length) return;
-  const sentence = `The cluster in ${cluster.directory} does not run; "npm start" starts it.`;
+  const sentence = `The cluster in ${cluster.directory} is not running; "npm start" starts it.`;
   throw new WatchError(exitCodes.unavailable, sentence);
 }
 
@@ -80,14 +85,17 @@ async function start(cluster: LocalCluster, directory: string, wanted: number) {
   }
   const { orderers } = cluster;
   return await startPrometheus({
-    ...{ program, directory, port, orderers },
+    program,
+    directory,
+    port,
+    orderers,
     intervalSeconds: INTERVAL_SECONDS,
   }).catch((error) => {
     throw new WatchError(exitCodes.unavailable, messageOf(error));
   });
 }
 
-/** Until Ctrl-C. Throws if Prometheus ends by itself. */
+/** Serves the dashboards until the user presses Ctrl-C. Throws if Prometheus exits. */
 async function stay(
   { url, ended, log }: RunningPrometheus,
   channel: string,
@@ -99,14 +107,14 @@ async function stay(
   for (const name of ['overview', 'orderer']) say(`  ${preview.url}/?dashboard=${name}`);
   say(`Try  ${url}/graph?g0.expr=consensus_etcdraft_is_leader%3E0`);
   say(
-    'and in another terminal "npx @cairn/cli orderer stop NAME" of the leader, or all of it: npm run watch -- --replay',
+    'Then stop the leader in another terminal with "npx @cairn/cli orderer stop NAME", or run the full demonstration: npm run watch -- --replay',
   );
-  say('Ctrl-C ends it.');
+  say('Press Ctrl-C to stop.');
   const interrupted = new Promise((done) => signal.addEventListener('abort', done));
   await Promise.race([interrupted, ended]);
   preview.close();
   if (signal.aborted) return;
-  throw new WatchError(exitCodes.failed, `Prometheus has ended by itself; its log is ${log}.`);
+  throw new WatchError(exitCodes.failed, `Prometheus exited unexpectedly; its log is ${log}.`);
 }
 
 function interruption(): AbortSignal {
@@ -115,6 +123,13 @@ function interruption(): AbortSignal {
     process.once(name, () => controller.abort());
   }
   return controller.signal;
+}
+
+/** The replay is test code, so it is built and loaded only for --replay. */
+async function replay(options: ReplayOptions): Promise<void> {
+  const file = new URL('../../../test/dist/watch/replay/replay.js', import.meta.url);
+  const loaded: { replay: typeof replay } = await import(file.href);
+  await loaded.replay(options);
 }
 
 async function watch({ dir, port, channel, isReplay }: Options): Promise<void> {
@@ -128,7 +143,7 @@ async function watch({ dir, port, channel, isReplay }: Options): Promise<void> {
   if (running !== null && isReplay) return await replayOn(running);
   if (running !== null) {
     return say(
-      `Prometheus of ${dir} runs already: ${running}. Ctrl-C where it was started ends it.`,
+      `Prometheus of ${dir} is already running: ${running}. Ctrl-C in its terminal stops it.`,
     );
   }
   const shown = cluster.channels.includes(channel) ? channel : cluster.channels[0]!;

@@ -1,7 +1,8 @@
 /**
- * Finding Prometheus, and installing it with apt where it is missing and that works without asking.
+ * Finds Prometheus, and installs it with apt if it is missing and the process runs as root.
  *
- * Order: PROMETHEUS_BIN, PATH, the places package managers use. Nothing is downloaded from anywhere else.
+ * The search order is PROMETHEUS_BIN, PATH, and the usual package manager directories. Nothing is
+ * downloaded from any other source.
  */
 import { spawnSync } from 'node:child_process';
 import { accessSync, constants, existsSync } from 'node:fs';
@@ -11,12 +12,12 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 const usualDirectories = ['/usr/bin', '/usr/local/bin', '/opt/homebrew/bin'];
 
-/** Why there is no Prometheus, and what to do. */
+/** Returns the error message for a missing Prometheus. */
 export function prometheusMissing({ PROMETHEUS_BIN: named }: Environment): string {
   const how =
-    'Install it ("apt install prometheus", "brew install prometheus" or https://prometheus.io/download) or set PROMETHEUS_BIN to where it is.';
-  if (!named) return `There is no Prometheus on this machine. ${how}`;
-  return `PROMETHEUS_BIN names ${named}, which is no program. ${how}`;
+    'Install it ("apt install prometheus", "brew install prometheus" or https://prometheus.io/download) or set PROMETHEUS_BIN to its path.';
+  if (!named) return `Prometheus is not installed. ${how}`;
+  return `PROMETHEUS_BIN names ${named}, which is not an executable. ${how}`;
 }
 
 function isProgram(path: string): boolean {
@@ -28,7 +29,7 @@ function isProgram(path: string): boolean {
   }
 }
 
-/** The path of Prometheus, or null. */
+/** Returns the path of Prometheus, or null if it is not installed. */
 export function findPrometheus(environment: Environment): string | null {
   const named = environment.PROMETHEUS_BIN;
   if (named !== undefined && named !== '') return isProgram(named) ? named : null;
@@ -41,13 +42,18 @@ function runApt(parameters: readonly string[]): boolean {
   return spawnSync('apt-get', parameters, { env, stdio: ['ignore', 2, 2] }).status === 0;
 }
 
-/** Where systemd runs, Debian's package starts a server of its own, on the very port that is wanted here. */
+/**
+ * Under systemd, the Debian package starts its own server on the port that `npm run watch` needs.
+ */
 function stopPackagedService(): void {
   if (!existsSync('/run/systemd/system')) return;
   spawnSync('systemctl', ['disable', '--now', 'prometheus'], { stdio: 'ignore' });
 }
 
-/** The path of Prometheus, installed if it was missing and root may; otherwise null. */
+/**
+ * Returns the path of Prometheus, installing it first if possible. Returns null if it is
+ * unavailable.
+ */
 export function ensurePrometheus(
   environment: Environment,
   note: (line: string) => void,

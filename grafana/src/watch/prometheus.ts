@@ -1,9 +1,8 @@
 /**
- * A Prometheus beside a local cluster: the configuration and rules of `deploy/prometheus`, with the cluster's orderers as
- * targets and the interval that is wanted.
+ * Runs Prometheus for a local cluster, with the configuration and rules in `deploy/prometheus`.
  *
- * Invariants: loopback only; it cannot outlive the process that started it, because a small shell stands between and ends
- * it when its standard input closes, which happens however that process ends.
+ * Prometheus listens only on loopback. It cannot outlive its parent, because a guard shell stops it
+ * when the shell's standard input closes.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,26 +12,26 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { dataOf, forgetRunning, rememberRunning } from './running.ts';
 
-/** As in `cluster.json`. */
+/** An orderer's entry in `cluster.json`. */
 export interface WatchedOrderer {
   readonly name: string;
-  /** URL of its operations listener. */
+  /** The URL of the operations listener. */
   readonly operations: string;
 }
 
 export interface PrometheusOptions {
   readonly program: string;
-  /** Configuration, data and log; made if missing. */
+  /** The directory for the configuration, data and log. It is created if necessary. */
   readonly directory: string;
   readonly port: number;
-  /** Between scrapes, and between evaluations of the rules. */
+  /** The scrape interval and the rule evaluation interval. */
   readonly intervalSeconds: number;
   readonly orderers: readonly WatchedOrderer[];
 }
 
 export interface RunningPrometheus {
   readonly url: string;
-  /** What it says goes into this file. */
+  /** The path of the log file. */
   readonly log: string;
   readonly ended: Promise<unknown>;
   stop(): Promise<void>;
@@ -43,7 +42,10 @@ const READY_TIMEOUT_MS = 30_000;
 const LOOK_AGAIN_MS = 50;
 const ANSWER_TIMEOUT_MS = 1_000;
 
-/** SIGTERM when the input ends, and SIGKILL half a second later: what it has not written is in its log. */
+/**
+ * Sends SIGTERM when the input closes, and SIGKILL half a second later. Unflushed samples are in
+ * Prometheus's write-ahead log.
+ */
 const guardScript = `
   output="$1"; shift
   exec 3<&0
@@ -58,7 +60,9 @@ const guardScript = `
   exit "$code"
 `;
 
-/** Throws, with what Prometheus said, if it does not become ready. On a port that is free. */
+/**
+ * Starts Prometheus on `port`, which must be free. Throws its error if it does not become ready.
+ */
 export async function startPrometheus(options: PrometheusOptions): Promise<RunningPrometheus> {
   const { program, directory, port } = options;
   prepare(options);
@@ -91,14 +95,12 @@ export async function startPrometheus(options: PrometheusOptions): Promise<Runni
   throw new Error(`Prometheus did not start: ${reasonIn(readFileSync(log, 'utf8'))} (${log})`);
 }
 
-/** The last error that it logged, in its own words; `err="..."` in a line of key=value. */
+/** Extracts the last `err="..."` value from a logfmt log. */
 function reasonIn(log: string): string {
   const reasons = [...log.matchAll(/\berr(?:or)?=(?:"((?:[^"\\]|\\.)*)"|(\S+))/g)];
   const [, quoted, bare] = reasons.at(-1) ?? [];
   return (
-    quoted ??
-    bare ??
-    (log.trim().split('\n').at(-1) || 'it was not ready in time, and said nothing')
+    quoted ?? bare ?? (log.trim().split('\n').at(-1) || 'it timed out without logging an error')
   );
 }
 
@@ -123,7 +125,7 @@ async function isReady(url: string, guard: ChildProcess): Promise<boolean> {
   while (guard.exitCode === null && performance.now() < deadlineMs) {
     const signal = AbortSignal.timeout(ANSWER_TIMEOUT_MS);
     const response = await fetch(`${url}/-/ready`, { signal }).catch(() => null);
-    // Somebody else's Prometheus on the port answers too: ours has ended then.
+    // Another Prometheus on the same port would respond too, but then ours would have exited.
     if (response?.ok) {
       await sleep(LOOK_AGAIN_MS);
       return guard.exitCode === null;

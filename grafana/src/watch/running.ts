@@ -1,8 +1,8 @@
 /**
- * Whether a Prometheus of this cluster runs already, and whether a port can be had.
+ * Detects a running Prometheus for this cluster, and checks whether a port is free.
  *
- * A Prometheus is known by the directory it keeps its data in, which it tells itself: a file that is left from one that was
- * killed, or another one on the same port, is never taken for it.
+ * Prometheus is identified by the data directory that it reports, so neither a stale URL file nor
+ * another Prometheus on the same port is mistaken for it.
  */
 import { once } from 'node:events';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,7 +14,7 @@ const ANSWER_TIMEOUT_MS = 2_000;
 const fileOf = (directory: string): string => join(directory, 'url');
 export const dataOf = (directory: string): string => join(directory, 'data');
 
-/** Where the Prometheus of this directory listens; null if none answers. */
+/** Returns the URL of the Prometheus that uses this directory, or null if none is running. */
 export async function runningPrometheus(directory: string): Promise<string | null> {
   const url = readUrl(fileOf(directory));
   if (url === null) return null;
@@ -43,7 +43,7 @@ export const rememberRunning = (directory: string, url: string): void =>
 export const forgetRunning = (directory: string): void =>
   rmSync(fileOf(directory), { force: true });
 
-/** The port of loopback, or any free one for 0; null if it is taken. */
+/** Returns `port` if it is free on loopback, any free port if `port` is 0, and otherwise null. */
 export async function freePort(port: number): Promise<number | null> {
   const server = createServer();
   try {

@@ -1,10 +1,10 @@
-# Three orderers on a small cluster. Make keys and configuration first, in this folder:
+# Three orderers for a small cluster. First generate the keys and configuration in this directory:
 #
 #   npx @cairn/cli init --dir deploy/kubernetes/overlays/development/cluster --orderers 3
 #   kubectl apply --kustomize deploy/kubernetes/overlays/development
 #   kubectl --namespace cairn-development create job found-channels --from cronjob/found-channels
 #
-# `cluster/` holds secrets and is ignored by git.
+# `cluster/` contains secrets and is ignored by git.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: cairn-development

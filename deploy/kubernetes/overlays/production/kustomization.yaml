@@ -1,11 +1,12 @@
-# Five orderers, each on a machine of its own, with monitoring. Make keys and configuration first, and keep a copy of
-# them in a safe place: a lost signing key is a lost member.
+# Five orderers on separate machines, with monitoring. First generate the keys and configuration.
+# Keep a copy in a safe place, because a member that loses its signing key must be replaced.
 #
 #   npx @cairn/cli init --dir deploy/kubernetes/overlays/production/cluster --orderers 5 --channels-dir my-channels
 #   kubectl apply --kustomize deploy/kubernetes/overlays/production
 #   kubectl --namespace cairn create job found-channels --from cronjob/found-channels
 #
-# Name your registry and version under `images`, your channels under `channels`, and the class of your fastest disks below.
+# Set your registry and version under `images`, your channels under `channels`, and your fastest
+# storage class below.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: cairn
@@ -55,7 +56,8 @@ patches:
       - { op: replace, path: /spec/template/spec/topologySpreadConstraints/0/whenUnsatisfiable, value: DoNotSchedule }
       - { op: replace, path: /spec/template/spec/containers/0/resources/requests, value: { cpu: "2", memory: 2Gi } }
       - { op: replace, path: /spec/template/spec/containers/0/resources/limits, value: { memory: 4Gi } }
-      # One pod at a time in the whole cluster may have the volume: nobody starts a second orderer on the data.
+      # Only one pod can mount the volume, which prevents a second orderer from opening the same
+      # data.
       - { op: replace, path: /spec/volumeClaimTemplates/0/spec/accessModes, value: [ReadWriteOncePod] }
       - { op: replace, path: /spec/volumeClaimTemplates/0/spec/resources/requests/storage, value: 100Gi }
   - target: { kind: StatefulSet, name: nats }

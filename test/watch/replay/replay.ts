@@ -1,32 +1,23 @@
 /**
- * `npm run watch -- --replay`: the blog's demonstration on the local cluster, with the commands that a person would type.
+ * `npm run watch -- --replay` runs the blog's demonstration on the local cluster through the CLI.
  *
- * Invariant: however it ends, an orderer that it has stopped is started again.
+ * Invariant: Any orderer that the replay stops is restarted, even if the replay fails.
  */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { styleText } from 'node:util';
-import { ask } from './ask.ts';
+import { ask, exitCodes, type ReplayOptions, silentOrderers, WatchError } from '@cairn/grafana';
 import { type BlogStage, replayBlog } from './blog.ts';
-import { exitCodes, WatchError } from './errors.ts';
-import { type LocalCluster, silentOrderers } from './local-cluster.ts';
 
-/** With fewer, nobody leads while one is stopped. */
+/** A smaller cluster cannot elect a leader while one orderer is stopped. */
 const ORDERERS_MIN = 3;
 
-const cairnProgram = fileURLToPath(new URL('../../../packages/cli/bin/cairn.js', import.meta.url));
+// The path is relative to the compiled file in test/dist.
+const cairnProgram = fileURLToPath(
+  new URL('../../../../packages/cli/bin/cairn.js', import.meta.url),
+);
 
-export interface ReplayOptions {
-  readonly cluster: LocalCluster;
-  readonly channel: string;
-  /** URL of the Prometheus that watches the cluster. */
-  readonly prometheus: string;
-  /** Ctrl-C. */
-  readonly signal: AbortSignal;
-  print(line: string): void;
-}
-
-/** Throws a `WatchError` at the first thing that is not as it should be. */
+/** Throws a `WatchError` at the first failed check. */
 export async function replay(options: ReplayOptions): Promise<void> {
   await requireReady(options);
   const { cluster, prometheus, signal, print } = options;
@@ -58,7 +49,8 @@ export async function replay(options: ReplayOptions): Promise<void> {
   try {
     await replayBlog(stage);
   } catch (error) {
-    // A terminal's Ctrl-C ends the command that runs, too, and how that failed is not the reason.
+    // Ctrl-C also kills the running CLI command, so report the interruption instead of that
+    // failure.
     throw signal.aborted ? interrupted() : error;
   } finally {
     for (const orderer of away) {
@@ -67,9 +59,7 @@ export async function replay(options: ReplayOptions): Promise<void> {
     }
   }
   const seconds = Math.round((performance.now() - startMs) / 1000);
-  print(
-    `\n${styled('green', '✓')} ${seen} log lines and answers, all as they should be, in ${seconds} s.`,
-  );
+  print(`\n${styled('green', '✓')} ${seen} log lines and query results checked in ${seconds} s.`);
 }
 
 const interrupted = (): WatchError => new WatchError(exitCodes.interrupted, 'Interrupted.');
@@ -81,12 +71,12 @@ async function requireReady({ cluster, channel }: ReplayOptions): Promise<void> 
     throw new WatchError(exitCodes.notFound, sentence);
   }
   if (orderers.length < ORDERERS_MIN) {
-    const sentence = `The replay stops an orderer, and the others must go on: that takes ${ORDERERS_MIN} or more, and this cluster has ${orderers.length}.`;
+    const sentence = `The replay needs at least ${ORDERERS_MIN} orderers to keep a quorum, but this cluster has ${orderers.length}.`;
     throw new WatchError(exitCodes.unavailable, sentence);
   }
   const [silent] = await silentOrderers(cluster);
   if (silent === undefined) return;
-  const sentence = `${silent} does not run, and the replay begins with all of them up: "npx @cairn/cli start ${silent}" starts it.`;
+  const sentence = `${silent} is not running, but the replay needs all orderers: "npx @cairn/cli start ${silent}" starts it.`;
   throw new WatchError(exitCodes.unavailable, sentence);
 }
 
@@ -100,13 +90,13 @@ async function askOrSay(prometheus: string, expression: string) {
   }
 }
 
-/** What the command printed. Throws what it said if it failed. */
+/** Returns the command's standard output, or throws its error message. */
 function runCairn(directory: string, words: readonly string[]): Promise<string> {
   const command = [cairnProgram, ...words, '--dir', directory];
   return new Promise((resolve, reject) => {
     execFile(process.execPath, command, (error, stdout, stderr) => {
       if (error === null) return resolve(stdout);
-      // Its end can be noticed before this process gets the same Ctrl-C.
+      // The child's exit may be observed before this process receives the same SIGINT.
       const isInterrupted = error.signal === 'SIGINT' || error.code === exitCodes.interrupted;
       if (isInterrupted) return reject(interrupted());
       const said = stderr.trim() || error.message;

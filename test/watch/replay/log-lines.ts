@@ -1,15 +1,14 @@
 /**
- * Log lines of orderers, as the blog shows them: what etcd's Raft and Fabric say about an election
- * and about blocks.
+ * Patterns for the log lines that the blog shows, which are those of etcd's Raft and Fabric for
+ * elections and blocks.
  *
- * Pure but for reading the files. A pattern is a whole line; terms and indexes that the story does
- * not fix are left open.
+ * Each pattern matches a whole line. Terms and indexes that vary between runs are wildcards.
  */
 import { readFileSync, statSync } from 'node:fs';
 
 export interface LoggingOrderer {
   readonly name: string;
-  /** Its log file, pino's JSON lines. */
+  /** The path of the log file, which contains pino's JSON lines. */
   readonly log: string;
 }
 
@@ -27,8 +26,8 @@ export function linesAfter({ log }: LoggingOrderer, channel: string, fromByte: n
 export const endOf = ({ log }: LoggingOrderer): number => statSync(log).size;
 
 /**
- * The first lines that match the patterns in this order, others between them allowed; up to the one
- * that is missing.
+ * Returns the first lines that match the patterns in order, stopping at the first pattern without a
+ * match. Other lines may occur between them.
  */
 export function inOrder(lines: readonly string[], patterns: readonly RegExp[]): string[] {
   const found: string[] = [];
@@ -42,7 +41,7 @@ export function inOrder(lines: readonly string[], patterns: readonly RegExp[]): 
   return found;
 }
 
-/** A line of the log: the words as they are, `<n>` for any number. */
+/** Builds a pattern from literal text, in which `<n>` matches any number. */
 export function line(words: string): RegExp {
   const escaped = words.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
   return new RegExp(
@@ -50,7 +49,7 @@ export function line(words: string): RegExp {
   );
 }
 
-/** The line as a person would write it down, `<n>` for any number. */
+/** Converts a pattern back to readable text, with `<n>` for any number. */
 export const inWords = (pattern: RegExp): string =>
   pattern.source
     .replaceAll('^', '')
@@ -72,8 +71,8 @@ const told = (id: number): RegExp =>
 const won = (id: number, term: number): RegExp => line(`${id} became leader at term ${term}`);
 
 /**
- * How `id` came to lead in `term`, and the lines from the beginning of that election on; null if it
- * did not.
+ * Returns how `id` was elected in `term` and the log lines from the start of that election, or null
+ * if it was not elected.
  */
 export function electionOf(
   lines: readonly string[],
@@ -90,7 +89,7 @@ export function electionOf(
     : { way: 'silence', lines: lines.slice(began) };
 }
 
-/** Becoming leader, from the first line to the last. `quorum` votes are needed. */
+/** Returns the patterns of a successful election that needs `quorum` votes. */
 export function electionLines(
   { id, term }: { readonly id: number; readonly term: number },
   quorum: number,
@@ -110,7 +109,10 @@ export function electionLines(
   ];
 }
 
-/** Coming back to a channel that has a leader: the pre-vote is refused, the term stays. */
+/**
+ * Returns the patterns of rejoining a channel that has a leader. The pre-vote fails, so the term is
+ * unchanged.
+ */
 export function returnLines(id: number, leaderId: number): RegExp[] {
   return [
     line(`${id} became follower at term <n>`),
@@ -123,8 +125,9 @@ export function returnLines(id: number, leaderId: number): RegExp[] {
 }
 
 /**
- * What the leader says to the one that comes back. By the lease; but who was killed asks for the
- * very term that has a leader by now, and etcd's Raft refuses that before it looks at the lease.
+ * Returns the pattern of the leader's response to that pre-vote. The leader normally ignores it
+ * because of its lease. A killed member requests the term that already has a leader, and etcd's
+ * Raft rejects that before it checks the lease.
  */
 export function refusalLine(id: number, wentBy: 'stop' | 'kill'): RegExp {
   const ignored = line(

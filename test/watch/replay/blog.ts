@@ -1,14 +1,14 @@
 /**
- * The demonstration of the blog, replayed and held to its word: five orderers, one leads; stop it, another leads; start
- * it again, and it follows. At each step the log lines that people know from etcd's Raft and Fabric, and the queries of
- * the blog's dashboard, letter by letter, are asserted.
+ * Replays and checks the blog's demonstration: stop the leader of five orderers, watch another take
+ * over, and restart the first as a follower. Each step asserts the log lines of etcd's Raft and
+ * Fabric, and the blog's queries verbatim.
  *
- * The first leader is stopped (it hands over, which needs no pre-vote), the second is killed (the others notice by
- * silence, and pre-vote). Every block must be written by every orderer that runs, and by the others once they are back.
+ * The first leader is stopped, so it transfers leadership without a pre-vote. The second is killed,
+ * so the others time out and run a pre-vote. Every running orderer must write each block, and
+ * stopped orderers must write it after they restart.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Sample } from './ask.ts';
-import { exitCodes, WatchError } from './errors.ts';
+import { exitCodes, type Sample, WatchError } from '@cairn/grafana';
 import {
   createdLine,
   electionLines,
@@ -32,21 +32,26 @@ export interface BlogStage {
   stop(orderer: string): Promise<unknown>;
   kill(orderer: string): Promise<unknown>;
   start(orderer: string): Promise<unknown>;
-  /** One transaction; returns the number of its block when it is ordered. */
+  /** Submits one transaction, and returns its block number. */
   submit(): Promise<number>;
-  /** A step begins: what is done or what was found. */
+  /** Announces the start of a step. */
   step(title: string): void;
-  /** How often is looked, a tenth of a second apart, for what should be there. */
+  /** The maximum number of polls for each expectation, 100 ms apart. */
   readonly looksMax?: number;
-  /** Something is as it should be: a query and its answer, or an orderer and its log line. */
+  /** Reports a met expectation: a query and its result, or an orderer and its log line. */
   saw(where: string, what: string): void;
 }
 
-/** Looks, not seconds: a machine that was asleep, or is overloaded, has not used up the time. */
+/**
+ * The limit counts polls instead of seconds, so that a suspended or overloaded machine does not
+ * time out.
+ */
 const LOOKS_MAX = 400;
 const LOOK_AGAIN_MS = 100;
 
-/** Throws a `WatchError`, with what was expected and what was seen, at the first thing that is not as in the blog. */
+/**
+ * Throws a `WatchError` with the expected and actual values at the first difference from the blog.
+ */
 export async function replayBlog(stage: BlogStage): Promise<void> {
   const first = await leaderOf(stage);
   stage.step(`${first.name} leads ${stage.channel}, term ${first.term}`);
@@ -63,7 +68,7 @@ interface Leader {
   readonly term: number;
 }
 
-/** From the metrics, when exactly one says that it leads. */
+/** Waits until the metrics show exactly one leader, and returns it. */
 async function leaderOf(stage: BlogStage, except = ''): Promise<Leader> {
   const ofChannel = `channel="${stage.channel}"`;
   const name = await until(stage, 'one orderer leads', async () => {
@@ -78,7 +83,7 @@ async function leaderOf(stage: BlogStage, except = ''): Promise<Leader> {
   return { name, id: await own('cairn_raft_leader_id'), term: await own('cairn_raft_term') };
 }
 
-/** The leader goes, another leads; it comes back and follows. */
+/** Stops or kills the leader, waits for its successor, and restarts it as a follower. */
 async function replace(stage: BlogStage, old: Leader, how: 'stop' | 'kill'): Promise<Leader> {
   const ends = endsOf(stage);
   stage.step(`npx @cairn/cli ${how} ${old.name}`);
@@ -101,9 +106,9 @@ async function replace(stage: BlogStage, old: Leader, how: 'stop' | 'kill'): Pro
 interface Return {
   readonly old: Leader;
   readonly next: Leader;
-  /** How the old one went. */
+  /** How the old leader was stopped. */
   readonly how: 'stop' | 'kill';
-  /** A block that was ordered without it. */
+  /** A block that was committed while the old leader was down. */
   readonly missed: number;
 }
 
@@ -122,7 +127,7 @@ async function expectReturn(stage: BlogStage, { old, next, how, missed }: Return
   await expectBlock(stage, next, []);
 }
 
-/** Every line of the election that made it leader, the first to the last; how it began. */
+/** Checks the log lines of the leader's election, and returns how the election started. */
 async function expectElection(stage: BlogStage, leader: Leader, fromByte: number): Promise<Way> {
   const { name, id, term } = leader;
   const lines = () => linesAfter(orderer(stage, name), stage.channel, fromByte);
@@ -137,7 +142,10 @@ async function expectElection(stage: BlogStage, leader: Leader, fromByte: number
   return way;
 }
 
-/** One transaction: the leader creates the block, everybody who runs writes it. Returns its number. */
+/**
+ * Submits a transaction, checks that the leader creates its block and that every running orderer
+ * writes it, and returns the block number.
+ */
 async function expectBlock(
   stage: BlogStage,
   leader: Leader,
@@ -154,7 +162,7 @@ async function expectBlock(
   return block;
 }
 
-/** The three queries of the blog, and the two that are better. */
+/** Checks the blog's three queries and their two preferred Cairn equivalents. */
 async function expectQueries(
   stage: BlogStage,
   expected: { readonly leader: string; readonly reporting: number },
@@ -201,7 +209,7 @@ function orderer({ orderers }: BlogStage, name: string): LoggingOrderer {
   return found;
 }
 
-/** The patterns occur in the log after the byte. */
+/** Waits until the log matches the patterns after the byte offset. */
 function expectLog(
   stage: BlogStage,
   name: string,
@@ -212,7 +220,7 @@ function expectLog(
   return expectLines(stage, name, () => linesAfter(source, stage.channel, fromByte), patterns);
 }
 
-/** In this order, others between them allowed. */
+/** Waits until the patterns match in order. Other lines may occur between them. */
 async function expectLines(
   stage: BlogStage,
   name: string,
