@@ -1,12 +1,10 @@
 /** How fast members catch up, from the statuses of the last seconds. Pure. */
 import type { ChannelStatus, ClusterStatus, MemberStatus } from '@cairn/client';
 import { formatNumber } from '@cairn/toolkit';
-import { BEHIND_MAX, spanText } from '@cairn/transport';
+import { BEHIND_MAX } from '@cairn/transport';
 import { columns } from './present.ts';
+import { formatTimeLeft } from './progress.ts';
 import { paint } from './terminal.ts';
-
-const timeLeft = (ms: number): string =>
-  ms < 120_000 ? `${Math.ceil(ms / 1_000)} s left` : `${spanText(ms)} left`;
 
 interface Look {
   readonly atMs: number;
@@ -56,6 +54,6 @@ export class CatchingUp {
     if (blocksPerSecond <= 0) return ['waiting for blocks'];
     const speed = `${formatNumber(Math.ceil(blocksPerSecond))} blocks/s`;
     const caughtUpPerMs = (before.lag - lag!) / elapsedMs;
-    return [speed, caughtUpPerMs > 0 ? timeLeft(lag! / caughtUpPerMs) : 'not getting closer'];
+    return [speed, caughtUpPerMs > 0 ? formatTimeLeft(lag! / caughtUpPerMs) : 'not getting closer'];
   }
 }

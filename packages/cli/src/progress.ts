@@ -3,50 +3,80 @@
  */
 
 import { formatNumber } from '@cairn/toolkit';
+import { spanText } from '@cairn/transport';
 import { Presets, SingleBar } from 'cli-progress';
 import type { Terminal } from './terminal.ts';
 
 export interface ProgressBar {
-  /** `total` may change on the way, if it was known at the start. */
+  /** Reports how much is done. `total` may change while the work runs. */
   update(done: number, total?: number): void;
   stop(): void;
 }
 
 const NOTE_EVERY_MS = 10_000;
+/** A rate measured over less time than this is too noisy to show. */
+const RATE_AFTER_MS = 1_000;
 
-/** Prints a line every ten seconds, and so nothing for short work. */
+export const formatTimeLeft = (ms: number): string =>
+  ms < 120_000 ? `${Math.ceil(ms / 1_000)} s left` : `${spanText(ms)} left`;
+
+/**
+ * Returns a function that formats the average rate and the ETA, such as ", 9,000/s, 12 s left".
+ * The average starts at the first report, because resumed work does not start at zero. It restarts
+ * when the count goes back, as it does for each channel of a data directory.
+ */
+export function createRateFormatter(): (done: number, total: number, nowMs: number) => string {
+  let start = { done: Number.POSITIVE_INFINITY, atMs: 0 };
+  let previous = start.done;
+  return (done, total, nowMs) => {
+    if (done < previous) start = { done, atMs: nowMs };
+    previous = done;
+    const elapsedMs = nowMs - start.atMs;
+    if (elapsedMs < RATE_AFTER_MS || done === start.done) return '';
+    const perMs = (done - start.done) / elapsedMs;
+    const rate = `, ${formatNumber(Math.ceil(perMs * 1_000))}/s`;
+    return total > done ? `${rate}, ${formatTimeLeft((total - done) / perMs)}` : rate;
+  };
+}
+
+/** Prints a line every ten seconds, so short tasks print nothing. */
 function progressNotes(terminal: Terminal, label: string, total: number): ProgressBar {
+  const formatRate = createRateFormatter();
   let notedAtMs = performance.now();
   return {
     update: (done, newTotal = total) => {
       const nowMs = performance.now();
+      const rate = formatRate(done, newTotal, nowMs);
       if (nowMs - notedAtMs < NOTE_EVERY_MS) return;
       notedAtMs = nowMs;
       const of = newTotal === 0 ? '' : ` of ${formatNumber(newTotal)}`;
-      terminal.note(`  ${label}: ${formatNumber(done)}${of}`);
+      terminal.note(`  ${label}: ${formatNumber(done)}${of}${rate}`);
     },
     stop: () => {},
   };
 }
 
-/** With `total` 0 the amount of work is unknown, and only the finished part is shown. */
+/** A `total` of 0 means that the amount of work is unknown: a count is shown instead of a bar. */
 export function progressBar(terminal: Terminal, label: string, total: number): ProgressBar {
   if (!terminal.interactive) return progressNotes(terminal, label, total);
   const format =
-    total === 0 ? `  ${label}: {value}` : `  ${label} [{bar}] {percentage}%  {value} of {total}`;
-  const options = { format, clearOnComplete: true, hideCursor: true, etaBuffer: 100 };
+    total === 0
+      ? `  ${label}: {value}{rate}`
+      : `  ${label} [{bar}] {percentage}%  {value} of {total}{rate}`;
+  const options = { format, clearOnComplete: true, hideCursor: true, barsize: 20 };
   const bar = new SingleBar({ ...options, stream: process.stderr }, Presets.shades_classic);
-  bar.start(total, 0);
+  const formatRate = createRateFormatter();
+  bar.start(total, 0, { rate: '' });
   return {
     update: (done, newTotal) => {
       if (newTotal !== undefined && newTotal !== bar.getTotal()) bar.setTotal(newTotal);
-      bar.update(done);
+      bar.update(done, { rate: formatRate(done, bar.getTotal(), performance.now()) });
     },
     stop: () => bar.stop(),
   };
 }
 
-/** Shows the progress that the work reports until it ends. */
+/** Runs `work` and displays the progress that it reports. */
 export async function withProgress<T>(
   terminal: Terminal,
   label: string,

@@ -10,6 +10,7 @@ import { checkHandover, parseHandover } from '@cairn/archiver';
 import { readDisk } from '@cairn/cluster';
 import {
   type ChainState,
+  type Crypto,
   equalBytes,
   Frontier,
   type Hash,
@@ -21,6 +22,7 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { type StoreFinding, verifyStore } from '@cairn/store';
+import { SignatureLookahead } from './signature-lookahead.ts';
 
 export interface ChannelAudit {
   readonly channel: string;
@@ -76,9 +78,9 @@ class ChannelWalk {
   }
 
   /** Checks the next block. Returns null if it is valid or the chain is already broken. */
-  checkBlock({ bytes, hash }: Stored<'block'>): string | null {
+  checkBlock({ bytes, hash }: Stored<'block'>, verifying: Crypto): string | null {
     if (this.isBroken) return null;
-    const verdict = verifyNext(crypto, this.#state, bytes);
+    const verdict = verifyNext(verifying, this.#state, bytes);
     this.isBroken = !verdict.ok;
     if (!verdict.ok) return `${verdict.message} (${verdict.reason})`;
     this.#append(verdict.state);
@@ -127,9 +129,27 @@ class ChannelWalk {
   }
 }
 
+const blockIn = (finding: StoreFinding): Uint8Array | undefined =>
+  finding.type === 'block' ? finding.bytes : undefined;
+
+const BATCH_FINDINGS = 128;
+const BATCH_BYTES = 1024 * 1024;
+
+function* inBatches(findings: Iterable<StoreFinding>): Generator<StoreFinding[]> {
+  let batch: StoreFinding[] = [];
+  let bytes = 0;
+  for (const finding of findings) {
+    bytes += blockIn(finding)?.length ?? 0;
+    if (batch.push(finding) < BATCH_FINDINGS && bytes < BATCH_BYTES) continue;
+    yield batch;
+    [batch, bytes] = [[], 0];
+  }
+  yield batch;
+}
+
 type Walks = Map<string, ChannelWalk>;
 
-function checkFinding(walks: Walks, finding: StoreFinding): DataFinding | null {
+function checkFinding(walks: Walks, finding: StoreFinding, verifying: Crypto): DataFinding | null {
   if (finding.type === 'damage') {
     const { channel = null, number = null, record } = finding.error.details;
     const walk = walks.get(channel ?? '');
@@ -144,7 +164,7 @@ function checkFinding(walks: Walks, finding: StoreFinding): DataFinding | null {
     message === null ? null : { channel, number, message };
   switch (finding.type) {
     case 'block':
-      return found(finding.number, walk.checkBlock(finding));
+      return found(finding.number, walk.checkBlock(finding, verifying));
     case 'elsewhere':
       walk.skipPruned(finding);
       return null;
@@ -168,15 +188,18 @@ export const auditData = (
 ): Promise<DataAudit> =>
   readDisk(
     directory,
-    (disk) => {
+    async (disk) => {
       const walks: Walks = new Map();
       const findings: DataFinding[] = [];
-      for (const finding of verifyStore(disk)) {
-        const fault = checkFinding(walks, finding);
-        if (fault !== null) findings.push(fault);
-        if (finding.type !== 'block') continue;
-        const { verified, height } = walks.get(finding.channel.name)!;
-        progress(verified, height);
+      const lookahead = new SignatureLookahead();
+      for await (const batch of lookahead.readAhead(inBatches(verifyStore(disk)), blockIn)) {
+        for (const finding of batch) {
+          const fault = checkFinding(walks, finding, lookahead.crypto);
+          if (fault !== null) findings.push(fault);
+          if (finding.type !== 'block') continue;
+          const { verified, height } = walks.get(finding.channel.name)!;
+          progress(verified, height);
+        }
       }
       return { channels: [...walks.values()].map(({ audit }) => audit), findings };
     },

@@ -10,6 +10,7 @@ import type { ChannelClient, InfoReply } from '@cairn/client';
 import { type ChainState, TILE_WIDTH, toHex, verifyNext } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { CairnError } from '@cairn/transport';
+import { SignatureLookahead } from './signature-lookahead.ts';
 
 export interface MemberHeight {
   readonly name: string;
@@ -82,19 +83,20 @@ interface Row {
   readonly copies: readonly Copy[];
 }
 
+const isBadBlock = (error: unknown): error is CairnError =>
+  error instanceof CairnError && ['VERIFICATION_FAILED', 'DATA_DAMAGED'].includes(error.code);
+
 async function fetchFrom(channel: ChannelClient, member: string, number: number): Promise<Copy> {
   try {
     return { member, fetched: (await channel.blockOf(member, number)).bytes };
   } catch (error) {
-    const isAboutBlock =
-      error instanceof CairnError && ['VERIFICATION_FAILED', 'DATA_DAMAGED'].includes(error.code);
-    if (isAboutBlock) return { member, fetched: error.message };
+    if (isBadBlock(error)) return { member, fetched: error.message };
     throw error;
   }
 }
 
-/** Blocks requested at once from each member. */
-const WINDOW_BLOCKS = 32;
+/** The minimum number of blocks that are fetched together from each member. */
+const ROWS_MIN = 16;
 
 /**
  * Those that have the block on their disk. One that no member has there comes from an archive, whoever is asked: it is read
@@ -107,25 +109,62 @@ function holdersOf(members: readonly MemberHeight[], number: number): readonly M
   return onDisk.length > 0 || all.length === 0 ? onDisk : [all[file % all.length]!];
 }
 
-/** The copies of each block, in order. The next blocks are requested ahead. */
-async function* rowsOf(
+/**
+ * Fetches the copies of one or more consecutive blocks, starting at `from` and ending before
+ * `height`. All of these blocks are requested from the members that hold the first one.
+ */
+async function fetchRows(
+  channel: ChannelClient,
+  members: readonly MemberHeight[],
+  from: number,
+  height: number,
+): Promise<Row[]> {
+  const holders = holdersOf(members, from);
+  const boundaries = members.flatMap(({ height, kept = 0 }) => [height, kept]);
+  const nextFile = (Math.floor(from / TILE_WIDTH) + 1) * TILE_WIDTH;
+  const end = Math.min(height, nextFile, ...boundaries.filter((number) => number > from));
+  const batches = await Promise.all(
+    holders.map(({ name }) =>
+      channel.batchOf(name, from, end - from).catch((error): Uint8Array[] => {
+        if (isBadBlock(error)) return [];
+        throw error;
+      }),
+    ),
+  );
+  // Batches are short if blocks are large or damaged, or if an orderer predates batches. The
+  // remaining copies are then requested individually and concurrently.
+  const shortest = Math.min(end - from, ...batches.map(({ length }) => length));
+  const length = Math.min(end - from, Math.max(shortest, ROWS_MIN));
+  const fetchRow = async (offset: number): Promise<Row> => {
+    const number = from + offset;
+    const copies = holders.map(({ name: member }, at) => {
+      const fetched = batches[at]![offset];
+      return fetched === undefined ? fetchFrom(channel, member, number) : { member, fetched };
+    });
+    return { number, copies: await Promise.all(copies) };
+  };
+  return await Promise.all(Array.from({ length }, (_, offset) => fetchRow(offset)));
+}
+
+/** Yields the copies of all blocks in order, and fetches the next rows in the meantime. */
+async function* readRows(
   channel: ChannelClient,
   members: readonly MemberHeight[],
   height: number,
-): AsyncGenerator<Row, void, undefined> {
-  const window: Promise<Copy[]>[] = [];
-  for (let number = 0, next = 0; number < height; number++) {
-    for (; next < height && window.length < WINDOW_BLOCKS; next++) {
-      const asked = next;
-      const holders = holdersOf(members, next);
-      const copies = Promise.all(holders.map(({ name }) => fetchFrom(channel, name, asked)));
-      // The consumer handles a failure later; until then it must not count as unhandled.
-      copies.catch(() => {});
-      window.push(copies);
-    }
-    yield { number, copies: await window.shift()! };
+): AsyncGenerator<Row[], void, undefined> {
+  const fetch = (from: number) =>
+    from < height ? fetchRows(channel, members, from, height) : null;
+  for (let next = fetch(0); next !== null; ) {
+    const rows: Row[] = await next;
+    next = fetch(rows.at(-1)!.number + 1);
+    // A failure is handled in the next iteration, and must not count as unhandled until then.
+    next?.catch(() => {});
+    yield rows;
   }
 }
+
+const firstCopyIn = ({ copies }: Row): Uint8Array | undefined =>
+  copies.map(({ fetched }) => fetched).find((fetched) => typeof fetched !== 'string');
 
 interface Judged {
   /** The chain after the block; null if no valid copy continues the chain. */
@@ -138,13 +177,17 @@ interface Judged {
 }
 
 /** Verifies every copy of one block against the chain before it, and compares the copies. */
-export function judgeRow(state: ChainState | null, { number, copies }: Row): Judged {
+export function judgeRow(
+  state: ChainState | null,
+  { number, copies }: Row,
+  crypto = nodeCrypto,
+): Judged {
   const findings = unreadableIn({ number, copies });
   const versions: { bytes: Uint8Array; state: ChainState; members: string[] }[] = [];
   for (const { member, fetched: bytes } of copies) {
     if (typeof bytes === 'string') continue;
     const same = versions.find((version) => Buffer.compare(bytes, version.bytes) === 0);
-    const verdict = same === undefined ? verifyNext(nodeCrypto, state, bytes) : null;
+    const verdict = same === undefined ? verifyNext(crypto, state, bytes) : null;
     if (verdict === null) same?.members.push(member);
     else if (verdict.ok) versions.push({ bytes, state: verdict.state, members: [member] });
     else findings.push({ member, number, message: `${verdict.message} (${verdict.reason})` });
@@ -189,23 +232,26 @@ export async function auditMembers(
   const forked = new Set<string>();
   let state: ChainState | null = null;
   let verified = 0;
-  for await (const { number, copies } of rowsOf(channel, members, height)) {
-    const row = { number, copies: copies.filter(({ member }) => !forked.has(member)) };
-    progress(number + 1, height);
-    // After a block without a valid copy the chain cannot be followed.
-    if (verified < number) {
-      findings.push(...unreadableIn(row));
-      continue;
+  const lookahead = new SignatureLookahead();
+  for await (const rows of lookahead.readAhead(readRows(channel, members, height), firstCopyIn)) {
+    for (const { number, copies } of rows) {
+      const row = { number, copies: copies.filter(({ member }) => !forked.has(member)) };
+      progress(number + 1, height);
+      // After a block without a valid copy the chain cannot be followed.
+      if (verified < number) {
+        findings.push(...unreadableIn(row));
+        continue;
+      }
+      const judged = judgeRow(state, row, lookahead.crypto);
+      findings.push(...judged.findings);
+      for (const member of judged.forked) forked.add(member);
+      state = judged.state;
+      if (state === null) continue;
+      verified = number + 1;
+      if (number !== certified?.number || toHex(state.hash) === certified.hash) continue;
+      const message = 'it is not the one that a majority of the voters has certified';
+      findings.push(...judged.holders.map((member) => ({ member, number, message })));
     }
-    const judged = judgeRow(state, row);
-    findings.push(...judged.findings);
-    for (const member of judged.forked) forked.add(member);
-    state = judged.state;
-    if (state === null) continue;
-    verified = number + 1;
-    if (number !== certified?.number || toHex(state.hash) === certified.hash) continue;
-    const message = 'it is not the one that a majority of the voters has certified';
-    findings.push(...judged.holders.map((member) => ({ member, number, message })));
   }
   return { members, verified, channelId: channel.channelId, findings };
 }

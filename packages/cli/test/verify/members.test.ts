@@ -119,9 +119,10 @@ test('old blocks are read once if they are on no disk, and compared where they a
     const asked: string[] = [];
     const channel = {
       channelId: 'ab',
-      blockOf: async (member: string, number: number) => {
-        asked.push(`${member} ${number}`);
-        return { bytes: chain[number]! };
+      batchOf: async (member: string, from: number, blocksMax: number) => {
+        const blocks = chain.slice(from, from + blocksMax);
+        asked.push(...blocks.map((_, at) => `${member} ${from + at}`));
+        return blocks;
       },
     } as unknown as ChannelClient;
     const members = kept.map((first, at) => ({ name: `orderer${at + 1}`, height: 2, kept: first }));

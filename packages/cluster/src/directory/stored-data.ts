@@ -18,7 +18,7 @@ export async function readStore<Result>(
 /** Nothing in the directory is changed. Throws a `StoreError`, for example because an orderer uses it. */
 export async function readDisk<Result>(
   directory: string,
-  read: (disk: Disk) => Result,
+  read: (disk: Disk) => Result | Promise<Result>,
   options: { fullCheck?: boolean; onCheckProgress?: (done: number, total: number) => void } = {},
 ): Promise<Result> {
   // Loaded only here: most commands do not need the database.
@@ -28,7 +28,7 @@ export async function readDisk<Result>(
   };
   const disk = await openLmdbDisk({ ...options, directory, readOnly: true, fatal });
   try {
-    return read(disk);
+    return await read(disk);
   } finally {
     await disk.close();
   }

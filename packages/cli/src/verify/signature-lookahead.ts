@@ -1,0 +1,142 @@
+/**
+ * Verifies the signatures of upcoming blocks on all cores, while the caller checks the chain
+ * sequentially.
+ *
+ * The caller verifies each block as usual, with `crypto`. A signature is accepted without further
+ * work only if a worker thread found exactly this key, message and signature valid. Every other
+ * signature is verified inline, so a wrong guess of the key costs time but cannot change a verdict.
+ */
+import { availableParallelism } from 'node:os';
+import {
+  type Block,
+  type ChannelConfig,
+  type Crypto,
+  configOf,
+  decodeBlock,
+  decodeKey,
+  LedgerError,
+  type SignedMessage,
+  signingBytes,
+  transactionAt,
+  transactionSigningBytes,
+} from '@cairn/ledger';
+import type { SignatureThreads } from '@cairn/orderer';
+import { nodeCrypto } from '@cairn/platform';
+
+/** Starting threads takes longer than verifying this many signatures inline. */
+const INLINE_SIGNATURES = 1_000;
+const LOOKAHEAD_SIGNATURES = 2_048 * availableParallelism();
+const LOOKAHEAD_BYTES = 16 * 1024 * 1024;
+
+interface QueuedBatch<T> {
+  readonly items: readonly T[];
+  readonly signatureCount: number;
+  readonly bytes: number;
+  readonly valid: Promise<ReadonlySet<string>>;
+}
+
+const fingerprint = ({ author, message, signature }: SignedMessage): string =>
+  Buffer.concat([author, signature, message]).toString('latin1');
+
+export class SignatureLookahead {
+  readonly #inlineSignatures: number;
+  #threads: SignatureThreads | null = null;
+  #signatureCount = 0;
+  /** The valid signatures of the batch that the caller is processing. */
+  #valid: ReadonlySet<string> = new Set();
+  /** The unverified configuration after the last block that was read ahead. */
+  #config: ChannelConfig | null = null;
+  #proposerKeys = new Map<number, Uint8Array | LedgerError>();
+
+  readonly crypto: Crypto = {
+    ...nodeCrypto,
+    createVerifier: (author) => {
+      const { publicKey, verify } = nodeCrypto.createVerifier(author);
+      return {
+        publicKey,
+        verify: (message, signature) =>
+          this.#valid.has(fingerprint({ author: publicKey, message, signature })) ||
+          verify(message, signature),
+      };
+    },
+  };
+
+  constructor(inlineSignatures = INLINE_SIGNATURES) {
+    this.#inlineSignatures = inlineSignatures;
+  }
+
+  /** Yields the batches in order, each once the signatures of its blocks have been verified. */
+  async *readAhead<T>(
+    batches: AsyncIterable<readonly T[]> | Iterable<readonly T[]>,
+    blockOf: (item: T) => Uint8Array | undefined,
+  ): AsyncGenerator<readonly T[], void, undefined> {
+    const queue: QueuedBatch<T>[] = [];
+    const total = (field: 'bytes' | 'signatureCount') =>
+      queue.reduce((sum, batch) => sum + batch[field], 0);
+    const take = async (): Promise<readonly T[]> => {
+      const { items, valid } = queue.shift()!;
+      this.#valid = await valid;
+      return items;
+    };
+    try {
+      for await (const items of batches) {
+        const blocks = items.map(blockOf).filter((bytes) => bytes !== undefined);
+        const signed = blocks.flatMap((bytes) => this.#signaturesIn(bytes));
+        this.#signatureCount += signed.length;
+        if (this.#threads === null && this.#signatureCount > this.#inlineSignatures) {
+          const { SignatureThreads } = await import('@cairn/orderer');
+          this.#threads = new SignatureThreads(availableParallelism());
+        }
+        queue.push({
+          items,
+          // Items without a signature count too, which keeps the queue bounded.
+          signatureCount: Math.max(signed.length, items.length),
+          bytes: blocks.reduce((sum, { length }) => sum + length, 0),
+          valid: this.#verify(signed),
+        });
+        while (total('signatureCount') > LOOKAHEAD_SIGNATURES || total('bytes') > LOOKAHEAD_BYTES) {
+          yield await take();
+        }
+      }
+      while (queue.length > 0) yield await take();
+    } finally {
+      await this.#threads?.close();
+      this.#threads = null;
+    }
+  }
+
+  #verify(signed: readonly SignedMessage[]): Promise<ReadonlySet<string>> {
+    return new Promise((resolve) => {
+      if (this.#threads === null) return resolve(new Set());
+      this.#threads.verify(signed, (isValid) =>
+        resolve(new Set(signed.filter((_, at) => isValid[at]).map(fingerprint))),
+      );
+    });
+  }
+
+  #signaturesIn(bytes: Uint8Array): SignedMessage[] {
+    const block = decodeBlock(nodeCrypto, bytes);
+    if (block instanceof LedgerError) return [];
+    const { header, hash, signature } = block;
+    if (header.kind === 'config') {
+      const config = configOf(block);
+      this.#config = config instanceof LedgerError ? null : config;
+      this.#proposerKeys = new Map(this.#config?.nodes.map(({ id, key }) => [id, decodeKey(key)]));
+      return [];
+    }
+    const author = this.#proposerKeys.get(header.proposer);
+    if (author === undefined || author instanceof LedgerError) return [];
+    const hasWriters = this.#config?.policies.writers !== undefined;
+    const ofProposer = { author, message: signingBytes(hash), signature };
+    return hasWriters ? [ofProposer, ...authorSignaturesIn(block)] : [ofProposer];
+  }
+}
+
+function authorSignaturesIn({ header, body }: Block): SignedMessage[] {
+  return Array.from({ length: body.count }, (_, at) => transactionAt(body, at)).flatMap((each) => {
+    const { author, signature } = each;
+    if (author === undefined || signature === undefined) return [];
+    const message = transactionSigningBytes(nodeCrypto, header.channelId, author, each);
+    return [{ author, message, signature }];
+  });
+}
