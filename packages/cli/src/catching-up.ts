@@ -1,4 +1,4 @@
-/** How fast members catch up, from the statuses of the last seconds. Pure. */
+/** Computes the rate and ETA of members that are catching up, from recent cluster statuses. */
 import type { ChannelStatus, ClusterStatus, MemberStatus } from '@cairn/client';
 import { formatNumber } from '@cairn/toolkit';
 import { BEHIND_MAX } from '@cairn/transport';
@@ -6,7 +6,7 @@ import { columns } from './present.ts';
 import { formatTimeLeft } from './progress.ts';
 import { paint } from './terminal.ts';
 
-interface Look {
+interface Sample {
   readonly atMs: number;
   readonly channels: readonly ChannelStatus[];
 }
@@ -19,11 +19,11 @@ export function isCatchingUp({ state, lag }: MemberStatus): boolean {
 }
 
 export class CatchingUp {
-  #looks: readonly Look[] = [];
+  #samples: readonly Sample[] = [];
 
   add({ channels }: ClusterStatus, atMs: number): void {
-    const recent = this.#looks.filter((look) => atMs - look.atMs <= SPAN_MS);
-    this.#looks = [...recent, { atMs, channels }];
+    const recent = this.#samples.filter((sample) => atMs - sample.atMs <= SPAN_MS);
+    this.#samples = [...recent, { atMs, channels }];
   }
 
   view({ channel, height, members }: ChannelStatus): readonly string[] {
@@ -42,10 +42,10 @@ export class CatchingUp {
     return rows.length === 0 ? [] : [columns(rows)];
   }
 
-  /** New blocks arrive meanwhile, so only a shrinking lag has an end. */
+  /** New blocks keep arriving, so there is an ETA only while the lag is shrinking. */
   #speedOf(channel: string, { name, height, lag }: MemberStatus): string[] {
-    const [first] = this.#looks;
-    const elapsedMs = (this.#looks.at(-1)?.atMs ?? 0) - (first?.atMs ?? 0);
+    const [first] = this.#samples;
+    const elapsedMs = (this.#samples.at(-1)?.atMs ?? 0) - (first?.atMs ?? 0);
     const before = first?.channels
       .find((each) => each.channel === channel)
       ?.members.find((each) => each.name === name);

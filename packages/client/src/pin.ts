@@ -1,17 +1,20 @@
 /**
- * Which ledger a name means. A channel can be removed and created again under its name, and two clusters can have
- * channels of the same name; the channel id, the hash of block 0, tells them apart.
+ * Binds a channel name to one ledger. A channel can be removed and re-created under the same name,
+ * and two clusters can use the same name. The channel id, which is the hash of the genesis block,
+ * distinguishes them.
  *
- *   the id comes from                      when the name belongs to another ledger
- *   -------------------------------------  -----------------------------------------------------------------
- *   the application: genesis, channelId    every call ends with CHANNEL_MISMATCH, and nothing is ordered
- *   the first reply                        calls that have begun end with CHANNEL_MISMATCH, and nothing is
- *                                          ordered; calls after the first such error use the other ledger,
- *                                          but the ids of earlier ones are refused once more (`open-ids.ts`)
- *   nothing: a request to the REST API     it is answered from the ledger that has the name now
- *   without a channel id
+ * If the name turns out to belong to a different ledger, the outcome depends on where the id came
+ * from:
  *
- * One pin belongs to one ledger for ever: `ChannelClient` takes another pin for the next ledger.
+ * - From the application (`genesis` or `channelId`): every call fails with `CHANNEL_MISMATCH`, and
+ *   nothing is ordered.
+ * - From the first reply: calls in progress fail with `CHANNEL_MISMATCH`, and nothing is ordered.
+ *   Later calls use the new ledger, but the transaction ids of the earlier calls are rejected once
+ *   more (see `open-ids.ts`).
+ * - From nowhere (a REST request without a channel id): the ledger that currently has the name
+ *   serves the request.
+ *
+ * A pin never changes its ledger. `ChannelClient` creates a new pin for the next one.
  */
 import {
   CairnError,
@@ -25,7 +28,7 @@ const CHANNEL_ID = /^[0-9a-f]{64}$/;
 
 export class ChannelPin {
   readonly channel: string;
-  /** Whether the application chose the ledger. */
+  /** True if the application specified the ledger. */
   readonly isGiven: boolean;
   #channelId: string | null;
   #served = false;
@@ -45,27 +48,29 @@ export class ChannelPin {
     this.isGiven = isGiven;
   }
 
-  /** Null until the first answer. */
+  /** The channel id, or null until the first reply. */
   get channelId(): string | null {
     return this.#channelId;
   }
 
-  /** An orderer has answered: missing responders are temporary, not a wrong name. */
+  /**
+   * True once an orderer has replied. After that, no responders means an outage, not a wrong name.
+   */
   get served(): boolean {
     return this.#served;
   }
 
-  /** The ledger has at least this many blocks, as answers have shown. */
+  /** A lower bound on the ledger's height, based on replies. */
   get height(): number {
     return this.#height;
   }
 
-  /** An answer of the ledger shows that it has a block of this number. */
+  /** Records that a reply showed this block to exist. */
   hasBlock(number: number): void {
     if (number >= this.#height) this.#height = number + 1;
   }
 
-  /** The ledger has at least this many blocks, as receipts of this client say. */
+  /** A lower bound on the ledger's height, based on this client's receipts. */
   get receiptHeight(): number {
     return this.#receiptHeight;
   }
@@ -75,13 +80,13 @@ export class ChannelPin {
     if (block >= this.#receiptHeight) this.#receiptHeight = block + 1;
   }
 
-  /** `cairn recover` lets a ledger go on with fewer blocks: what earlier answers have shown no longer holds. */
+  /** Lowers the known heights after `cairn recover` has discarded blocks. */
   recovered(height: number): void {
     this.#height = height;
     this.#receiptHeight = Math.min(height, this.#receiptHeight);
   }
 
-  /** The pin for calls that begin now: another one after `giveUpFor`. */
+  /** The pin to use for new calls: this one, or its successor after `giveUpFor`. */
   get next(): ChannelPin {
     if (this.#successor === null) return this;
     const next = new ChannelPin(this.channel, this.#successor, false);
@@ -89,7 +94,7 @@ export class ChannelPin {
     return next;
   }
 
-  /** True if the answer comes from the pinned channel; the first answer pins. */
+  /** Returns true if a reply is from the pinned ledger. The first reply sets the pin. */
   accepts(channelId: unknown): boolean {
     const accepted =
       this.#channelId === null ? this.#pin(channelId) : channelId === this.#channelId;
@@ -103,18 +108,24 @@ export class ChannelPin {
     return true;
   }
 
-  /** The application learns now that the name belongs to another ledger. A pin that it gave stays. */
+  /**
+   * Switches new calls to another ledger when the application is told of the mismatch. Has no
+   * effect if the application specified the ledger.
+   */
   giveUpFor(channelId: unknown): void {
     const isOther = typeof channelId === 'string' && channelId !== this.#channelId;
     if (!this.isGiven && isOther && CHANNEL_ID.test(channelId)) this.#successor ??= channelId;
   }
 
-  /** The error for something that belongs to the ledger with the id `wanted`, when this one has the name. */
+  /** Returns the error for input that belongs to the ledger `wanted` instead of the pinned one. */
   mismatchOf(wanted: string): CairnError {
     return new CairnError(channelMismatch(this.channel, wanted, String(this.#channelId)));
   }
 
-  /** The error for an answer of another ledger; `BAD_REPLY` if it names none. */
+  /**
+   * Returns the error for a reply from a different ledger, or `BAD_REPLY` if the reply has no valid
+   * channel id.
+   */
   mismatch(channelId: unknown): CairnError {
     if (typeof channelId !== 'string' || !CHANNEL_ID.test(channelId)) {
       const message = `The reply for ${this.channel} is not from a Cairn orderer: it has no channel id.`;
@@ -124,7 +135,10 @@ export class ChannelPin {
   }
 }
 
-/** The header with which an orderer refuses a request for another ledger. None before the first reply. */
+/**
+ * Returns the header that makes an orderer with a different ledger reject the request. Empty until
+ * the channel id is known.
+ */
 export function pinHeaders({ channelId }: Pick<ChannelPin, 'channelId'>): HeaderRecord {
   return channelId === null ? {} : { [headerNames.channelId]: channelId };
 }

@@ -1,4 +1,4 @@
-/** Exports for programs that verify blocks and proofs themselves, also in a browser. */
+/** The API for applications that verify blocks and proofs themselves. It also runs in browsers. */
 export type { ProofSignature, VerifiedProof } from '@cairn/ledger';
 export { ChannelPin } from './pin.ts';
 export {

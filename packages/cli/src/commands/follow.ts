@@ -1,4 +1,4 @@
-/** `cairn follow`: the blocks of a channel as they are made, verified, each once and in order. */
+/** `cairn follow` prints verified blocks as they are committed, in order and exactly once. */
 
 import { type Cancellable, type Clock, realClock } from '@cairn/platform';
 import { usageError } from '@cairn/toolkit';
@@ -22,20 +22,20 @@ const afterSchema = z
     return { number: Number(number), hash };
   });
 
-/** A server that restarts is back sooner. */
-const DISCONNECTED_TOLD_AFTER_MS = 2_000;
+/** Shorter outages, such as a NATS server restart, are not reported. */
+const DISCONNECT_NOTICE_MS = 2_000;
 
-/** Says why no blocks come, and when they can come again. */
+/** Tells the user when the NATS connection is lost and when it is restored. */
 export function noteLostConnection(
   bus: Pick<Bus, 'onConnectionChange'>,
   terminal: Pick<Terminal, 'note'>,
   clock: Pick<Clock, 'after'>,
 ): Cancellable {
   let waiting: Cancellable | null = null;
-  let isTold = false;
+  let isReported = false;
   let isOver = false;
   const tell = () => {
-    isTold = true;
+    isReported = true;
     terminal.note(
       'No connection to NATS: its server is down, or does not accept this login any longer. Trying again until Ctrl-C.',
     );
@@ -43,9 +43,9 @@ export function noteLostConnection(
   bus.onConnectionChange((connected) => {
     waiting?.cancel();
     if (isOver) return;
-    waiting = connected ? null : clock.after(DISCONNECTED_TOLD_AFTER_MS, tell);
-    if (connected && isTold) terminal.note('Connected to NATS again.');
-    if (connected) isTold = false;
+    waiting = connected ? null : clock.after(DISCONNECT_NOTICE_MS, tell);
+    if (connected && isReported) terminal.note('Connected to NATS again.');
+    if (connected) isReported = false;
   });
   const cancel = () => {
     isOver = true;

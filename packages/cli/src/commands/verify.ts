@@ -1,6 +1,6 @@
 /**
- * `cairn verify`: verifies blocks from their bytes, without trust in an orderer. It checks
- * everything, lists all faults, and then exits with code 5.
+ * `cairn verify` verifies blocks from their bytes, without trusting any orderer. It checks
+ * everything, lists all faults, and exits with code 5 if there are any.
  */
 import {
   type ChannelClient,
@@ -64,7 +64,7 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-/** Throws if --genesis names block 0 of another channel. */
+/** Reads the --genesis file, if given. Throws if it belongs to a different channel. */
 function genesisFor(input: Pick<Input, 'genesis'>, channel: string, channelId: string) {
   if (input.genesis === undefined) return undefined;
   const genesis = readGenesis(input.genesis);
@@ -79,7 +79,10 @@ interface Fault {
   readonly message: string;
 }
 
-/** `whereOf` names the place, in which a fault of no single block is. */
+/**
+ * Combines faults into one error. `whereOf` describes the location of a fault, such as a member or
+ * directory.
+ */
 function failureOf<F extends Fault>(faults: readonly F[], whereOf: (fault: F) => string) {
   const sentences = faults.map((fault) => {
     const { number, message } = fault;
@@ -89,7 +92,7 @@ function failureOf<F extends Fault>(faults: readonly F[], whereOf: (fault: F) =>
   return verificationFailed(firstOf(sentences));
 }
 
-/** What a majority of the voters has signed, and why that may not be all. */
+/** The certified height, and the reason why it may be out of date. */
 interface Certificate {
   readonly height: number;
   readonly problem: string | null;
@@ -102,12 +105,12 @@ function membersResult(
   { height: certifiedHeight, problem }: Certificate,
 ): Result {
   const { members, verified, findings } = audit;
-  // The members are those that the orderer with most blocks names.
+  // Take the member list from the orderer with the most blocks.
   const [newest] = answers.toSorted((one, other) => other.info.height - one.info.height);
   const named = newest?.info.members.map(({ name }) => name) ?? [];
   const missing = named.filter((name) => !answers.some(({ orderer }) => orderer === name));
   const certified = Math.min(certifiedHeight, verified);
-  // Scripts of the first release read `finding`, the first one or null.
+  // `finding` is the first finding or null. Scripts written for release 0.1 read it.
   const json = { channel, ...audit, finding: findings[0] ?? null, missing, certified };
   if (findings.length > 0) {
     return { json, failure: failureOf(findings, ({ member }) => `${channel} on ${member}`) };
@@ -137,7 +140,10 @@ function membersResult(
   return { json, text };
 }
 
-/** A channel that has stopped on an orderer is a finding, even if its blocks are valid. A full disk says nothing of them. */
+/**
+ * Reports each orderer on which the channel has stopped, even if its blocks are valid. A full disk
+ * is not reported, because it says nothing about the blocks.
+ */
 function stoppedOn(answers: readonly InfoAnswer[]): Finding[] {
   return answers.flatMap(({ orderer, info: { state, problem } }) =>
     state === 'stopped' && problem !== null && problem.code !== 'DISK_FULL'
@@ -177,11 +183,14 @@ export async function verifyMembers(
     auditMembers(unverified, members, progress, newest),
   );
   const findings = [...stoppedOn(answers), ...others, ...audit.findings];
-  // The same light client notices another history that was shown meanwhile.
+  // Reusing the light client detects a different history that was presented during the audit.
   return membersResult(channel, { ...audit, findings }, answers, await certificateOf(light));
 }
 
-/** An orderer could show old settings: `problem` is null only if a majority has just signed. */
+/**
+ * Updates the light client. An orderer could serve an outdated configuration, so `problem` is null
+ * only if a majority signed recently.
+ */
 export async function certificateOf(light: LightClient | null): Promise<Certificate> {
   let problem: string | null = null;
   try {
@@ -206,7 +215,7 @@ async function certifiedBlock(
 }
 
 async function verifyData(directory: string, { terminal }: Session): Promise<Result> {
-  // Loaded only here: no other command should wait for the database.
+  // Import lazily, so that other commands do not pay for loading LMDB.
   const { auditData } = await import('../verify/data.ts');
   let noteAtMs = performance.now() + 10_000;
   const { channels, findings } = await withProgress(terminal, 'verifying', 0, (progress) =>
@@ -233,7 +242,7 @@ async function verifyData(directory: string, { terminal }: Session): Promise<Res
   return { json, text };
 }
 
-/** The first false statement in the receipt, or null. */
+/** Returns the first way in which the receipt contradicts the block, or null. */
 function receiptFault(receipt: Receipt, block: VerifiedBlock): string | null {
   if (block.hash !== receipt.blockHash) {
     return `block ${block.number} has the hash ${block.hash}, not ${receipt.blockHash}`;
@@ -250,7 +259,7 @@ function receiptFault(receipt: Receipt, block: VerifiedBlock): string | null {
     : `the transaction at that place is ${transaction.id}`;
 }
 
-/** Looks at the files first: a wrong one needs no connection. */
+/** Reads the files before connecting, so that an invalid file is reported without a connection. */
 async function verifyReceipt(path: string, input: Input, session: Session): Promise<Result> {
   const receipt = await readReceipt(path);
   const { id, channel, channelId, block: number, index } = receipt;
@@ -277,8 +286,8 @@ async function verifyReceipt(path: string, input: Input, session: Session): Prom
     : { json, failure: verificationFailed(`The receipt of ${id} is false: ${fault}.`) };
 }
 
-/** An option that is not used would seem to have been verified. */
-function refuseUnused(input: Input): void {
+/** Rejects options that would be ignored, because the user would assume that they were verified. */
+function rejectUnusedOptions(input: Input): void {
   const { channel, data, receipt, proof, evidence, archive, postgres } = input;
   const { state, signatures, witnesses } = input;
   const all = [channel, data, receipt, proof, evidence, archive, postgres];
@@ -320,7 +329,7 @@ export const verifyCommand = defineCommand({
   schema,
   run: async (input, session) => {
     const { channel, data, receipt, proof, evidence, archive, postgres, genesis } = input;
-    refuseUnused(input);
+    rejectUnusedOptions(input);
     if (proof !== undefined) return judgeProof(proof, input);
     if (evidence !== undefined) return judgeEvidence(evidence, input);
     if (archive !== undefined) return await judgeArchive(archive, input, session);

@@ -1,10 +1,10 @@
 /**
- * The audit of a channel over all its reachable members: the chain is verified from block 0 on, and every member's bytes
- * are compared, block by block.
+ * Audits a channel across all reachable members. The chain is verified from the genesis block, and
+ * the members' copies of each block are compared byte by byte.
  *
- * Identical copies are verified once. A copy that differs is verified separately: if it is valid
- * too, it is a fork, otherwise it is damaged. The audit continues after a finding with the copy
- * that most members have.
+ * Identical copies are verified once. A copy that differs is verified separately: it is a fork if
+ * it is also valid, and damaged otherwise. After a finding, the audit continues with the copy that
+ * most members have.
  */
 import type { ChannelClient, InfoReply } from '@cairn/client';
 import { type ChainState, TILE_WIDTH, toHex, verifyNext } from '@cairn/ledger';
@@ -15,7 +15,7 @@ import { SignatureLookahead } from './signature-lookahead.ts';
 export interface MemberHeight {
   readonly name: string;
   readonly height: number;
-  /** The first block from which on it has all on its disk; left out if it has all. */
+  /** The first block that the member has not pruned. Omitted if it has all blocks. */
   readonly kept?: number;
 }
 
@@ -28,22 +28,30 @@ export interface Finding {
 
 export interface MembersAudit {
   readonly members: readonly MemberHeight[];
-  /** Blocks that are sound on at least one member, and linked to all before them. */
+  /**
+   * The number of blocks that are valid on at least one member and linked to all earlier blocks.
+   */
   readonly verified: number;
   readonly channelId: string | null;
-  /** In the order of the blocks. */
+  /** Sorted by block number. */
   readonly findings: readonly Finding[];
 }
 
 interface LedgerMembers {
   readonly channelId: string;
-  /** The longest chain first. */
+  /** Sorted by height, highest first. */
   readonly members: readonly MemberHeight[];
-  /** The members with another ledger of the same name, from an old backup for example. */
+  /**
+   * Findings for members that have a different ledger with the same name, for example from an old
+   * backup.
+   */
   readonly others: readonly Finding[];
 }
 
-/** The members that have the ledger with the id `pinned`; null: the one that most of them have. */
+/**
+ * Selects the members whose channel id is `pinned`, or the most common channel id if `pinned` is
+ * null.
+ */
 export function membersOfLedger(
   answers: readonly {
     readonly orderer: string;
@@ -58,7 +66,8 @@ export function membersOfLedger(
   const members = answers
     .filter(({ info }) => info.channelId === channelId)
     .map(({ orderer, info }) => ({
-      ...{ name: orderer, height: info.height },
+      name: orderer,
+      height: info.height,
       ...(info.kept && { kept: info.kept }),
     }))
     .sort((left, right) => right.height - left.height || left.name.localeCompare(right.name));
@@ -72,7 +81,7 @@ export function membersOfLedger(
   return { channelId, members, others };
 }
 
-/** Bytes, or why there are none. */
+/** One member's copy of a block: its bytes, or the reason why it could not be read. */
 interface Copy {
   readonly member: string;
   readonly fetched: Uint8Array | string;
@@ -99,8 +108,8 @@ async function fetchFrom(channel: ChannelClient, member: string, number: number)
 const ROWS_MIN = 16;
 
 /**
- * Those that have the block on their disk. One that no member has there comes from an archive, whoever is asked: it is read
- * once, from one member for each file of the archive.
+ * Returns the members that have the block on disk. If all have pruned it, every member would read
+ * the same archive, so only one member per archive file is returned.
  */
 function holdersOf(members: readonly MemberHeight[], number: number): readonly MemberHeight[] {
   const all = members.filter(({ height }) => number < height);
@@ -167,12 +176,12 @@ const firstCopyIn = ({ copies }: Row): Uint8Array | undefined =>
   copies.map(({ fetched }) => fetched).find((fetched) => typeof fetched !== 'string');
 
 interface Judged {
-  /** The chain after the block; null if no valid copy continues the chain. */
+  /** The chain state after the block, or null if no valid copy extends the chain. */
   readonly state: ChainState | null;
   readonly findings: readonly Finding[];
-  /** Members with the copy that continues the chain. */
+  /** The members whose copy extends the chain. */
   readonly holders: readonly string[];
-  /** Members with a valid block of another history. */
+  /** The members that have a valid block from a different history. */
   readonly forked: readonly string[];
 }
 
@@ -213,13 +222,14 @@ const unreadableIn = ({ number, copies }: Row): Finding[] =>
 /** A block that a majority of the voters has certified. */
 export interface CertifiedBlock {
   readonly number: number;
-  /** Null: no orderer has the one that was certified. */
+  /** Null if no orderer has the certified block. */
   readonly hash: string | null;
 }
 
 /**
- * `channel` must not verify blocks itself, because the audit looks for bad bytes. The chain of valid
- * signatures may still be one that a single orderer has made up, unless it has the `certified` block.
+ * `channel` must be opened with `verify: false`, because the audit needs to see invalid blocks. A
+ * validly signed chain could still have been forged by a single orderer, unless it contains the
+ * `certified` block.
  */
 export async function auditMembers(
   channel: ChannelClient,
@@ -237,7 +247,7 @@ export async function auditMembers(
     for (const { number, copies } of rows) {
       const row = { number, copies: copies.filter(({ member }) => !forked.has(member)) };
       progress(number + 1, height);
-      // After a block without a valid copy the chain cannot be followed.
+      // The chain cannot be verified past a block that has no valid copy.
       if (verified < number) {
         findings.push(...unreadableIn(row));
         continue;

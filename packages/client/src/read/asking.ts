@@ -1,9 +1,9 @@
 /**
- * Read requests (fetch, info, transaction), retried until the caller's deadline.
+ * Sends read requests (fetch, info, transaction) and retries them until the caller's deadline.
  *
- * A final refusal ends the request at once. So does a subject without responders, unless orderers are
- * still starting. After a reply that does not match the request, another orderer is asked at once; the
- * third such reply ends the request.
+ * A non-retryable error fails the request immediately. So does a subject without responders, unless
+ * the orderers are still starting. A reply that does not match the request is retried immediately,
+ * possibly on another orderer, and the third such reply fails the request.
  */
 import type { Clock, Random } from '@cairn/platform';
 import {
@@ -28,7 +28,7 @@ import {
 } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import { eitherSignal, untilDoneOrAborted } from '../signals.ts';
-import { whyAbsent } from './presence.ts';
+import { explainAbsence } from './presence.ts';
 
 export interface Question<T> {
   readonly pin: ChannelPin;
@@ -38,16 +38,22 @@ export interface Question<T> {
   readonly headers?: HeaderRecord;
   readonly timeoutMs?: number | undefined;
   readonly attemptTimeoutMs?: number;
-  /** Every orderer can answer at once, so the first attempts are shorter: the one asked may hang. */
+  /**
+   * Set if any orderer can reply immediately. Early attempts then time out sooner, in case the
+   * orderer hangs.
+   */
   readonly isPrompt?: boolean;
-  /** Reads the reply. Throws a `CairnError` if it does not match the request. */
+  /** Parses the reply. Throws a `CairnError` if it does not match the request. */
   readonly read: (message: BusMessage) => T;
   readonly unserved: Refusal;
-  /** The request is for one orderer's own copy, so `DATA_DAMAGED` is final. */
+  /** Set if the request is for one specific orderer's copy, so `DATA_DAMAGED` is not retried. */
   readonly isNamed?: boolean;
-  /** A refusal with this code ends the request at once, although it is retryable. */
+  /** An error code that is not retried, even if it is normally retryable. */
   readonly finalCode?: ErrorCode | undefined;
-  /** The block exists: an orderer without it is behind, and another one is asked. */
+  /**
+   * Set if the block is known to exist. An orderer that lacks it is lagging, so the request is
+   * retried.
+   */
   readonly isKnown?: boolean | undefined;
   readonly signal: AbortSignal;
 }
@@ -57,42 +63,42 @@ export interface AskingPorts {
   readonly connection: Connection;
   readonly clock: Clock;
   readonly random: Random;
-  /** Aborted when the client is closed, which ends all questions. */
+  /** Aborted when the client is closed, which cancels all requests. */
   readonly closed: AbortSignal;
-  /** For questions that name no other time. */
+  /** The default timeout for requests. */
   readonly timeoutMs?: number | undefined;
 }
 
 type Attempt<T> =
   | { readonly kind: 'answer'; readonly value: T }
   | { readonly kind: 'refused'; readonly refusal: Refusal }
-  | { readonly kind: 'strange'; readonly refusal: Refusal };
+  | { readonly kind: 'unexpected'; readonly refusal: Refusal };
 
-/** Rejects with a `CairnError`: the refusal, or why the last attempt failed. */
+/** Rejects with a `CairnError`: either the orderer's error or the failure of the last attempt. */
 export async function ask<T>(
   ports: AskingPorts,
   question: Omit<Question<T>, 'signal'>,
-  ofCaller: AbortSignal | undefined,
+  callerSignal: AbortSignal | undefined,
 ): Promise<T> {
-  const { signal, release } = eitherSignal(ports.closed, ofCaller);
+  const { signal, release } = eitherSignal(ports.closed, callerSignal);
   try {
-    return await answerTo(ports, { ...question, signal });
+    return await requestWithRetries(ports, { ...question, signal });
   } finally {
     release();
   }
 }
 
-async function answerTo<T>(ports: AskingPorts, question: Question<T>): Promise<T> {
+async function requestWithRetries<T>(ports: AskingPorts, question: Question<T>): Promise<T> {
   const { clock, random, timeoutMs = TIMEOUT_MS_DEFAULT } = ports;
   const deadlineMs = clock.monotonicMs() + (question.timeoutMs ?? timeoutMs);
-  let strangeReplies = 0;
+  let unexpectedReplies = 0;
   for (let attempt = 1; ; attempt++) {
     const remainingMs = deadlineMs - clock.monotonicMs();
     const longestMs = attemptTimeoutMs(question, attempt);
     const result = await attemptOnce(ports, question, Math.max(1, remainingMs), longestMs);
     question.signal.throwIfAborted();
     if (result.kind === 'answer') return result.value;
-    if (result.kind === 'strange' && ++strangeReplies < STRANGE_REPLIES_MAX) continue;
+    if (result.kind === 'unexpected' && ++unexpectedReplies < STRANGE_REPLIES_MAX) continue;
     const { error } = result.refusal;
     const pauseMs = backoffMs(random, attempt, error.retryAfterMs ?? null);
     const isLast = clock.monotonicMs() + pauseMs >= deadlineMs;
@@ -109,7 +115,7 @@ async function answerTo<T>(ports: AskingPorts, question: Question<T>): Promise<T
   }
 }
 
-/** Twice as long after each attempt, because an orderer that is only slow would be asked in vain. */
+/** Doubles the timeout on each attempt, so that an orderer that is merely slow can still reply. */
 function attemptTimeoutMs(question: Question<unknown>, attempt: number): number {
   const { attemptTimeoutMs: longestMs = READ_ATTEMPT_TIMEOUT_MS, isPrompt, isNamed } = question;
   if (isPrompt !== true || isNamed === true) return longestMs;
@@ -122,14 +128,14 @@ async function attemptOnce<T>(
   remainingMs: number,
   longestMs: number,
 ): Promise<Attempt<T>> {
-  await connectedWithin(ports, remainingMs, question.signal);
+  await waitForConnection(ports, remainingMs, question.signal);
   if (!ports.connection.connected) return refused(notConnected(ports.connection));
   const outcome = await requestOnce(ports.bus, question, Math.min(longestMs, remainingMs));
   switch (outcome.kind) {
     case 'reply':
-      return judge(question, outcome.message);
+      return classifyReply(question, outcome.message);
     case 'noResponders':
-      return refused(await whyUnserved(ports, question));
+      return refused(await explainNoResponders(ports, question));
     case 'timeout':
       return refused(noAnswer(question.subject));
     case 'disconnected':
@@ -137,13 +143,19 @@ async function attemptOnce<T>(
   }
 }
 
-/** While orderers start, nothing is known about a channel. */
-async function whyUnserved(ports: AskingPorts, question: Question<unknown>): Promise<Refusal> {
+/**
+ * Explains a subject without responders. A channel is not reported missing while orderers are
+ * starting.
+ */
+async function explainNoResponders(
+  ports: AskingPorts,
+  question: Question<unknown>,
+): Promise<Refusal> {
   const { unserved, signal, pin } = question;
   if (unserved.error.code !== 'CHANNEL_NOT_FOUND') return unserved;
   let why = unserved;
   await untilDoneOrAborted(signal, (done) =>
-    whyAbsent(ports, pin.channel, (answer) => {
+    explainAbsence(ports, pin.channel, (answer) => {
       why = answer;
       done();
     }),
@@ -169,7 +181,7 @@ async function requestOnce(
   return outcome;
 }
 
-function connectedWithin(
+function waitForConnection(
   { clock, connection }: AskingPorts,
   timeoutMs: number,
   signal: AbortSignal,
@@ -192,23 +204,23 @@ function connectedWithin(
   });
 }
 
-function judge<T>({ pin, id, read }: Question<T>, message: BusMessage): Attempt<T> {
+function classifyReply<T>({ pin, id, read }: Question<T>, message: BusMessage): Attempt<T> {
   const found = refusalIn(message);
   if (found !== null) {
     const { channel, channelId } = pin;
     const asked = { channel, channelId, ...(id !== undefined && { id }) };
     if (isAbout(found, asked) && found.error.code !== 'BAD_REPLY') return refused(found);
-    return { kind: 'strange', refusal: whyStrange(pin, found) };
+    return { kind: 'unexpected', refusal: explainUnexpectedReply(pin, found) };
   }
   try {
     return { kind: 'answer', value: read(message) };
   } catch (error) {
     if (!(error instanceof CairnError)) throw error;
-    return { kind: 'strange', refusal: error.refusal };
+    return { kind: 'unexpected', refusal: error.refusal };
   }
 }
 
-function whyStrange(pin: ChannelPin, found: Refusal): Refusal {
+function explainUnexpectedReply(pin: ChannelPin, found: Refusal): Refusal {
   const { channel, channelId, error } = found;
   if (error.code === 'BAD_REPLY') return found;
   const isOtherLedger = channelId !== undefined && !isAbout({ channelId }, pin);
@@ -232,7 +244,10 @@ function noAnswer(subject: string): Refusal {
 
 const flushing = new WeakSet<Bus>();
 
-/** Sends requests of the same turn in one write: a system call each would dominate the cost of a long chain. */
+/**
+ * Flushes all requests of the current turn in one write. With one system call per request, the
+ * calls would dominate the cost of reading a long chain.
+ */
 export function flushSoon(bus: Bus): void {
   if (flushing.has(bus)) return;
   flushing.add(bus);

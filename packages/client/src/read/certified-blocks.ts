@@ -1,11 +1,12 @@
 /**
- * Compares blocks and receipts with the tree that a majority of the voters has certified, and gives
- * proofs from it. `channel-verifier.ts` says which blocks are compared.
+ * Checks blocks and receipts against the Merkle tree that a majority of the voters has certified,
+ * and fetches proofs from that tree. `channel-verifier.ts` decides which blocks are checked.
  *
- * After `cairn recover`, the voters sign another history, to which no handover leads. A reader that has verified the
- * old one goes on with the new one if the administrators of the chain approved the recovery (`findState`). Otherwise
- * one key could have made it: then newer blocks are verified by signatures alone, and a block that contradicts
- * what a majority had certified is refused with `PIN_NEEDED`.
+ * After `cairn recover`, the voters sign a new history that no handover leads to. A reader that has
+ * verified the old history switches to the new one if the channel's administrators approved the
+ * recovery (see `findState`). Without approval, a single key could have forged the recovery. Newer
+ * blocks are then verified by their signatures alone, and a block that contradicts the old
+ * certified tree is rejected with `PIN_NEEDED`.
  */
 import {
   type Crypto,
@@ -36,7 +37,7 @@ import { parseState, trustIn } from './verify-proof.ts';
 export interface TreeReadOptions
   extends ReadOptions,
     Pick<Question<unknown>, 'finalCode' | 'isKnown'> {
-  /** How long an orderer waits for a block and for its signatures. */
+  /** How long the orderer waits for the block and for its certification. */
   readonly waitMs: number;
 }
 
@@ -46,9 +47,9 @@ export interface CertifiedBlocksOptions {
   readonly clock: Clock;
   readonly genesis: () => Promise<Uint8Array>;
   readonly state: string | null;
-  /** `cairn recover` has lost blocks, and the channel has so many now. */
+  /** Called with the channel's new height when `cairn recover` has discarded blocks. */
   readonly recovered: (height: number) => void;
-  /** For questions that name no other time. */
+  /** The default timeout for requests. */
   readonly timeoutMs?: number | undefined;
   readonly read: (request: string, options: TreeReadOptions) => Promise<Uint8Array>;
 }
@@ -63,9 +64,9 @@ export interface TransactionPlace {
   readonly timestampMs?: number;
 }
 
-const AT_ONCE = { waitMs: 0, timeoutMs: 2_000, finalCode: 'NOT_CERTIFIED' } as const;
+const NO_WAIT = { waitMs: 0, timeoutMs: 2_000, finalCode: 'NOT_CERTIFIED' } as const;
 
-const OF_THE_TREE: FromSeveralOptions = {
+const TREE_RETRIES: FromSeveralOptions = {
   answersMax: 3,
   isBadAnswer: (error) => hasCode(error, 'NOT_CERTIFIED', 'PIN_NEEDED', 'VERIFICATION_FAILED'),
 };
@@ -89,11 +90,11 @@ export class CertifiedBlocks {
 
   async #refresh(): Promise<void> {
     try {
-      // Without checkpoints, block 0 need not be fetched.
+      // Skip fetching the genesis block if the channel has no checkpoint.
       if (this.#light === null) await this.#fetch('checkpoint');
       await this.#update(await this.light());
     } catch (error) {
-      // An update that meets another history fails in one of these ways.
+      // These are the errors that an update produces when it encounters a different history.
       const mayBeRecovered = hasCode(error, 'PIN_NEEDED', 'STALE', 'NOT_CERTIFIED');
       if (!mayBeRecovered || (await this.followRecovery()) !== 'followed') throw error;
     }
@@ -104,12 +105,15 @@ export class CertifiedBlocks {
     this.height.head = { height, signedAtMs, configNumber: light.trust.number };
   }
 
-  /** So many recoveries were followed: a receipt from before may be for a block that was lost. */
+  /** The number of recoveries followed so far. An earlier receipt may refer to a lost block. */
   get recoveries(): number {
     return this.#recoveries;
   }
 
-  /** Whether a recovery has replaced the history that is believed here, and goes on with the new one if it may. */
+  /**
+   * Detects whether a recovery replaced the trusted history, and switches to the new history if it
+   * was approved.
+   */
   followRecovery(): Promise<Recovery> {
     this.#following ??= this.#followRecovery().finally(() => {
       this.#following = null;
@@ -144,12 +148,15 @@ export class CertifiedBlocks {
     return this.#light;
   }
 
-  /** A light client of its own for the application, over the same connection. */
+  /** Creates a separate light client for the application, over the same connection. */
   async openLight(options: LightOptions): Promise<LightClient> {
     return new LightClient({ ...(await this.#source()), state: this.#options.state, ...options });
   }
 
-  /** What `cairn channel info --state` prints. `before` is an older state, which the new one continues. */
+  /**
+   * Returns the state that `cairn channel info --state` prints. The new state must extend `before`,
+   * if given.
+   */
   async findState(before: string | null): Promise<FoundState> {
     return findState(await this.#source(), before);
   }
@@ -168,10 +175,10 @@ export class CertifiedBlocks {
     return this.#genesis;
   }
 
-  #fetch(request: string, options: ReadOptions = AT_ONCE): Promise<Uint8Array> {
-    // Of a tree that a majority has signed, an orderer without this part is behind.
+  #fetch(request: string, options: ReadOptions = NO_WAIT): Promise<Uint8Array> {
+    // A majority has signed this tree, so an orderer that lacks one of its tiles is lagging.
     const isKnown = request.startsWith('tile');
-    return this.#options.read(request, { ...AT_ONCE, ...options, isKnown });
+    return this.#options.read(request, { ...NO_WAIT, ...options, isKnown });
   }
 
   /**
@@ -180,7 +187,7 @@ export class CertifiedBlocks {
    */
   prefetchRange(number: number, options: ReadOptions): Promise<CertifiedRange | null> | undefined {
     if (!this.height.covers(number)) return undefined;
-    const timeoutMs = Math.min(AT_ONCE.timeoutMs, options.timeoutMs ?? AT_ONCE.timeoutMs);
+    const timeoutMs = Math.min(NO_WAIT.timeoutMs, options.timeoutMs ?? NO_WAIT.timeoutMs);
     const range = this.#fetchRange(number, () => ({ timeoutMs, signal: options.signal }));
     // If the block itself cannot be fetched, nobody awaits the range.
     range.catch(() => {});
@@ -217,12 +224,12 @@ export class CertifiedBlocks {
       range !== null && isInRange(crypto, range, number, hash);
     if (isCovered) {
       // Keep the first attempt short: if a recovery replaced the tree, no orderer has its tiles.
-      const attempt = prefetched ?? this.#fetchRange(number, within(AT_ONCE.timeoutMs));
+      const attempt = prefetched ?? this.#fetchRange(number, within(NO_WAIT.timeoutMs));
       const range = await attempt.catch(nullIfUnanswered);
       if (matches(range)) return range;
       const recovery = await this.followRecovery();
       if (recoveries !== this.#recoveries) return this.requireHash(number, hash, options);
-      if (recovery === 'unproved') throw unapproved(channel, number);
+      if (recovery === 'unproved') throw unapprovedRecoveryError(channel, number);
     }
     const untilDeadline = within(Number.POSITIVE_INFINITY);
     return await fromSeveral(async () => {
@@ -237,24 +244,29 @@ export class CertifiedBlocks {
         `Block ${number} of ${channel} is not the one that a majority of the voters has certified: ` +
         `it has the hash ${toHex(hash)}. Do not use it; compare the members with \`cairn verify\`.`;
       throw cairnError('VERIFICATION_FAILED', { channel, message });
-    }, OF_THE_TREE);
+    }, TREE_RETRIES);
   }
 
   /**
-   * The text that proves a transaction, verified. `place` is where an orderer says that it is; `transaction`
-   * are its bytes, if the caller has them. Rejects with `FALSE_RECEIPT` if it is not there.
+   * Fetches and verifies the proof of a transaction. `place` is the position that an orderer
+   * reported, and `transaction` is the content, if the caller has it. Rejects with `FALSE_RECEIPT`
+   * if the transaction is not at that position.
    */
   async prove(
     place: TransactionPlace,
     transaction: Transaction | undefined,
     options: ProveOptions,
   ): Promise<string> {
-    // The readers of the proof have block 0 or the given state, and have followed no recovery since.
+    // Recipients of the proof start from the genesis block or the given state, and have not
+    // followed any later recovery.
     const light = this.#recoveries === 0 ? this.light() : this.openLight({});
     return this.#prove(await light, place, transaction, options);
   }
 
-  /** Rejects with `FALSE_RECEIPT` if a majority of the voters has certified something else there. */
+  /**
+   * Rejects with `FALSE_RECEIPT` if a majority of the voters certified something else at that
+   * position.
+   */
   async confirm(receipt: TransactionPlace): Promise<void> {
     await this.#prove(await this.light(), receipt, undefined, {});
   }
@@ -275,22 +287,23 @@ export class CertifiedBlocks {
     const verdict = checkProof(text, { ...wanted, transaction });
     const { id } = place;
     if (verdict instanceof LedgerError) {
-      // Then it is no damaged answer: the voters have certified other bytes.
+      // If the proof is valid on its own, the voters certified a transaction with different
+      // content.
       const isOther = transaction && !(checkProof(text, wanted) instanceof LedgerError);
-      if (isOther) throw falseReceipt(channel, place, `other bytes there: ${verdict.message}`);
+      if (isOther) throw falseReceiptError(channel, place, `other bytes there: ${verdict.message}`);
       const message = `The proof of ${id} in ${channel} is not valid: ${verdict.message}.`;
       throw cairnError('VERIFICATION_FAILED', { channel, id, message });
     }
     const { blockHash, timestampMs } = verdict;
     const isThere = verdict.id === id && verdict.index === place.index;
     if (!isThere || (place.blockHash ?? blockHash) !== blockHash) {
-      throw falseReceipt(channel, place, `${verdict.id} there, in block ${blockHash}`);
+      throw falseReceiptError(channel, place, `${verdict.id} there, in block ${blockHash}`);
     }
     if ((place.timestampMs ?? timestampMs) === timestampMs) return text;
-    throw falseReceipt(channel, place, `another time for this block: ${timestampMs}`);
+    throw falseReceiptError(channel, place, `another time for this block: ${timestampMs}`);
   }
 
-  /** For a reader who has this state, and nothing newer. */
+  /** Adapts a proof for a recipient whose newest trusted state is `state`. */
   async #proofSince(state: string, genesis: Uint8Array, text: string): Promise<[string, Root]> {
     const { channel, crypto } = this.#options;
     try {
@@ -301,17 +314,23 @@ export class CertifiedBlocks {
     }
   }
 
-  /** Of a block that is known to exist, because a receipt, a reader or the certified height names it. */
+  /**
+   * Fetches the proof for a block that a receipt, a reader or the certified height shows to exist.
+   */
   async #proofOf(place: string, options: ReadOptions): Promise<string> {
     const { channel, read } = this.#options;
-    const wish = { ...options, waitMs: 1_000, isKnown: true };
-    const text = await read(`proof ${place}`, wish).catch(nullIfMissing);
+    const readOptions = { ...options, waitMs: 1_000, isKnown: true };
+    const text = await read(`proof ${place}`, readOptions).catch(nullIfMissing);
     if (text === null) throw cairnError('NOT_CERTIFIED', { channel });
     return utf8Decode(text) ?? '';
   }
 }
 
-function falseReceipt(channel: string, place: TransactionPlace, certified: string): CairnError {
+function falseReceiptError(
+  channel: string,
+  place: TransactionPlace,
+  certified: string,
+): CairnError {
   const { id, block, index } = place;
   const message =
     `An orderer said that ${id} is transaction ${index} of block ${block} of ${channel}. ` +
@@ -324,10 +343,10 @@ async function proofFrom(light: LightClient, block: number, text: string): Promi
   return [text, { trust, checkpoint: proof.checkpoint }];
 }
 
-/** `unproved`: the new history is valid, but no administrator has approved it. */
+/** `unproved` means that the new history is valid, but no administrator approved the recovery. */
 type Recovery = 'none' | 'followed' | 'unproved';
 
-function unapproved(channel: string, number: number): CairnError {
+function unapprovedRecoveryError(channel: string, number: number): CairnError {
   const message =
     `\`cairn recover\` has let ${channel} go on with another history, which no administrator of the channel approved: ` +
     `block ${number} is not the one that a majority had certified, or cannot be compared with it. Compare the keys that ` +

@@ -1,47 +1,47 @@
 /**
- * How many blocks a majority of the voters has certified, as far as this reader knows. A block
- * below this height needs no question. For newer ones the orderers are asked once a second at most,
- * and an orderer that hangs delays only one of them.
+ * Tracks how many blocks a majority of the voters has certified, as far as this reader knows. A
+ * block below that height needs no request. For newer blocks, the height is refreshed at most once
+ * per second, and an unresponsive orderer delays only one block.
  *
- *   state   | when                                       | a block above the height  | function
- *   ------- | ------------------------------------------ | ------------------------- | ---------
- *   resting | the last question ended within a second    | is not certified yet      | heightFor
- *   first   | a question is open, and no height is known | waits for the answer      | #ask
- *   asked   | a question is open, and a height is known  | waits for 200 ms at most  | waitBriefly
- *   hanging | a block has waited in vain for this answer | is not certified yet      | heightFor
+ *   state   | condition                                | a block above the height  | function
+ *   ------- | ---------------------------------------- | ------------------------- | -----------
+ *   idle    | the last request ended within a second   | is not certified yet      | heightFor
+ *   first   | a request is pending, no height is known | waits for the reply       | #ask
+ *   pending | a request is pending, a height is known  | waits for at most 200 ms  | waitBriefly
+ *   stalled | a block timed out waiting for this reply | is not certified yet      | heightFor
  *
- * After `PIN_NEEDED` it rests for 30 seconds, because the orderers have no checkpoint that this
- * reader can verify.
+ * After `PIN_NEEDED` the next refresh waits 30 seconds, because the orderers have no checkpoint
+ * that this reader can verify.
  */
 import type { Clock } from '@cairn/platform';
 import { hasCode, isAlarm, isHarmless } from './fork-error.ts';
 
-const REST_MS = 1_000;
-const REST_AFTER_PIN_NEEDED_MS = 30_000;
-/** How long a new block waits for the answer, which takes some milliseconds. */
-const PATIENCE_MS = 200;
+const REFRESH_INTERVAL_MS = 1_000;
+const PIN_NEEDED_INTERVAL_MS = 30_000;
+/** How long a new block waits for the reply, which normally takes a few milliseconds. */
+const BRIEF_WAIT_MS = 200;
 
 export interface Head {
   readonly height: number;
-  /** A majority has signed at or after this time. */
+  /** A majority of the voters signed at or after this time. */
   readonly signedAtMs: number;
   readonly configNumber: number;
 }
 
 export class CertifiedHeight {
-  /** Null until a checkpoint was verified. Whoever verifies one sets it. */
+  /** Null until a checkpoint has been verified. The code that verifies a checkpoint sets it. */
   head: Head | null = null;
   readonly #clock: Clock;
   readonly #refresh: () => Promise<void>;
   #askedMs = Number.NEGATIVE_INFINITY;
-  #restMs = REST_MS;
+  #intervalMs = REFRESH_INTERVAL_MS;
   #asking: Promise<void> | null = null;
-  /** The question for which a block has waited in vain, so that further ones do not. */
-  #hanging: Promise<void> | null = null;
-  /** An alarm that came when nobody waited for it any longer: the next call throws it. */
-  #missed: { readonly error: unknown } | null = null;
+  /** The request that a block already timed out waiting for. Later blocks do not wait for it. */
+  #stalled: Promise<void> | null = null;
+  /** An error that arrived after its caller stopped waiting. The next `heightFor` throws it. */
+  #lateFailure: { readonly error: unknown } | null = null;
 
-  /** `refresh` asks the orderers and sets `head`, or rejects. */
+  /** `refresh` must fetch the latest checkpoint and set `head`, or reject. */
   constructor(clock: Clock, refresh: () => Promise<void>) {
     this.#clock = clock;
     this.#refresh = refresh;
@@ -52,15 +52,15 @@ export class CertifiedHeight {
   }
 
   /**
-   * The height by which to judge this block; null if the channel has no checkpoint that can be
-   * verified.
+   * Returns the certified height, refreshing it if it does not cover this block. Returns null if
+   * the channel has no verifiable checkpoint.
    */
   async heightFor(number: number): Promise<number | null> {
-    const missed = this.#missed;
-    this.#missed = null;
+    const missed = this.#lateFailure;
+    this.#lateFailure = null;
     if (missed !== null) throw missed.error;
     if (this.covers(number)) return this.head!.height;
-    if (this.#clock.monotonicMs() - this.#askedMs >= this.#restMs) {
+    if (this.#clock.monotonicMs() - this.#askedMs >= this.#intervalMs) {
       this.#asking ??= this.#ask().finally(() => {
         this.#asking = null;
         this.#askedMs = this.#clock.monotonicMs();
@@ -69,9 +69,9 @@ export class CertifiedHeight {
     const asking = this.#asking;
     if (asking === null) return this.head?.height ?? null;
     if (this.head === null) await asking;
-    else if (asking !== this.#hanging) {
+    else if (asking !== this.#stalled) {
       await this.waitBriefly(asking);
-      if (this.#asking === asking) this.#hanging = asking;
+      if (this.#asking === asking) this.#stalled = asking;
     }
     return this.head?.height ?? null;
   }
@@ -79,27 +79,31 @@ export class CertifiedHeight {
   async #ask(): Promise<void> {
     try {
       await this.#refresh();
-      this.#restMs = REST_MS;
+      this.#intervalMs = REFRESH_INTERVAL_MS;
     } catch (error) {
       if (!isHarmless(error)) throw error;
-      this.#restMs = hasCode(error, 'PIN_NEEDED') ? REST_AFTER_PIN_NEEDED_MS : REST_MS;
+      this.#intervalMs = hasCode(error, 'PIN_NEEDED')
+        ? PIN_NEEDED_INTERVAL_MS
+        : REFRESH_INTERVAL_MS;
     }
   }
 
   /**
-   * Waits only for what is usual. The next call of `heightFor` throws what comes later, if it says that blocks
-   * differ; without an answer, the next comparison covers these blocks, too.
+   * Waits for `work`, but for at most 200 ms. If `work` fails later because blocks differ, the next
+   * call of `heightFor` throws that error. Other late failures are ignored, because the next check
+   * also covers these blocks.
    */
   waitBriefly(work: Promise<unknown>): Promise<void> {
     return new Promise((resolve, reject) => {
       let isLate = false;
-      const timer = this.#clock.after(PATIENCE_MS, () => {
+      const timer = this.#clock.after(BRIEF_WAIT_MS, () => {
         isLate = true;
         resolve();
       });
       const fail = (error: unknown): void => {
         if (!isLate) reject(error);
-        else if (isAlarm(error) || hasCode(error, 'VERIFICATION_FAILED')) this.#missed = { error };
+        else if (isAlarm(error) || hasCode(error, 'VERIFICATION_FAILED'))
+          this.#lateFailure = { error };
       };
       work.finally(() => timer.cancel()).then(() => resolve(), fail);
     });

@@ -1,10 +1,11 @@
 /**
- * Copies of a channel that others keep, in a database for example: what makes them provable, and how anyone judges one offline.
+ * Certifies external copies of a channel, such as a database mirror, and audits them offline.
  *
- * Beside the blocks, a copy keeps a certificate and the handovers:
+ * In addition to the blocks, a copy stores:
  *
- *   certificate   the answer to `update N` for its N blocks: a majority of the voters has signed a tree that begins with them
- *   handovers     lead from the voters of block 0 to those that signed
+ *   certificate   the reply to `update N` for its N blocks, which shows that a majority of the
+ *                 voters signed a tree that starts with those blocks
+ *   handovers     the proofs that lead from the voters in the genesis block to the signers
  */
 import {
   advanceChain,
@@ -42,7 +43,7 @@ import type { LightClient } from './light-client.ts';
 import { TreeSource } from './tree-source.ts';
 import { parseState, trustIn } from './verify-proof.ts';
 
-/** The proof of a config block that exchanged voters. */
+/** The proof of a config block that changed the voters. */
 export interface Handover {
   readonly number: number;
   readonly text: string;
@@ -50,15 +51,18 @@ export interface Handover {
 
 export interface CopyCertificate {
   readonly text: string;
-  /** Those from the asked number on that its signatures need. */
+  /**
+   * The handovers, from the requested block number on, that are needed to verify the signatures.
+   */
   readonly handovers: readonly Handover[];
-  /** The number to ask for next time. */
+  /** The value to pass as `handoversFrom` in the next call. */
   readonly handoversFrom: number;
 }
 
 /**
- * Certifies all blocks up to `last`, of which the caller knows that each contains the hash of the one before. `proof` is what
- * an orderer answers to `proof <number>`. Rejects with `VERIFICATION_FAILED` if the voters have certified another block.
+ * Certifies all blocks up to `last`. The caller must have verified their hash chain. `proof` is an
+ * orderer's reply to `proof <number>`. Rejects with `VERIFICATION_FAILED` if the voters certified a
+ * different block.
  */
 export async function certifyCopy(
   light: LightClient,
@@ -71,30 +75,28 @@ export async function certifyCopy(
   const { checkpoint } = found.proof;
   try {
     if (toHex(found.hash) !== last.hash) {
-      throw falseCopy(`the voters have certified another block ${last.number}`);
+      throw invalidCopy(`the voters have certified another block ${last.number}`);
     }
     const beginning = await light.tree.beginning(size, checkpoint);
-    if (beginning === null) throw falseCopy('an orderer gave false hashes');
-    const handovers = await handoversTo(light, handoversFrom);
+    if (beginning === null) throw invalidCopy('an orderer gave false hashes');
+    const handovers = await fetchHandovers(light, handoversFrom);
     const next = (handovers.at(-1)?.number ?? light.certifiedTrust.number) + 1;
-    return {
-      text: formatUpdate(size, beginning.proof, checkpoint),
-      ...{ handovers, handoversFrom: Math.max(next, handoversFrom) },
-    };
+    const text = formatUpdate(size, beginning.proof, checkpoint);
+    return { text, handovers, handoversFrom: Math.max(next, handoversFrom) };
   } catch (error) {
     throw unverified('The blocks cannot be certified', error, light.trust.config.channel);
   }
 }
 
-/** To the voters that signed last. */
-async function handoversTo({ tree, certifiedTrust }: LightClient, first: number) {
+/** Fetches the handovers from block `first` up to the voters that signed the latest checkpoint. */
+async function fetchHandovers({ tree, certifiedTrust }: LightClient, first: number) {
   const handovers: Handover[] = [];
   for (let from = first; from <= certifiedTrust.number; ) {
     const bytes = await tree.handover(from);
     if (bytes === null) break;
     const text = utf8Decode(bytes) ?? '';
     const { number } = orThrow(parseProof(tree.crypto, text));
-    if (number < from) throw falseCopy(`an orderer gave a false handover for block ${from}`);
+    if (number < from) throw invalidCopy(`an orderer gave a false handover for block ${from}`);
     handovers.push({ number, text });
     from = number + 1;
   }
@@ -102,33 +104,36 @@ async function handoversTo({ tree, certifiedTrust }: LightClient, first: number)
 }
 
 export interface CopyAuditOptions {
-  /** Bytes of block 0. */
+  /** The bytes of the genesis block. */
   readonly genesis: Uint8Array;
-  /** The text of `cairn channel info --state`. */
+  /** The output of `cairn channel info --state`. */
   readonly state?: string | undefined;
-  /** Default: the portable one. */
+  /** Defaults to the portable JavaScript implementation. */
   readonly crypto?: Crypto;
 }
 
-/** What a majority of the voters has signed. */
+/** The part of a copy that a majority of the voters has signed. */
 export interface CertifiedCopy {
   readonly blocks: number;
-  /** A majority has signed at or after this time. */
+  /** A majority of the voters signed at or after this time. */
   readonly signedAtMs: number;
 }
 
-/** Judges the blocks of a copy in order, and then all of them together. Goes on after a bad one, so that all have a name. */
+/**
+ * Verifies the blocks of a copy in order, and then the copy as a whole. The audit continues after a
+ * bad block, so that every bad block is reported.
+ */
 export class CopyAudit {
   readonly #crypto: Crypto;
   readonly #genesis: Uint8Array;
   readonly #root: Root;
   readonly #tiles = new TileWriter();
-  /** After the newest sound block. */
+  /** The chain state after the last valid block. */
   #state: ChainState;
-  #isWhole = true;
+  #isIntact = true;
   #certified: Update | null = null;
 
-  /** Throws `VERIFICATION_FAILED` for a damaged block 0 or state. */
+  /** Throws `VERIFICATION_FAILED` if the genesis block or the state is invalid. */
   constructor({ genesis, state, crypto = nobleCrypto }: CopyAuditOptions) {
     this.#crypto = crypto;
     const trust = trustIn(crypto, genesis);
@@ -142,7 +147,7 @@ export class CopyAudit {
     }
   }
 
-  /** As block 0 names it. */
+  /** The channel name in the genesis block. */
   get channel(): string {
     return this.#root.trust.config.channel;
   }
@@ -151,7 +156,10 @@ export class CopyAudit {
     return toHex(this.#root.trust.channelId);
   }
 
-  /** Rejects with `VERIFICATION_FAILED` unless the handovers lead to a majority that has signed it. */
+  /**
+   * Rejects with `VERIFICATION_FAILED` unless a majority of the voters that the handovers lead to
+   * signed the certificate.
+   */
   async certify(
     certificate: string,
     handover: (from: number) => Promise<string | null>,
@@ -174,14 +182,15 @@ export class CopyAudit {
   }
 
   /**
-   * Why the next block is not the one of the channel; null if it is. `head` are its first 206 bytes, or all bytes of a config
-   * block, whose transaction is among them.
+   * Verifies the next block. Returns the reason if it does not belong to the channel, or null if it
+   * does. `head` is the block's first 206 bytes. For a config block, `head` is the entire block,
+   * including its transaction.
    */
   judge(number: number, head: Uint8Array, transactions: readonly Transaction[]): string | null {
     try {
-      // Otherwise, the end of a payload could pass for a transaction of its own.
+      // Without this check, the end of a payload could be presented as a separate transaction.
       if (transactions.length > 0 && head.length !== HEADER_BYTES + SIGNATURE_BYTES) {
-        throw falseCopy('its header has another length');
+        throw invalidCopy('its header has another length');
       }
       const bytes = concatBytes(head, ...transactions.map(encodeBodyTransaction));
       const block = orThrow(decodeBlock(this.#crypto, bytes));
@@ -190,15 +199,15 @@ export class CopyAudit {
       this.#compareWithState();
       return null;
     } catch (error) {
-      this.#isWhole = false;
+      this.#isIntact = false;
       if (error instanceof LedgerError) return error.message;
       throw error;
     }
   }
 
-  /** A block is missing. */
+  /** Records that a block is missing. */
   skip(): void {
-    this.#isWhole = false;
+    this.#isIntact = false;
   }
 
   #step(number: number, block: Block): void {
@@ -206,30 +215,30 @@ export class CopyAudit {
     const state = this.#state;
     if (number === 0) {
       if (equalBytes(block.bytes, this.#genesis)) return;
-      throw falseCopy('it is not the given block 0');
+      throw invalidCopy('it is not the given block 0');
     }
     const { previousHash, configNumber, kind } = header;
-    if (kind === 'data' && !this.#isWhole && configNumber !== state.config.number) {
-      throw falseCopy(`it cannot be judged without block ${configNumber}`);
+    if (kind === 'data' && !this.#isIntact && configNumber !== state.config.number) {
+      throw invalidCopy(`it cannot be judged without block ${configNumber}`);
     }
-    // The block before a gap is taken as the next one names it.
+    // After a gap, take the previous block's hash from this block's header.
     const before = { ...state, number: parseBlockNumber(number - 1), hash: previousHash };
     const isNext = state.number === number - 1;
     const verdict = advanceChain(this.#crypto, isNext ? state : before, block);
-    if (!verdict.ok) throw falseCopy(verdict.message);
+    if (!verdict.ok) throw invalidCopy(verdict.message);
     this.#state = verdict.state;
   }
 
   #compareWithState(): void {
     const { checkpoint } = this.#root;
-    if (!this.#isWhole || checkpoint?.size !== this.#tiles.size) return;
+    if (!this.#isIntact || checkpoint?.size !== this.#tiles.size) return;
     if (equalBytes(checkpoint.root, this.#tiles.root(this.#crypto))) return;
-    throw falseCopy('up to here, the given state has other blocks');
+    throw invalidCopy('up to here, the given state has other blocks');
   }
 
-  /** Whether these are exactly the blocks that the certificate is about. */
+  /** True if the audited blocks are exactly those that the certificate covers. */
   get isCertified(): boolean {
-    if (!this.#isWhole || this.#certified === null) return false;
+    if (!this.#isIntact || this.#certified === null) return false;
     const { oldSize, consistency: proof, checkpoint } = this.#certified;
     if (this.#tiles.size !== oldSize) return false;
     const oldRoot = this.#tiles.root(this.#crypto);
@@ -238,10 +247,10 @@ export class CopyAudit {
   }
 }
 
-/** What the first 206 bytes of a block say of it; null if they are none. */
+/** Decodes the header from the first 206 bytes of a block. Returns null if they are invalid. */
 export function headerIn(head: Uint8Array): BlockHeader | null {
   const found = decodeBlockHead(nobleCrypto, head);
   return found instanceof LedgerError ? null : found.header;
 }
 
-const falseCopy = (why: string): LedgerError => new LedgerError('BAD_CHECKPOINT', why);
+const invalidCopy = (why: string): LedgerError => new LedgerError('BAD_CHECKPOINT', why);

@@ -1,4 +1,4 @@
-/** Which orderers run, and which channels they serve: NATS service discovery (ADR-32). */
+/** Finds the running orderers and their channels through NATS service discovery (ADR-32). */
 import { isName } from '@cairn/ledger';
 import type { Clock } from '@cairn/platform';
 import { type Bus, jsonIn } from '@cairn/transport';
@@ -13,7 +13,7 @@ export interface Place {
   readonly orderer: string;
 }
 
-/** Channel and orderer that a service names. A service without a channel is the orderer itself. */
+/** The channel and orderer in a service's metadata. The orderer's own service has no channel. */
 export type Found = Partial<Place> & Pick<Place, 'orderer'>;
 
 /** Discovery ends after this time without a reply. */
@@ -21,7 +21,7 @@ const QUIET_MS = 100;
 const DISCOVERY_MS_MAX = 500;
 const NOTHING = new Uint8Array(0);
 
-/** Everything that answers service discovery ($SRV.PING, ADR-32). */
+/** Returns every service that replies to `$SRV.PING`. */
 export function discover({ bus, clock }: DiscoveryPorts): Promise<readonly Found[]> {
   return new Promise((resolve) => {
     const places: Found[] = [];
@@ -29,7 +29,7 @@ export function discover({ bus, clock }: DiscoveryPorts): Promise<readonly Found
     let quiet = clock.after(DISCOVERY_MS_MAX, finish);
     const longest = clock.after(DISCOVERY_MS_MAX, finish);
     const subscription = bus.subscribe(inbox, (message) => {
-      const place = placeIn(jsonIn(message));
+      const place = parseServiceMetadata(jsonIn(message));
       if (place !== null) places.push(place);
       quiet.cancel();
       quiet = clock.after(QUIET_MS, finish);
@@ -47,7 +47,7 @@ export function discover({ bus, clock }: DiscoveryPorts): Promise<readonly Found
 
 export const isOfChannel = (found: Found): found is Place => found.channel !== undefined;
 
-function placeIn(value: unknown): Found | null {
+function parseServiceMetadata(value: unknown): Found | null {
   const metadata = (value as { metadata?: Partial<Place> } | null | undefined)?.metadata;
   const { channel, orderer } = metadata ?? {};
   const areNames = [channel ?? orderer, orderer].every(

@@ -1,11 +1,12 @@
 /**
- * Makes the state that `cairn channel info --state` prints. No answer is believed:
+ * Builds the trusted state that `cairn channel info --state` prints. Every reply is verified.
  *
- *   handovers lead to the voters, from the older state or from block 0   they suffice
- *   none do, as after `cairn recover`                                    `readConfigHistory` finds the voters, and
- *                                                                        a majority of them has to have signed
+ * Normally, handovers lead from the older state or the genesis block to the current voters. If they
+ * do not, as after `cairn recover`, `readConfigHistory` finds the voters, and a majority of those
+ * must have signed the checkpoint.
  *
- * Without administrators, a recovery proves nothing: then people have to compare the keys.
+ * If the channel has no administrators, a recovery cannot be authenticated, and operators must
+ * compare the keys manually.
  */
 import {
   type Block,
@@ -42,24 +43,28 @@ export interface StateSource {
 }
 
 export interface FoundState {
-  /** For `state` of verifiers, light clients and channels. */
+  /** The value for the `state` option of verifiers, light clients and channels. */
   readonly state: string;
   readonly voters: readonly Pick<Node, 'name' | 'key'>[];
   /**
-   * False: no handover leads to these voters, and administrators did not approve all changes since the older state or
-   * block 0. Then the keys have to be compared with those of the orderers.
+   * False if no handover leads to these voters, and administrators did not approve every change
+   * since the older state or the genesis block. In that case, compare the keys with those of the
+   * orderers.
    */
   readonly isProved: boolean;
-  /** Blocks of the older state that a recovery has lost: the first and the last; null if there are none. */
+  /**
+   * The first and last block of the older state that a recovery discarded, or null if it discarded
+   * none.
+   */
   readonly lost: readonly [first: number, last: number] | null;
 }
 
-const OF_HISTORIES: FromSeveralOptions = {
+const HISTORY_RETRIES: FromSeveralOptions = {
   answersMax: 5,
   isBadAnswer: (error) => error instanceof LedgerError || error instanceof CairnError,
 };
 
-/** Rejects as `LightClient.update` does. */
+/** Rejects with the same errors as `LightClient.update`. */
 export async function findState(source: StateSource, before: string | null): Promise<FoundState> {
   const light = new LightClient({ ...source, state: before });
   const tree = new TreeSource(source.crypto, source.fetch);
@@ -72,7 +77,7 @@ export async function findState(source: StateSource, before: string | null): Pro
     if (!(await isOtherHistory(tree, error, older))) throw error;
   }
   try {
-    return await fromSeveral(() => stateFromHistory(source, tree, older), OF_HISTORIES);
+    return await fromSeveral(() => stateFromHistory(source, tree, older), HISTORY_RETRIES);
   } catch (error) {
     const { channel } = trust.config;
     throw unverified(`${channel}: no state is made of what the orderers show`, error, channel);
@@ -84,7 +89,10 @@ const stateOf = (light: LightClient) => ({
   voters: votersOf(light.trust.config),
 });
 
-/** Orderers that have fewer blocks than the older state cannot say more than that. */
+/**
+ * Returns true if the error may be caused by a new history. Orderers whose new history is shorter
+ * than the older state can only report that they are behind.
+ */
 async function isOtherHistory(
   tree: TreeSource,
   error: unknown,
@@ -93,10 +101,12 @@ async function isOtherHistory(
   if (!(error instanceof CairnError)) return false;
   if (error.code === 'PIN_NEEDED') return true;
   const isBehind = error.code === 'STALE' || error.code === 'NOT_CERTIFIED';
-  return isBehind && older !== null && (await newestOf(tree)).origin !== older.trust.origin;
+  return (
+    isBehind && older !== null && (await fetchLatestCheckpoint(tree)).origin !== older.trust.origin
+  );
 }
 
-const newestOf = async (tree: TreeSource) => (await tree.update(1)).checkpoint;
+const fetchLatestCheckpoint = async (tree: TreeSource) => (await tree.update(1)).checkpoint;
 
 interface OlderState {
   readonly checkpoint: SignedCheckpoint;
@@ -105,14 +115,14 @@ interface OlderState {
 
 async function stateFromHistory(source: StateSource, tree: TreeSource, older: OlderState | null) {
   const { crypto, genesis } = source;
-  const checkpoint = await newestOf(tree);
+  const checkpoint = await fetchLatestCheckpoint(tree);
   const history = await readConfigHistory(tree, trustIn(crypto, genesis), checkpoint);
   const { trust, blocks } = history;
   orThrow(certifiersOf(crypto, trust, checkpoint));
-  const lost = older && (await lostSince(tree, older, history, checkpoint));
+  const lost = older && (await findLostBlocks(tree, older, history, checkpoint));
   const light = new LightClient({ ...source, state: formatState({ trust, checkpoint }) });
   await light.update();
-  // What led to the configuration of the older state is not asked again.
+  // The changes that led to the older state's configuration are already trusted.
   const known = blocks.findIndex(({ hash }) => older && equalBytes(hash, older.trust.block.hash));
   const isProved = blocks.slice(Math.max(0, known), -1).every(hasAdministrators);
   return { ...stateOf(light), isProved, lost };
@@ -121,8 +131,11 @@ async function stateFromHistory(source: StateSource, tree: TreeSource, older: Ol
 const hasAdministrators = (block: Block): boolean =>
   orThrow(configOf(block)).policies.admins !== undefined;
 
-/** Throws if the new history lacks blocks of the older state and no recovery explains it. */
-async function lostSince(
+/**
+ * Returns the blocks that a recovery discarded. Throws if the new history lacks blocks of the older
+ * state and no recovery explains it.
+ */
+async function findLostBlocks(
   tree: TreeSource,
   { checkpoint: older, trust }: OlderState,
   { blocks }: ConfigHistory,
@@ -136,13 +149,13 @@ async function lostSince(
   if (recovery !== undefined && (beginning < 0 || recovery < older.size)) {
     return [Math.min(recovery, older.size - 1), older.size - 1];
   }
-  const isOnTheWay = blocks.some(({ hash }) => equalBytes(hash, trust.block.hash));
-  if (isOnTheWay && (await continues(tree, older, newest))) return null;
+  const isAncestor = blocks.some(({ hash }) => equalBytes(hash, trust.block.hash));
+  if (isAncestor && (await isPrefixOf(tree, older, newest))) return null;
   const message = `${channel}: the orderers show another history than the state that you have, and no recovery explains it. Keep the state, and compare the members with \`cairn verify\`.`;
   throw cairnError('VERIFICATION_FAILED', { channel, message });
 }
 
-async function continues(
+async function isPrefixOf(
   tree: TreeSource,
   { size, root }: SignedCheckpoint,
   newest: SignedCheckpoint,

@@ -1,10 +1,13 @@
-/** What applications are told of texts and answers that do not verify. */
+/** The errors that applications receive when a proof or reply fails verification. */
 import { LedgerError, TwoHistoriesError } from '@cairn/ledger';
 import { CairnError, cairnError, type ErrorCode } from '@cairn/transport/errors';
 
-/** The error of a reader to whom two histories of a channel were shown, both signed by a majority of its voters. */
+/**
+ * Thrown when a reader is shown two histories of a channel, each signed by a majority of its
+ * voters.
+ */
 export class ForkError extends CairnError {
-  /** A text for `cairn verify --evidence`. */
+  /** The input for `cairn verify --evidence`. */
   readonly evidence: string;
 
   constructor(refusal: CairnError['refusal'], evidence: string) {
@@ -13,11 +16,14 @@ export class ForkError extends CairnError {
   }
 }
 
-/** `what` is not valid because of an error of the ledger. Other errors stay as they are. */
+/**
+ * Converts a `LedgerError` to a `CairnError` whose message starts with `what`. Returns other errors
+ * unchanged.
+ */
 export function unverified(what: string, error: unknown, channel?: string): unknown {
   if (!(error instanceof LedgerError)) return error;
   const { code, message: why } = error;
-  // Then the state is to blame, and not what was verified.
+  // These codes are about the trusted state, so the message must not blame the verified object.
   const isOfState = code === 'OLD_KEYS' || code === 'BAD_STATE';
   const message = isOfState ? `${why[0]!.toUpperCase()}${why.slice(1)}.` : `${what}: ${why}.`;
   if (!(error instanceof TwoHistoriesError)) {
@@ -29,9 +35,12 @@ export function unverified(what: string, error: unknown, channel?: string): unkn
 export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean =>
   error instanceof CairnError && codes.includes(error.code);
 
-/** The application has to learn of these, even where it has not asked for a certified block. */
+/**
+ * Returns true for errors that the application must see even if it did not request a certified
+ * block.
+ */
 export const isAlarm = (error: unknown): boolean => hasCode(error, 'FORKED', 'CHANNEL_MISMATCH');
 
-/** Such a failure only leaves blocks uncertified. It is neither an alarm nor a bug. */
+/** Returns true for failures that merely leave blocks uncertified: neither alarms nor bugs. */
 export const isHarmless = (error: unknown): boolean =>
   error instanceof CairnError && !isAlarm(error);

@@ -1,18 +1,21 @@
 /**
- * Asks again after a bad answer. Each request may reach another orderer, so one that lags or lies
- * does not decide.
+ * Retries after a bad reply. Each attempt may reach a different orderer, so one lagging or
+ * dishonest orderer cannot decide the outcome.
  */
 
 export interface FromSeveralOptions {
-  /** After so many bad answers the call fails. */
+  /** The call fails after this many bad replies. */
   readonly answersMax: number;
-  /** Whether another orderer may answer better. Any other error is thrown at once. */
+  /** Returns true if another orderer might reply correctly. Other errors are thrown immediately. */
   readonly isBadAnswer: (error: unknown) => boolean;
-  /** The last error is thrown, but one of these does not replace an earlier one. */
+  /**
+   * Returns true for an uninformative error. The last error is thrown, unless it is uninformative
+   * and there was an earlier one.
+   */
   readonly saysLittle?: (error: unknown) => boolean;
 }
 
-/** `ask` fetches one answer and verifies it. */
+/** Calls `ask`, which fetches and verifies one reply, until it succeeds or the limit is reached. */
 export async function fromSeveral<T>(
   ask: () => Promise<T>,
   { answersMax, isBadAnswer, saysLittle }: FromSeveralOptions,

@@ -1,10 +1,10 @@
 /**
- * Follows a channel without believing the orderer, gateway or cache that answers: each checkpoint continues
- * the one before, and a majority of the voters signed it. Knows only block 0 at first, and learns new
- * voters from the handovers of those before.
+ * Follows a channel without trusting the orderer, gateway or cache that replies. Each checkpoint
+ * must extend the previous one and be signed by a majority of the voters. The client starts from
+ * the genesis block, and learns new voters from handovers that the previous voters signed.
  *
  *   FORKED      a majority signed two histories; the error carries the evidence
- *   STALE       no majority has signed within the asked time
+ *   STALE       no majority has signed within the requested time
  *   PIN_NEEDED  the voters changed without a handover, as after `cairn recover`
  *
  * Invariant: the state changes only after every check has passed.
@@ -52,34 +52,36 @@ import { blockIn, type LightFetch, readConfigHistory, TreeSource } from './tree-
 import { formatState, parseState, trustIn, vouched } from './verify-proof.ts';
 
 export interface LightClientOptions {
-  /** Bytes of block 0. */
+  /** The bytes of the genesis block. */
   readonly genesis: Uint8Array;
-  /** `state` of an earlier light client; otherwise this one begins at block 0. */
+  /**
+   * The `state` of an earlier light client. By default, the client starts from the genesis block.
+   */
   readonly state?: string | null;
-  /** After `PIN_NEEDED`: a newer checkpoint that an administrator of the channel vouches for. */
+  /** A newer checkpoint from an administrator of the channel, to resume after `PIN_NEEDED`. */
   readonly checkpoint?: string | null;
   readonly fetch: LightFetch;
-  /** How many voters have to have signed; at least, and by default, a majority. */
+  /** The number of voters that must have signed. The default and minimum is a majority. */
   readonly signatures?: number;
   readonly crypto?: Crypto;
-  /** Unix time in milliseconds. */
+  /** Returns the Unix time in milliseconds. */
   readonly now?: () => number;
 }
 
 export interface UpdateOptions {
-  /** Default 300,000. */
+  /** The maximum age of the checkpoint's signatures. Defaults to 300,000. */
   readonly maxAgeMs?: number;
 }
 
-/** The newest checkpoint that was verified. */
+/** The latest verified checkpoint. */
 export interface CertifiedHead {
   readonly channel: string;
   readonly channelId: string;
-  /** Number of certified blocks. */
+  /** The number of certified blocks. */
   readonly height: number;
-  /** Root of the tree over these blocks, in hex. */
+  /** The root of the Merkle tree over these blocks, in hex. */
   readonly root: string;
-  /** A majority has signed at or after this time. */
+  /** A majority of the voters signed at or after this time. */
   readonly signedAtMs: number;
   readonly voters: readonly ProofSignature[];
 }
@@ -87,16 +89,16 @@ export interface CertifiedHead {
 export interface CertifiedBlock {
   readonly hash: Hash;
   readonly proof: ParsedProof;
-  /** The voters that signed its checkpoint. */
+  /** The voters that signed the proof's checkpoint. */
   readonly trust: Trust;
 }
 
 const MAX_AGE_MS = 300_000;
 
-const OF_CHECKPOINTS: FromSeveralOptions = {
+const CHECKPOINT_RETRIES: FromSeveralOptions = {
   answersMax: 5,
   isBadAnswer: (error) => hasCode(error, 'VERIFICATION_FAILED', 'STALE', 'PIN_NEEDED'),
-  // What honest orderers say matters more than one that answers nonsense.
+  // Prefer an error from an honest orderer to one caused by an invalid reply.
   saysLittle: (error) => hasCode(error, 'VERIFICATION_FAILED'),
 };
 
@@ -107,12 +109,15 @@ export class LightClient {
   readonly #signatures: number;
   readonly #genesis: Trust;
   #state: Root;
-  /** The newest note whose signatures were verified, and the trust at that time: proofs repeat it. */
+  /**
+   * The last note whose signatures were verified, and the voters trusted at that time. It is cached
+   * because successive proofs contain the same note.
+   */
   #certified: (Certified & { readonly note: string; readonly before: Trust }) | null = null;
-  /** A checkpoint whose configuration is not known yet. */
-  #vouched: SignedCheckpoint | null;
+  /** A checkpoint supplied by the application, whose configuration has not been fetched yet. */
+  #supplied: SignedCheckpoint | null;
 
-  /** Throws `VERIFICATION_FAILED` for a damaged block 0, state or checkpoint. */
+  /** Throws `VERIFICATION_FAILED` if the genesis block, state or checkpoint is invalid. */
   constructor(options: LightClientOptions) {
     const { genesis, state = null, checkpoint = null, crypto = nobleCrypto } = options;
     this.#crypto = crypto;
@@ -124,34 +129,37 @@ export class LightClient {
     try {
       if (state !== null) this.#state = parseState(crypto, this.#genesis, state);
       const given = checkpoint === null ? null : vouched(checkpoint);
-      this.#vouched = given !== null && isNewer(given, this.#state) ? given : null;
+      this.#supplied = given !== null && isNewer(given, this.#state) ? given : null;
     } catch (error) {
       throw unverified('The given checkpoint cannot be used', error);
     }
   }
 
-  /** Text to keep between runs, and to pass as `state`. */
+  /** The serialized state. Store it between runs and pass it as the `state` option. */
   get state(): string {
     return formatState(this.#state);
   }
 
-  /** The newest verified checkpoint; null before the first update. */
+  /** The latest verified checkpoint, or null before the first update. */
   get checkpoint(): SignedCheckpoint | null {
     return this.#state.checkpoint;
   }
 
-  /** The voters whose signatures count now. */
+  /** The voters whose signatures are currently accepted. */
   get trust(): Trust {
     return this.#state.trust;
   }
 
-  /** `text`: what an orderer answers to `proof <number>`. A majority has to have certified the block. */
+  /**
+   * Verifies that a majority of the voters certified a block. `text` is an orderer's reply to
+   * `proof <number>`.
+   */
   async verifyBlock(number: number, text: string): Promise<CertifiedBlock> {
     try {
       const proof = orThrow(parseProof(this.#crypto, text));
       const { hash } = blockIn(this.#crypto, proof);
       if (proof.number !== number || !isInTree(this.#crypto, proof, hash)) {
-        throw badAnswer(`it proves another block than ${number}`);
+        throw invalidReply(`it proves another block than ${number}`);
       }
       const { trust } = await this.#certify(proof.checkpoint);
       return { hash, proof, trust };
@@ -160,7 +168,10 @@ export class LightClient {
     }
   }
 
-  /** By the newest verified checkpoint. Needs no signatures, so one orderer suffices that has the blocks. */
+  /**
+   * Returns true if the latest verified checkpoint contains this block. No new signatures are
+   * needed, so any one orderer that has the blocks can serve the request.
+   */
   async covers(number: number, hash: Hash): Promise<boolean> {
     const { checkpoint } = this.#state;
     if (checkpoint === null || number >= checkpoint.size) return false;
@@ -169,12 +180,12 @@ export class LightClient {
     });
   }
 
-  /** The voters that signed the checkpoint that was verified last. */
+  /** The voters that signed the most recently verified checkpoint. */
   get certifiedTrust(): Trust {
     return this.#certified?.trust ?? this.#state.trust;
   }
 
-  /** What the same servers answer about the tree; compare it with `checkpoint`. */
+  /** Reads the tree from the same servers. Verify the results against `checkpoint`. */
   get tree(): TreeSource {
     return this.#tree;
   }
@@ -185,16 +196,16 @@ export class LightClient {
       this.#attempt(maxAgeMs).catch((error) => {
         throw this.#unverified(error);
       });
-    return await fromSeveral(ask, OF_CHECKPOINTS);
+    return await fromSeveral(ask, CHECKPOINT_RETRIES);
   }
 
   async #attempt(maxAgeMs: number): Promise<CertifiedHead> {
     const before = this.#state;
-    if (this.#vouched === null) return await this.#follow(maxAgeMs);
-    this.#state = await this.#stateAt(this.#vouched);
+    if (this.#supplied === null) return await this.#follow(maxAgeMs);
+    this.#state = await this.#stateAt(this.#supplied);
     try {
       const head = await this.#follow(maxAgeMs);
-      this.#vouched = null;
+      this.#supplied = null;
       return head;
     } catch (error) {
       this.#state = before;
@@ -205,14 +216,14 @@ export class LightClient {
   async #follow(maxAgeMs: number): Promise<CertifiedHead> {
     const known = this.#known();
     const { checkpoint, consistency } = await this.#tree.update(known.size);
-    if (checkpoint.size < known.size) return await this.#refuseSmaller(checkpoint, known);
+    if (checkpoint.size < known.size) return await this.#rejectSmaller(checkpoint, known);
     const certified = await this.#certify(checkpoint);
     const cosigners = [...this.#state.trust.cosigners, ...certified.trust.cosigners];
     await this.#requireSameHistory(known, checkpoint, consistency, cosigners);
     const trust =
       checkpoint.size === known.size && certified.trust === this.#state.trust
         ? certified.trust
-        : await this.#inForce(certified.trust, checkpoint);
+        : await this.#fetchTrustAt(certified.trust, checkpoint);
     const head = this.#headOf(checkpoint, certified);
     this.#state = { trust, checkpoint };
     const ageMs = this.#now() - head.signedAtMs;
@@ -220,8 +231,11 @@ export class LightClient {
     throw this.#error('STALE', `no majority has signed for ${Math.round(ageMs / 1000)} seconds`);
   }
 
-  /** An orderer that is behind is no liar, unless its blocks are others. */
-  async #refuseSmaller(checkpoint: SignedCheckpoint, known: SignedCheckpoint): Promise<never> {
+  /**
+   * Rejects a checkpoint that is smaller than the known one: with `FORKED` if its blocks differ,
+   * otherwise with `STALE`.
+   */
+  async #rejectSmaller(checkpoint: SignedCheckpoint, known: SignedCheckpoint): Promise<never> {
     const { trust } = this.#state;
     const cosignatures = certifiersOf(this.#crypto, trust, checkpoint);
     if (!(cosignatures instanceof LedgerError)) {
@@ -231,7 +245,10 @@ export class LightClient {
     throw this.#error('STALE', why);
   }
 
-  /** Before the first update, block 0 alone. */
+  /**
+   * Returns the latest verified checkpoint. Before the first update, it covers only the genesis
+   * block.
+   */
   #known(): SignedCheckpoint {
     const { checkpoint, trust } = this.#state;
     if (checkpoint !== null) return checkpoint;
@@ -240,7 +257,10 @@ export class LightClient {
     return { ...first, text: checkpointText(first), signatures: [] };
   }
 
-  /** Of a checkpoint that the application vouches for. Its voters still have to follow from block 0. */
+  /**
+   * Returns the state at a checkpoint supplied by the application. Its voters must still descend
+   * from the genesis block.
+   */
   async #stateAt(checkpoint: SignedCheckpoint): Promise<Root> {
     return {
       trust: (await readConfigHistory(this.#tree, this.#genesis, checkpoint)).trust,
@@ -248,7 +268,10 @@ export class LightClient {
     };
   }
 
-  /** Walks from the state to voters that signed the checkpoint, with the handovers that orderers have. */
+  /**
+   * Follows the orderers' handovers from the current state to the voters that signed the
+   * checkpoint.
+   */
   async #certify(checkpoint: SignedCheckpoint): Promise<Certified> {
     const { trust: before } = this.#state;
     const note = formatNote(checkpoint);
@@ -259,7 +282,8 @@ export class LightClient {
       this.#certified = { ...found, note, before };
       return found;
     }
-    // One orderer alone may have signed it. Other voters would have signed, too.
+    // Too few signatures may just mean that one orderer signed alone. Only signatures from unknown
+    // keys indicate that the voters changed.
     const isByOthers =
       found.code === 'TOO_FEW_SIGNATURES' && isSignedByOthers(this.#crypto, last, checkpoint);
     if (found.code === 'OTHER_HISTORY' || isByOthers) throw this.#pinNeeded(found.message);
@@ -267,8 +291,9 @@ export class LightClient {
   }
 
   /**
-   * Requires that the second checkpoint continues the first; `proof` came with it, if it is not null.
-   * Rejects with `FORKED` if it continues another history, and with a `LedgerError` if the proof is bad.
+   * Checks that `second` extends `first`, using `proof` if one came with the checkpoint. Rejects
+   * with `FORKED` if `second` extends a different history, and with a `LedgerError` if the proof is
+   * invalid.
    */
   async #requireSameHistory(
     first: SignedCheckpoint,
@@ -284,7 +309,7 @@ export class LightClient {
     const other = shown
       ? { root: shown, proof: claim.proof }
       : await this.#tree.beginning(oldSize, second);
-    if (other === null) throw badAnswer('no proof leads from the old checkpoint to the new one');
+    if (other === null) throw invalidReply('no proof leads from the old checkpoint to the new one');
     if (equalBytes(other.root, first.root)) return;
     const { checkpoint, trust } = this.#state;
     if (checkpoint !== null && isSignedState(crypto, trust, checkpoint) !== true) {
@@ -292,12 +317,18 @@ export class LightClient {
     }
     const otherRoot = asHash(other.root);
     throw new TwoHistoriesError(crypto, {
-      ...{ cosigners, first, second, otherRoot, consistency: other.proof },
+      cosigners,
+      first,
+      second,
+      otherRoot,
+      consistency: other.proof,
     });
   }
 
-  /** The configuration in force after the last block of a checkpoint, which names it. */
-  async #inForce(trust: Trust, checkpoint: Checkpoint): Promise<Trust> {
+  /**
+   * Returns the configuration in force at a checkpoint, as given by the header of its last block.
+   */
+  async #fetchTrustAt(trust: Trust, checkpoint: Checkpoint): Promise<Trust> {
     const crypto = this.#crypto;
     const index = checkpoint.size - 1;
     const last = await this.#tree.proof(index);
@@ -320,7 +351,8 @@ export class LightClient {
   #headOf({ size, root }: Checkpoint, { cosignatures, trust }: Certified): CertifiedHead {
     const times = cosignatures.map(({ timeS }) => timeS).sort((left, right) => right - left);
     const signedAtS = times[majorityOf(trust.cosigners.length) - 1];
-    // The checkpoint of the state counts without signatures, but nothing says that it is the newest.
+    // The state's own checkpoint is accepted without signatures, but then nothing shows that it is
+    // recent.
     if (signedAtS === undefined)
       throw this.#error('STALE', 'no majority has signed this height again');
     return {
@@ -351,7 +383,7 @@ export class LightClient {
   }
 }
 
-/** Whether orderers with keys that are not known here say that they have signed. */
+/** Returns true if the checkpoint carries cosignatures from orderer keys that are not trusted. */
 function isSignedByOthers(
   crypto: Crypto,
   { cosigners }: Trust,
@@ -370,7 +402,7 @@ function isNewer(given: SignedCheckpoint, { checkpoint }: Root): boolean {
   return checkpoint === null || given.origin !== checkpoint.origin || given.size > checkpoint.size;
 }
 
-const badAnswer = (why: string): LedgerError => new LedgerError('BAD_CHECKPOINT', why);
+const invalidReply = (why: string): LedgerError => new LedgerError('BAD_CHECKPOINT', why);
 
 const notCovered = (number: number): LedgerError =>
-  badAnswer(`block ${number} is not the one that the checkpoint covers`);
+  invalidReply(`block ${number} is not the one that the checkpoint covers`);

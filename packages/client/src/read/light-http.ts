@@ -1,22 +1,22 @@
-/** Answers for light clients over HTTP, from a gateway or from a cache in front of it. */
+/** An HTTP transport for light clients, which reads from a gateway or a cache in front of one. */
 
 import { troubleOf, troubleOfBody, troubleOfStatus } from '@cairn/platform/network';
 import { CairnError, cairnError, isRefusal } from '@cairn/transport/errors';
 import type { LightFetch } from './tree-source.ts';
 
-// This file runs in browsers and in Node, which share these functions.
+// This file runs in both browsers and Node.js, so it uses only APIs that both provide.
 type Fetch = (url: string) => Promise<Response>;
 
-/** A connection can die without a word. */
+/** Requests need a timeout because a connection can fail silently. */
 const TIMEOUT_MS = 10_000;
 
-const inTime: Fetch = (url) => fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+const fetchWithTimeout: Fetch = (url) => fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS) });
 
 /**
- * For `fetch` of a `LightClient`. `log` is the address of the channel's log, such as
+ * Creates the `fetch` option of a `LightClient`. `log` is the URL of the channel's log, such as
  * `https://ledger.example/v1/channels/mychannel/log/<channel id>`.
  */
-export function fetchFromLog(log: string, get: Fetch = inTime): LightFetch {
+export function fetchFromLog(log: string, get: Fetch = fetchWithTimeout): LightFetch {
   const base = log.replace(/\/+$/, '');
   return async (request) => {
     const unanswered = (cause: unknown): never => {

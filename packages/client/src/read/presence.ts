@@ -1,10 +1,11 @@
 /**
- * Tells a missing leader from a missing channel when `submit` or `batch` has no responders, by
- * asking on `info`, which every orderer of the channel serves. Concurrent frames share one request.
+ * Distinguishes a missing leader from a missing channel when `submit` or `batch` has no responders.
+ * It sends an `info` request, which every orderer of the channel serves. Concurrent frames share
+ * one request.
  *
- * A channel that has answered before is never reported as missing, because after a restart of the
- * NATS server a client may reconnect before the orderers do. Nor is a channel missing while no orderer
- * of any channel is up: programs may start before the orderers.
+ * A channel that has replied before is never reported as missing, because a client may reconnect to
+ * a restarted NATS server before the orderers do. A channel is also not reported as missing while
+ * no orderer is running at all, because applications may start before the orderers.
  */
 import type { Cancellable } from '@cairn/platform';
 import { type Refusal, refusal, type Subjects, serviceName } from '@cairn/transport';
@@ -12,10 +13,13 @@ import { ATTEMPT_TIMEOUT_MS } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import { type DiscoveryPorts, discover } from './discovery.ts';
 
-/** Every orderer answers it, whatever its channels are. */
+/** Every orderer replies on this subject, regardless of its channels. */
 const ANY_ORDERER = `$SRV.PING.${serviceName}`;
 
-/** `isSure`: other orderers are up, or the channel has a reason of its own not to answer. */
+/**
+ * `isSure` is true if the result is conclusive: other orderers are running, or the channel itself
+ * is unavailable.
+ */
 type Answered = (answer: Refusal, isSure: boolean) => void;
 
 export class Presence {
@@ -30,7 +34,10 @@ export class Presence {
     this.#pin = pin;
   }
 
-  /** `CHANNEL_NOT_FOUND`, or `NO_LEADER` if an orderer serves the channel or may do so. */
+  /**
+   * Reports `NO_LEADER` if an orderer serves or may serve the channel, and `CHANNEL_NOT_FOUND`
+   * otherwise.
+   */
   ask(done: Answered): void {
     this.#asking.push(done);
     if (this.#asking.length > 1) return;
@@ -39,7 +46,7 @@ export class Presence {
     this.#ports.bus.request(this.#subject, new Uint8Array(0), options, ({ kind }) => {
       const isGone = kind === 'noResponders';
       if (!isGone || this.#pin.served) return this.#answer(noLeader(channel, isGone), true);
-      whyAbsent(this.#ports, channel, (answer, isSure) => this.#answer(answer, isSure));
+      explainAbsence(this.#ports, channel, (answer, isSure) => this.#answer(answer, isSure));
     });
     this.#ports.bus.flush();
   }
@@ -51,7 +58,7 @@ export class Presence {
   }
 }
 
-/** `isGone`: no orderer serves the channel, although one did before. */
+/** `isGone` is true if the channel used to be served, but no orderer serves it now. */
 function noLeader(channel: string, isGone: boolean): Refusal {
   const message = isGone
     ? `No orderer serves channel ${channel} any longer: it was removed, or its orderers are down. See \`cairn status\`.`
@@ -60,10 +67,11 @@ function noLeader(channel: string, isGone: boolean): Refusal {
 }
 
 /**
- * Why a channel has no responders: it is missing, unless no orderer is up, or one that names it does not serve it yet.
- * Not sure if this login may not ask, or the answer takes too long.
+ * Determines why a channel has no responders. The channel is missing, unless no orderer is running
+ * or an orderer advertises it without serving it yet. The result is inconclusive if the user lacks
+ * permission for discovery or the request times out.
  */
-export function whyAbsent(
+export function explainAbsence(
   { bus, clock }: DiscoveryPorts,
   channel: string,
   done: Answered,
@@ -76,7 +84,7 @@ export function whyAbsent(
     if (kind !== 'reply') return missing(false);
     discover({ bus, clock }).then(
       (found) => (found.some((each) => each.channel === channel) ? starting() : missing(true)),
-      // The connection was closed meanwhile.
+      // The connection was closed during discovery.
       () => missing(false),
     );
   });
@@ -84,7 +92,7 @@ export function whyAbsent(
   return request;
 }
 
-/** The refusal if a subject that every orderer of the channel serves has no responders. */
+/** Returns the error for no responders on a subject that every orderer of the channel serves. */
 export const notServed = ({ channel, served }: ChannelPin): Refusal =>
   served ? noAnswer(channel) : noSuchChannel(channel);
 

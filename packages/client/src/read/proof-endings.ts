@@ -1,9 +1,9 @@
 /**
- * Changes what a proof ends with, for readers who believe something else than its maker:
+ * Rewrites a proof for a recipient with a different trust anchor.
  *
- *   a witness         the same path in the tree that the witness has signed
- *   a state           for a block below its size the path in its tree, which no key can change; for a newer one
- *                     the handovers since the state
+ * - For a witness, the proof is moved to the tree that the witness signed.
+ * - For a trusted state that covers the block, the proof is moved to the state's tree, which no key
+ *   can alter. For a newer block, the handovers since that state are added.
  */
 import {
   blockHash,
@@ -28,15 +28,18 @@ interface TransactionProof extends ParsedProof {
   readonly content: Extract<ParsedProof['content'], { readonly kind: 'transaction' }>;
 }
 
-function transactionProofIn(crypto: Crypto, text: string): TransactionProof {
+function parseTransactionProof(crypto: Crypto, text: string): TransactionProof {
   const proof = orThrow(parseProof(crypto, text));
   const { content } = proof;
   if (content.kind === 'transaction') return { ...proof, content };
   throw new LedgerError('BAD_PROOF', 'the proof is about a block, not about a transaction');
 }
 
-/** The same proof in the tree of another checkpoint; null if that tree has another block there. */
-async function movedTo(
+/**
+ * Moves a proof to the tree of another checkpoint. Returns null if that tree has a different block
+ * at this position.
+ */
+async function moveProof(
   checkpoint: SignedCheckpoint,
   { number, content }: TransactionProof,
   tree: TreeSource,
@@ -49,9 +52,9 @@ async function movedTo(
 }
 
 /**
- * The same proof with the checkpoint that a witness serves, which has another size than the one of the
- * proof. `fetch` gives the tiles between, from any orderer or gateway. Rejects with `NOT_CERTIFIED` as
- * long as the witness has not signed the block.
+ * Returns the same proof under a witness's checkpoint, whose size may differ from that of the
+ * proof's own checkpoint. `fetch` reads the necessary tiles from any orderer or gateway. Rejects
+ * with `NOT_CERTIFIED` until the witness has signed the block.
  */
 export async function addWitness(
   proof: string,
@@ -60,7 +63,7 @@ export async function addWitness(
   crypto: Crypto = nobleCrypto,
 ): Promise<string> {
   try {
-    const given = transactionProofIn(crypto, proof);
+    const given = parseTransactionProof(crypto, proof);
     const signed = orThrow(parseCheckpoint(checkpoint));
     const { number, content } = given;
     const { size } = signed;
@@ -68,13 +71,13 @@ export async function addWitness(
       const message = `The witness has signed ${size} blocks, and block ${number} is not among them yet.`;
       throw cairnError('NOT_CERTIFIED', { message });
     }
-    // Voters that took over later have not signed this checkpoint.
+    // Drop later handovers, because their voters did not sign this checkpoint.
     const handovers = content.handovers.filter(
       (handover) => orThrow(parseProof(crypto, handover)).number < size,
     );
     const next = { ...given, content: { ...content, handovers } };
     const isSame = signed.origin === given.checkpoint.origin;
-    const moved = isSame && (await movedTo(signed, next, new TreeSource(crypto, fetch)));
+    const moved = isSame && (await moveProof(signed, next, new TreeSource(crypto, fetch)));
     if (moved) return moved;
     throw new LedgerError('FALSE_PROOF', `it signed a history with another block ${number}`);
   } catch (error) {
@@ -82,7 +85,10 @@ export async function addWitness(
   }
 }
 
-/** With the handovers that lead from the state to its signatures. Rejects with `PIN_NEEDED` if none do. */
+/**
+ * Adds the handovers that lead from the state to the proof's signers. Rejects with `PIN_NEEDED` if
+ * there is no such path.
+ */
 async function withHandoversSince(
   root: Root,
   proof: TransactionProof,
@@ -98,15 +104,15 @@ async function withHandoversSince(
   throw stateTooOld(root, `does not lead to the present voters (${message})`);
 }
 
-/** The proof for a reader who has this state, from any proof of the same transaction. */
+/** Converts any proof of a transaction to one that verifies against this trusted state. */
 export async function proofSince(root: Root, text: string, tree: TreeSource): Promise<string> {
-  const proof = transactionProofIn(tree.crypto, text);
+  const proof = parseTransactionProof(tree.crypto, text);
   const { checkpoint } = root;
-  // A state that was made of a checkpoint without signatures cannot be repeated in a proof.
+  // A checkpoint without signatures cannot be embedded in a proof.
   const isOld = checkpoint !== null && proof.number < checkpoint.size;
   if (!isOld || checkpoint.signatures.length === 0) return withHandoversSince(root, proof, tree);
   const old = { ...proof, content: { ...proof.content, handovers: [] } };
-  const moved = await movedTo(checkpoint, old, tree).catch(nullIfMissing);
+  const moved = await moveProof(checkpoint, old, tree).catch(nullIfMissing);
   if (moved !== null) return moved;
   if (proof.checkpoint.origin !== checkpoint.origin) {
     throw stateTooOld(root, 'has blocks that `cairn recover` has lost since');
@@ -115,15 +121,18 @@ export async function proofSince(root: Root, text: string, tree: TreeSource): Pr
 }
 
 export interface AddHandoversOptions {
-  /** Bytes of block 0. */
+  /** The bytes of the genesis block. */
   readonly genesis: Uint8Array;
-  /** The text of `cairn channel info --state` that the reader of the proof has. */
+  /** The output of `cairn channel info --state` that the proof's recipient has. */
   readonly state: string;
   readonly fetch: LightFetch;
   readonly crypto?: Crypto;
 }
 
-/** For a reader who has this state, as after `addWitness`. Rejects with `PIN_NEEDED` if it is too old. */
+/**
+ * Adds the handovers that a recipient with this state needs, for example after `addWitness`.
+ * Rejects with `PIN_NEEDED` if the state is too old.
+ */
 export async function addHandovers(
   proof: string,
   { genesis, state, fetch, crypto = nobleCrypto }: AddHandoversOptions,
@@ -131,7 +140,7 @@ export async function addHandovers(
   try {
     const root = parseState(crypto, trustIn(crypto, genesis), state);
     const tree = new TreeSource(crypto, fetch);
-    return await withHandoversSince(root, transactionProofIn(crypto, proof), tree);
+    return await withHandoversSince(root, parseTransactionProof(crypto, proof), tree);
   } catch (error) {
     throw unverified('No handovers can be added', error);
   }

@@ -1,6 +1,5 @@
 /**
- * Reads a channel: blocks by number or name, streams of blocks, information; from any orderer or a
- * named one.
+ * Reads blocks, block streams and channel information, from any orderer or from a specific one.
  *
  * Every block is verified before it is returned, unless the application opts out.
  */
@@ -59,14 +58,17 @@ import { createVerifiedBlock, type VerifiedBlock } from './verified-block.ts';
 
 export type BlockKind = HeaderJson['kind'];
 
-/** An orderer that is cut off knows no leader, and another one may. After so many, there is none. */
+/**
+ * A partitioned orderer knows no leader even if one exists. After this many leaderless replies, the
+ * channel is assumed to have none.
+ */
 const LEADERLESS_MAX = 2;
 
 export type BlockName = number | 'newest' | 'oldest' | 'config';
 
 export interface StreamRange extends Pick<FollowOptions, 'kind' | 'onConnectionChange' | 'signal'> {
   readonly from: NonNullable<FollowOptions['from']>;
-  /** Null: follow the channel. */
+  /** The last block, or null to follow the channel indefinitely. */
   readonly to: number | 'newest' | null;
   readonly stallTimeoutMs: number | null;
 }
@@ -78,20 +80,20 @@ export interface ReaderOptions {
   readonly crypto: Crypto;
   readonly genesis: Uint8Array | null;
   readonly state: string | null;
-  /** False: blocks are decoded but not verified. */
+  /** If false, blocks are decoded but not verified. */
   readonly verify: boolean;
 }
 
 interface Source {
   readonly subject: string;
   readonly unserved: Refusal;
-  /** The request is for one orderer's own copy, so damage there is final. */
+  /** Set if the request is for one specific orderer's copy, so `DATA_DAMAGED` is not retried. */
   readonly isNamed?: boolean;
 }
 
 const NOTHING = new Uint8Array(0);
 
-/** Answers without a block that is known to exist, before a recovery is looked for. */
+/** After this many replies that lack a known block, the reader checks for a recovery. */
 const BEHIND_MAX = 3;
 
 export class ChannelReader {
@@ -123,7 +125,7 @@ export class ChannelReader {
     checkBlockName(from);
     const { signatures } = this.#verifier;
     const read = (message: BusMessage): Uint8Array[] => {
-      bytesIn(message);
+      requireBytes(message);
       const intact: Uint8Array[] = [];
       try {
         for (const bytes of splitBatch(message, blocksMax)) {
@@ -144,7 +146,7 @@ export class ChannelReader {
     return this.#ask(this.#source('fetch', orderer), question, {});
   }
 
-  /** A block that is known to exist, because another block or `info` names it. */
+  /** Fetches a block that is known to exist, because another block or `info` refers to it. */
   async knownBlock(number: number, options: ReadOptions): Promise<VerifiedBlock> {
     return this.#fetchVerified(this.#source('fetch'), number, options, true);
   }
@@ -154,11 +156,11 @@ export class ChannelReader {
     const { pin } = this.#options;
     const { receiptHeight } = pin;
     const leaderless: InfoReply[] = [];
-    const read = this.#patient((message) => {
+    const read = this.#withRecoveryCheck((message) => {
       const info = infoIn(message, pin);
       if (orderer !== undefined) return info;
       if (info.leader !== null) return presentInfo(info, pin, receiptHeight);
-      // Without a leader nobody knows the newest block, and `leader` says so.
+      // Without a leader the height may be stale. The caller can tell from `leader` being null.
       if (leaderless.push(info) === LEADERLESS_MAX) return info;
       throw cairnError('NO_LEADER', { channel: pin.channel });
     });
@@ -179,19 +181,22 @@ export class ChannelReader {
       throw cairnError('BAD_ID', { channel, message: `An id is text, not ${kindOf(id)}.` });
     }
     const source = { subject: subjects.transaction(channel), unserved: notServed(pin) };
-    const read = this.#patient((message) => transactionReplyIn(message, pin, id));
+    const read = this.#withRecoveryCheck((message) => transactionReplyIn(message, pin, id));
     return this.#ask(source, { payload: utf8(id), id, read, isPrompt: true }, options);
   }
 
-  /** Orderers that lag catch up in a moment. If they do not, `cairn recover` may have lost the blocks. */
-  #patient<T>(read: (message: BusMessage) => T): (message: BusMessage) => T {
+  /**
+   * Wraps a reply parser. Lagging orderers catch up quickly, so repeated lagging replies trigger a
+   * check for blocks lost to `cairn recover`.
+   */
+  #withRecoveryCheck<T>(read: (message: BusMessage) => T): (message: BusMessage) => T {
     let behind = 0;
     return (message) => {
       try {
         return read(message);
       } catch (error) {
         const isBehind = error instanceof CairnError && error.code === 'NO_ANSWER';
-        // A fork that it finds is reported by the next call that verifies something.
+        // If this finds a fork, the next call that verifies a block reports it.
         if (isBehind && ++behind === BEHIND_MAX) {
           this.certified.followRecovery().catch(() => {});
         }
@@ -224,7 +229,7 @@ export class ChannelReader {
     return this.#verifier.certified;
   }
 
-  /** A text or a tile of the tree over the blocks, as an orderer gives it: nothing is verified. */
+  /** Fetches a checkpoint, proof or tile of the block tree, without verifying it. */
   async tree(request: string, options: BlockOptions): Promise<Uint8Array> {
     checkOptions('readTree', options, blockChecks);
     return this.#readTree(request, { ...options, waitMs: options.waitMs ?? READ_WAIT_MS });
@@ -233,7 +238,7 @@ export class ChannelReader {
   #readTree(request: string, options: TreeReadOptions): Promise<Uint8Array> {
     const { waitMs, finalCode, isKnown } = options;
     const headers = { [headerNames.waitMs]: String(waitMs), ...pinHeaders(this.#options.pin) };
-    // A proof waits for the block, and then for its signatures.
+    // For a proof, the orderer waits twice: for the block, and then for its certification.
     const attemptTimeoutMs = READ_ATTEMPT_TIMEOUT_MS + 2 * waitMs;
     const read = ({ payload }: BusMessage) => {
       if (request.startsWith('update')) noteUpdate(payload, this.#options.pin);
@@ -282,7 +287,10 @@ export class ChannelReader {
     }
   }
 
-  /** Resolves names and places to numbers, so that a stream can resume at a number. */
+  /**
+   * Resolves the bounds of a range to block numbers, so that the stream can resume after an
+   * interruption.
+   */
   async #resolve({ from, to, signal }: StreamRange): Promise<{ from: number; to: number | null }> {
     if (typeof from === 'number') checkBlockName(from);
     if (typeof to === 'number') checkBlockName(to);
@@ -298,7 +306,9 @@ export class ChannelReader {
     return { from, to: end };
   }
 
-  /** That of the leader, because the orderer that answers may still receive blocks. */
+  /**
+   * Returns the leader's height, because the orderer that replies first may still be catching up.
+   */
   async #height(signal: AbortSignal | undefined): Promise<number> {
     const { pin } = this.#options;
     const { leader, state, height } = await this.info({ signal });
@@ -314,8 +324,8 @@ export class ChannelReader {
   }
 
   /**
-   * A place of an earlier ledger of this name would be waited for in silence, or be in the middle of this one. Rejects
-   * with `CHANNEL_MISMATCH`.
+   * Rejects with `CHANNEL_MISMATCH` if the position belongs to an earlier ledger with the same
+   * name. The stream would otherwise wait silently or start in the middle of this ledger.
    */
   async #requirePlace(place: Place, options: ReadOptions): Promise<void> {
     const { number, hash, channelId } = place;
@@ -328,8 +338,8 @@ export class ChannelReader {
   }
 
   /**
-   * Rejects with `BLOCK_NOT_FOUND` if the channel has no block of this number yet. The leader decides, because another
-   * orderer may lag behind. Without a leader there is no decision.
+   * Rejects with `BLOCK_NOT_FOUND` if the channel does not have this block yet. The leader decides,
+   * because other orderers may lag. Resolves if there is no leader.
    */
   async requireBlock(number: number, options: ReadOptions): Promise<void> {
     const found = await this.info(options);
@@ -349,28 +359,32 @@ export class ChannelReader {
     );
     return async (bytes, number) => {
       const block = this.#verifier.signatures.read(bytes, number);
-      return this.#present(block, await verify(block));
+      return this.#toVerifiedBlock(block, await verify(block));
     };
   }
 
   /**
-   * Rejects with `CHANNEL_MISMATCH` if `cairn recover` has lost a block that a stream has passed on: the reader has to
-   * know, because a new block has its number. Without a recovery, it is the next block that is false.
+   * Rejects with `CHANNEL_MISMATCH` if `cairn recover` discarded a block that the stream already
+   * delivered. The application must be told, because a new block has taken that number. If there
+   * was no recovery, the next block is the invalid one.
    */
   async #requireNotLost(number: number, hash: string): Promise<void> {
     try {
-      // The way to the newest configuration leads over every recovery.
+      // Verifying the latest configuration walks through every recovery.
       await this.knownBlock((await this.info({})).configNumber, {});
       if (this.#verifier.signatures.recoveryUpTo(number) === null) return;
       const present = await this.knownBlock(number, {}).catch(nullIfMissing);
       if (present?.hash !== hash) throw this.#notInThisLedger({ number, hash }, present);
     } catch (error) {
-      // Without an answer, the caller's own judgement of the next block stands.
+      // If the check is inconclusive, the caller's verdict on the next block stands.
       if (isMismatch(error)) throw error;
     }
   }
 
-  /** The error for a place that is not in this ledger, which has `found` there. */
+  /**
+   * Returns the error for a position that is not in this ledger. `found` is the block that has this
+   * number instead.
+   */
   #notInThisLedger({ number, hash }: Place, found: VerifiedBlock | null): CairnError {
     const { pin, channel } = this.#options;
     const here = found === null ? 'does not exist' : `has the hash ${found.hash}`;
@@ -384,7 +398,7 @@ export class ChannelReader {
     return cairnError('CHANNEL_MISMATCH', { channel, channelId: pin.channelId!, message });
   }
 
-  /** Checks the channel and the hash chain. */
+  /** Returns a check for header streams, which verifies the channel id and the hash chain. */
   #headerChain(): Check<HeaderJson> {
     let newestHash: string | null = null;
     let unlinked = 0;
@@ -409,28 +423,33 @@ export class ChannelReader {
   ): Promise<VerifiedBlock> {
     const fetching = this.#fetch(source, name, options, exists);
     const number = typeof name === 'number' ? name : null;
-    return this.#present(...(await this.#verifier.verify(fetching, number, options)));
+    return this.#toVerifiedBlock(...(await this.#verifier.verify(fetching, number, options)));
   }
 
-  #present(block: Block, { after, certified, checkSignature }: Verification): VerifiedBlock {
+  #toVerifiedBlock(
+    block: Block,
+    { after, certified, checkSignature }: Verification,
+  ): VerifiedBlock {
     this.#identity ??= {
       channel: parseChannelName(this.#options.channel),
       channelId: asHash(fromHex(this.#options.pin.channelId!)),
     };
     const { channel, channelId } = this.#identity;
-    // A config block is named by its own configuration, which omits a proposer that it removes.
+    // A config block uses its own configuration, so a proposer that it removes has no name.
     const nameOf = (nodeId: number) => after && nodeNameOf(after.config.config, nodeId);
     return createVerifiedBlock(block, { channel, channelId, nameOf }, certified, checkSignature);
   }
 
-  /** `exists`: another block or an answer names it, so an orderer without it is behind. */
+  /**
+   * Set `exists` if the block is known to exist, in which case an orderer that lacks it is lagging.
+   */
   #fetch(source: Source, name: BlockName, options: BlockOptions, exists = false): Promise<Block> {
     const { waitMs = READ_WAIT_MS } = options;
     const isReceived = typeof name === 'number' && name < this.#options.pin.height;
     const isKnown = exists || (isReceived && source.isNamed !== true);
     const read = (message: BusMessage) => {
       const number = typeof name === 'number' ? name : null;
-      const block = this.#verifier.signatures.read(bytesIn(message), number);
+      const block = this.#verifier.signatures.read(requireBytes(message), number);
       if (name !== 'config' || block.header.kind === 'config') return block;
       throw badReply('the newest config block is not one');
     };
@@ -440,7 +459,7 @@ export class ChannelReader {
       ...pinHeaders(this.#options.pin),
     };
     const attemptTimeoutMs = READ_ATTEMPT_TIMEOUT_MS - READ_WAIT_MS + waitMs;
-    // An orderer waits for a block that is not there yet.
+    // The reply may take longer if the orderer has to wait for a future block.
     const isPrompt = isKnown || typeof name !== 'number';
     const payload = utf8(String(name));
     const question = { payload, headers, attemptTimeoutMs, read, isKnown, isPrompt };
@@ -472,7 +491,7 @@ export class ChannelReader {
   }
 }
 
-function bytesIn(message: BusMessage): Uint8Array {
+function requireBytes(message: BusMessage): Uint8Array {
   if (message.header(headerNames.contentType) === contentTypes.bytes) return message.payload;
   throw badReply('the reply is not a block in binary form');
 }

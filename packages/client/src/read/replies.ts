@@ -1,5 +1,5 @@
 /**
- * Replies to questions, checked field by field before anything relies on them. Pure.
+ * Parses and validates replies, field by field, before other code relies on them. Performs no I/O.
  */
 import { type HeaderJson, isName, LedgerError, parseUpdate, utf8Decode } from '@cairn/ledger';
 import {
@@ -18,8 +18,8 @@ import type { ChannelPin } from '../pin.ts';
 type Fields = Readonly<Record<string, unknown>>;
 type Is = (value: unknown) => boolean;
 
-const isText: Is = (value) => typeof value === 'string';
-const isTruth: Is = (value) => typeof value === 'boolean';
+const isString: Is = (value) => typeof value === 'string';
+const isBoolean: Is = (value) => typeof value === 'boolean';
 const isOrderer: Is = (value) => typeof value === 'string' && isName(value);
 const isOneOf =
   (...values: readonly unknown[]): Is =>
@@ -29,11 +29,11 @@ const isList =
   (isItem: Is): Is =>
   (value) =>
     Array.isArray(value) && value.every(isItem);
-const isLeftOutOr =
+const isOptional =
   (is: Is): Is =>
   (value) =>
     value === undefined || is(value);
-/** An object with these fields. Later releases may add others. */
+/** Matches an object with at least these fields. Later releases may add more. */
 const has =
   (fields: Readonly<Record<string, Is>>): Is =>
   (value) =>
@@ -43,10 +43,10 @@ const isInfo = has({
   height: isCount,
   term: isCount,
   configNumber: isCount,
-  newestHash: isText,
-  settledBy: isText,
-  frozen: isTruth,
-  removed: isTruth,
+  newestHash: isString,
+  settledBy: isString,
+  frozen: isBoolean,
+  removed: isBoolean,
   leader: (value) => value === null || isOrderer(value),
   state: isOneOf(...raftStates),
   members: isList(
@@ -54,25 +54,25 @@ const isInfo = has({
       id: isCount,
       name: isOrderer,
       role: isOneOf('voter', 'learner'),
-      active: isTruth,
+      active: isBoolean,
       height: isCount,
     }),
   ),
-  problem: (value) => (value ?? null) === null || has({ code: isText, message: isText })(value),
-  newestTimestampMs: isLeftOutOr(isCount),
-  timeAheadMs: isLeftOutOr(isCount),
-  voters: isLeftOutOr(isList(has({ id: isCount, name: isOrderer }))),
-  node: isLeftOutOr(isCount),
-  certifiedHeight: isLeftOutOr(isCount),
-  unread: isLeftOutOr(isList(has({ name: isOrderer, message: isText }))),
-  kept: isLeftOutOr(isCount),
-  archivedHeight: isLeftOutOr(isCount),
-  staying: isLeftOutOr(isText),
-  uncertified: isLeftOutOr(has({ forMs: isCount, message: isText })),
-  unproved: isLeftOutOr(isList(has({ block: isCount, voters: isList(isOrderer) }))),
+  problem: (value) => (value ?? null) === null || has({ code: isString, message: isString })(value),
+  newestTimestampMs: isOptional(isCount),
+  timeAheadMs: isOptional(isCount),
+  voters: isOptional(isList(has({ id: isCount, name: isOrderer }))),
+  node: isOptional(isCount),
+  certifiedHeight: isOptional(isCount),
+  unread: isOptional(isList(has({ name: isOrderer, message: isString }))),
+  kept: isOptional(isCount),
+  archivedHeight: isOptional(isCount),
+  staying: isOptional(isString),
+  uncertified: isOptional(has({ forMs: isCount, message: isString })),
+  unproved: isOptional(isList(has({ block: isCount, voters: isList(isOrderer) }))),
 });
 
-/** Throws `BAD_REPLY` or `CHANNEL_MISMATCH`. */
+/** Parses an `info` reply. Throws `BAD_REPLY` or `CHANNEL_MISMATCH`. */
 export function infoIn(message: BusMessage, pin: ChannelPin): InfoReply {
   const fields = fieldsIn(message, pin);
   if (!isInfo(fields)) throw badReply('a field of info is missing or has another form');
@@ -82,39 +82,47 @@ export function infoIn(message: BusMessage, pin: ChannelPin): InfoReply {
   return info;
 }
 
-/** As `infoIn`, but throws `NO_ANSWER` if the orderer lacks blocks below `height`, for which this client has receipts. */
+/**
+ * Returns `info`, or throws `NO_ANSWER` if the orderer lacks blocks below `height`, for which this
+ * client holds receipts.
+ */
 export function presentInfo(info: InfoReply, pin: ChannelPin, height: number): InfoReply {
-  // A recovery may have lost some of them meanwhile.
+  // A recovery may have discarded some of those blocks since the request was sent.
   if (info.height >= Math.min(height, pin.receiptHeight)) return info;
-  throw laggingBehind(pin, info.height, 'does not have the newest blocks');
+  throw laggingError(pin, info.height, 'does not have the newest blocks');
 }
 
-/** The orderer catches up in a moment, or another one answers. */
-function laggingBehind(pin: ChannelPin, height: number, what: string, id?: string): CairnError {
+/** Returns a retryable error: the orderer will catch up shortly, or another orderer will reply. */
+function laggingError(pin: ChannelPin, height: number, what: string, id?: string): CairnError {
   const missing = pin.height - height;
   const message = `The orderer that answered ${what}: it lacks ${missing} blocks. Ask again.`;
   return cairnError('NO_ANSWER', { channel: pin.channel, id, message });
 }
 
-/** Afterwards, an orderer that lacks a block below the new checkpoint counts as behind. */
+/**
+ * Records the size of a new checkpoint, so that an orderer with fewer blocks is treated as lagging.
+ */
 export function noteUpdate(text: Uint8Array, pin: ChannelPin): void {
   const update = parseUpdate(utf8Decode(text) ?? '');
   if (!(update instanceof LedgerError)) pin.hasBlock(update.checkpoint.size - 1);
 }
 
-/** The header in a block event; null if it is invalid. Throws `CHANNEL_MISMATCH`. */
+/** Returns the header in a block event, or null if it is invalid. Throws `CHANNEL_MISMATCH`. */
 export function headerIn(payload: Uint8Array, pin: ChannelPin): HeaderJson | null {
   const event = parseJson(utf8Decode(payload) ?? '') as { readonly block?: unknown } | null;
   const header = event?.block;
   if (typeof header !== 'object' || header === null) return null;
   const { channel, channelId } = header as Fields;
-  const isComplete = has({ number: isCount, hash: isText, previousHash: isText })(header);
+  const isComplete = has({ number: isCount, hash: isString, previousHash: isString })(header);
   if (!isComplete || channel !== pin.channel) return null;
   if (!pin.accepts(channelId)) throw pin.mismatch(channelId);
   return header as HeaderJson;
 }
 
-/** Throws `BAD_REPLY`, `CHANNEL_MISMATCH`, or `NO_ANSWER` for the answer of an orderer that lags behind. */
+/**
+ * Parses a `transaction` reply. Throws `BAD_REPLY`, `CHANNEL_MISMATCH`, or `NO_ANSWER` if the
+ * orderer is lagging.
+ */
 export function transactionReplyIn(
   message: BusMessage,
   pin: ChannelPin,
@@ -126,23 +134,23 @@ export function transactionReplyIn(
     fields.id === id &&
     isCount(height) &&
     isOneOf('committed', 'pending', 'unknown')(state) &&
-    isLeftOutOr(isCount)(timestampMs) &&
+    isOptional(isCount)(timestampMs) &&
     (state !== 'committed' || (isCount(block) && isCount(index)));
   if (!isComplete) throw badReply('a field of transaction is missing or has another form');
   if (state === 'unknown' && height < pin.height) {
-    throw laggingBehind(pin, height, `does not have transaction ${id}`, id);
+    throw laggingError(pin, height, `does not have transaction ${id}`, id);
   }
   pin.hasBlock(height - 1);
   return fields as unknown as TransactionReply;
 }
 
-/** Throws `BAD_REPLY` or `CHANNEL_MISMATCH`. */
+/** Returns the fields of a successful JSON reply. Throws `BAD_REPLY` or `CHANNEL_MISMATCH`. */
 export function fieldsIn(message: BusMessage, pin: ChannelPin): Fields {
   const value = jsonIn(message);
   if (typeof value !== 'object' || value === null) throw badReply('the reply is not a JSON object');
   const fields = value as Fields;
   if (fields.status !== 200) throw badReply('the reply has no status 200');
-  // Checked before the channel id, because the first accepted answer pins the id.
+  // Check the name first, because the first accepted reply pins the channel id.
   if (fields.channel !== pin.channel) throw badReply(`the reply is not about ${pin.channel}`);
   if (!pin.accepts(fields.channelId)) throw pin.mismatch(fields.channelId);
   return fields;

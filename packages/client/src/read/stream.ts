@@ -1,8 +1,9 @@
 /**
- * Blocks in order, each exactly once, across interruptions: `blocks` and `follow`.
+ * Streams blocks in order, exactly once, across interruptions. Implements `blocks` and `follow`.
  *
- * After a stream ends early, breaks, skips a block or falls silent, a new one starts at the next
- * number on any orderer. Invariant: yields from, from + 1, from + 2, ... without gaps or repeats.
+ * If a stream ends early, fails, skips a block or goes silent, a new stream starts at the next
+ * block number on any orderer. Invariant: yields from, from + 1, from + 2, ... without gaps or
+ * duplicates.
  */
 import { isName, utf8 } from '@cairn/ledger';
 import type { Cancellable } from '@cairn/platform';
@@ -32,30 +33,33 @@ import { BATCH_BLOCKS_MAX, splitBatch } from './block-batch.ts';
 export interface StreamOptions {
   readonly subject: string;
   readonly content: StreamContent;
-  /** An orderer of another ledger refuses the request. */
+  /** Sent with the request, so that an orderer with a different ledger rejects it. */
   readonly pin: ChannelPin;
   readonly from: number;
-  /** The last number wanted; null: never ends by itself. */
+  /** The last block number, or null to follow the channel indefinitely. */
   readonly to: number | null;
-  /** Time without a block after which the last refusal is thrown; null: never. */
+  /** The last error is thrown if no block arrives for this long. Null disables the timeout. */
   readonly stallTimeoutMs: number | null;
-  /** The subject that only this orderer answers. */
+  /** Returns the `info` subject of one specific orderer. */
   readonly infoFrom: (orderer: string) => string;
   readonly onConnectionChange?: ConnectionListener | undefined;
   readonly signal: AbortSignal;
 }
 
-/** Null: it is not the next block, so a new stream starts. */
+/** Verifies a block. Returns null if it is not the expected block, which restarts the stream. */
 export type Check<T> = (bytes: Uint8Array, number: number) => Promise<T | null>;
 
 interface Progress {
   next: number;
   atMs: number;
-  /** Streams that have broken since the last block. */
+  /** The number of streams that have failed since the last block. */
   failures: number;
-  /** Whether an orderer serves the stream, as far as the application has been told. */
+  /** The connection state that was last reported to the application. */
   connected: boolean;
-  /** Successive streams that were refused because an orderer has another ledger of this name. */
+  /**
+   * The number of consecutive streams that failed because the orderer has a different ledger with
+   * this name.
+   */
   mismatches: number;
 }
 
@@ -67,15 +71,19 @@ export async function* streamBlocks<T>(
   const { clock, connection } = ports;
   const { from, to, signal, onConnectionChange } = options;
   const progress: Progress = {
-    ...{ next: from, atMs: clock.monotonicMs(), failures: 0, connected: true, mismatches: 0 },
+    next: from,
+    atMs: clock.monotonicMs(),
+    failures: 0,
+    connected: true,
+    mismatches: 0,
   };
   while (to === null || progress.next <= to) {
     await untilDoneOrAborted(signal, (done) => connection.whenConnected(done));
     signal.throwIfAborted();
-    const why = yield* oneStream(ports, options, progress, check);
+    const why = yield* readStream(ports, options, progress, check);
     if (why === null) continue;
     progress.mismatches = why.error.code === 'CHANNEL_MISMATCH' ? progress.mismatches + 1 : 0;
-    throwIfHopeless(why, progress, clock.monotonicMs(), options);
+    throwIfFatal(why, progress, clock.monotonicMs(), options);
     progress.failures++;
     if (progress.connected) onConnectionChange?.(false, new CairnError(why));
     progress.connected = false;
@@ -86,7 +94,7 @@ export async function* streamBlocks<T>(
 /**
  * Returns the reason for an interruption, or null if the range is complete or the sender paused.
  */
-async function* oneStream<T>(
+async function* readStream<T>(
   ports: AskingPorts,
   options: StreamOptions,
   progress: Progress,
@@ -130,7 +138,10 @@ async function* oneStream<T>(
   }
 }
 
-/** A channel without new blocks breaks no stream, so the time is limited here. */
+/**
+ * Waits for the next arrival. A stream on an idle channel never fails by itself, so the stall
+ * timeout is enforced here.
+ */
 async function nextWithin(
   timeoutMs: number | null,
   delivery: Delivery,
@@ -163,10 +174,11 @@ function interruption(
 const interrupted = (how: string): Refusal => noAnswer(`The stream of blocks ${how}.`);
 
 /**
- * `BLOCK_NOT_FOUND` is temporary: the orderer may lag behind the one that served the last block. One
- * orderer of another ledger may be a member with old data, so others are asked before the stream ends.
+ * Throws unless the stream should be retried. `BLOCK_NOT_FOUND` is transient, because the orderer
+ * may lag behind the one that served the last block. A single orderer with a different ledger may
+ * just have old data, so others are tried first.
  */
-function throwIfHopeless(
+function throwIfFatal(
   why: Refusal,
   { atMs, mismatches }: Progress,
   nowMs: number,
@@ -174,9 +186,9 @@ function throwIfHopeless(
 ): void {
   const { code, retryable } = why.error;
   const isOtherLedger = mismatches >= STRANGE_REPLIES_MAX;
-  const passes = retryable || code === 'BLOCK_NOT_FOUND' || code === 'CHANNEL_MISMATCH';
+  const isTransient = retryable || code === 'BLOCK_NOT_FOUND' || code === 'CHANNEL_MISMATCH';
   const hasStalled = stallTimeoutMs !== null && nowMs - atMs >= stallTimeoutMs;
-  if (passes && !isOtherLedger && !hasStalled) return;
+  if (isTransient && !isOtherLedger && !hasStalled) return;
   throw new CairnError(why);
 }
 
@@ -186,31 +198,33 @@ async function pause(
   failures: number,
   why: Refusal,
 ): Promise<void> {
-  // No pause after the first interruption, because another orderer answers.
+  // Retry the first interruption immediately, because another orderer can take over.
   if (failures === 1) return;
   const delayMs = backoffMs(random, failures, why.error.retryAfterMs ?? null);
   await untilDoneOrAborted(signal, (done) => clock.after(delayMs, done));
 }
 
 /**
- * One stream of blocks from one orderer, in order of arrival, until it ends or breaks.
+ * `Delivery` receives one stream from one orderer, until the stream ends or fails.
  *
- * Arrivals are buffered until the application calls `next()`. A block is acknowledged only when the
- * application asks for the next one, so a slow application slows the sender, whose window bounds
- * the buffer.
+ * Messages are buffered until the application calls `next()`. A message is acknowledged only when
+ * the application asks for the next one. A slow application thus applies backpressure, and the
+ * sender's window bounds the buffer.
  */
 
-/** Then the stream is started again at the next number. A heartbeat comes within 3 s. */
+/** The stream restarts after this much silence. A healthy sender sends a heartbeat within 3 s. */
 const STREAM_SILENCE_MS = 4_000;
-/** After so long without a message, the orderer that sends the stream is asked whether it is still there ... */
-const STREAM_DOUBTED_MS = 250;
-/** ... and then again. The NATS server tells at once that its process has ended. */
-const STREAM_ASKED_AGAIN_MS = 1_000;
-/** The same before the first message. An orderer sends one within 2,000 ms, even if there is no block. */
+/** After this much silence, the client probes whether the sender is still running. */
+const FIRST_PROBE_MS = 250;
+/** The interval of further probes. NATS reports no responders as soon as the sender has exited. */
+const PROBE_INTERVAL_MS = 1_000;
+/**
+ * The silence limit before the first message. An orderer sends one within 2 s, even without blocks.
+ */
 const STREAM_FIRST_SILENCE_MS = 2_500;
-/** Blocks taken by the application before they are acknowledged: a quarter of what the sender allows in flight. */
+/** An acknowledgment is sent after this many blocks: at most a quarter of the sender's window. */
 const STREAM_ACKNOWLEDGE_EVERY = 4;
-/** The sender stops at 16 unacknowledged blocks; one that sends many more violates the protocol. */
+/** The sender stops at 16 unacknowledged messages. Sending many more violates the protocol. */
 const STREAM_BUFFERED_MAX = 64;
 
 export type Arrival =
@@ -223,12 +237,12 @@ export type Arrival =
     }
   /** The sender fell silent while the application was busy, as it does when its window is full. */
   | { readonly kind: 'paused' }
-  /** The first message has no block: the stream is served, and has nothing to send yet. */
+  /** The first message was a heartbeat: the stream is open, but has no block to send yet. */
   | { readonly kind: 'heartbeat' }
   | { readonly kind: 'end' }
   | { readonly kind: 'broken'; readonly refusal: Refusal };
 
-/** Canonical bytes, or the JSON of a block without its transactions. */
+/** A stream carries either canonical bytes or the JSON of each block without its transactions. */
 export type StreamContent = 'bytes' | 'header';
 
 const NOTHING = new Uint8Array(0);
@@ -238,15 +252,15 @@ export class Delivery {
   readonly #subscription: Subscription;
   readonly #watch: Cancellable;
   readonly #request: StreamOptions;
-  /** The refusal is not used, because the caller checks the signal first. */
+  /** Wakes the caller. The error is never reported, because the caller checks the signal first. */
   readonly #aborted = () => this.#broken(notConnected(this.#ports.connection));
   #arrived: Arrival[] = [];
   #wake: (() => void) | null = null;
   #silence: Cancellable | null = null;
-  #question: Cancellable | null = null;
-  /** Logins made by an early release may not ask one orderer. */
-  #mayAsk = true;
-  /** The orderer that sends the stream; null: not known. */
+  #probe: Cancellable | null = null;
+  /** False if probing is forbidden, as it is for credentials that an early release generated. */
+  #mayProbe = true;
+  /** The name of the sending orderer, or null if it is unknown. */
   #sender: string | null = null;
   #isServed = false;
   #taken: BusMessage | null = null;
@@ -264,14 +278,14 @@ export class Delivery {
     this.#watch = connection.onChange((connected) => {
       if (!connected) this.#broken(notConnected(connection));
     });
-    const wish = { start, ...(stop !== null && { stop }), content };
+    const body = { start, ...(stop !== null && { stop }), content };
     const headers = { [headerNames.blocksMax]: String(BATCH_BLOCKS_MAX), ...pinHeaders(pin) };
-    bus.publish(subject, utf8(JSON.stringify(wish)), { reply: inbox, headers });
+    bus.publish(subject, utf8(JSON.stringify(body)), { reply: inbox, headers });
     bus.flush();
     this.#listen(STREAM_FIRST_SILENCE_MS);
   }
 
-  /** Waits for the next arrival. Calling it marks the previous block as processed. */
+  /** Waits for the next arrival, and marks the previous message as processed. */
   async next(): Promise<Arrival> {
     this.#acknowledge();
     while (this.#arrived.length === 0) {
@@ -294,7 +308,7 @@ export class Delivery {
   close(): void {
     this.#closed = true;
     this.#silence?.cancel();
-    this.#question?.cancel();
+    this.#probe?.cancel();
     this.#watch.cancel();
     this.#request.signal.removeEventListener('abort', this.#aborted);
     this.#subscription.close();
@@ -321,15 +335,15 @@ export class Delivery {
     this.#listen(STREAM_SILENCE_MS);
     const arrival = arrivalOf(message);
     if (arrival !== null) this.#arrive(arrival);
-    // An acknowledgement covers all earlier messages, so that of a heartbeat must not overtake
-    // blocks that the application has not taken.
+    // Acknowledgments are cumulative, so a heartbeat must not be acknowledged while the application
+    // has unprocessed blocks.
     else if (this.#arrived.length === 0 && this.#taken === null) this.#reply(message);
     if (arrival === null && !this.#isServed) this.#arrive({ kind: 'heartbeat' });
     this.#isServed = true;
   }
 
   #arrive(arrival: Arrival): void {
-    // A dropped block leaves a gap, and a gap restarts the stream.
+    // Dropping a message leaves a gap, which restarts the stream.
     if (arrival.kind === 'block' && this.#arrived.length >= STREAM_BUFFERED_MAX) return;
     this.#arrived.push(arrival);
     this.#wake?.();
@@ -341,10 +355,10 @@ export class Delivery {
   }
 
   #listen(longestMs: number): void {
-    this.#wait(longestMs, longestMs, STREAM_DOUBTED_MS);
+    this.#wait(longestMs, longestMs, FIRST_PROBE_MS);
   }
 
-  /** A sender whose process has ended is left before the longest silence is over. */
+  /** Probes the sender during a silence, to detect its exit before the silence limit is reached. */
   #wait(longestMs: number, leftMs: number, pauseMs: number): void {
     const isLast = leftMs <= pauseMs;
     this.#silence?.cancel();
@@ -352,30 +366,33 @@ export class Delivery {
       if (isLast && this.#wake === null) return this.#arrive({ kind: 'paused' });
       if (isLast)
         return this.#broken(noAnswer(`The stream of blocks was silent for ${longestMs} ms.`));
-      this.#askSender();
-      this.#wait(longestMs, leftMs - pauseMs, STREAM_ASKED_AGAIN_MS);
+      this.#probeSender();
+      this.#wait(longestMs, leftMs - pauseMs, PROBE_INTERVAL_MS);
     });
   }
 
-  #askSender(): void {
-    if (this.#sender === null || !this.#mayAsk) return;
-    const options = { timeoutMs: STREAM_ASKED_AGAIN_MS };
-    this.#question?.cancel();
-    this.#question = this.#ports.bus.request(
+  #probeSender(): void {
+    if (this.#sender === null || !this.#mayProbe) return;
+    const options = { timeoutMs: PROBE_INTERVAL_MS };
+    this.#probe?.cancel();
+    this.#probe = this.#ports.bus.request(
       this.#request.infoFrom(this.#sender),
       NOTHING,
       options,
       (outcome) => {
         if (outcome.kind === 'noResponders') this.#broken(noAnswer(SENDER_ENDED));
         if (outcome.kind !== 'reply') return;
-        this.#mayAsk = refusalIn(outcome.message)?.error.code !== 'NOT_ALLOWED';
+        this.#mayProbe = refusalIn(outcome.message)?.error.code !== 'NOT_ALLOWED';
       },
     );
     this.#ports.bus.flush();
   }
 }
 
-/** The orderer's name in the subject for acknowledgements; null where it uses another inbox. */
+/**
+ * Extracts the orderer's name from the acknowledgment subject. Returns null if the orderer uses a
+ * custom inbox.
+ */
 function senderOf({ reply }: BusMessage): string | null {
   const tokens = (reply ?? '').split('.');
   const [, name = ''] = tokens;
@@ -383,7 +400,7 @@ function senderOf({ reply }: BusMessage): string | null {
   return isOwnInbox && isName(name) ? name : null;
 }
 
-/** Null for a heartbeat. */
+/** Parses a stream message. Returns null for a heartbeat. */
 function arrivalOf(message: BusMessage): Arrival | null {
   const number = message.header(headerNames.block);
   const status = message.header(headerNames.status);
@@ -407,7 +424,7 @@ function refusalOf(message: BusMessage, status: string | undefined): Refusal {
   }
   if (status === REMOVED) return refusal('CHANNEL_REMOVED', { message: sentence });
   const code = message.header(headerNames.refusal) ?? '';
-  // Others end only this stream: another orderer may have the next block.
+  // Any other error ends only this stream, because another orderer may have the next block.
   if (isErrorCode(code) && errorRow(code).retryable) return refusal(code, { message: sentence });
   const how = `with status ${status ?? 'none'}: ${sentence ?? 'no reason given'}`;
   return noAnswer(`The stream of blocks ended ${how}`);

@@ -1,6 +1,6 @@
 /**
- * What orderers, gateways and caches answer about the tree over a channel's blocks. Nothing is believed: proofs are
- * computed from tiles, and compared with the root of a checkpoint that the reader believes.
+ * Reads the Merkle tree over a channel's blocks from orderers, gateways or caches. Replies are
+ * untrusted: proofs are computed from tiles and checked against the root of a trusted checkpoint.
  */
 import {
   type Block,
@@ -46,12 +46,15 @@ import {
 import { CairnError } from '@cairn/transport/errors';
 
 /**
- * Asks any orderer, gateway or cache: `update <size>`, `proof <block>`, `handover <block>` or the path of a
- * tile. The answer is untrusted. Null if there is none, as for a handover that does not exist.
+ * Sends a request to any orderer, gateway or cache: `update <size>`, `proof <block>`, `handover
+ * <block>` or the path of a tile. The reply is untrusted. Resolves to null if the requested item,
+ * such as a handover, does not exist.
  */
 export type LightFetch = (request: string) => Promise<Uint8Array | null>;
 
-/** The root over the first blocks of a tree, and the proof that the rest follows. */
+/**
+ * The root of a prefix of the tree, and the consistency proof from that prefix to the whole tree.
+ */
 export interface Beginning {
   readonly root: Uint8Array;
   readonly proof: readonly Hash[];
@@ -66,7 +69,7 @@ export class TreeSource {
     this.#fetch = fetch;
   }
 
-  /** The same for many questions about one tree, each of which is asked once. */
+  /** Returns a `TreeSource` that caches replies, for sending many requests about one tree. */
   remembering(): TreeSource {
     const answers = new Map<string, Promise<Uint8Array | null>>();
     return new TreeSource(this.crypto, (request) => {
@@ -82,7 +85,7 @@ export class TreeSource {
     throw new LedgerError('BAD_CHECKPOINT', `there is no answer to "${request}"`);
   }
 
-  /** The newest checkpoint, and the proof that it continues that of the first `size` blocks. */
+  /** Fetches the latest checkpoint and its consistency proof from the first `size` blocks. */
   async update(size: number): Promise<Update> {
     return orThrow(parseUpdate(utf8Decode(await this.#bytes(`update ${size}`)) ?? ''));
   }
@@ -92,12 +95,15 @@ export class TreeSource {
     return orThrow(parseProof(this.crypto, text));
   }
 
-  /** Text of the first exchange of voters from this block on; null if there is none. */
+  /** Fetches the first handover at or after block `from`. Returns null if there is none. */
   handover(from: number): Promise<Uint8Array | null> {
     return this.#fetch(`handover ${from}`).catch(nullIfMissing);
   }
 
-  /** Walks to the voters of a checkpoint. `last`: the voters that were believed when the walk ended. */
+  /**
+   * Follows handovers to the voters that signed a checkpoint. `last` is the set of voters that was
+   * trusted when the walk ended.
+   */
   async certify(
     root: Root,
     checkpoint: SignedCheckpoint,
@@ -114,7 +120,10 @@ export class TreeSource {
     return { found: step.value, last };
   }
 
-  /** Hashes from block `number` up to the root over `size` blocks; null if tiles are damaged. */
+  /**
+   * Returns the inclusion proof of block `number` in a tree of `size` blocks, or null if a tile is
+   * malformed.
+   */
   inclusion(number: number, size: number): Promise<Hash[] | null> {
     return this.compute(size, (read) => blockInclusion(this.crypto, read, number, size));
   }
@@ -125,14 +134,17 @@ export class TreeSource {
     return proof !== null && verifyInclusion(this.crypto, { ...claim, proof });
   }
 
-  /** Of the blocks in this tile, at most 256; null if the checkpoint covers others. */
+  /**
+   * Returns the hashes of the up to 256 blocks in a tile, or null if they do not match the
+   * checkpoint.
+   */
   async blockHashes(checkpoint: Checkpoint, index: number): Promise<Uint8Array[] | null> {
     const { crypto } = this;
     const width = tileWidthAt(checkpoint.size, { level: 'entries', index });
     const tile = await this.#fetch(tilePath({ level: 'entries', index, width }));
     const hashes = tile && hashesInEntryTile(tile, width);
     if (hashes === null) return null;
-    // The path of the last one contains all others, because they are on its left.
+    // The inclusion proof of the last block depends on all other hashes in the tile.
     const leaves = concatBytes(...hashes.map((hash) => blockLeaf(crypto, hash)));
     const own = tilePath({ level: 0, index, width });
     const tree = new TreeSource(crypto, async (path) =>
@@ -142,7 +154,10 @@ export class TreeSource {
     return isTrue ? hashes : null;
   }
 
-  /** Of the first `oldSize` blocks; null if the answers do not lead to the root of the checkpoint. */
+  /**
+   * Returns the prefix of `oldSize` blocks, or null if the tiles do not lead to the checkpoint's
+   * root.
+   */
   async beginning(oldSize: number, { size, root: newRoot }: Checkpoint): Promise<Beginning | null> {
     const { crypto } = this;
     const found = await this.compute(size, (read) => ({
@@ -154,8 +169,8 @@ export class TreeSource {
   }
 
   /**
-   * Runs `compute` twice: first to learn which tiles of a tree of `size` blocks it reads, then with their
-   * hashes. Null if a tile has another length than it should.
+   * Runs `compute` twice: first to find which tiles of a tree of `size` blocks it reads, and then
+   * with the fetched hashes. Returns null if a tile is too short.
    */
   async compute<T>(size: number, compute: (read: ReadHashes) => T): Promise<T | null> {
     const tiles = new Map<string, Uint8Array>();
@@ -169,20 +184,20 @@ export class TreeSource {
     });
     const fetched = [...tiles.keys()].map(async (path) => tiles.set(path, await this.#bytes(path)));
     await Promise.all(fetched);
-    let isWhole = true;
+    let isComplete = true;
     const result = compute((level, first, count) => {
       const start = (first % TILE_WIDTH) * HASH_BYTES;
       const end = start + count * HASH_BYTES;
       const tile = tiles.get(pathAt(level, first));
       if (tile !== undefined && tile.length >= end) return tile.subarray(start, end);
-      isWhole = false;
+      isComplete = false;
       return new Uint8Array(count * HASH_BYTES);
     });
-    return isWhole ? result : null;
+    return isComplete ? result : null;
   }
 }
 
-/** The block of a proof: a config block whole, of others the header. */
+/** Returns the block in a proof: a complete config block, or the header of a data block. */
 export function blockIn(crypto: Crypto, proof: ParsedProof): WalkedBlock {
   const { content } = proof;
   if (content.kind === 'config') return orThrow(configBlockIn(crypto, proof));
@@ -190,7 +205,9 @@ export function blockIn(crypto: Crypto, proof: ParsedProof): WalkedBlock {
   return { header: orThrow(decodeHeader(header)), hash: blockHash(crypto, header) };
 }
 
-/** Orderers say so where a gateway has no answer. */
+/**
+ * Converts `BLOCK_NOT_FOUND` to null. Orderers return this error where an HTTP source returns null.
+ */
 export function nullIfMissing(error: unknown): null {
   if (error instanceof CairnError && error.code === 'BLOCK_NOT_FOUND') return null;
   throw error;
@@ -199,11 +216,14 @@ export function nullIfMissing(error: unknown): null {
 export interface ConfigHistory {
   /** The voters in force after the last block of the checkpoint. */
   readonly trust: Trust;
-  /** All config blocks, from block 0 to the one in force. */
+  /** All config blocks, from the genesis block to the one in force. */
   readonly blocks: readonly Block[];
 }
 
-/** `genesis`: the voters of block 0. Throws a `LedgerError` if the history does not follow from it. */
+/**
+ * Reads and verifies the config blocks up to a checkpoint. Throws a `LedgerError` unless they
+ * descend from `genesis`.
+ */
 export async function readConfigHistory(
   source: TreeSource,
   genesis: Trust,
@@ -214,41 +234,44 @@ export async function readConfigHistory(
   const blocks: Block[] = [];
   const blockAt = async (number: number): Promise<WalkedBlock> => {
     const block = blockIn(crypto, await tree.proof(number));
-    const isWhole = 'body' in block;
-    // The hash of a header is in the config block after it, or it is the last one.
-    const isLinked = !isWhole && number < checkpoint.size - 1;
+    const isComplete = 'body' in block;
+    // A header is authenticated by the config block that follows it, unless it is the last block.
+    const isLinked = !isComplete && number < checkpoint.size - 1;
     if (
       block.header.number !== number ||
       !(isLinked || (await tree.covers(checkpoint, number, block.hash)))
     ) {
-      throw falseHistory(`block ${number} is not the one that the checkpoint covers`);
+      throw invalidHistory(`block ${number} is not the one that the checkpoint covers`);
     }
-    if (isWhole) blocks.unshift(block);
+    if (isComplete) blocks.unshift(block);
     return block;
   };
   const begin = (block: Block) => {
     if (equalBytes(block.hash, genesis.channelId)) return orThrow(startChain(crypto, block));
-    throw falseHistory('it begins with another block 0');
+    throw invalidHistory('it begins with another block 0');
   };
   const last = await blockAt(checkpoint.size - 1);
   const walk = walkConfigs({ crypto, begin, known: () => undefined }, last.header.number, last);
   let step = walk.next();
   while (step.done !== true) step = walk.next(await blockAt(step.value));
   const found = step.value;
-  if (!found.ok) throw falseHistory(`block ${found.number}: ${found.message}`);
+  if (!found.ok) throw invalidHistory(`block ${found.number}: ${found.message}`);
   const history = blocks.findLast(isRecovery)?.hash ?? genesis.channelId;
   const origin = formatOrigin({ channel: genesis.config.channel, history });
   if (checkpoint.origin !== origin) {
-    throw falseHistory(`it is one of ${checkpoint.origin}, not of ${origin}`);
+    throw invalidHistory(`it is one of ${checkpoint.origin}, not of ${origin}`);
   }
   return { trust: orThrow(trustAfter(crypto, { ...genesis, origin }, blocks.at(-1)!)), blocks };
 }
 
-/** Whether the channel went on with one orderer at this config block. */
+/**
+ * Returns true if this config block is a recovery, which restarted the channel with a single
+ * orderer.
+ */
 export function isRecovery(block: Block): boolean {
   const document = documentOf(block);
   return !(document instanceof LedgerError) && document.recovered === true;
 }
 
-const falseHistory = (why: string): LedgerError =>
+const invalidHistory = (why: string): LedgerError =>
   new LedgerError('BAD_CHECKPOINT', `the checkpoint does not follow from block 0: ${why}`);

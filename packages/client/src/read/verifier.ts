@@ -1,15 +1,16 @@
 /**
- * Verifies blocks from the channel id alone, without trust in the orderer or broker that delivered
+ * Verifies blocks from the channel id alone, without trusting the orderer or broker that delivered
  * them.
  *
- * The channel id is the hash of block 0, which holds the first configuration. `walkConfigs` leads from there to the
- * configuration in force for any block.
+ * The channel id is the hash of the genesis block, which holds the first configuration. From there,
+ * `walkConfigs` finds the configuration in force for any block.
  *
- * `cairn recover` lets a channel go on with fewer blocks. What was verified before may then be lost: if a block does not
- * follow from it, the way to block 0 is walked anew, and a recovery on this way, with the approvals that the channel asks
- * for, replaces what is known from its number on. Nothing else does.
+ * `cairn recover` can discard blocks that were already verified. If a block does not follow from
+ * the cached configurations, the verifier walks back to the genesis block again. A recovery on that
+ * path, with the approvals that the channel requires, replaces the cached configurations from its
+ * number on. Nothing else can replace them.
  *
- * Invariant: a block that fails is never returned, but ends in a `CairnError` with the code `VERIFICATION_FAILED`.
+ * Invariant: an invalid block is never returned. It causes a `VERIFICATION_FAILED` error.
  */
 import {
   advanceChain,
@@ -40,7 +41,7 @@ export interface VerifierOptions {
   readonly channel: string;
   readonly crypto: Crypto;
   readonly pin: ChannelPin;
-  /** Block 0, if the application has it. */
+  /** The genesis block, if the application has it. */
   readonly genesis: Uint8Array | null;
   /** Fetches the canonical bytes of a block, which are untrusted. */
   readonly fetch: (number: BlockNumber) => Promise<Uint8Array>;
@@ -48,17 +49,19 @@ export interface VerifierOptions {
 
 export class BlockVerifier {
   readonly #options: VerifierOptions;
-  /** The chain after each verified config block, by the number of the block. */
+  /** The chain state after each verified config block, by block number. */
   readonly #states = new Map<number, ChainState>();
   readonly #walks = new Map<number, Promise<ChainState>>();
-  /** The blocks with which the channel went on after the loss of a majority: their numbers and hashes. */
+  /** The hashes of the known recovery blocks, by block number. */
   readonly #recoveries = new Map<number, Hash>();
 
   constructor(options: VerifierOptions) {
     this.#options = options;
   }
 
-  /** Of this number and of the pinned channel. Does not check transactions or signatures. */
+  /**
+   * Decodes a block and checks its number and channel id, but not its transactions or signatures.
+   */
   read(bytes: Uint8Array, number: number | null): Block {
     const { crypto, pin } = this.#options;
     const block = decodeBlock(crypto, bytes);
@@ -72,14 +75,16 @@ export class BlockVerifier {
     return block;
   }
 
-  /** Checks that the transactions match the header, but no signature. */
+  /** Checks that the transactions match the header. Does not check signatures. */
   checkRoot(block: Block): void {
     const { number, transactionsRoot } = block.header;
     if (equalBytes(transactionsRoot, rootOf(this.#options.crypto, block))) return;
     throw this.#failed(number, 'the transactions do not hash to transactionsRoot', 'ROOT');
   }
 
-  /** The number of the newest recovery that may have lost this block; null if none is known. */
+  /**
+   * Returns the number of the latest known recovery that may have discarded this block, or null.
+   */
   recoveryUpTo(number: number): number | null {
     const found = [...this.#recoveries.keys()].filter((each) => each <= number);
     return found.length === 0 ? null : Math.max(...found);
@@ -91,7 +96,7 @@ export class BlockVerifier {
       return await this.#verify(block);
     } catch (error) {
       const isUnverified = error instanceof CairnError && error.code === 'VERIFICATION_FAILED';
-      if (!isUnverified || !(await this.#forgetLost(block))) throw error;
+      if (!isUnverified || !(await this.#applyNewRecovery(block))) throw error;
       return await this.#verify(block);
     }
   }
@@ -107,18 +112,18 @@ export class BlockVerifier {
       );
     }
     const inForce = await this.#configuration(header.configNumber);
-    // The block before is not known, so it is taken as this one names it.
+    // The previous block is not available, so take its hash from this block's header.
     const { number, previousHash: hash } = header;
     const before = { ...inForce, number: parseBlockNumber(number - 1), hash };
-    return this.#believed(advanceChain(this.#options.crypto, before, block));
+    return this.#requireValid(advanceChain(this.#options.crypto, before, block));
   }
 
   /** Verifies the block that follows `state`, hash chain included. */
   advance(state: ChainState, block: Block): ChainState {
-    const next = this.#believed(advanceChain(this.#options.crypto, state, block));
+    const next = this.#requireValid(advanceChain(this.#options.crypto, state, block));
     if (block.header.kind === 'config') {
       const recoveries = isRecovery(block) ? [[next.number, next.hash] as const] : [];
-      this.#keep([next], new Map(recoveries));
+      this.#cache([next], new Map(recoveries));
     }
     return next;
   }
@@ -152,14 +157,14 @@ export class BlockVerifier {
     return state;
   }
 
-  /** `known` is the config block of this number, if the caller has it. */
+  /** Returns the chain state after a config block. `known` is that block, if the caller has it. */
   async #configuration(number: BlockNumber, known?: Block): Promise<ChainState> {
     const state = this.#states.get(number) ?? (await this.#walkTo(number, known));
     if (known === undefined || equalBytes(known.hash, state.hash)) return state;
     throw this.#failed(number, `there are two: ${toHex(known.hash)} and ${toHex(state.hash)}`);
   }
 
-  /** Blocks that are verified at the same time mostly have one configuration. */
+  /** Shares one walk among concurrent callers, which usually need the same configuration. */
   #walkTo(number: BlockNumber, known?: Block): Promise<ChainState> {
     const running = this.#walks.get(number);
     if (running !== undefined) return running;
@@ -169,18 +174,22 @@ export class BlockVerifier {
   }
 
   async #walk(number: BlockNumber, known?: Block): Promise<ChainState> {
-    const { states, recoveries } = await this.#way(number, known, this.#states);
-    this.#keep(states, recoveries);
+    const { states, recoveries } = await this.#walkFrom(number, known, this.#states);
+    this.#cache(states, recoveries);
     return states.at(-1)!;
   }
 
-  #keep(states: readonly ChainState[], recoveries: ReadonlyMap<number, Hash>): void {
+  #cache(states: readonly ChainState[], recoveries: ReadonlyMap<number, Hash>): void {
     for (const state of states) this.#states.set(state.number, state);
     for (const [number, hash] of recoveries) this.#recoveries.set(number, hash);
   }
 
-  /** `from`: the chain after config blocks that are believed. */
-  async #way(number: BlockNumber, given: Block | undefined, from: ReadonlyMap<number, ChainState>) {
+  /** Walks back until it reaches the genesis block or one of the trusted chain states in `from`. */
+  async #walkFrom(
+    number: BlockNumber,
+    given: Block | undefined,
+    from: ReadonlyMap<number, ChainState>,
+  ) {
     const { crypto } = this.#options;
     const begin = (genesis: Block) => this.#begin(genesis);
     const recoveries = new Map<number, Hash>();
@@ -201,12 +210,17 @@ export class BlockVerifier {
     return { states: found.states, recoveries };
   }
 
-  /** Whether a recovery that is not known yet has replaced what was verified before. */
-  async #forgetLost(block: Block): Promise<boolean> {
+  /**
+   * Looks for a new recovery, and drops the cached states that it replaced. Returns true if there
+   * was one.
+   */
+  async #applyNewRecovery(block: Block): Promise<boolean> {
     const { number, kind, configNumber } = block.header;
     if (this.#states.size === 0) return false;
     const given = kind === 'config' ? block : undefined;
-    const way = await this.#way(given ? number : configNumber, given, new Map()).catch(() => null);
+    const way = await this.#walkFrom(given ? number : configNumber, given, new Map()).catch(
+      () => null,
+    );
     if (way === null) return false;
     const isNew = ([each, hash]: readonly [number, Hash]): boolean => {
       const known = this.#recoveries.get(each);
@@ -218,7 +232,7 @@ export class BlockVerifier {
     for (const known of [this.#states, this.#recoveries]) {
       for (const each of [...known.keys()]) if (each >= since) known.delete(each);
     }
-    this.#keep(way.states, way.recoveries);
+    this.#cache(way.states, way.recoveries);
     return true;
   }
 
@@ -228,7 +242,7 @@ export class BlockVerifier {
     return this.read(bytes, number);
   }
 
-  #believed(verdict: ChainVerdict): ChainState {
+  #requireValid(verdict: ChainVerdict): ChainState {
     if (verdict.ok) return verdict.state;
     throw this.#failed(verdict.number, verdict.message, verdict.reason);
   }

@@ -1,4 +1,4 @@
-/** `verifyProof` and `verifyEvidence`: offline checks of texts that others sent, also in a browser. */
+/** Verifies proofs and evidence offline, in Node.js or a browser, and serializes trusted states. */
 import {
   asBytes,
   type Checkpoint,
@@ -34,38 +34,42 @@ import {
 import { cairnError } from '@cairn/transport/errors';
 import { unverified } from './fork-error.ts';
 
-/** A witness, named by its key (`name+id+base64`). */
+/** A witness, identified by its verifier key (`name+id+base64`). */
 export interface Witness {
   readonly vkey: string;
   readonly url?: string;
 }
 
 export interface VerifyProofOptions {
-  /** Bytes of block 0, from an administrator: `mychannel.genesis`. */
+  /** The bytes of the genesis block (`mychannel.genesis`), obtained from an administrator. */
   readonly genesis: Uint8Array;
   /**
-   * `state` of a light client, or the text of `cairn channel info --state`. Then only its voters and their
-   * successors count, and keys that were replaced before can forge nothing.
+   * The `state` of a light client, or the output of `cairn channel info --state`. If set, only the
+   * voters in this state and their successors are trusted, so keys that were replaced earlier
+   * cannot forge a proof.
    */
   readonly state?: string;
-  /** How many voters have to have signed; at least, and by default, a majority. */
+  /** The number of voters that must have signed. The default and minimum is a majority. */
   readonly signatures?: number;
-  /** Each of these has to have signed, too. */
+  /** Witnesses that must all have signed as well. */
   readonly witnesses?: readonly (Witness | string)[];
-  /** For a proof without the transaction, or to be sure that it is this one. */
+  /**
+   * The expected transaction. Pass it if the proof omits the transaction, or to check that it
+   * matches.
+   */
   readonly transaction?: {
     readonly id: string;
     readonly payload: Uint8Array | string;
     readonly author?: Uint8Array;
     readonly signature?: Uint8Array;
   };
-  /** Default: the portable one. */
+  /** Defaults to the portable JavaScript implementation. */
   readonly crypto?: Crypto;
 }
 
 /**
- * Verifies offline that a transaction is in a channel. `proof` is the text of a `.tlog-proof` file. Throws
- * `VERIFICATION_FAILED`, and says which check failed.
+ * Verifies offline that a transaction is in a channel. `proof` is the content of a `.tlog-proof`
+ * file. Throws `VERIFICATION_FAILED` with a message that identifies the failed check.
  *
  * @example
  * const { block, payload } = verifyProof(proof, { genesis: await readFile('payments.genesis') });
@@ -107,21 +111,24 @@ export interface VerifiedEvidence extends Omit<Contradiction, 'liars' | 'others'
 }
 
 export interface Suspect extends Signatory {
-  /** Whether the key is one of the channel: true, or null without block 0. Other keys prove nothing. */
+  /**
+   * True if the key belongs to the channel, or null if no genesis block was given. A key from
+   * outside the channel proves nothing.
+   */
   readonly isMember: boolean | null;
 }
 
 export interface VerifyEvidenceOptions {
-  /** Bytes of block 0. Without them, nothing says whose keys these are. */
+  /** The bytes of the genesis block. Without it, the keys cannot be attributed to members. */
   readonly genesis?: Uint8Array;
-  /** As for `verifyProof`: its keys count, too. */
+  /** A trusted state, as for `verifyProof`. Its keys are also recognized as members' keys. */
   readonly state?: string;
   readonly crypto?: Crypto;
 }
 
 /**
- * Judges offline whether members of a channel signed a contradiction. `evidence` is a text of an orderer or of
- * a `ForkError`. Throws `VERIFICATION_FAILED` if it proves nothing.
+ * Verifies offline that members of a channel signed contradictory statements. `evidence` comes from
+ * an orderer or a `ForkError`. Throws `VERIFICATION_FAILED` if it proves no contradiction.
  */
 export function verifyEvidence(
   evidence: string,
@@ -137,24 +144,27 @@ export function verifyEvidence(
     const found = judgeEvidence(crypto, evidence, first && namesIn(known));
     if (found instanceof LedgerError) return found;
     const isHere = ({ channelId, origin }: Trust) => [toHex(channelId), origin].includes(found.of);
-    if (first !== null && !known.some(isHere)) return ofOtherHistory(found.of);
+    if (first !== null && !known.some(isHere)) return otherHistoryError(found.of);
     const suspect = (signatory: Signatory): Suspect => ({ ...signatory, isMember: first && true });
     return { ...found, liars: found.liars.map(suspect), others: found.others.map(suspect) };
   });
 }
 
-/** The names of keys in these configurations; the last one wins. */
+/** Maps the keys in these configurations to their names. Later configurations take precedence. */
 function namesIn(trusts: readonly Trust[]): ReadonlyMap<string, string> {
   const owners = trusts.flatMap(({ config: { members, nodes } }) => [...members, ...nodes]);
   return new Map(owners.map(({ key, name }) => [key, cosignerName(name)]));
 }
 
-function ofOtherHistory(of: string): LedgerError {
+function otherHistoryError(of: string): LedgerError {
   const why = `it is about ${of}, which begins neither with the given block 0 nor in the given state`;
   return new LedgerError('OTHER_HISTORY', `${why}. Use a state of that history`);
 }
 
-/** Judged before the text, so that a damaged block 0 is not taken for a false proof. */
+/**
+ * Returns the voters in a genesis block. Call it before verifying a proof, so that a damaged
+ * genesis block is not reported as an invalid proof.
+ */
 export function trustIn(crypto: Crypto, genesis: Uint8Array): Trust {
   const bytes = asBytes(genesis);
   requireInput(bytes !== null, 'genesis is the bytes of block 0 (a Uint8Array)');
@@ -176,10 +186,9 @@ function verified<T>(what: string, check: () => T | LedgerError): T {
 }
 
 /**
- * What a light client knows between runs, as text: the newest checkpoint that it verified, with its
- * signatures, and the configuration in force there.
+ * The serialized state of a light client: the latest verified checkpoint with its signatures, and
+ * the configuration in force at that checkpoint.
  */
-
 interface StateText {
   readonly version: 1;
   readonly channelId: string;
@@ -187,7 +196,7 @@ interface StateText {
   readonly checkpoint: string | null;
 }
 
-/** The caller has block 0, so that it is not repeated. */
+/** Serializes a state. The genesis block is omitted, because the caller already has it. */
 export function formatState({ trust, checkpoint }: Root): string {
   const text: StateText = {
     version: 1,
@@ -198,14 +207,16 @@ export function formatState({ trust, checkpoint }: Root): string {
   return JSON.stringify(text);
 }
 
-/** A checkpoint that the application vouched for may have no signatures. */
+/** A checkpoint supplied by the application may have no signatures. */
 const noteOf = (checkpoint: SignedCheckpoint): string =>
   checkpoint.signatures.length === 0 ? checkpoint.text : formatNote(checkpoint);
 
-/** Throws `BAD_STATE` unless the text is a whole state of the channel that `genesis` begins. */
+/**
+ * Parses a state. Throws `BAD_STATE` unless it is intact and belongs to the channel of `genesis`.
+ */
 export function parseState(crypto: Crypto, genesis: Trust, text: string): Root {
   try {
-    return rootIn(crypto, genesis, text);
+    return decodeState(crypto, genesis, text);
   } catch (error) {
     if (!(error instanceof LedgerError)) throw error;
     const { channel } = genesis.config;
@@ -217,7 +228,7 @@ export function parseState(crypto: Crypto, genesis: Trust, text: string): Root {
   }
 }
 
-function rootIn(crypto: Crypto, genesis: Trust, text: string): Root {
+function decodeState(crypto: Crypto, genesis: Trust, text: string): Root {
   const { version, channelId, configBlock, checkpoint } = fieldsOf(text);
   if (Number(version) !== 1) throw damaged('its version is not 1');
   if (channelId !== toHex(genesis.channelId)) {
@@ -250,7 +261,7 @@ function fieldsOf(text: string): StateText {
   throw damaged('fields are missing');
 }
 
-/** Reads a checkpoint with or without signatures, which the caller trusts. */
+/** Parses a checkpoint that the caller trusts, with or without signatures. */
 export function vouched(text: string): SignedCheckpoint {
   const tidy = tidied(text.trim());
   if (tidy.includes('\n\n')) return orThrow(parseCheckpoint(tidy));

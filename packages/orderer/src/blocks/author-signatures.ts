@@ -1,10 +1,11 @@
 /**
- * The authors' signatures of one channel.
+ * Verifies the signatures of one channel ahead of time, and records the results.
  *
- * A channel that names its writers has every signature verified before the rule about writers asks for
- * it, in threads of their own (`Signatures` in `ports.ts`). The answers are only kept here and in
- * the requests: the rule stands in the ledger alone, and verifies a signature itself if no answer is
- * there, as after a change of the settings.
+ * In a channel with a writers policy, worker threads (`Signatures` in `ports.ts`) verify each
+ * author's signature before the policy is applied. During catch-up they also verify proposers'
+ * signatures. The results are only a cache, kept here and in the requests. The ledger package alone
+ * defines the rules, and verifies a signature inline if no result exists, for example after a
+ * configuration change.
  */
 import {
   authorsOf,
@@ -22,7 +23,7 @@ export class AuthorSignatures {
   readonly #crypto: Crypto;
   readonly #channelId: Hash;
   readonly #verifyLater: Signatures['verify'];
-  /** Blocks whose signatures are all valid, by their bytes. */
+  /** The bytes of blocks in which all authors' signatures are valid. */
   readonly #authentic = new WeakSet<Uint8Array>();
   /** The key that verified the proposer's signature, by the bytes of the block. */
   readonly #proposerKeys = new WeakMap<Uint8Array, Uint8Array>();
@@ -33,7 +34,7 @@ export class AuthorSignatures {
     this.#verifyLater = verifyLater;
   }
 
-  /** What the author of the transaction at [start, end) signed; null without an author. */
+  /** Returns the signed message of the transaction at [start, end), or null if it has no author. */
   signedAt(bytes: Uint8Array, start: number, end: number): SignedMessage | null {
     const { author, signature, ...content } = readTransaction(bytes, start, end);
     if (author === undefined || signature === undefined) return null;
@@ -46,7 +47,7 @@ export class AuthorSignatures {
     this.#verifyLater(signed, done);
   }
 
-  /** All signatures in the block with these bytes are valid. */
+  /** Records that all authors' signatures in this block are valid. */
   noteAuthentic(block: Uint8Array): void {
     this.#authentic.add(block);
   }
@@ -68,7 +69,7 @@ export class AuthorSignatures {
   };
 }
 
-/** Verifies at once, in the caller's thread: for simulations, where the seed decides every order. */
+/** Verifies synchronously on the calling thread. Simulations use this to stay deterministic. */
 export const signaturesHere = (crypto: Crypto): Signatures => ({
   verify: (signed, done) => done(signed.map((each) => authorsOf(crypto).verify(each))),
 });

@@ -1,22 +1,24 @@
 /**
- * Names and keys of the nodes that a channel has ever had. Old blocks name proposers that have left since,
- * so the present configuration is not enough.
+ * The names and keys of every node that a channel has ever had. The current configuration is not
+ * enough, because old blocks refer to proposers that have since been removed.
  */
 import { type ConfigAt, type Node, nodeNameOf, type OrdererName } from '@cairn/ledger';
 import type { ChainLog } from './chain-log.ts';
 
-/** More than the voters of a channel. Bounds the memory if an orderer sends under many ids. */
-const STRANGERS_MAX = 64;
+/**
+ * Exceeds the number of voters in a channel, and bounds memory if an orderer sends under many ids.
+ */
+const UNCONFIRMED_NAMES_MAX = 64;
 
 export class KnownNodes {
   readonly #log: ChainLog;
-  /** Nodes that committed configurations name, by id. Ids are never reused. */
+  /** The nodes in committed configurations, by id. Ids are never reused. */
   readonly #nodes = new Map<number, Node>();
-  /** The newest signing key of each orderer that a committed configuration names. */
+  /** The latest signing key of each orderer in a committed configuration. */
   readonly #keysByName = new Map<string, string>();
-  readonly #strangers = new Map<number, OrdererName>();
+  readonly #unconfirmedNames = new Map<number, OrdererName>();
 
-  /** `configs`: those that are committed, the oldest first. */
+  /** `configs` are the committed configurations, oldest first. */
   constructor(log: ChainLog, configs: readonly ConfigAt[]) {
     this.#log = log;
     for (const config of configs) this.addConfig(config);
@@ -32,23 +34,25 @@ export class KnownNodes {
 
   nameOf(id: number): OrdererName | null {
     const inTail = nodeNameOf(this.#log.newest.state.config.config, id);
-    return this.#nodes.get(id)?.name ?? inTail ?? this.#strangers.get(id) ?? null;
+    return this.#nodes.get(id)?.name ?? inTail ?? this.#unconfirmedNames.get(id) ?? null;
   }
 
-  /** The signing key of a node that a committed configuration names. */
+  /** Returns the signing key of a node in any committed configuration, or null. */
   keyOf(id: number): string | null {
     return this.#nodes.get(id)?.key ?? null;
   }
 
-  /** The signing key of an orderer, also of one that has been removed; null if it was never named. */
+  /** Returns the signing key of a current or removed orderer, or null if it was never a member. */
   keyOfOrderer(name: string): string | null {
     return this.#keysByName.get(name) ?? null;
   }
 
-  /** Keeps the name that the subject of a frame gives a node of a newer configuration. */
+  /**
+   * Records the name of a node from a newer configuration, as given in the subject of its frame.
+   */
   noteStranger(id: number, name: string): void {
-    if (this.#strangers.get(id) === name) return;
-    if (this.#strangers.size >= STRANGERS_MAX) this.#strangers.clear();
-    this.#strangers.set(id, name as OrdererName);
+    if (this.#unconfirmedNames.get(id) === name) return;
+    if (this.#unconfirmedNames.size >= UNCONFIRMED_NAMES_MAX) this.#unconfirmedNames.clear();
+    this.#unconfirmedNames.set(id, name as OrdererName);
   }
 }

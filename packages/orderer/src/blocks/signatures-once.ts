@@ -1,21 +1,21 @@
 /**
- * Verifies each signature once, however often it arrives.
+ * Caches verification results, so that each signature is verified only once.
  *
- * Clients repeat submissions and leaders repeat appends, mostly while the processor is busy. Without
- * this, the copies would keep it busy. A copy also arrives while the first is still being verified:
- * answers come in the order of the calls, so the first has its answer by then.
+ * Clients resend submissions and leaders resend appends mostly when the CPU is overloaded, and
+ * verifying the duplicates would prolong the overload. A duplicate may arrive while the original is
+ * still being verified. Calls are answered in order, so the original's result is available in time.
  */
 import type { SignedMessage } from '@cairn/ledger';
 import type { Signatures } from '../ports.ts';
 
-interface Known {
+interface CacheEntry {
   isValid: boolean;
 }
 
-/** Signatures that are certainly remembered; about 300 bytes each. */
+/** The cache holds at least this many of the most recent signatures, at about 300 bytes each. */
 const KNOWN_MIN = 20_000;
 
-const textOf = ({ author, message, signature }: SignedMessage): string =>
+const cacheKeyOf = ({ author, message, signature }: SignedMessage): string =>
   latin1(author) + latin1(signature) + latin1(message);
 
 const latin1 = ({ buffer, byteOffset, length }: Uint8Array): string =>
@@ -23,9 +23,9 @@ const latin1 = ({ buffer, byteOffset, length }: Uint8Array): string =>
 
 export class SignaturesOnce implements Signatures {
   readonly #signatures: Signatures;
-  /** The newest, and those before them, which go when the newest are enough. */
-  #newest = new Map<string, Known>();
-  #older = new Map<string, Known>();
+  /** The current generation of the cache. When it is full, it replaces `#older`. */
+  #newest = new Map<string, CacheEntry>();
+  #older = new Map<string, CacheEntry>();
 
   constructor(signatures: Signatures) {
     this.#signatures = signatures;
@@ -33,12 +33,12 @@ export class SignaturesOnce implements Signatures {
 
   verify(signed: readonly SignedMessage[], done: (isValid: readonly boolean[]) => void): void {
     const unknown: SignedMessage[] = [];
-    const begun: Known[] = [];
+    const begun: CacheEntry[] = [];
     const asked = signed.map((each) => {
-      const text = textOf(each);
+      const text = cacheKeyOf(each);
       const known = this.#newest.get(text) ?? this.#older.get(text);
       if (known !== undefined) return known;
-      const fresh: Known = { isValid: false };
+      const fresh: CacheEntry = { isValid: false };
       this.#remember(text, fresh);
       unknown.push(each);
       begun.push(fresh);
@@ -50,7 +50,7 @@ export class SignaturesOnce implements Signatures {
     });
   }
 
-  #remember(text: string, known: Known): void {
+  #remember(text: string, known: CacheEntry): void {
     if (this.#newest.size === KNOWN_MIN) {
       this.#older = this.#newest;
       this.#newest = new Map();

@@ -1,10 +1,10 @@
 /**
- * How far this orderer is behind its channels' leaders.
+ * Tracks how far this orderer lags behind the leader of each channel.
  *
- * An append carries the leader's commit index, also to a member that lacks the entries. Invariants:
- * only the index from the leader that Raft follows counts, and only for one election timeout. That
- * leader repeats it with every heartbeat until the member has all entries, whereas a single false
- * index is soon forgotten.
+ * Every append carries the leader's commit index, even to a member that lacks the entries.
+ * Invariant: only an index from the current Raft leader counts, and it expires after one election
+ * timeout. The leader repeats its index with every heartbeat until the member has caught up, so
+ * only a false index expires.
  */
 import type { Message, RaftStanding } from '@cairn/raft';
 
@@ -32,7 +32,10 @@ export class CatchUp {
     else this.#leaderCommits.set(channel, { commit: message.commit, atMs: this.#monotonicMs() });
   }
 
-  /** Entries known to be committed and not applied here. All but one in each term are blocks. */
+  /**
+   * Returns the number of entries known to be committed but not yet applied here. All but one entry
+   * per term are blocks.
+   */
   behind(channel: Follower): number {
     const { applied, commit } = channel.standing;
     return Math.max(commit, this.#commitOfLeader(channel)) - applied;

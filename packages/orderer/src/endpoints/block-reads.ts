@@ -1,17 +1,20 @@
 /**
- * How requests and streams read a block. They simply read it, and `bringMissing` handles a read that throws.
+ * Block reads for requests and streams. Callers read the block directly, and `bringMissing` handles
+ * a read that throws.
  *
- *   the block                | what happens                             | if it does not come
- *   ------------------------ | ---------------------------------------- | --------------------------------------
- *   is not visible yet       | the reader waits (`answerWhenVisible`)   | BLOCK_NOT_FOUND, if the leader agrees
- *   is in memory or on disk  | it is read                               |
- *   has left this disk       | it is brought from an archive or another | ARCHIVE_UNREACHABLE or ARCHIVE_DAMAGED
- *                            | member, and the read is repeated         |
- *   is damaged on this disk  | the same, and it is repaired             | DATA_DAMAGED
+ *   block state      | action                                   | error on failure
+ *   ---------------- | ---------------------------------------- | ---------------------------------
+ *   not visible yet  | wait (`answerWhenVisible`)               | BLOCK_NOT_FOUND, if the leader
+ *                    |                                          | confirms it
+ *   stored locally   | read it                                  |
+ *   pruned           | fetch it from an archive or another      | ARCHIVE_UNREACHABLE or
+ *                    | member, and repeat the read              | ARCHIVE_DAMAGED
+ *   damaged          | as for a pruned block, and repair it     | DATA_DAMAGED
  *
- * `DATA_DAMAGED` is the answer to a damaged block that no member gives in time. It is also the answer to a request that names this
- * orderer, unless the block was just brought for another reader. Leaving the queue group would not help: with different
- * damage on each member, the group would be empty.
+ * `DATA_DAMAGED` is returned if no member supplies a damaged block in time. It is also returned for
+ * a request addressed to this orderer, unless the block was just fetched for another reader.
+ * Leaving the queue group would not help: if each member had different damage, the group would be
+ * empty.
  */
 import { clauseOf } from '@cairn/platform';
 import type { ServiceRequest } from '@cairn/transport';
@@ -21,14 +24,17 @@ import { elsewhereIn } from '../blocks/elsewhere.ts';
 import type { ChannelServices, EndpointContext, Patience, Reader } from './context.ts';
 import { respondRefusal, TOO_MANY } from './replies.ts';
 
-/** How long a read waits for such a block: a little less than the client library and other orderers wait for an answer. */
+/**
+ * How long a read waits for a remote block: slightly less than the request timeout of the client
+ * library and of other orderers.
+ */
 export const OLD_BLOCK_WAIT_MS = 1_800;
 
 const NOT_HERE =
   'This orderer does not have the block, and no leader says whether it exists. Ask again.';
 const BEHIND = 'This orderer still lacks blocks that the leader has. Another one answers.';
 
-/** As `answerOrBring`, once the block may be shown here. */
+/** Calls `answerOrBring` once the block is visible on this orderer. */
 export function answerWhenVisible(
   context: EndpointContext,
   request: ServiceRequest,
@@ -41,8 +47,9 @@ export function answerWhenVisible(
   const respond = (): void => answerOrBring(context, request, patience, answer);
   let hasWaited = false;
   const done = (isVisible: boolean): void => {
-    if (!isVisible) refuseMissing(context, request, number, patience);
-    // Thousands of requests may wait for the same block, so each is answered in the turn of its user.
+    if (!isVisible) rejectMissing(context, request, number, patience);
+    // Thousands of requests may wait for the same block, so each reply is scheduled in its user's
+    // turn.
     else if (hasWaited) slices.goOn(user, respond);
     else respond();
   };
@@ -51,8 +58,11 @@ export function answerWhenVisible(
   if (refusal !== null) respondRefusal(request, channel.identity, refusal, { message: TOO_MANY });
 }
 
-/** That a block does not exist is known to the leader alone, unless the request is about this orderer. */
-function refuseMissing(
+/**
+ * Rejects a request for a missing block. Only the leader can confirm that the block does not exist,
+ * unless the request is addressed to this orderer.
+ */
+function rejectMissing(
   { channel, askLeader }: EndpointContext,
   request: ServiceRequest,
   number: number,
@@ -72,8 +82,9 @@ function refuseMissing(
 }
 
 /**
- * Runs `answer`, which reads and answers. An error in it ends this request and nothing else. `reader`: null for a request
- * that needs no block.
+ * Runs `answer`, which reads a block and replies. If the block is not stored locally, fetches it
+ * and retries. An error fails only this request. `reader` is null for a request that needs no
+ * block.
  */
 export function answerOrBring(
   context: ChannelServices,
@@ -93,22 +104,23 @@ export function answerOrBring(
     };
     bringMissing(context, error, reader, waitMs, (failure) => {
       if (failure === null) slices.goOn(reader!.user, again);
-      else refuseRead(context, request, reader, failure);
+      else rejectRead(context, request, reader, failure);
     });
   }
 }
 
-/** Why a read cannot be answered. */
+/** The reason why a read failed. */
 export interface ReadFailure {
   readonly code: 'ARCHIVE_UNREACHABLE' | 'ARCHIVE_DAMAGED' | 'DATA_DAMAGED' | 'INTERNAL';
   readonly message?: string;
-  /** The damaged record, in words. */
+  /** A description of the damaged record. */
   readonly damaged?: string;
 }
 
 /**
- * A read has thrown `error`. Brings the block that it lacked, and calls `done` with null once the read can be repeated.
- * Nothing is brought without a `reader`. Damage is noted at once, so that it is repaired.
+ * Handles an error thrown by a read. Fetches the missing block, and calls `done` with null once the
+ * read can be retried. Nothing is fetched if `reader` is null. Damage is recorded immediately, so
+ * that it gets repaired.
  */
 export function bringMissing(
   { channel, ordererName, readFailed }: ChannelServices,
@@ -119,12 +131,13 @@ export function bringMissing(
 ): void {
   const bring = (number: number, failureOf: (why?: NotBrought) => ReadFailure): void => {
     if (reader === null) return done(failureOf());
-    // A request that names this orderer is from another one, which asks the members itself.
+    // A request addressed to this orderer comes from a peer, which queries the other members
+    // itself.
     const wish = { user: reader.user, waitMs, asksMembers: reader.isShared };
     channel.old.bring(number, (isFound, why) => done(isFound ? null : failureOf(why)), wish);
   };
   const old = elsewhereIn(error);
-  if (old !== null) return bring(old, (why) => failureOfArchives(ordererName, old, why));
+  if (old !== null) return bring(old, (why) => describeArchiveFailure(ordererName, old, why));
   const damaged = channel.damage.note(error);
   if (damaged === null) {
     readFailed(error);
@@ -136,8 +149,11 @@ export function bringMissing(
   else done(failure);
 }
 
-/** What readers are told about a block that did not come. Addresses of archives are not for them. */
-function failureOfArchives(
+/**
+ * Builds the error for a block that could not be fetched. Archive addresses are not disclosed to
+ * readers.
+ */
+function describeArchiveFailure(
   ordererName: string,
   number: number,
   { isLost, trouble }: NotBrought = { isLost: false, trouble: null },
@@ -152,7 +168,7 @@ function failureOfArchives(
   return { code: 'ARCHIVE_DAMAGED', message };
 }
 
-function refuseRead(
+function rejectRead(
   { channel, ordererName }: ChannelServices,
   request: ServiceRequest,
   reader: Reader | null,
@@ -163,7 +179,8 @@ function refuseRead(
     const sentence = `On the disk of ${ordererName}, ${damaged} of ${name} is damaged: ask another orderer.`;
     respondRefusal(request, identity, code, { message: sentence });
   } else if (code === 'ARCHIVE_DAMAGED' && reader?.isShared !== true) {
-    // Orderers of 0.4 delete a damaged copy of their own if another one names an error that they do not know.
+    // Orderers of release 0.4 delete their own damaged copy if a peer returns an error code that
+    // they do not know.
     respondRefusal(request, identity, 'ARCHIVE_UNREACHABLE', { message, cause: code });
   } else respondRefusal(request, identity, code, { message });
 }

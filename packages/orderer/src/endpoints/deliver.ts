@@ -1,10 +1,11 @@
 /**
- * The endpoint `deliver`: a stream of blocks to a reply inbox, at the reader's pace.
+ * The `deliver` endpoint, which streams blocks to a reply inbox with flow control.
  *
- * Each message has one block and a reply subject: an empty message there acknowledges everything up
- * to it. At most 16 messages or 4 MiB are unacknowledged. An idle stream sends a heartbeat every
- * 2 s. A stream is given up if its reader acknowledges nothing for 30 s, or its inbox is gone. It
- * ends with an empty message that carries a status.
+ * Each message carries one block, or a batch if the reader asked for batches, and has a reply
+ * subject. An empty message on that subject acknowledges everything up to it. At most 16 messages
+ * or 4 MiB may be unacknowledged. An idle stream sends a heartbeat every 2 s. A stream is closed if
+ * its reader acknowledges nothing for 30 s or its inbox disappears. The last message of a stream is
+ * empty and carries a status.
  */
 import { utf8, utf8Decode } from '@cairn/ledger';
 import type { Cancellable } from '@cairn/platform';
@@ -28,9 +29,10 @@ import { respondRefusal } from './replies.ts';
 
 export const UNACKNOWLEDGED_MESSAGES_MAX = 16;
 /**
- * In all streams of a user on this orderer; each may have one in any case. For each message,
- * a nats-server with permissions remembers for two minutes that the reader may answer it. Beyond 4,096,
- * nats-server 2.9 searches all of them at every further message, and replies to other users wait.
+ * The limit across all of a user's streams on this orderer. Each stream may always have one message
+ * in flight. A nats-server with permissions remembers each message's reply permission for two
+ * minutes. Above 4,096 of them, nats-server 2.9 scans them all for every new message, which delays
+ * replies to other users.
  */
 export const UNACKNOWLEDGED_OF_USER_MAX = 2_000;
 export const UNACKNOWLEDGED_BYTES_MAX = 4 * 1024 * 1024;
@@ -49,19 +51,19 @@ type DeliverContent = z.output<typeof schema>['content'];
 
 interface DeliverRange {
   readonly start: number;
-  /** The last number to deliver; null: follow. */
+  /** The last block to deliver, or null to follow the channel. */
   readonly stop: number | null;
   readonly content: DeliverContent;
 }
 
 type DeliverRequest = z.output<typeof schema>;
 
-/** Null if it has another form. */
+/** Parses a request. Returns null if it is malformed. */
 export function readDeliverRequest(payload: Uint8Array): DeliverRequest | null {
   return schema.safeParse(parseJson(utf8Decode(payload) ?? '')).data ?? null;
 }
 
-/** Null if `stop` lies before `start`. `height`: how many blocks the channel has. */
+/** Resolves a request against the channel's height. Returns null if `stop` is before `start`. */
 export function rangeOf(
   { start, stop, content }: DeliverRequest,
   height: number,
@@ -74,7 +76,7 @@ export function rangeOf(
   return range.stop !== null && range.stop < range.start ? null : range;
 }
 
-/** Whether the request names a place that only the leader knows. */
+/** Returns true if the request refers to the latest block, which only the leader knows. */
 const isAboutNewest = ({ start, stop }: DeliverRequest): boolean =>
   [start, stop].some((each) => each === 'newest' || each === 'next');
 
@@ -83,7 +85,7 @@ function numberOf(value: z.output<typeof place>, height: number): number {
   return { oldest: 0, newest: height - 1, next: height }[value];
 }
 
-const FORM =
+const USAGE =
   'deliver takes JSON {"start": "oldest" | "newest" | "next" | number, "stop"?: the same, "content"?: "block" | "header" | "bytes"}.';
 const NEWEST_UNKNOWN =
   'No leader says which block is the newest. Ask again, or begin at the number of a block.';
@@ -99,7 +101,7 @@ export class DeliverEndpoint {
   readonly #context: EndpointContext;
   readonly #streams = new Set<DeliverStream>();
   #newest: { number: number; content: DeliverContent; payload: Uint8Array } | null = null;
-  /** Why no streams are served now; null while they are. */
+  /** The reason why the endpoint is closed, or null while it serves streams. */
   #closed: { readonly message: string | undefined } | null = null;
 
   constructor(context: EndpointContext) {
@@ -108,30 +110,30 @@ export class DeliverEndpoint {
 
   handle(request: ServiceRequest): void {
     const { channel, askLeader } = this.#context;
-    const wish = readDeliverRequest(request.payload);
+    const parsed = readDeliverRequest(request.payload);
     const { reply } = request;
     const user = senderOf(request);
     const blocksMax = readBlocksMax(request);
-    if (wish === null) return this.#refuse(request, 'MALFORMED_REQUEST', FORM);
+    if (parsed === null) return this.#refuse(request, 'MALFORMED_REQUEST', USAGE);
     if (blocksMax === null) return this.#refuse(request, 'BAD_HEADER', BAD_BLOCKS_MAX);
     if (reply === null) return;
-    const reader = { user, reply, blocksMax: wish.content === 'bytes' ? blocksMax : 1 };
-    if (!isAboutNewest(wish)) return this.#begin(request, reader, wish, channel.height);
+    const reader = { user, reply, blocksMax: parsed.content === 'bytes' ? blocksMax : 1 };
+    if (!isAboutNewest(parsed)) return this.#begin(request, reader, parsed, channel.height);
     askLeader(request, user, (answer) => {
       if (answer === null) this.#refuse(request, 'NO_LEADER', NEWEST_UNKNOWN);
-      else this.#begin(request, reader, wish, answer.height);
+      else this.#begin(request, reader, parsed, answer.height);
     });
   }
 
   #begin(
     request: ServiceRequest,
     reader: StreamReader,
-    wish: DeliverRequest,
+    parsed: DeliverRequest,
     height: number,
   ): void {
-    const range = rangeOf(wish, height);
+    const range = rangeOf(parsed, height);
     if (range === null) this.#refuse(request, 'MALFORMED_REQUEST', 'stop lies before start.');
-    // The request was under way when the endpoint closed.
+    // The endpoint closed while this request was in progress.
     else if (this.#closed !== null) this.#refuse(request, 'STOPPING', this.#closed.message);
     else this.#open(request, reader, range);
   }
@@ -160,7 +162,7 @@ export class DeliverEndpoint {
     stream.send();
   }
 
-  /** Most streams are at the newest block, so it is encoded once for all of them. */
+  /** Caches the latest encoded block, because most streams need the same one. */
   #payloadOf(number: number, content: DeliverContent): Uint8Array {
     const known = this.#newest;
     if (known?.number === number && known.content === content) return known.payload;
@@ -169,12 +171,18 @@ export class DeliverEndpoint {
     return payload;
   }
 
-  /** The readers ask again, and another orderer answers. Without `why`, this orderer stops. */
+  /**
+   * Ends all streams, so that readers reconnect to another orderer. The default reason is that this
+   * orderer is stopping.
+   */
   close(why?: string): void {
     this.#end('STOPPING', why);
   }
 
-  /** This orderer deletes the channel. If the channel was removed, no other orderer will answer. */
+  /**
+   * Ends all streams because this orderer is deleting the channel. If the channel was removed
+   * everywhere, readers are told not to retry.
+   */
   delete(): void {
     const { isChannelRemoved } = this.#context.channel.membership;
     this.#end(isChannelRemoved ? 'CHANNEL_REMOVED' : 'STOPPING');
@@ -201,7 +209,7 @@ function payloadOf(blocks: VisibleBlocks, number: number, content: DeliverConten
   }
 }
 
-interface StreamNeeds extends EndpointContext {
+interface StreamContext extends EndpointContext {
   payloadOf(number: number): Uint8Array;
   ended(): void;
 }
@@ -211,7 +219,7 @@ class DeliverStream {
   readonly #reply: string;
   readonly #blocksMax: number;
   readonly #range: DeliverRange;
-  readonly #needs: StreamNeeds;
+  readonly #context: StreamContext;
   readonly #inbox: string;
   readonly #acknowledgements: Subscription;
   readonly #stopFollowing: () => void;
@@ -220,44 +228,48 @@ class DeliverStream {
   #sequence = 0;
   #sent: { readonly sequence: number; readonly bytes: number }[] = [];
   #sentBytes = 0;
-  #heardAtMs: number;
-  #spokeAtMs: number;
+  #lastAckAtMs: number;
+  #lastSentAtMs: number;
   #open = true;
   #isDue = false;
-  /** Whether the next block is on its way from an archive or another member. */
-  #isBringing = false;
+  /** True while the next block is being fetched from an archive or another member. */
+  #isFetching = false;
 
-  constructor({ user, reply, blocksMax }: StreamReader, range: DeliverRange, needs: StreamNeeds) {
-    const { bus, channel, clock } = needs;
+  constructor(
+    { user, reply, blocksMax }: StreamReader,
+    range: DeliverRange,
+    context: StreamContext,
+  ) {
+    const { bus, channel, clock } = context;
     this.#user = user;
     this.#reply = reply;
     this.#blocksMax = blocksMax;
     this.#range = range;
-    this.#needs = needs;
+    this.#context = context;
     this.#next = range.start;
-    this.#heardAtMs = clock.monotonicMs();
-    this.#spokeAtMs = this.#heardAtMs;
+    this.#lastAckAtMs = clock.monotonicMs();
+    this.#lastSentAtMs = this.#lastAckAtMs;
     this.#inbox = bus.createInbox();
     this.#acknowledgements = bus.subscribe(`${this.#inbox}.*`, (message) =>
-      needs.guard(() => this.#acknowledge(message)),
+      context.guard(() => this.#acknowledge(message)),
     );
     this.#stopFollowing = channel.visible.follow(() => this.send());
     this.#timer = clock.after(HEARTBEAT_MS, () => this.#beat());
   }
 
-  /** Sends visible blocks at the reader's pace, one in each turn of its user. */
+  /** Sends visible blocks while the window allows, one message per scheduling turn of the user. */
   send(): void {
     if (this.#isDue || !this.#hasNext) return;
     this.#isDue = true;
-    this.#needs.slices.goOn(this.#user, () => {
+    this.#context.slices.goOn(this.#user, () => {
       this.#isDue = false;
-      if (this.#needs.guard(() => this.#sendNext())) this.send();
+      if (this.#context.guard(() => this.#sendNext())) this.send();
     });
   }
 
   get #hasNext(): boolean {
-    if (!this.#open || this.#isBringing || !this.#mayContinue()) return false;
-    return this.#isOver || this.#next < this.#needs.channel.visible.height;
+    if (!this.#open || this.#isFetching || !this.#mayContinue()) return false;
+    return this.#isOver || this.#next < this.#context.channel.visible.height;
   }
 
   get #isOver(): boolean {
@@ -272,7 +284,7 @@ class DeliverStream {
 
   #mayContinue(): boolean {
     if (this.#sent.length === 0) return true;
-    const ofUser = this.#needs.unacknowledged.heldBy(this.#user);
+    const ofUser = this.#context.unacknowledged.heldBy(this.#user);
     return (
       this.#sent.length < UNACKNOWLEDGED_MESSAGES_MAX &&
       this.#sentBytes < UNACKNOWLEDGED_BYTES_MAX &&
@@ -285,9 +297,9 @@ class DeliverStream {
     const first = this.#payloadOrEnd(number);
     if (first === null) return;
     const blocksMax = Math.min(this.#blocksMax, (stop ?? Number.POSITIVE_INFINITY) - number + 1);
-    const { payload, count } = fillBatch(this.#needs, number, first, blocksMax);
+    const { payload, count } = fillBatch(this.#context, number, first, blocksMax);
     this.#next = number + count;
-    if (payload.length + HEADER_BYTES_MAX > this.#needs.bus.payloadBytesMax) {
+    if (payload.length + HEADER_BYTES_MAX > this.#context.bus.payloadBytesMax) {
       this.end('REPLY_TOO_LARGE');
       return;
     }
@@ -299,15 +311,18 @@ class DeliverStream {
     });
   }
 
-  /** A block that cannot be read is not skipped: the stream ends here, and the reader asks again at its number. */
+  /**
+   * Returns null if the block must be fetched first. An unreadable block is never skipped: the
+   * stream ends, and the reader resumes at that number.
+   */
   #payloadOrEnd(number: number): Uint8Array | null {
     try {
-      return this.#needs.payloadOf(number);
+      return this.#context.payloadOf(number);
     } catch (error) {
-      this.#isBringing = true;
+      this.#isFetching = true;
       const reader = { user: this.#user, isShared: true };
-      bringMissing(this.#needs, error, reader, OLD_BLOCK_WAIT_MS, (failure) => {
-        this.#isBringing = false;
+      bringMissing(this.#context, error, reader, OLD_BLOCK_WAIT_MS, (failure) => {
+        this.#isFetching = false;
         if (failure === null) this.send();
         else if (this.#open) this.end(failure.code, failure.message);
       });
@@ -316,12 +331,12 @@ class DeliverStream {
   }
 
   #publish(payload: Uint8Array, headers: HeaderRecord): void {
-    const { bus, clock } = this.#needs;
+    const { bus, clock } = this.#context;
     this.#sequence += 1;
-    this.#needs.unacknowledged.take(this.#user);
+    this.#context.unacknowledged.take(this.#user);
     this.#sent.push({ sequence: this.#sequence, bytes: payload.length });
     this.#sentBytes += payload.length;
-    this.#spokeAtMs = clock.monotonicMs();
+    this.#lastSentAtMs = clock.monotonicMs();
     bus.publish(this.#reply, payload, {
       reply: `${this.#inbox}.${this.#sequence}`,
       headers: { ...headers, [headerNames.sequence]: String(this.#sequence) },
@@ -335,27 +350,27 @@ class DeliverStream {
       return;
     }
     const sequence = Number(subject.slice(subject.lastIndexOf('.') + 1));
-    this.#heardAtMs = this.#needs.clock.monotonicMs();
+    this.#lastAckAtMs = this.#context.clock.monotonicMs();
     while (this.#sent.length > 0 && this.#sent[0]!.sequence <= sequence) {
       this.#sentBytes -= this.#sent.shift()!.bytes;
-      this.#needs.unacknowledged.giveBack(this.#user);
+      this.#context.unacknowledged.giveBack(this.#user);
     }
     this.send();
   }
 
   #beat(): void {
-    const nowMs = this.#needs.clock.monotonicMs();
-    if (nowMs - this.#heardAtMs >= GIVE_UP_MS) {
+    const nowMs = this.#context.clock.monotonicMs();
+    if (nowMs - this.#lastAckAtMs >= GIVE_UP_MS) {
       this.#close();
       return;
     }
-    if (nowMs - this.#spokeAtMs >= HEARTBEAT_MS / 2 && this.#mayContinue()) {
+    if (nowMs - this.#lastSentAtMs >= HEARTBEAT_MS / 2 && this.#mayContinue()) {
       this.#publish(NO_BYTES, { [headerNames.status]: '100' });
     }
-    this.#timer = this.#needs.clock.after(HEARTBEAT_MS, () => this.#beat());
+    this.#timer = this.#context.clock.after(HEARTBEAT_MS, () => this.#beat());
   }
 
-  /** Ends the stream early: an empty message with the refusal's status and headers. */
+  /** Ends the stream early, with an empty message that carries the error's status and headers. */
   end(code: ErrorCode, message?: string): void {
     const { status, error } = refusal(code, { message });
     this.#endWith(status, {
@@ -366,7 +381,7 @@ class DeliverStream {
   }
 
   #endWith(status: number, headers: HeaderRecord = {}): void {
-    this.#needs.bus.publish(this.#reply, NO_BYTES, {
+    this.#context.bus.publish(this.#reply, NO_BYTES, {
       headers: {
         [headerNames.status]: String(status),
         ...headers,
@@ -379,12 +394,12 @@ class DeliverStream {
   #close(): void {
     if (!this.#open) return;
     this.#open = false;
-    this.#needs.unacknowledged.giveBack(this.#user, this.#sent.length);
+    this.#context.unacknowledged.giveBack(this.#user, this.#sent.length);
     this.#sent = [];
     this.#timer.cancel();
     this.#acknowledgements.close();
     this.#stopFollowing();
-    this.#needs.ended();
+    this.#context.ended();
   }
 }
 

@@ -1,8 +1,9 @@
 /**
- * The endpoint `fetch`: one block by number or by name, as JSON or as canonical bytes. `tree-reads.ts`
- * answers the names that are about the tree over the blocks.
+ * The `fetch` endpoint, which returns a block by number or name, as JSON or canonical bytes, or a
+ * batch that starts with that block. `tree-reads.ts` handles requests about the block tree.
  *
- * Invariant: a request that waits for its block keeps its reply subject and the few values below, never the message.
+ * Invariant: a request that waits for its block retains only its reply subject and a few parsed
+ * values, never the message.
  */
 import { utf8Decode } from '@cairn/ledger';
 import {
@@ -24,7 +25,10 @@ const NUMBER_PATTERN = /^(0|[1-9][0-9]{0,15})$/;
 const NEWEST_UNKNOWN =
   'No leader says which block is the newest. Ask again, or fetch a block by its number.';
 
-/** Null if the text is invalid. `newest` and `config` are those committed here. */
+/**
+ * Resolves a block number or name, or returns null if it is invalid. `newest` and `config` refer to
+ * the blocks committed on this orderer.
+ */
 export function blockNumberOf(channel: Channel, text: string): number | null {
   if (text === 'newest') return channel.height - 1;
   if (text === 'oldest') return 0;
@@ -34,7 +38,10 @@ export function blockNumberOf(channel: Channel, text: string): number | null {
   return Number.isSafeInteger(number) ? number : null;
 }
 
-/** `whyLeft` is null for a request that names this orderer, and is told what this orderer has. */
+/**
+ * `whyLeft` is null if the request is addressed to this orderer, and is therefore answered from
+ * local state.
+ */
 export function handleFetch(
   context: EndpointContext,
   request: ServiceRequest,
@@ -57,7 +64,7 @@ export function handleFetch(
   if (blocksMax === null) {
     return respondRefusal(request, identity, 'BAD_HEADER', { message: BAD_BLOCKS_MAX });
   }
-  // Orderers of release 0.3 pass a request on if the block is damaged on their disk.
+  // Orderers of release 0.3 forward a request if their own copy of the block is damaged.
   const isShared = whyLeft !== null || request.header(headerNames.damagedOn) !== undefined;
   const user = senderOf(request);
   const patience = { user, isShared, waitMs, whyLeft: whyLeft ?? (() => null) };
@@ -77,7 +84,8 @@ export function handleFetch(
   if (whyLeft === null || !['newest', 'config'].includes(text)) return answer(number);
   context.askLeader(request, user, (known) => {
     if (known !== null) answer(text === 'newest' ? known.height - 1 : known.configNumber);
-    // Administrators need the settings to find out why there is no leader, and nobody can change them meanwhile.
+    // Administrators need the configuration to diagnose a missing leader, and it cannot change
+    // without a leader.
     else if (text === 'config') answer(number);
     else respondRefusal(request, identity, 'NO_LEADER', { message: NEWEST_UNKNOWN });
   });

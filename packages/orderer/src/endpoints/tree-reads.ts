@@ -1,6 +1,6 @@
 /**
- * What `fetch` answers about the tree of a channel, as texts and bytes of C2SP: checkpoints, proofs and
- * tiles. Each answer reads at most 256 records of each level of the tree.
+ * Handles `fetch` requests for checkpoints, proofs and tiles of a channel's block tree, in C2SP
+ * formats. Each request reads at most 256 records per tree level.
  */
 import {
   formatNote,
@@ -20,14 +20,14 @@ import { respondRefusal, TOO_MANY } from './replies.ts';
 export type TreeRead =
   | { readonly kind: 'checkpoint' }
   | { readonly kind: 'update'; readonly size: number }
-  /** `position`: of a transaction in the block; null: the block itself. */
+  /** `position` is the index of a transaction in the block, or null to prove the block itself. */
   | { readonly kind: 'proof'; readonly block: number; readonly position: number | null }
   | { readonly kind: 'handover'; readonly block: number }
   | { readonly kind: 'tile'; readonly tile: Tile };
 
 const NUMBERS_PATTERN = /^(update|proof|handover) (0|[1-9][0-9]{0,15})(?: (0|[1-9][0-9]{0,9}))?$/;
 
-/** Null if the text is not one of these requests. */
+/** Parses a tree request. Returns null if the text is not one. */
 export function treeReadOf(text: string): TreeRead | null {
   if (text === 'checkpoint') return { kind: 'checkpoint' };
   if (text.startsWith('tile/')) {
@@ -49,7 +49,7 @@ const forms: readonly (readonly [start: RegExp, message: string])[] = [
   [/^tile\b/, 'The path of a tile is written as in C2SP tlog-tiles, such as 0/x001/234.'],
 ];
 
-/** For a text that `treeReadOf` does not understand: how such a request is written. */
+/** Returns a usage hint for a malformed tree request. */
 export function formOfTreeRead(text: string): { readonly message?: string } {
   const form = forms.find(([start]) => start.test(text));
   return form === undefined ? {} : { message: form[1] };
@@ -68,12 +68,15 @@ export function handleTreeRead(
   else respondCheckpoint(channel, request, read.kind === 'update' ? read.size : null);
 }
 
-/** `size`: that of an older checkpoint, to which the newest is linked; null: the checkpoint alone. */
+/**
+ * Replies with the latest checkpoint. If `size` is not null, includes the consistency proof from
+ * that size.
+ */
 function respondCheckpoint(channel: Channel, request: ServiceRequest, size: number | null): void {
   const { certification, identity } = channel;
   const { newest } = certification;
   if (newest === null) {
-    refuseUncertified(channel, request);
+    rejectUncertified(channel, request);
   } else if (size === null) {
     respondText(request, formatNote(newest));
   } else if (size > newest.size) {
@@ -97,19 +100,22 @@ function respondTile(channel: Channel, request: ServiceRequest, tile: Tile): voi
   const { certification, visible, identity } = channel;
   const { tree } = certification;
   const { height } = visible;
-  if (!tree.isComplete) return refuseUncertified(channel, request);
+  if (!tree.isComplete) return rejectUncertified(channel, request);
   if (tileWidthAt(height, tile) < tile.width) {
     const message = 'The channel has too few blocks for this tile.';
     return respondRefusal(request, identity, 'BLOCK_NOT_FOUND', { message, height });
   }
   const bytes = certification.tile(tile);
-  if (bytes === null) return refuseUncertified(channel, request);
+  if (bytes === null) return rejectUncertified(channel, request);
   request.respond(bytes, { [headerNames.contentType]: contentTypes.bytes });
 }
 
 type ProofRead = Extract<TreeRead, { readonly kind: 'proof' }>;
 
-/** The block has to become visible first, and then a majority has to sign a checkpoint that covers it. */
+/**
+ * Waits until the block is visible, and then until a majority has signed a checkpoint that covers
+ * it.
+ */
 function answerWhenCertified(
   context: EndpointContext,
   request: ServiceRequest,
@@ -121,7 +127,7 @@ function answerWhenCertified(
   const respond = (): void => respondProof(channel, request, read);
   const done = (isCertified: boolean): void => {
     if (isCertified) slices.goOn(user, () => answerOrBring(context, request, patience, respond));
-    else refuseUncertified(channel, request);
+    else rejectUncertified(channel, request);
   };
   answerWhenVisible(context, request, read.block, patience, () => {
     const code = channel.certification.whenCertified(read.block, waitMs, done, user);
@@ -133,13 +139,13 @@ function respondProof(channel: Channel, request: ServiceRequest, read: ProofRead
   const { certification, identity, visible } = channel;
   const proof = certification.prove(visible.with(read.block).blockOf(read.block), read.position);
   if (proof.code === undefined) return respondText(request, proof.text);
-  if (proof.code === 'NOT_CERTIFIED') return refuseUncertified(channel, request, proof.message);
+  if (proof.code === 'NOT_CERTIFIED') return rejectUncertified(channel, request, proof.message);
   const message = `Block ${read.block} has no transaction at position ${read.position}.`;
   respondRefusal(request, identity, proof.code, { message });
 }
 
-/** Says what is waited for, if it is known. */
-function refuseUncertified(
+/** Replies with `NOT_CERTIFIED`, including the cause of the delay if it is known. */
+function rejectUncertified(
   { certification, identity }: Channel,
   request: ServiceRequest,
   message = certification.delay(0)?.message,
