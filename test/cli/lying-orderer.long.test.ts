@@ -312,7 +312,9 @@ describe.skipIf(!hasChromium)('the console', () => {
   test('passes on that the gateway refuses forged blocks', async () => {
     story = lies['forged blocks'];
     const page = await open('/blocks/7');
-    const refused = page.getByRole('alert').filter({ hasText: 'is not the one that a majority' });
+    const refused = page
+      .getByRole('alert')
+      .filter({ hasText: 'differs from the block that a majority' });
     await refused.waitFor();
   });
 

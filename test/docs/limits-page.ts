@@ -127,7 +127,7 @@ const sections: readonly Section[] = [
       {
         file: ['orderer', 'endpoints/deliver'],
         limits: [
-          ['UNACKNOWLEDGED_MESSAGES_MAX', 'Maximum number of unacknowledged blocks per stream.'],
+          ['UNACKNOWLEDGED_MESSAGES_MAX', 'Maximum number of unacknowledged messages per stream.'],
           [
             'UNACKNOWLEDGED_OF_USER_MAX',
             'Maximum number of unacknowledged blocks across all streams of a user. Every stream is always allowed one.',

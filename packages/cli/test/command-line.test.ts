@@ -217,9 +217,9 @@ describe('the command line', () => {
     [['submit', '-c', 'my.channel', 'x'], /--channel must be lower-case letters/],
     [['submit', '-c', 'raft', 'x'], /--channel is a reserved word/],
     [['verify'], /Choose what to verify/],
-    [['verify', '-c', 'a', '--data', 'b'], /Give one of/],
-    [['verify', '--genesis', 'a', '--state', 'b'], /--state is for -c, --proof/],
-    [['verify', '-c', 'a', '--signatures', '2'], /are for --proof/],
+    [['verify', '-c', 'a', '--data', 'b'], /Specify only one of/],
+    [['verify', '--genesis', 'a', '--state', 'b'], /--state requires -c, --proof/],
+    [['verify', '-c', 'a', '--signatures', '2'], /require --proof/],
     [['orderer'], /--config is missing/],
     [
       ['config', 'show'],

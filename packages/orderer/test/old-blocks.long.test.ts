@@ -123,7 +123,7 @@ describe('a block that has left all disks', () => {
     cluster.world.runFor(20_000);
     const { code, message, retryable } = cluster.ask(fetch, '100').json.error;
     expect({ code, retryable }).toEqual({ code: 'ARCHIVE_DAMAGED', retryable: false });
-    expect(message).toContain('comes back only from a copy of the archive');
+    expect(message).toContain('restore it from a copy of the archive');
     // Orderers of 0.4 ask so, and know no other code that keeps them from deleting their own copy.
     const named = cluster.ask(subjects.fetchFrom(CHANNEL, 'orderer1'), '100').json;
     expect(named.error).toMatchObject({ code: 'ARCHIVE_UNREACHABLE', cause: 'ARCHIVE_DAMAGED' });

@@ -37,7 +37,7 @@ export function noteLostConnection(
   const tell = () => {
     isReported = true;
     terminal.note(
-      'No connection to NATS: its server is down, or does not accept this login any longer. Trying again until Ctrl-C.',
+      'No connection to NATS: its server is down, or no longer accepts these credentials. Retrying until you press Ctrl-C.',
     );
   };
   bus.onConnectionChange((connected) => {
@@ -61,7 +61,7 @@ export const followCommand = defineCommand({
     ['cairn follow -c mychannel', 'new blocks from now on'],
     ['cairn follow -c mychannel --from 0 --json', 'all blocks, one JSON object per line'],
     ['cairn follow -c mychannel --from newest --count 1', 'one block, then exit'],
-    ['cairn follow -c mychannel --since 1h', 'those of the last hour first'],
+    ['cairn follow -c mychannel --since 1h', 'start with the blocks of the last hour'],
     [
       'cairn follow -c mychannel --after "$NUMBER:$HASH" --kind data',
       'continue after the last block that you have processed',
@@ -72,7 +72,7 @@ export const followCommand = defineCommand({
     channel: channelOption,
     from: option(
       blockName('next', 'newest', 'oldest').default('next'),
-      'next, newest, oldest or a number',
+      'Start at this block: next, newest, oldest or a number',
     ),
     after: option(
       afterSchema.optional(),
@@ -80,7 +80,7 @@ export const followCommand = defineCommand({
     ),
     since: option(
       momentSchema.optional(),
-      'Begin with the first block since then: 30m, 1h, 2d, or a time',
+      'Start at the first block since this age or time, such as 30m, 1h or 2d',
     ),
     kind: option(z.enum(['data', 'config']).optional(), 'Print only blocks of this kind'),
     count: option(wholeNumber(1).optional(), 'Exit after this many blocks'),
@@ -91,10 +91,10 @@ export const followCommand = defineCommand({
       const { signal, terminal } = session;
       const { json, kind, after, since, count = Number.POSITIVE_INFINITY } = input;
       if (since !== undefined && (after !== undefined || input.from !== 'next')) {
-        throw usageError('Name one beginning: --since, --after or --from.');
+        throw usageError('Specify only one of --since, --after and --from.');
       }
       terminal.endWithReader(exitCodes.done);
-      if (!json) terminal.note(`Following ${input.channel}; Ctrl-C ends.`);
+      if (!json) terminal.note(`Following ${input.channel}. Press Ctrl-C to stop.`);
       const lostConnection = noteLostConnection(bus, terminal, realClock);
       const channel = client.channel(input.channel);
       const from =

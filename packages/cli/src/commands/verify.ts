@@ -38,25 +38,25 @@ const schema = z.object({
     'Verify and compare all reachable members of this channel',
     { alias: 'c' },
   ),
-  data: text('Data directory of a stopped orderer'),
-  receipt: text('File with a receipt; - for standard input'),
-  proof: text('File with the proof of a transaction; needs --genesis and no connection'),
-  evidence: text('File with evidence that orderers signed a contradiction'),
+  data: text('Verify the data directory of a stopped orderer'),
+  receipt: text('Verify the receipt in this file; - reads standard input'),
+  proof: text('Verify the transaction proof in this file offline; requires --genesis'),
+  evidence: text('Verify the evidence in this file that orderers signed contradictory statements'),
   archive: text(
-    'Directory or address of an archive; needs --genesis, and no connection to the cluster',
+    'Verify the archive at this directory or URL, without the cluster; requires --genesis',
   ),
   postgres: text(
-    'Address of a database that "cairn postgres" keeps; needs --genesis, and no connection to the cluster',
+    'Verify the "cairn postgres" mirror at this database URL, without the cluster; requires --genesis',
   ),
   schema: schemaOption,
-  genesis: text('File with block 0'),
+  genesis: text('Trust the genesis block in this file'),
   signatures: option(
     wholeNumber(1).optional(),
-    'For --proof: so many voters have to have signed; default: a majority',
+    'Require signatures from this many voters on --proof; default: a majority',
   ),
   witnesses: option(
     list.optional(),
-    'For --proof: keys of witnesses that have to have signed, separated by commas',
+    'Require signatures from these witnesses on --proof (comma-separated keys)',
   ),
   state: stateOption,
   ...connectionOptions,
@@ -131,7 +131,7 @@ function membersResult(
   const archived = Math.min(...members.map(({ kept = 0 }) => kept));
   if (archived > 0) {
     text.push(
-      `- The first ${formatCount(archived, 'block')} are on no disk of a member, and were read once.`,
+      `- The first ${formatCount(archived, 'block')} were pruned on all members, and were read once from the archive.`,
     );
   }
   if (problem !== null) {
@@ -277,7 +277,7 @@ async function verifyReceipt(path: string, input: Input, session: Session): Prom
     return { fault: faultOfOwnProof(receipt, first), recovery: null };
   });
   if (recovery !== null) {
-    const message = `Block ${number} of the receipt of ${id} is lost: after a recovery, ${channel} went on from block ${recovery} without the blocks that stood there before. The receipt may have been true until then. To order the transaction again, submit it with the same id: if it is in another block, it is not ordered twice.`;
+    const message = `Block ${number} of the receipt of ${id} is lost: after a recovery, ${channel} continued from block ${recovery} and discarded the blocks from that number on. The receipt may have been valid until then. To order the transaction again, submit it with the same id: if it is in another block, it is not ordered twice.`;
     return { json: { receipt, valid: false, recovery }, failure: verificationFailed(message) };
   }
   const json = { receipt, valid: fault === null };
@@ -293,16 +293,14 @@ function rejectUnusedOptions(input: Input): void {
   const all = [channel, data, receipt, proof, evidence, archive, postgres];
   if (all.filter((each) => each !== undefined).length > 1) {
     throw usageError(
-      'Give one of -c, --data, --receipt, --proof, --evidence, --archive and --postgres.',
+      'Specify only one of -c, --data, --receipt, --proof, --evidence, --archive and --postgres.',
     );
   }
   if (proof === undefined && (signatures ?? witnesses) !== undefined) {
-    throw usageError('--signatures and --witnesses are for --proof.');
+    throw usageError('--signatures and --witnesses require --proof.');
   }
   if (state !== undefined && (channel ?? proof ?? evidence ?? archive ?? postgres) === undefined) {
-    throw usageError(
-      '--state is for -c, --proof, --evidence, --archive and --postgres: it is not verified by itself.',
-    );
+    throw usageError('--state requires -c, --proof, --evidence, --archive or --postgres.');
   }
 }
 
@@ -314,16 +312,16 @@ export const verifyCommand = defineCommand({
     ['cairn verify --data .cairn/data/orderer3', 'a stopped orderer'],
     ['cairn verify --receipt receipt.json', 'check that a receipt is true'],
     [
-      'cairn verify --proof order-17.tlog-proof --genesis mychannel.genesis',
-      'that a transaction is in the channel, without a connection',
+      'cairn verify --proof payment-17.tlog-proof --genesis mychannel.genesis',
+      'check offline that a transaction is in the channel',
     ],
     [
       'cairn verify --archive /archive --genesis mychannel.genesis',
-      'a copy that "cairn archive" has made, or its http address',
+      'an archive written by "cairn archive", by path or URL',
     ],
     [
       'cairn verify --postgres postgres://shop@127.0.0.1/shop --genesis mychannel.genesis',
-      'the tables that "cairn postgres" keeps',
+      'the tables written by "cairn postgres"',
     ],
   ],
   schema,

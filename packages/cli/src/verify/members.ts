@@ -76,7 +76,7 @@ export function membersOfLedger(
     .map(({ orderer, info }) => ({
       member: orderer,
       number: null,
-      message: `it has another ledger of this name, with the channel id ${info.channelId} instead of ${channelId}`,
+      message: `it has a different ledger with this name, with the channel id ${info.channelId} instead of ${channelId}`,
     }));
   return { channelId, members, others };
 }
@@ -259,7 +259,7 @@ export async function auditMembers(
       if (state === null) continue;
       verified = number + 1;
       if (number !== certified?.number || toHex(state.hash) === certified.hash) continue;
-      const message = 'it is not the one that a majority of the voters has certified';
+      const message = 'it differs from the block that a majority of the voters certified';
       findings.push(...judged.holders.map((member) => ({ member, number, message })));
     }
   }

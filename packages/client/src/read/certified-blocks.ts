@@ -241,7 +241,7 @@ export class CertifiedBlocks {
         if (equalBytes((await light.verifyBlock(number, text)).hash, hash)) return null;
       }
       const message =
-        `Block ${number} of ${channel} is not the one that a majority of the voters has certified: ` +
+        `Block ${number} of ${channel} differs from the block that a majority of the voters certified: ` +
         `it has the hash ${toHex(hash)}. Do not use it; compare the members with \`cairn verify\`.`;
       throw cairnError('VERIFICATION_FAILED', { channel, message });
     }, TREE_RETRIES);
@@ -290,17 +290,26 @@ export class CertifiedBlocks {
       // If the proof is valid on its own, the voters certified a transaction with different
       // content.
       const isOther = transaction && !(checkProof(text, wanted) instanceof LedgerError);
-      if (isOther) throw falseReceiptError(channel, place, `other bytes there: ${verdict.message}`);
+      if (isOther)
+        throw falseReceiptError(
+          channel,
+          place,
+          `different content at that position: ${verdict.message}`,
+        );
       const message = `The proof of ${id} in ${channel} is not valid: ${verdict.message}.`;
       throw cairnError('VERIFICATION_FAILED', { channel, id, message });
     }
     const { blockHash, timestampMs } = verdict;
     const isThere = verdict.id === id && verdict.index === place.index;
     if (!isThere || (place.blockHash ?? blockHash) !== blockHash) {
-      throw falseReceiptError(channel, place, `${verdict.id} there, in block ${blockHash}`);
+      throw falseReceiptError(
+        channel,
+        place,
+        `${verdict.id} at that position, in block ${blockHash}`,
+      );
     }
     if ((place.timestampMs ?? timestampMs) === timestampMs) return text;
-    throw falseReceiptError(channel, place, `another time for this block: ${timestampMs}`);
+    throw falseReceiptError(channel, place, `a different timestamp for this block: ${timestampMs}`);
   }
 
   /** Adapts a proof for a recipient whose newest trusted state is `state`. */
@@ -310,7 +319,7 @@ export class CertifiedBlocks {
       const root = parseState(crypto, trustIn(crypto, genesis), state);
       return [await proofSince(root, text, this.#tree), root];
     } catch (error) {
-      throw unverified(`No proof in ${channel} follows from the given state`, error, channel);
+      throw unverified(`Cannot build a proof in ${channel} from the given state`, error, channel);
     }
   }
 
@@ -333,7 +342,7 @@ function falseReceiptError(
 ): CairnError {
   const { id, block, index } = place;
   const message =
-    `An orderer said that ${id} is transaction ${index} of block ${block} of ${channel}. ` +
+    `An orderer reported that ${id} is transaction ${index} of block ${block} of ${channel}. ` +
     `The voters have certified ${certified}.`;
   return cairnError('FALSE_RECEIPT', { channel, id, message });
 }
@@ -348,8 +357,8 @@ type Recovery = 'none' | 'followed' | 'unproved';
 
 function unapprovedRecoveryError(channel: string, number: number): CairnError {
   const message =
-    `\`cairn recover\` has let ${channel} go on with another history, which no administrator of the channel approved: ` +
-    `block ${number} is not the one that a majority had certified, or cannot be compared with it. Compare the keys that ` +
+    `\`cairn recover\` restarted ${channel} with a new history that no administrator of the channel approved: ` +
+    `block ${number} differs from the previously certified block, or cannot be compared with it. Compare the keys that ` +
     `\`cairn channel info -c ${channel} --state\` prints, and open the channel with this \`state\`.`;
   return cairnError('PIN_NEEDED', { channel, message });
 }

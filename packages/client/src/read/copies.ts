@@ -75,10 +75,10 @@ export async function certifyCopy(
   const { checkpoint } = found.proof;
   try {
     if (toHex(found.hash) !== last.hash) {
-      throw invalidCopy(`the voters have certified another block ${last.number}`);
+      throw invalidCopy(`the voters certified a different block ${last.number}`);
     }
     const beginning = await light.tree.beginning(size, checkpoint);
-    if (beginning === null) throw invalidCopy('an orderer gave false hashes');
+    if (beginning === null) throw invalidCopy('an orderer returned invalid hashes');
     const handovers = await fetchHandovers(light, handoversFrom);
     const next = (handovers.at(-1)?.number ?? light.certifiedTrust.number) + 1;
     const text = formatUpdate(size, beginning.proof, checkpoint);
@@ -96,7 +96,8 @@ async function fetchHandovers({ tree, certifiedTrust }: LightClient, first: numb
     if (bytes === null) break;
     const text = utf8Decode(bytes) ?? '';
     const { number } = orThrow(parseProof(tree.crypto, text));
-    if (number < from) throw invalidCopy(`an orderer gave a false handover for block ${from}`);
+    if (number < from)
+      throw invalidCopy(`an orderer returned an invalid handover for block ${from}`);
     handovers.push({ number, text });
     from = number + 1;
   }
@@ -190,7 +191,7 @@ export class CopyAudit {
     try {
       // Without this check, the end of a payload could be presented as a separate transaction.
       if (transactions.length > 0 && head.length !== HEADER_BYTES + SIGNATURE_BYTES) {
-        throw invalidCopy('its header has another length');
+        throw invalidCopy('its header has the wrong length');
       }
       const bytes = concatBytes(head, ...transactions.map(encodeBodyTransaction));
       const block = orThrow(decodeBlock(this.#crypto, bytes));
@@ -219,7 +220,7 @@ export class CopyAudit {
     }
     const { previousHash, configNumber, kind } = header;
     if (kind === 'data' && !this.#isIntact && configNumber !== state.config.number) {
-      throw invalidCopy(`it cannot be judged without block ${configNumber}`);
+      throw invalidCopy(`it cannot be verified without block ${configNumber}`);
     }
     // After a gap, take the previous block's hash from this block's header.
     const before = { ...state, number: parseBlockNumber(number - 1), hash: previousHash };
@@ -233,7 +234,7 @@ export class CopyAudit {
     const { checkpoint } = this.#root;
     if (!this.#isIntact || checkpoint?.size !== this.#tiles.size) return;
     if (equalBytes(checkpoint.root, this.#tiles.root(this.#crypto))) return;
-    throw invalidCopy('up to here, the given state has other blocks');
+    throw invalidCopy('the blocks up to this one do not match the given state');
   }
 
   /** True if the audited blocks are exactly those that the certificate covers. */

@@ -80,7 +80,11 @@ export async function findState(source: StateSource, before: string | null): Pro
     return await fromSeveral(() => stateFromHistory(source, tree, older), HISTORY_RETRIES);
   } catch (error) {
     const { channel } = trust.config;
-    throw unverified(`${channel}: no state is made of what the orderers show`, error, channel);
+    throw unverified(
+      `${channel}: cannot build a trusted state from the orderers' replies`,
+      error,
+      channel,
+    );
   }
 }
 
@@ -151,7 +155,7 @@ async function findLostBlocks(
   }
   const isAncestor = blocks.some(({ hash }) => equalBytes(hash, trust.block.hash));
   if (isAncestor && (await isPrefixOf(tree, older, newest))) return null;
-  const message = `${channel}: the orderers show another history than the state that you have, and no recovery explains it. Keep the state, and compare the members with \`cairn verify\`.`;
+  const message = `${channel}: the orderers' history differs from your trusted state, and no recovery explains it. Keep the state, and compare the members with \`cairn verify\`.`;
   throw cairnError('VERIFICATION_FAILED', { channel, message });
 }
 

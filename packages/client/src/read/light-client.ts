@@ -159,7 +159,7 @@ export class LightClient {
       const proof = orThrow(parseProof(this.#crypto, text));
       const { hash } = blockIn(this.#crypto, proof);
       if (proof.number !== number || !isInTree(this.#crypto, proof, hash)) {
-        throw invalidReply(`it proves another block than ${number}`);
+        throw invalidReply(`the proof is not for block ${number}`);
       }
       const { trust } = await this.#certify(proof.checkpoint);
       return { hash, proof, trust };
@@ -367,13 +367,13 @@ export class LightClient {
 
   #unverified(error: unknown): unknown {
     const { channel } = this.#genesis.config;
-    return unverified(`${channel}: an answer does not verify`, error, channel);
+    return unverified(`${channel}: a reply failed verification`, error, channel);
   }
 
   #pinNeeded(why: string): CairnError {
     const how =
       'Its voters changed without a handover, as after `cairn recover`. Ask an administrator for the ' +
-      'file that `cairn channel info -c CHANNEL --state` writes, and give it with `--state FILE`, or as `state` in a program.';
+      'file that `cairn channel info -c CHANNEL --state` writes, and pass it with `--state FILE`, or as the `state` option of the library.';
     return this.#error('PIN_NEEDED', `${how} (${why})`);
   }
 

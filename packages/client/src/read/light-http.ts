@@ -25,7 +25,7 @@ export function fetchFromLog(log: string, get: Fetch = fetchWithTimeout): LightF
       throw cairnError('NO_ANSWER', { message }, cause);
     };
     const badReply = ({ text }: { readonly text: string }): CairnError =>
-      cairnError('BAD_REPLY', { message: `${base} does not give "${request}": ${text}.` });
+      cairnError('BAD_REPLY', { message: `${base} did not return "${request}": ${text}.` });
     const response = await get(`${base}/${request.replace(' ', '/')}`).catch(unanswered);
     const { status, headers } = response;
     if (response.ok && status !== 204) {

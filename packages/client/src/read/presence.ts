@@ -61,7 +61,7 @@ export class Presence {
 /** `isGone` is true if the channel used to be served, but no orderer serves it now. */
 function noLeader(channel: string, isGone: boolean): Refusal {
   const message = isGone
-    ? `No orderer serves channel ${channel} any longer: it was removed, or its orderers are down. See \`cairn status\`.`
+    ? `Channel ${channel} is no longer served by any orderer: it was removed, or its orderers are down. See \`cairn status\`.`
     : `Channel ${channel} has no leader; if this persists, see \`cairn status\`.`;
   return refusal('NO_LEADER', { channel, leader: null, message });
 }

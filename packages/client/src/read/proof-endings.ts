@@ -79,7 +79,10 @@ export async function addWitness(
     const isSame = signed.origin === given.checkpoint.origin;
     const moved = isSame && (await moveProof(signed, next, new TreeSource(crypto, fetch)));
     if (moved) return moved;
-    throw new LedgerError('FALSE_PROOF', `it signed a history with another block ${number}`);
+    throw new LedgerError(
+      'FALSE_PROOF',
+      `the witness signed a history with a different block ${number}`,
+    );
   } catch (error) {
     throw unverified('The signature of the witness cannot be added', error);
   }
@@ -101,7 +104,7 @@ async function withHandoversSince(
   }
   const { code, message } = found;
   if (code !== 'OTHER_HISTORY' && code !== 'TOO_FEW_SIGNATURES') throw found;
-  throw stateTooOld(root, `does not lead to the present voters (${message})`);
+  throw stateTooOld(root, `does not lead to the current voters (${message})`);
 }
 
 /** Converts any proof of a transaction to one that verifies against this trusted state. */
@@ -115,9 +118,9 @@ export async function proofSince(root: Root, text: string, tree: TreeSource): Pr
   const moved = await moveProof(checkpoint, old, tree).catch(nullIfMissing);
   if (moved !== null) return moved;
   if (proof.checkpoint.origin !== checkpoint.origin) {
-    throw stateTooOld(root, 'has blocks that `cairn recover` has lost since');
+    throw stateTooOld(root, 'contains blocks that `cairn recover` has since discarded');
   }
-  throw new LedgerError('FALSE_PROOF', `the tree of the state has another block ${proof.number}`);
+  throw new LedgerError('FALSE_PROOF', `the trusted state has a different block ${proof.number}`);
 }
 
 export interface AddHandoversOptions {

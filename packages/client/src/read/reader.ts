@@ -214,13 +214,13 @@ export class ChannelReader {
       return this.certified.prove({ id, block, index }, undefined, options).catch((error) => {
         const { code } = error as CairnError;
         if (code !== 'NOT_CERTIFIED' && code !== 'NO_ANSWER') throw error;
-        const message = `${id} is in block ${block} of ${channel}, but no majority of the voters has signed the block in time. See \`cairn status\`, and ask again.`;
+        const message = `${id} is in block ${block} of ${channel}, but no majority of the voters has signed the block in time. Check \`cairn status\` and retry.`;
         throw cairnError('NOT_CERTIFIED', { channel, id, message }, error);
       });
     }
     const message =
       state === 'pending'
-        ? `The transaction ${id} is not in a block of ${channel} yet: ask again.`
+        ? `The transaction ${id} is not in a block of ${channel} yet. Retry later.`
         : `No block of ${channel} contains the transaction ${id}.`;
     throw cairnError('BLOCK_NOT_FOUND', { channel, id, message });
   }
@@ -391,10 +391,10 @@ export class ChannelReader {
     const since = this.#verifier.signatures.recoveryUpTo(number);
     const message =
       since === null
-        ? `This place is in another ledger: block ${number} has the hash ${hash} there, and ${here} in ${channel} ` +
+        ? `This position belongs to a different ledger: block ${number} has the hash ${hash} there, and ${here} in ${channel} ` +
           `with the channel id ${pin.channelId}. Read from block 0, or check the server address.`
         : `Block ${number} with the hash ${hash} is not in ${channel} any longer, where it ${here}: \`cairn recover\` has ` +
-          `lost the blocks from ${since} on. Undo what they have changed in your data, and read again from block ${since}.`;
+          `lost the blocks from ${since} on. Roll back their effects on your data, and read again from block ${since}.`;
     return cairnError('CHANNEL_MISMATCH', { channel, channelId: pin.channelId!, message });
   }
 
@@ -451,7 +451,7 @@ export class ChannelReader {
       const number = typeof name === 'number' ? name : null;
       const block = this.#verifier.signatures.read(requireBytes(message), number);
       if (name !== 'config' || block.header.kind === 'config') return block;
-      throw badReply('the newest config block is not one');
+      throw badReply('the reply is not a config block');
     };
     const headers = {
       [headerNames.accept]: contentTypes.bytes,

@@ -75,7 +75,7 @@ const isInfo = has({
 /** Parses an `info` reply. Throws `BAD_REPLY` or `CHANNEL_MISMATCH`. */
 export function infoIn(message: BusMessage, pin: ChannelPin): InfoReply {
   const fields = fieldsIn(message, pin);
-  if (!isInfo(fields)) throw badReply('a field of info is missing or has another form');
+  if (!isInfo(fields)) throw badReply('a field of the info reply is missing or malformed');
   const earlier = { newestTimestampMs: 0, timeAheadMs: 0, voters: [], node: 0, problem: null };
   const info = { ...earlier, ...fields } as unknown as InfoReply;
   pin.hasBlock(info.height - 1);
@@ -95,7 +95,7 @@ export function presentInfo(info: InfoReply, pin: ChannelPin, height: number): I
 /** Returns a retryable error: the orderer will catch up shortly, or another orderer will reply. */
 function laggingError(pin: ChannelPin, height: number, what: string, id?: string): CairnError {
   const missing = pin.height - height;
-  const message = `The orderer that answered ${what}: it lacks ${missing} blocks. Ask again.`;
+  const message = `The orderer that answered ${what}: it is ${missing} blocks behind. Retry the request.`;
   return cairnError('NO_ANSWER', { channel: pin.channel, id, message });
 }
 
@@ -136,7 +136,7 @@ export function transactionReplyIn(
     isOneOf('committed', 'pending', 'unknown')(state) &&
     isOptional(isCount)(timestampMs) &&
     (state !== 'committed' || (isCount(block) && isCount(index)));
-  if (!isComplete) throw badReply('a field of transaction is missing or has another form');
+  if (!isComplete) throw badReply('a field of the transaction reply is missing or malformed');
   if (state === 'unknown' && height < pin.height) {
     throw laggingError(pin, height, `does not have transaction ${id}`, id);
   }

@@ -125,7 +125,8 @@ async function* readStream<T>(
           if (isMismatch(error)) return error.refusal;
           throw error;
         }
-        if (checked === null) return interrupted(`sent something else than block ${progress.next}`);
+        if (checked === null)
+          return interrupted(`sent something other than block ${progress.next}`);
         yield checked;
         progress.next++;
         progress.failures = 0;
@@ -420,7 +421,7 @@ function refusalOf(message: BusMessage, status: string | undefined): Refusal {
   if (isRefusal(value)) return value;
   const sentence = message.header(headerNames.error);
   if (sentence === undefined && status === '503') {
-    return noAnswer('No orderer serves the channel now.');
+    return noAnswer('No orderer is currently serving the channel.');
   }
   if (status === REMOVED) return refusal('CHANNEL_REMOVED', { message: sentence });
   const code = message.header(headerNames.refusal) ?? '';
@@ -430,6 +431,6 @@ function refusalOf(message: BusMessage, status: string | undefined): Refusal {
   return noAnswer(`The stream of blocks ended ${how}`);
 }
 
-const SENDER_ENDED = 'The orderer that sent the stream of blocks has ended.';
+const SENDER_ENDED = 'The orderer that was streaming blocks has stopped.';
 
 export const noAnswer = (message: string): Refusal => refusal('NO_ANSWER', { message });

@@ -248,7 +248,7 @@ export async function readConfigHistory(
   };
   const begin = (block: Block) => {
     if (equalBytes(block.hash, genesis.channelId)) return orThrow(startChain(crypto, block));
-    throw invalidHistory('it begins with another block 0');
+    throw invalidHistory('it starts with a different genesis block');
   };
   const last = await blockAt(checkpoint.size - 1);
   const walk = walkConfigs({ crypto, begin, known: () => undefined }, last.header.number, last);
@@ -259,7 +259,7 @@ export async function readConfigHistory(
   const history = blocks.findLast(isRecovery)?.hash ?? genesis.channelId;
   const origin = formatOrigin({ channel: genesis.config.channel, history });
   if (checkpoint.origin !== origin) {
-    throw invalidHistory(`it is one of ${checkpoint.origin}, not of ${origin}`);
+    throw invalidHistory(`its origin is ${checkpoint.origin}, not ${origin}`);
   }
   return { trust: orThrow(trustAfter(crypto, { ...genesis, origin }, blocks.at(-1)!)), blocks };
 }

@@ -68,7 +68,7 @@ export class BlockVerifier {
     if (block instanceof LedgerError) throw this.#failed(number, block.message);
     const { header } = block;
     if (number !== null && header.number !== number) {
-      throw this.#failed(number, `the block says it is number ${header.number}`);
+      throw this.#failed(number, `the block has the number ${header.number}`);
     }
     const channelId = toHex(header.number === 0 ? block.hash : header.channelId);
     if (!pin.accepts(channelId)) throw pin.mismatch(channelId);
@@ -152,7 +152,10 @@ export class BlockVerifier {
     if (state instanceof LedgerError) throw this.#failed(0, state.message);
     if (toHex(state.channelId) !== pin.channelId) throw pin.mismatch(toHex(state.channelId));
     if (state.config.config.channel !== channel) {
-      throw this.#failed(0, `it is the block 0 of a channel named ${state.config.config.channel}`);
+      throw this.#failed(
+        0,
+        `it is the genesis block of a channel named ${state.config.config.channel}`,
+      );
     }
     return state;
   }
@@ -161,7 +164,10 @@ export class BlockVerifier {
   async #configuration(number: BlockNumber, known?: Block): Promise<ChainState> {
     const state = this.#states.get(number) ?? (await this.#walkTo(number, known));
     if (known === undefined || equalBytes(known.hash, state.hash)) return state;
-    throw this.#failed(number, `there are two: ${toHex(known.hash)} and ${toHex(state.hash)}`);
+    throw this.#failed(
+      number,
+      `two different config blocks have this number: ${toHex(known.hash)} and ${toHex(state.hash)}`,
+    );
   }
 
   /** Shares one walk among concurrent callers, which usually need the same configuration. */

@@ -83,11 +83,14 @@ export function verifyProof(proof: string, options: VerifyProofOptions): Verifie
     transaction,
     crypto = nobleCrypto,
   } = Object(options);
-  requireInput(typeof proof === 'string', 'a proof is the text of a .tlog-proof file');
+  requireInput(typeof proof === 'string', 'proof must be the text of a .tlog-proof file');
   const first = trustIn(crypto, genesis);
   const isCount = signatures === undefined || Number.isSafeInteger(signatures);
-  requireInput(isCount, 'signatures is the number of voters that have to have signed');
-  requireInput(Array.isArray(witnesses), 'witnesses is a list of keys');
+  requireInput(
+    isCount,
+    'signatures must be an integer: the number of voters that must have signed',
+  );
+  requireInput(Array.isArray(witnesses), 'witnesses must be an array of keys');
   return verified('The proof is not valid', () =>
     checkProof(proof, {
       crypto,
@@ -135,8 +138,8 @@ export function verifyEvidence(
   options: VerifyEvidenceOptions = {},
 ): VerifiedEvidence {
   const { genesis, state, crypto = nobleCrypto } = Object(options) as VerifyEvidenceOptions;
-  requireInput(typeof evidence === 'string', 'evidence is text');
-  requireInput(genesis !== undefined || state === undefined, 'state needs genesis');
+  requireInput(typeof evidence === 'string', 'evidence must be a string');
+  requireInput(genesis !== undefined || state === undefined, 'state requires genesis');
   const first = genesis === undefined ? null : trustIn(crypto, genesis);
   return verified('The evidence is not valid', () => {
     const later = state == null ? null : parseState(crypto, first!, state).trust;
@@ -157,7 +160,7 @@ function namesIn(trusts: readonly Trust[]): ReadonlyMap<string, string> {
 }
 
 function otherHistoryError(of: string): LedgerError {
-  const why = `it is about ${of}, which begins neither with the given block 0 nor in the given state`;
+  const why = `it is about ${of}, which matches neither the given block 0 nor the given state`;
   return new LedgerError('OTHER_HISTORY', `${why}. Use a state of that history`);
 }
 
@@ -167,12 +170,12 @@ function otherHistoryError(of: string): LedgerError {
  */
 export function trustIn(crypto: Crypto, genesis: Uint8Array): Trust {
   const bytes = asBytes(genesis);
-  requireInput(bytes !== null, 'genesis is the bytes of block 0 (a Uint8Array)');
+  requireInput(bytes !== null, 'genesis must be the bytes of block 0 (a Uint8Array)');
   return verified('The given block 0 is not valid', () => trustGenesis(crypto, bytes!));
 }
 
 function requireInput(holds: boolean, rule: string): void {
-  if (!holds) throw cairnError('MALFORMED_REQUEST', { message: `Wrong input: ${rule}.` });
+  if (!holds) throw cairnError('MALFORMED_REQUEST', { message: `Invalid argument: ${rule}.` });
 }
 
 function verified<T>(what: string, check: () => T | LedgerError): T {
@@ -232,7 +235,7 @@ function decodeState(crypto: Crypto, genesis: Trust, text: string): Root {
   const { version, channelId, configBlock, checkpoint } = fieldsOf(text);
   if (Number(version) !== 1) throw damaged('its version is not 1');
   if (channelId !== toHex(genesis.channelId)) {
-    throw badState('it belongs to another channel than the given block 0');
+    throw badState('it belongs to a different channel than the given block 0');
   }
   const read = checkpoint === null ? null : vouched(checkpoint);
   const origin = read?.origin ?? genesis.origin;

@@ -81,7 +81,7 @@ describe('a copy', () => {
     const block = channel.blocks[1]!;
     const last = transactionAt(block.body, block.header.transactionCount - 1);
     const head = block.bytes.subarray(0, -encodeBodyTransaction(last).length);
-    expect(audit.judge(1, head, [last])).toBe('its header has another length');
+    expect(audit.judge(1, head, [last])).toBe('its header has the wrong length');
   });
 
   test('shows which block was changed, wherever in it', () => {

@@ -62,7 +62,7 @@ test.each([
   ['it is empty', ''],
   ['it is damaged', '{}'],
   ['it is damaged', state.slice(0, 300)],
-  ['another channel', state.replace(channel.channelId, 'a'.repeat(64))],
+  ['a different channel', state.replace(channel.channelId, 'a'.repeat(64))],
 ])('a state is named as the fault: %s', (why, text) => {
   expect(verdictWith(text)).toMatch(blamesState);
   expect(verdictWith(text)).toContain(why);

@@ -85,7 +85,7 @@ describe('evidence', () => {
   test('about a channel of the same orderers counts for that channel alone', () => {
     const payments = new ModelChannel(firstVoters, 'payments');
     expect(() => verifyEvidence(twoBlocks(2), { genesis: payments.genesis })).toThrow(
-      /neither with the given block 0/,
+      /neither the given block 0/,
     );
   });
 });

@@ -31,8 +31,8 @@ import { respondRefusal, TOO_MANY } from './replies.ts';
 export const OLD_BLOCK_WAIT_MS = 1_800;
 
 const NOT_HERE =
-  'This orderer does not have the block, and no leader says whether it exists. Ask again.';
-const BEHIND = 'This orderer still lacks blocks that the leader has. Another one answers.';
+  'This orderer does not have the block, and no leader is reachable to confirm whether it exists. Retry the request.';
+const BEHIND = 'This orderer is still catching up with the leader. Retry to reach another orderer.';
 
 /** Calls `answerOrBring` once the block is visible on this orderer. */
 export function answerWhenVisible(
@@ -161,10 +161,10 @@ function describeArchiveFailure(
   if (trouble === null) return { code: 'ARCHIVE_UNREACHABLE' };
   const clause = clauseOf(trouble.cause);
   if (!isLost) {
-    const message = `Block ${number} lies in an archive that ${ordererName} cannot read now: ${clause}. Newer blocks and submissions are not affected.`;
+    const message = `Block ${number} is in an archive that ${ordererName} cannot read now: ${clause}. Newer blocks and submissions are not affected.`;
     return { code: 'ARCHIVE_UNREACHABLE', message };
   }
-  const message = `Block ${number} is lost in the archive (${clause}), and no orderer has it on disk: it comes back only from a copy of the archive.`;
+  const message = `Block ${number} is lost in the archive (${clause}), and no orderer has it on disk: restore it from a copy of the archive.`;
   return { code: 'ARCHIVE_DAMAGED', message };
 }
 

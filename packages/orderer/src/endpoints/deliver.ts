@@ -88,7 +88,7 @@ function numberOf(value: z.output<typeof place>, height: number): number {
 const USAGE =
   'deliver takes JSON {"start": "oldest" | "newest" | "next" | number, "stop"?: the same, "content"?: "block" | "header" | "bytes"}.';
 const NEWEST_UNKNOWN =
-  'No leader says which block is the newest. Ask again, or begin at the number of a block.';
+  'The newest block is unknown because no leader is reachable. Retry, or start at a block number.';
 
 interface StreamReader {
   readonly user: string;
@@ -132,7 +132,8 @@ export class DeliverEndpoint {
     height: number,
   ): void {
     const range = rangeOf(parsed, height);
-    if (range === null) this.#refuse(request, 'MALFORMED_REQUEST', 'stop lies before start.');
+    if (range === null)
+      this.#refuse(request, 'MALFORMED_REQUEST', 'stop must not be before start.');
     // The endpoint closed while this request was in progress.
     else if (this.#closed !== null) this.#refuse(request, 'STOPPING', this.#closed.message);
     else this.#open(request, reader, range);

@@ -23,7 +23,7 @@ import { formOfTreeRead, handleTreeRead, treeReadOf } from './tree-reads.ts';
 const NUMBER_PATTERN = /^(0|[1-9][0-9]{0,15})$/;
 
 const NEWEST_UNKNOWN =
-  'No leader says which block is the newest. Ask again, or fetch a block by its number.';
+  'The newest block is unknown because no leader is reachable. Retry, or fetch a block by its number.';
 
 /**
  * Resolves a block number or name, or returns null if it is invalid. `newest` and `config` refer to
@@ -57,7 +57,7 @@ export function handleFetch(
     return respondRefusal(request, identity, 'BAD_NUMBER', formOfTreeRead(text));
   }
   if (waitMs === null) {
-    const message = `${headerNames.waitMs} is a whole number of milliseconds`;
+    const message = `${headerNames.waitMs} must be a whole number of milliseconds`;
     return respondRefusal(request, identity, 'BAD_HEADER', { message });
   }
   const blocksMax = readBlocksMax(request);

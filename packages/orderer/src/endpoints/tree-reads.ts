@@ -80,7 +80,7 @@ function respondCheckpoint(channel: Channel, request: ServiceRequest, size: numb
   } else if (size === null) {
     respondText(request, formatNote(newest));
   } else if (size > newest.size) {
-    const message = `The newest checkpoint of this orderer has ${newest.size} blocks, not ${size}. Ask another one.`;
+    const message = `The newest checkpoint of this orderer has ${newest.size} blocks, not ${size}. Try another orderer.`;
     respondRefusal(request, identity, 'NOT_CERTIFIED', { message });
   } else {
     const hashes = certification.consistency(size, newest.size);
@@ -92,7 +92,7 @@ function respondHandover(channel: Channel, request: ServiceRequest, block: numbe
   const { certification, identity } = channel;
   const text = certification.handovers.from(block);
   if (text !== null) return respondText(request, text);
-  const message = `This orderer has no handover to other voters from block ${block} on.`;
+  const message = `This orderer has no handover at or after block ${block}.`;
   respondRefusal(request, identity, 'BLOCK_NOT_FOUND', { message });
 }
 
