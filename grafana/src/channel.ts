@@ -35,7 +35,7 @@ const now: Section = {
   panels: [
     stat({
       title: 'Leader',
-      description: 'The current leader.',
+      description: 'The current leader of the channel.',
       width: 6,
       unit: 'short',
       queries: [[`${perOrderer(leads)} == 1`, '{{instance}}']],

@@ -258,7 +258,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
   test('a table of the shop with a name of ours is named, and nothing is made beside it', async () => {
     sql('CREATE SCHEMA own; CREATE TABLE own.transactions (amount numeric)');
     await expect(setting.keep({ schema: 'own' }).ended).rejects.toThrow(
-      /"transactions" already exists\. Name another schema with --schema/,
+      /"transactions" already exists\. Choose another schema with --schema/,
     );
     expect(sql(`SELECT tablename FROM pg_tables WHERE schemaname = 'own'`)).toBe('transactions');
   });
