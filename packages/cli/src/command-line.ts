@@ -37,20 +37,24 @@ export function parseCommandLine(line: CommandLine, words: readonly string[]): P
   const flags = words.includes('--') ? words.slice(0, words.indexOf('--')) : words;
   if (flags.includes('--version')) return print(line.version);
   const typed = first === 'help' ? others : words;
-  const found = commandIn(line, typed);
+  const found = findCommand(line, typed);
   const isHelpWanted = first === 'help' || flags.includes('--help') || flags.includes('-h');
   if (found === null) {
-    refuseUnknown(line, typed);
+    rejectUnknownCommand(line, typed);
     if (isHelpWanted) return print(overview(line));
     throw usageError('Missing command. Run "cairn --help" to list the commands.');
   }
   const { command } = found;
-  const given = wordsOf(command, found.rest);
+  const given = tokenize(command, found.rest);
   const last = given.at(-1);
   const endsWithHelp =
     last?.value === 'help' && last.name === 'help' && !TEXT_COMMANDS.includes(command.name);
   if (isHelpWanted || endsWithHelp) return print(helpOf(line, command));
-  const values = valuesOf(command.options, typedFor(command, given), line.terminal.environment);
+  const values = valuesOf(
+    command.options,
+    collectValues(command, given),
+    line.terminal.environment,
+  );
   return { kind: 'run', command, values };
 }
 
@@ -64,7 +68,7 @@ interface Found {
 }
 
 /** Finds the command, whose name can come before or after options. */
-function commandIn({ commands }: CommandLine, words: readonly string[]): Found | null {
+function findCommand({ commands }: CommandLine, words: readonly string[]): Found | null {
   // In `--dir down status`, "down" is a value and not a command.
   const isValue = (flag = ''): boolean => {
     if (!flag.startsWith('-')) return false;
@@ -91,10 +95,10 @@ function commandIn({ commands }: CommandLine, words: readonly string[]): Found |
   return { command, rest: words.toSpliced(first, 1) };
 }
 
-function refuseUnknown({ commands }: CommandLine, [first = '-']: readonly string[]): void {
+function rejectUnknownCommand({ commands }: CommandLine, [first = '-']: readonly string[]): void {
   if (first.startsWith('-')) return;
   // Never suggest a destructive command, because users often run suggestions without reading them.
-  const harmless = commands.filter(({ hidden, stopsSomething }) => !hidden && !stopsSomething);
+  const harmless = commands.filter(({ hidden, isDestructive }) => !hidden && !isDestructive);
   const names = harmless.map(({ name, formerly }) => formerly ?? name);
   const guess = nearestOf(first, names);
   throw usageError(
@@ -115,7 +119,7 @@ interface Word {
 /** A prefix that stops the parser from treating a negative number as flags. */
 const NUMBER = '\u0000';
 
-function wordsOf({ options }: Command, args: readonly string[]): Word[] {
+function tokenize({ options }: Command, args: readonly string[]): Word[] {
   const flags = options.filter(({ positional }) => !positional);
   const places = options.filter(({ positional }) => positional);
   const config = flags.flatMap(({ flag, formerly, alias, kind }) => {
@@ -169,7 +173,7 @@ function wordsOf({ options }: Command, args: readonly string[]): Word[] {
 const SUBJECTS: ReadonlySet<string> = new Set(['proof', 'receipt', 'evidence', 'data']);
 
 /** If an option is repeated, the last value wins, so users can override a wrapper script. */
-function typedFor(command: Command, words: readonly Word[]): Record<string, string | boolean> {
+function collectValues(command: Command, words: readonly Word[]): Record<string, string | boolean> {
   const typed: Record<string, string | boolean> = {};
   const fault = (text: string) => usageError(`${text}. See "cairn ${command.name} --help".`);
   for (const { option, name, value } of words) {
@@ -249,14 +253,14 @@ function helpOf(line: CommandLine, { name, positionals, summary, options, exampl
 function completionsFor(line: CommandLine, typed: readonly string[]): string[] {
   const { commands, names } = line;
   const current = typed.at(-1) ?? '';
-  const found = commandIn(line, typed.slice(1, -1));
+  const found = findCommand(line, typed.slice(1, -1));
   const offered = (): readonly string[] => {
     if (found === null) {
       const shown = commands.filter(({ hidden, name }) => !hidden && !name.includes(' '));
       return shown.map(({ name }) => name);
     }
     const { command, rest } = found;
-    const words = wordsOf(command, rest);
+    const words = tokenize(command, rest);
     const { options } = command;
     const places = words.filter(({ option }) => option?.positional);
     const last = words.at(-1);

@@ -15,7 +15,7 @@ export interface Session {
   /** Aborted by the first Ctrl-C. */
   readonly signal: AbortSignal;
   /** True if the command can run indefinitely, like a service. */
-  readonly mayLast?: boolean | undefined;
+  readonly isLongRunning?: boolean | undefined;
 }
 
 /** Prints the progress of a cluster operation on standard error. */
@@ -107,7 +107,7 @@ interface About {
   readonly examples: readonly (readonly [command: string, meaning: string])[];
   readonly hidden?: boolean;
   /** True for a destructive command, which is never suggested as the correction of a typo. */
-  readonly stopsSomething?: boolean;
+  readonly isDestructive?: boolean;
   /** True if the command shuts down gracefully on Ctrl-C. Others exit immediately with code 130. */
   readonly handlesInterrupt?: boolean;
 }

@@ -81,9 +81,9 @@ function expiriesOf({ credentials, tls }: Target): readonly Ending[] {
 
 export async function connect(input: ConnectionInput, session: Session): Promise<Connection> {
   const target = targetOf(input, session);
-  const { signal, terminal, mayLast } = session;
+  const { signal, terminal, isLongRunning } = session;
   const bus = await connectTarget(target, { name: 'cairn', optionNames, signal });
-  if (mayLast) {
+  if (isLongRunning) {
     warnOfEndings(
       () => expiriesOf(target),
       (sentence) => terminal.note(`cairn: ${sentence}`),

@@ -14,8 +14,8 @@ import { parseCommandLine } from './command-line.ts';
 import { cheatText } from './commands/cheat.ts';
 import { commands, topics } from './commands/index.ts';
 import { cairnVersion } from './commands/version.ts';
-import { leaveOutThisMachine } from './proxy-variables.ts';
-import { processTerminal, type Terminal, withoutColour } from './terminal.ts';
+import { bypassProxyForLoopback } from './proxy-variables.ts';
+import { processTerminal, type Terminal, withoutColor } from './terminal.ts';
 import { withTypedCommands } from './typed-commands.ts';
 
 function namesForCompletion(
@@ -60,7 +60,7 @@ function withoutColorFlag(words: readonly string[]): readonly string[] {
 
 export async function run(given: readonly string[], session: Session): Promise<number> {
   const words = withoutColorFlag(given);
-  const shown = words.length < given.length ? withoutColour : (text: string): string => text;
+  const shown = words.length < given.length ? withoutColor : (text: string): string => text;
   const { terminal: own, signal } = session;
   let hasPrinted = false;
   let terminal: Terminal = {
@@ -95,7 +95,11 @@ export async function run(given: readonly string[], session: Session): Promise<n
     if (typeof dir === 'string' && dir !== variableIn(terminal.environment, 'CAIRN_DIR')) {
       terminal = { ...terminal, directory: dir };
     }
-    const work = command.execute(values, { terminal, signal, mayLast: command.handlesInterrupt });
+    const work = command.execute(values, {
+      terminal,
+      signal,
+      isLongRunning: command.handlesInterrupt,
+    });
     // Ctrl-C aborts immediately, unless the command handles it and shuts down gracefully.
     const result = await (command.handlesInterrupt ? work : unlessInterrupted(signal, work));
     return typeof result === 'number' ? result : show(terminal, result, json);
@@ -107,7 +111,7 @@ export async function run(given: readonly string[], session: Session): Promise<n
 
 /** Runs a command line, by default this process's arguments, and exits. */
 export async function main(words: readonly string[] = process.argv.slice(2)): Promise<void> {
-  leaveOutThisMachine(process.env);
+  bypassProxyForLoopback(process.env);
   const controller = new AbortController();
   const terminal = processTerminal();
   process.once('SIGINT', () => controller.abort());

@@ -29,12 +29,12 @@ export function watchOutputReader(): (exitCode: number) => void {
   return (code) => {
     exitCode = code;
     const output = fstatSync(STANDARD_OUTPUT);
-    if (output.isFIFO() || output.isSocket()) whenWriteFails(end);
-    if (output.isFIFO() && process.platform === 'linux') whenTailEnds(end);
+    if (output.isFIFO() || output.isSocket()) onWriteFailure(end);
+    if (output.isFIFO() && process.platform === 'linux') onTailExit(end);
   };
 }
 
-function whenWriteFails(end: () => void): void {
+function onWriteFailure(end: () => void): void {
   const probe = () => {
     try {
       writeSync(STANDARD_OUTPUT, '');
@@ -46,7 +46,7 @@ function whenWriteFails(end: () => void): void {
 }
 
 /** Watches the pipe with `tail`. If `tail` does not support this, the next write fails instead. */
-function whenTailEnds(end: () => void): void {
+function onTailExit(end: () => void): void {
   const parameters = ['-f', '/dev/null', `--pid=${process.pid}`];
   const tail = spawn('tail', parameters, { stdio: ['ignore', 'inherit', 'ignore'] });
   tail.on('error', () => {});

@@ -7,10 +7,10 @@ import { formatCount, usageError, verificationFailed } from '@cairn/toolkit';
 import { z } from 'zod';
 import type { Result, Session } from './command.ts';
 import { option } from './options.ts';
-import { firstOf, tick } from './present.ts';
+import { summarizeErrors, tick } from './present.ts';
 import { withProgress } from './progress.ts';
 import { paint } from './terminal.ts';
-import { namingState, readGenesis, stateIn } from './verify/given-file.ts';
+import { readGenesis, stateIn, withStateFileName } from './verify/given-file.ts';
 
 export const schemaOption = option(
   z.string().min(1).default('cairn'),
@@ -79,11 +79,11 @@ export async function judgeTables(
       }),
     );
   }).catch((error: unknown) => {
-    throw namingState(error, input.state);
+    throw withStateFileName(error, input.state);
   });
   const { certified, transactions, faults } = audit;
   if (certified === null || faults.length > 0) {
-    return { json: audit, failure: verificationFailed(firstOf(faults.map(sentenceOf))) };
+    return { json: audit, failure: verificationFailed(summarizeErrors(faults.map(sentenceOf))) };
   }
   const rows = `${formatCount(transactions, 'transaction')} in ${formatCount(certified.blocks, 'block')}`;
   const signedAt = new Date(certified.signedAtMs).toISOString();

@@ -131,7 +131,7 @@ export function blockLine(block: ShownBlock): string {
 const SHOWN_MAX = 20;
 
 /** Joins the first few error messages and counts the rest. */
-export function firstOf(sentences: readonly string[]): string {
+export function summarizeErrors(sentences: readonly string[]): string {
   const more = sentences.length - SHOWN_MAX;
   return [
     ...sentences.slice(0, SHOWN_MAX),

@@ -6,7 +6,7 @@
 const loopbackHosts = ['127.0.0.1', 'localhost', '::1'];
 
 /** Excludes loopback addresses from proxying, for this process and its children. */
-export function leaveOutThisMachine(environment: NodeJS.ProcessEnv): void {
+export function bypassProxyForLoopback(environment: NodeJS.ProcessEnv): void {
   const isProxied = Object.keys(environment).some((name) => /^https?_proxy$/i.test(name));
   if (!isProxied) return;
   // Only one of the two variables is read, and the lowercase one takes precedence.

@@ -5,7 +5,7 @@ import { z } from 'zod';
 const unitsMs = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 
 /** Converts a duration ago or a timestamp (local time by default) to Unix milliseconds. */
-export const momentSchema = z
+export const timeSchema = z
   .string()
   .transform((text) => {
     const [, count, unit] = /^(\d{1,6})([smhd])$/.exec(text) ?? [];

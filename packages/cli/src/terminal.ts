@@ -58,7 +58,7 @@ export function paint(style: Style, text: string): string {
   return codes.replace('|', () => text);
 }
 
-export const withoutColour = (text: string): string => text.replace(marked, '');
+export const withoutColor = (text: string): string => text.replace(marked, '');
 
 /** Matches control characters other than tab and line feed, and bidirectional text controls. */
 const UNSAFE = String.raw`[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u200e\u200f\u2028-\u202e\u2066-\u2069]`;

@@ -12,7 +12,7 @@ interface Names {
 }
 
 /** Adds a hint about `--author` to a `NOT_SIGNED` error. Other errors are returned unchanged. */
-export function namingAuthor(
+export function withAuthorHint(
   error: unknown,
   { user, author }: Names,
   clusterDir: ClusterDirectory,

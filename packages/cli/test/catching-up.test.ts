@@ -4,7 +4,7 @@ import type { InfoReply } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { CatchingUp } from '../src/catching-up.ts';
 import { statusView } from '../src/commands/status.ts';
-import { withoutColour } from '../src/terminal.ts';
+import { withoutColor } from '../src/terminal.ts';
 
 const names = ['orderer1', 'orderer2', 'orderer3'];
 
@@ -43,7 +43,7 @@ describe('a member that catches up', () => {
       catchingUp.add(status, atMs);
       return status;
     });
-    return withoutColour(statusView(statuses.at(-1)!, catchingUp));
+    return withoutColor(statusView(statuses.at(-1)!, catchingUp));
   };
 
   test('has a bar with its speed and the time that is left, within 80 columns', () => {
@@ -102,7 +102,7 @@ describe('the disks', () => {
       daysLeft,
     }));
     const orderers = disks.map((disk, at) => ({ name: names[at]!, up: true, disk }));
-    return withoutColour(statusView({ ...statusWith(5, 5), orderers }));
+    return withoutColor(statusView({ ...statusWith(5, 5), orderers }));
   };
 
   test('have one line, about the one that is full first', () => {

@@ -248,9 +248,9 @@ test('a command that stops something is never suggested', async () => {
   expect(ending.map(({ name }) => name)).toEqual(
     expect.arrayContaining(['down', 'orderer stop', 'orderer kill']),
   );
-  expect(ending.filter(({ stopsSomething, hidden }) => !stopsSomething && !hidden)).toEqual([]);
+  expect(ending.filter(({ isDestructive, hidden }) => !isDestructive && !hidden)).toEqual([]);
   const names = commands
-    .filter(({ stopsSomething }) => stopsSomething)
+    .filter(({ isDestructive }) => isDestructive)
     .map(({ name, formerly }) => formerly ?? name);
   const typed = ['key', ...names.flatMap((name) => [`${name}s`, name.slice(1), `x${name}`])];
   for (const word of typed) {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { leaveOutThisMachine } from '../src/proxy-variables.ts';
+import { bypassProxyForLoopback } from '../src/proxy-variables.ts';
 
 const local = '127.0.0.1,localhost,::1';
 
@@ -20,6 +20,6 @@ test.each([
     },
   ],
 ])('leaves out %s', (_, environment: NodeJS.ProcessEnv, expected) => {
-  leaveOutThisMachine(environment);
+  bypassProxyForLoopback(environment);
   expect(environment).toEqual(expected);
 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { firstBlockSince, momentSchema } from '../src/since.ts';
+import { firstBlockSince, timeSchema } from '../src/since.ts';
 
 describe('a moment', () => {
   test.each([
@@ -8,18 +8,18 @@ describe('a moment', () => {
     ['1h', 3_600_000],
     ['2d', 172_800_000],
   ])('%s is so long ago', (text, agoMs) => {
-    const ms = momentSchema.parse(text);
+    const ms = timeSchema.parse(text);
     expect(Math.abs(Date.now() - agoMs - ms)).toBeLessThan(60_000);
   });
 
   test('may be a time', () => {
-    expect(momentSchema.parse('2026-12-24T18:00:00Z')).toBe(Date.UTC(2026, 11, 24, 18));
+    expect(timeSchema.parse('2026-12-24T18:00:00Z')).toBe(Date.UTC(2026, 11, 24, 18));
   });
 
   test.each(['', '1', '1w', 'yesterday', '24.12.2026', '2026-13-40'])(
     'is refused as %j',
     (text) => {
-      expect(momentSchema.safeParse(text).success).toBe(false);
+      expect(timeSchema.safeParse(text).success).toBe(false);
     },
   );
 });

@@ -5,7 +5,7 @@ import { clusterDirectoryAt } from '@cairn/cluster';
 import { describeFailure } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import { afterAll, expect, test } from 'vitest';
-import { namingAuthor } from '../src/unsigned.ts';
+import { withAuthorHint } from '../src/unsigned.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'cairn-unsigned-'));
 const clusterDir = clusterDirectoryAt(directory);
@@ -16,7 +16,7 @@ writeFileSync(seed, '');
 
 test('who logs in as a user and does not sign is told how that user signs', () => {
   const refused = cairnError('NOT_SIGNED', { channel: 'payments', id: 'order-17' });
-  const named = namingAuthor(refused, { user: 'shop' }, clusterDir);
+  const named = withAuthorHint(refused, { user: 'shop' }, clusterDir);
   const { code, exitCode, message } = describeFailure(named);
   expect([code, exitCode]).toEqual(['NOT_SIGNED', describeFailure(refused).exitCode]);
   expect(message).toMatch(/ Add "--author shop"/);
@@ -25,9 +25,9 @@ test('who logs in as a user and does not sign is told how that user signs', () =
 
 test('other refusals stay as they are', () => {
   const unsigned = cairnError('NOT_SIGNED');
-  expect(namingAuthor(unsigned, { user: 'shop', author: 'till' }, clusterDir)).toBe(unsigned);
-  expect(namingAuthor(unsigned, { user: 'stranger' }, clusterDir)).toBe(unsigned);
-  expect(namingAuthor(unsigned, {}, clusterDir)).toBe(unsigned);
+  expect(withAuthorHint(unsigned, { user: 'shop', author: 'till' }, clusterDir)).toBe(unsigned);
+  expect(withAuthorHint(unsigned, { user: 'stranger' }, clusterDir)).toBe(unsigned);
+  expect(withAuthorHint(unsigned, {}, clusterDir)).toBe(unsigned);
   const frozen = cairnError('FROZEN');
-  expect(namingAuthor(frozen, { user: 'shop' }, clusterDir)).toBe(frozen);
+  expect(withAuthorHint(frozen, { user: 'shop' }, clusterDir)).toBe(frozen);
 });

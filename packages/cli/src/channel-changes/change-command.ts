@@ -25,7 +25,7 @@ export const outOption = text(
   'Write the change to this file for other administrators to sign, instead of applying it',
 );
 
-export function keptResult({ terminal }: Session, file: string): Result {
+export function savedChangeResult({ terminal }: Session, file: string): Result {
   const next = `  to sign it    ${typedCommand(terminal, `cairn channel config sign -f ${file}`)}
   to apply it   ${typedCommand(terminal, `cairn channel config apply -f ${file}`)}`;
   return {
@@ -57,10 +57,10 @@ export const withPolicies = (
       input,
       clusterDir,
     );
-    return keptIn === undefined ? resultOf(settings.policies) : keptResult(session, keptIn);
+    return keptIn === undefined ? resultOf(settings.policies) : savedChangeResult(session, keptIn);
   });
 
-export function toleranceOf({ members }: ChannelSettings): string {
+export function describeFaultTolerance({ members }: ChannelSettings): string {
   const voters = members.filter(({ role }) => role === 'voter').length;
   const spare = Math.floor((voters - 1) / 2);
   return spare === 0

@@ -4,7 +4,7 @@ import { type ChannelSettings, LedgerError, readSettings } from '@cairn/ledger';
 import { usageError } from '@cairn/toolkit';
 
 /** Applies one or more comma-separated assignments. */
-export function withNumbers(settings: ChannelSettings, text: string): ChannelSettings {
+export function withNumericSettings(settings: ChannelSettings, text: string): ChannelSettings {
   const batch: Record<string, number> = { ...settings.batch };
   const raft: Record<string, number> = { ...settings.raft };
   const known = [

@@ -36,7 +36,7 @@ import {
 } from '../options.ts';
 import { tick } from '../present.ts';
 import { withProgress } from '../progress.ts';
-import { namingState, stateIn } from '../verify/given-file.ts';
+import { stateIn, withStateFileName } from '../verify/given-file.ts';
 
 const schema = z.object({
   channel: optionalChannelOption,
@@ -234,7 +234,7 @@ export const archiveCommand = defineCommand({
       if (server === null) return await copy();
       return await retryTransient(session, copy).catch(async (error: unknown) => {
         // Keep serving, because orderers need the existing files even if archiving has failed.
-        const { message } = describeFailure(namingState(error, input.state));
+        const { message } = describeFailure(withStateFileName(error, input.state));
         session.terminal.note(
           `cairn: ${message} Archiving has stopped, but the files are still being served.`,
         );
@@ -242,7 +242,7 @@ export const archiveCommand = defineCommand({
         throw error;
       });
     } catch (error) {
-      throw session.signal.aborted ? interrupted() : namingState(error, input.state);
+      throw session.signal.aborted ? interrupted() : withStateFileName(error, input.state);
     } finally {
       await server?.close();
     }

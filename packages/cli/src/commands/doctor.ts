@@ -5,7 +5,12 @@ import { exitCodes } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
 import { examine } from '../doctor/examine.ts';
-import { type Finding, type FoldedFinding, folded, isProblem } from '../doctor/finding.ts';
+import {
+  type CollapsedFinding,
+  collapseSimilar,
+  type Finding,
+  isProblem,
+} from '../doctor/finding.ts';
 import { connectionOptions, optionalText, setting } from '../options.ts';
 import { tick } from '../present.ts';
 import { paint } from '../terminal.ts';
@@ -15,7 +20,7 @@ const NAMES_MAX = 5;
 
 const marks = { ok: tick, warning: paint('yellow', '!'), problem: paint('red', '✗') };
 
-function lineOf({ check, subject, state, message, remedy, others }: FoldedFinding): string {
+function lineOf({ check, subject, state, message, remedy, others }: CollapsedFinding): string {
   const lines = [`${marks[state]} ${paint('bold', check)} ${subject}: ${message}`];
   if (remedy !== null) lines.push(`    ${remedy}`);
   if (others.length > 0) {
@@ -63,7 +68,7 @@ export const doctorCommand = defineCommand({
     const shown: Finding[] = [];
     for await (const group of examine(input, session)) {
       findings.push(...group);
-      const lines = folded(group);
+      const lines = collapseSimilar(group);
       shown.push(...lines);
       // Print immediately, because later checks can take seconds.
       for (const line of input.json ? [] : lines)

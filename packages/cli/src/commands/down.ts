@@ -13,7 +13,7 @@ export const downCommand = defineCommand({
     ['cairn down --dir /tmp/three', 'stop the cluster in another directory'],
     ['cairn down --json', 'list the stopped processes as JSON'],
   ],
-  stopsSomething: true,
+  isDestructive: true,
   schema: z.object(commonOptions),
   run: async (_, { clusterDir, terminal }) => {
     terminal.note(`Stopping the cluster in ${clusterDir.directory}.`);

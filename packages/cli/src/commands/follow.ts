@@ -8,7 +8,7 @@ import { defineCommand } from '../command.ts';
 import { withConnection } from '../connection.ts';
 import { blockName, channelOption, connectionOptions, option, wholeNumber } from '../options.ts';
 import { blockLine } from '../present.ts';
-import { firstBlockSince, momentSchema } from '../since.ts';
+import { firstBlockSince, timeSchema } from '../since.ts';
 import type { Terminal } from '../terminal.ts';
 
 const afterSchema = z
@@ -79,7 +79,7 @@ export const followCommand = defineCommand({
       'Continue after this block, NUMBER:HASH, which the channel must contain',
     ),
     since: option(
-      momentSchema.optional(),
+      timeSchema.optional(),
       'Start at the first block since this age or time, such as 30m, 1h or 2d',
     ),
     kind: option(z.enum(['data', 'config']).optional(), 'Print only blocks of this kind'),

@@ -31,9 +31,9 @@ import { CairnError, cairnError, type InfoReply } from '@cairn/transport';
 import { z } from 'zod';
 import {
   changeOptions,
-  keptResult,
+  describeFaultTolerance,
   outOption,
-  toleranceOf,
+  savedChangeResult,
 } from '../channel-changes/change-command.ts';
 import {
   type CommandSession,
@@ -162,7 +162,7 @@ async function change(
   for (const warning of describeKeyMismatches(clusterDir, sent.settings.members.filter(isNew))) {
     terminal.note(paint('yellow', `! ${warning}`));
   }
-  if (sent.keptIn !== undefined) return keptResult(session, sent.keptIn);
+  if (sent.keptIn !== undefined) return savedChangeResult(session, sent.keptIn);
   const names = [...request.leaving, ...request.joining];
   if (sent.receipt !== null) {
     if (sameSettings(config, sent.settings)) terminal.note(paint('yellow', WITHOUT_HANDOVER));
@@ -179,7 +179,7 @@ async function change(
     json: { channel: channel.name, ...sent.receipt, dryRun, members },
     text: [
       `${tick} The members of ${channel.name} ${verb} ${shown}.`,
-      `  ${toleranceOf(sent.settings)}`,
+      `  ${describeFaultTolerance(sent.settings)}`,
     ],
   };
 }

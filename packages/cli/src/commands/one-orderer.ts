@@ -115,7 +115,7 @@ export const stopCommand = defineCommand({
     ['cairn status', 'show the new leader'],
     ['cairn orderer start orderer3', 'let it rejoin'],
   ],
-  stopsSomething: true,
+  isDestructive: true,
   schema: z.object({ ...options, force: forceOption }),
   run: (input, { clusterDir }) => stop(input, clusterDir),
 });
@@ -129,7 +129,7 @@ export const killCommand = defineCommand({
     ['cairn status --watch', 'watch the election'],
     ['cairn orderer start orderer3', 'let it rejoin'],
   ],
-  stopsSomething: true,
+  isDestructive: true,
   schema: z.object(options),
   run: async ({ json, orderer }, { clusterDir, terminal }) => {
     const why = await stopRisk(clusterDir, orderer);
@@ -163,7 +163,7 @@ export const restartCommand = defineCommand({
     ['cairn orderer restart orderer3 --json', 'print the result as JSON'],
     ['cairn config print orderer1', 'show the settings of an orderer'],
   ],
-  stopsSomething: true,
+  isDestructive: true,
   schema: z.object({ ...options, force: forceOption, timeoutMs: startTimeout }),
   run: async (input, session) => {
     await stop(input, session.clusterDir);

@@ -21,7 +21,7 @@ import {
 } from '../options.ts';
 import { schemaOption, withDatabase } from '../postgres.ts';
 import { urlOf } from '../present.ts';
-import { namingState, stateIn } from '../verify/given-file.ts';
+import { stateIn, withStateFileName } from '../verify/given-file.ts';
 
 const schema = z.object({
   database: option(
@@ -135,7 +135,7 @@ export const postgresCommand = defineCommand({
     try {
       return await withDatabase({ address, schema }, (database) => keep(input, session, database));
     } catch (error) {
-      throw session.signal.aborted ? interrupted() : namingState(error, input.state);
+      throw session.signal.aborted ? interrupted() : withStateFileName(error, input.state);
     }
   },
 });

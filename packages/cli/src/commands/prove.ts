@@ -21,7 +21,7 @@ import {
 } from '../options.ts';
 import type { Terminal } from '../terminal.ts';
 import { typedCommand } from '../typed-commands.ts';
-import { genesisSourceOf, namingState, stateIn } from '../verify/given-file.ts';
+import { genesisSourceOf, stateIn, withStateFileName } from '../verify/given-file.ts';
 
 /** The default interval at which a witness polls a channel. */
 const WITNESS_INTERVAL_MS = 10_000;
@@ -67,7 +67,7 @@ export const proveCommand = defineCommand({
         prove(client.channel(channel), input, state),
       ),
     ).catch((error: unknown) => {
-      throw namingState(error, input.state);
+      throw withStateFileName(error, input.state);
     });
     const json = { status: 200, channel, id, proof };
     if (out === undefined) return { json, text: proof.trimEnd() };

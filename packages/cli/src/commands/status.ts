@@ -22,7 +22,7 @@ import { z } from 'zod';
 import { CatchingUp, isCatchingUp } from '../catching-up.ts';
 import { defineCommand, type Session } from '../command.ts';
 import { withConnection } from '../connection.ts';
-import { unsaidOfArchives } from '../doctor/archives.ts';
+import { unreportedArchiveFindings } from '../doctor/archives.ts';
 import { firstFullDisk } from '../doctor/cluster.ts';
 import { examineOrdererFiles } from '../doctor/orderer.ts';
 import { connectionOptions, setting, text, toggle } from '../options.ts';
@@ -123,7 +123,7 @@ export function statusView(status: ClusterStatus, catchingUp = new CatchingUp())
 async function archiveNotes({ clusterDir, cluster }: Connection, { channels }: ClusterStatus) {
   const files = cluster?.orderers.map(({ name }) => clusterDir.ordererFile(name)) ?? [];
   const configs = files.flatMap((file) => examineOrdererFiles(file, {}).config ?? []);
-  return (await unsaidOfArchives(configs, channels)).map(({ message }) => `! ${message}`);
+  return (await unreportedArchiveFindings(configs, channels)).map(({ message }) => `! ${message}`);
 }
 
 /** Asks local orderers that do not answer over NATS for the reason, such as a data file check. */

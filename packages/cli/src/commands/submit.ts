@@ -41,7 +41,7 @@ import { tick } from '../present.ts';
 import { progressBar } from '../progress.ts';
 import { paint, type Terminal } from '../terminal.ts';
 import { typedCommand } from '../typed-commands.ts';
-import { namingAuthor } from '../unsigned.ts';
+import { withAuthorHint } from '../unsigned.ts';
 
 const idPrefixSchema = z
   .string()
@@ -115,16 +115,13 @@ function requireOneSource(input: Input): void {
   if (lines !== undefined && id !== undefined) {
     throw usageError('--id identifies one transaction; with --lines use --id-prefix.');
   }
-  if (lines === undefined && idPrefix !== undefined) {
-    throw usageError('--id-prefix requires --lines; use --id for one transaction.');
+  if (lines !== undefined) return;
+  if (idPrefix !== undefined || idColumn !== undefined) {
+    const flag = idPrefix === undefined ? '--id-column' : '--id-prefix';
+    throw usageError(`${flag} requires --lines; use --id for one transaction.`);
   }
-  if (lines === undefined && idColumn !== undefined) {
-    throw usageError('--id-column requires --lines; use --id for one transaction.');
-  }
-  if (lines === undefined && newerVersion) {
-    throw usageError('--newer-version requires --lines.');
-  }
-  if (lines === undefined && (records !== undefined || headerRows !== undefined)) {
+  if (newerVersion) throw usageError('--newer-version requires --lines.');
+  if (records !== undefined || headerRows !== undefined) {
     throw usageError('--records and --header-rows require --lines.');
   }
 }
@@ -307,7 +304,7 @@ export const submitCommand = defineCommand({
         ? submitOne(channel, input, session)
         : submitLines(channel, input, session);
     }).catch((error) => {
-      throw namingAuthor(error, input, session.clusterDir);
+      throw withAuthorHint(error, input, session.clusterDir);
     });
   },
 });

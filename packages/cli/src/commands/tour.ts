@@ -8,7 +8,7 @@ import { defineCommand } from '../command.ts';
 import { clusterOptions, natsDownloadOptions, toggle } from '../options.ts';
 import { paint } from '../terminal.ts';
 import { heading, walk } from '../tour/tour.ts';
-import { problemNotes, stayUntilInterrupted } from './up.ts';
+import { problemNotes, runUntilInterrupted } from './up.ts';
 
 export const tourCommand = defineCommand({
   name: 'tour',
@@ -54,7 +54,7 @@ export const tourCommand = defineCommand({
       await stopAll();
     } else if (up.releaseGuard !== null) {
       terminal.print(`\n${paint('bold', 'Up and running. Ctrl-C stops everything.')}`);
-      await stayUntilInterrupted(clusterDir, up, session);
+      await runUntilInterrupted(clusterDir, up, session);
     }
     return exitCodes.done;
   },

@@ -47,7 +47,7 @@ export const problemNotes = (up: RunningCluster): string[] => [
 const POLL_INTERVAL_MS = 1_000;
 
 /** Waits for Ctrl-C or SIGTERM and then stops the cluster. Also returns after `cairn down`. */
-export async function stayUntilInterrupted(
+export async function runUntilInterrupted(
   clusterDir: ClusterDirectory,
   { releaseGuard }: RunningCluster,
   { terminal, signal }: Session,
@@ -124,7 +124,7 @@ export const upCommand = defineCommand({
       return up.leaderless.length === 0 ? exitCodes.done : exitCodes.unavailable;
     }
     terminal.note('Ready. Ctrl-C stops everything.');
-    await stayUntilInterrupted(clusterDir, up, session);
+    await runUntilInterrupted(clusterDir, up, session);
     return exitCodes.done;
   },
 });

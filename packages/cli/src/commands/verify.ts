@@ -18,10 +18,10 @@ import { defineCommand, type Result, type Session } from '../command.ts';
 import { withConnection } from '../connection.ts';
 import { connectionOptions, list, option, stateOption, text, wholeNumber } from '../options.ts';
 import { judgeTables, schemaOption } from '../postgres.ts';
-import { firstOf, tick } from '../present.ts';
+import { summarizeErrors, tick } from '../present.ts';
 import { withProgress } from '../progress.ts';
-import { judgeArchive } from '../verify/archive.ts';
-import { isOfState, namingState, readGenesis, readReceipt, stateIn } from '../verify/given-file.ts';
+import { verifyArchiveAt } from '../verify/archive.ts';
+import { isStateError, withStateFileName, readGenesis, readReceipt, stateIn } from '../verify/given-file.ts';
 import { blockOrNull, recoveryBelow } from '../verify/lost-block.ts';
 import {
   auditMembers,
@@ -30,7 +30,7 @@ import {
   type MembersAudit,
   membersOfLedger,
 } from '../verify/members.ts';
-import { faultOfOwnProof, judgeEvidence, judgeProof } from '../verify/proof.ts';
+import { checkEmbeddedProof, verifyEvidenceFile, verifyProofFile } from '../verify/proof.ts';
 
 const schema = z.object({
   channel: option(
@@ -89,7 +89,7 @@ function failureOf<F extends Fault>(faults: readonly F[], whereOf: (fault: F) =>
     const block = number === null ? '' : `Block ${number} of `;
     return `${block}${whereOf(fault)} is bad: ${message.replace(/\.$/, '')}.`;
   });
-  return verificationFailed(firstOf(sentences));
+  return verificationFailed(summarizeErrors(sentences));
 }
 
 /** The certified height, and the reason why it may be out of date. */
@@ -171,7 +171,7 @@ export async function verifyMembers(
   if (members.length === 0) genesisFor(input, channel, answers[0]?.info.channelId ?? '');
   const certified = client.channel(channel, { channelId, state: stateIn(input.state) });
   const light = await certified.light().catch((error: unknown) => {
-    if (isOfState(error)) throw namingState(error, input.state);
+    if (isStateError(error)) throw withStateFileName(error, input.state);
     return null;
   });
   const height = members[0]?.height ?? 0;
@@ -274,7 +274,7 @@ async function verifyReceipt(path: string, input: Input, session: Session): Prom
     const found = block === null ? `there is no block ${number} yet` : receiptFault(receipt, block);
     if (found !== null || receipt.proof === undefined) return { fault: found, recovery: null };
     const first = genesis ?? (await reader.block(0)).bytes;
-    return { fault: faultOfOwnProof(receipt, first), recovery: null };
+    return { fault: checkEmbeddedProof(receipt, first), recovery: null };
   });
   if (recovery !== null) {
     const message = `Block ${number} of the receipt of ${id} is lost: after a recovery, ${channel} continued from block ${recovery} and discarded the blocks from that number on. The receipt may have been valid until then. To order the transaction again, submit it with the same id: if it is in another block, it is not ordered twice.`;
@@ -328,9 +328,9 @@ export const verifyCommand = defineCommand({
   run: async (input, session) => {
     const { channel, data, receipt, proof, evidence, archive, postgres, genesis } = input;
     rejectUnusedOptions(input);
-    if (proof !== undefined) return judgeProof(proof, input);
-    if (evidence !== undefined) return judgeEvidence(evidence, input);
-    if (archive !== undefined) return await judgeArchive(archive, input, session);
+    if (proof !== undefined) return verifyProofFile(proof, input);
+    if (evidence !== undefined) return verifyEvidenceFile(evidence, input);
+    if (archive !== undefined) return await verifyArchiveAt(archive, input, session);
     if (postgres !== undefined) return await judgeTables(postgres, input, session);
     if (data !== undefined) return await verifyData(data, session);
     if (receipt !== undefined) return await verifyReceipt(receipt, input, session);

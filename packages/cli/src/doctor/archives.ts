@@ -4,12 +4,12 @@ import { HttpArchive, type OrdererConfig } from '@cairn/orderer/settings';
 import { type Cause, type Trouble, trouble } from '@cairn/platform';
 import { certificateOfWebServer } from '@cairn/transport';
 import { type Finding, finding } from './finding.ts';
-import { judgeExpiry } from './nats.ts';
+import { checkExpiry } from './nats.ts';
 
 export interface OrdererArchives {
   readonly orderer: string;
   /** True if the orderer is configured to prune old blocks. */
-  readonly mayCut: boolean;
+  readonly prunes: boolean;
   /** True if the orderer has an archive configured. */
   readonly canRead: boolean;
   /** The ids that the archives report. Several URLs can point to the same archive. */
@@ -34,7 +34,7 @@ const remedies: Partial<Record<Cause, string>> = {
   failed: 'Check the log of the web server.',
 };
 
-export async function lookAtArchives({
+export async function probeArchives({
   name,
   archive,
   keep,
@@ -51,7 +51,7 @@ export async function lookAtArchives({
   const places = new Set(named.filter((place) => typeof place === 'string'));
   const canRead = archive.length > 0;
   const findings = [...faults, ...(await expiries).flat()];
-  return { orderer: name, mayCut: keep !== undefined, canRead, places, findings };
+  return { orderer: name, prunes: keep !== undefined, canRead, places, findings };
 }
 
 /** Warns if the archive's certificate expires soon, which would make its old blocks unreadable. */
@@ -60,7 +60,7 @@ async function checkCertificateExpiry(subject: string): Promise<Finding[]> {
   if (certificate === null) return [];
   const what = `The certificate "${certificate.name}" of the archive ${subject}`;
   const remedy = 'Renew it on the web server.';
-  const found = judgeExpiry({ ...certificate, subject, what, remedy }, Date.now());
+  const found = checkExpiry({ ...certificate, subject, what, remedy }, Date.now());
   return found.filter(({ state }) => state !== 'ok');
 }
 
@@ -69,17 +69,17 @@ async function checkCertificateExpiry(subject: string): Promise<Finding[]> {
  * prune already report unreadable archives, and orderers without an archive report that they need
  * one.
  */
-export async function unsaidOfArchives(
-  configs: readonly Parameters<typeof lookAtArchives>[0][],
-  channels: readonly Parameters<typeof judgeOldBlocks>[0][],
+export async function unreportedArchiveFindings(
+  configs: readonly Parameters<typeof probeArchives>[0][],
+  channels: readonly Parameters<typeof checkOldBlocks>[0][],
 ): Promise<Finding[]> {
-  const archives = await Promise.all(configs.map(lookAtArchives));
+  const archives = await Promise.all(configs.map(probeArchives));
   const known = archives.filter(({ canRead }) => canRead);
   return [
-    ...known.flatMap(({ mayCut, findings }) =>
-      findings.filter(({ check }) => !mayCut || check === 'expiry'),
+    ...known.flatMap(({ prunes, findings }) =>
+      findings.filter(({ check }) => !prunes || check === 'expiry'),
     ),
-    ...channels.flatMap((channel) => judgeOldBlocks(channel, known)),
+    ...channels.flatMap((channel) => checkOldBlocks(channel, known)),
   ];
 }
 
@@ -97,7 +97,7 @@ function readArchiveId(reader: HttpArchive, address: string): Promise<string | T
 }
 
 /** Checks the orderers' configurations against the blocks that they have on disk. */
-export function judgeOldBlocks(
+export function checkOldBlocks(
   {
     channel,
     members,
@@ -106,9 +106,9 @@ export function judgeOldBlocks(
   }: Pick<ChannelStatus, 'channel' | 'members' | 'height' | 'archivedHeight'>,
   archives: readonly OrdererArchives[],
 ): Finding[] {
-  const incomplete = archives.flatMap(({ orderer, mayCut, canRead }) => {
+  const incomplete = archives.flatMap(({ orderer, prunes, canRead }) => {
     const kept = members.find(({ name }) => name === orderer)?.kept;
-    if (mayCut || kept === undefined) return [];
+    if (prunes || kept === undefined) return [];
     const text = canRead
       ? `${orderer} is configured to keep all blocks, but started from data that lacks the blocks before ${kept}.`
       : `${orderer} lacks the blocks before ${kept} and has no archive configured to read them from.`;

@@ -17,8 +17,8 @@ import {
   medianClock,
   spanText,
 } from '@cairn/transport';
-import { judgeOldBlocks, type OrdererArchives } from './archives.ts';
-import { type Finding, finding, judge } from './finding.ts';
+import { checkOldBlocks, type OrdererArchives } from './archives.ts';
+import { type Finding, finding, firstMatch } from './finding.ts';
 
 const SKEW_MS_WANTED = 1_000;
 
@@ -29,7 +29,7 @@ export async function examineCluster(
 ): Promise<Finding[]> {
   const status = await surveyCluster(connection, [], known);
   if (status.channels.length === 0) {
-    const without = judge(
+    const without = firstMatch(
       'cluster',
       'orderers',
       [
@@ -58,10 +58,10 @@ export async function examineCluster(
   const asked = [...places].map(([orderer, channel]) => readClock(connection, channel, orderer));
   const clocks = (await Promise.all(asked)).filter((reading) => reading !== null);
   return [
-    ...status.channels.flatMap(judgeChannel),
-    ...status.channels.flatMap((channel) => judgeOldBlocks(channel, archives)),
-    ...(clocks.length < 1 ? [] : [judgeDisks(status.orderers)]),
-    ...(clocks.length < 2 ? [] : [judgeClocks(clocks)]),
+    ...status.channels.flatMap(checkChannel),
+    ...status.channels.flatMap((channel) => checkOldBlocks(channel, archives)),
+    ...(clocks.length < 1 ? [] : [checkDisks(status.orderers)]),
+    ...(clocks.length < 2 ? [] : [checkClocks(clocks)]),
   ];
 }
 
@@ -79,7 +79,7 @@ const severe: ReadonlySet<ProblemCode> = new Set<ProblemCode>([
   'MAJORITY_LOST',
 ]);
 
-export function judgeChannel(status: ChannelStatus): Finding[] {
+export function checkChannel(status: ChannelStatus): Finding[] {
   const { channel, leader, up, voters, quorum, height, frozen } = status;
   // Clock skew is a property of machines, so it is checked once rather than per channel.
   const problems = status.problems.filter(({ code }) => code !== 'CLOCK_OFF');
@@ -144,14 +144,14 @@ export function firstFullDisk(orderers: ClusterStatus['orderers']) {
   };
 }
 
-export function judgeDisks(orderers: ClusterStatus['orderers']): Finding {
+export function checkDisks(orderers: ClusterStatus['orderers']): Finding {
   const first = firstFullDisk(orderers);
   if (first === null) {
     const text = 'The data is not growing, or has been growing for less than an hour.';
     return finding('disk', 'orderers', 'ok', text);
   }
   const remedy = 'Prune old blocks (see docs/operations/archive.md), or enlarge the disk.';
-  return judge(
+  return firstMatch(
     'disk',
     first.name,
     [first.daysLeft < DISK_DAYS_WANTED, 'warning', first.sentence, remedy],
@@ -160,7 +160,7 @@ export function judgeDisks(orderers: ClusterStatus['orderers']): Finding {
 }
 
 /** Reports the clock that is furthest from the median. `readings` must not be empty. */
-export function judgeClocks(readings: readonly ClockReading[]): Finding {
+export function checkClocks(readings: readonly ClockReading[]): Finding {
   const medianMs = medianClock(readings.map(({ offsetMs }) => offsetMs));
   const middle = readings.find(({ offsetMs }) => offsetMs === medianMs)!;
   const differenceOf = ({ offsetMs }: ClockReading) => offsetMs - middle.offsetMs;
@@ -172,7 +172,7 @@ export function judgeClocks(readings: readonly ClockReading[]): Finding {
   const apart = `The clock of ${worst.orderer} is ${spanText(apartMs)} ${side} that of ${middle.orderer}.`;
   const remedy = 'Run a time service (chrony, systemd-timesyncd) on all machines.';
   const inSync = `The clocks of ${readings.length} orderers agree within a second.`;
-  return judge(
+  return firstMatch(
     'clocks',
     'orderers',
     [apartMs <= SKEW_MS_WANTED, 'ok', inSync],

@@ -18,7 +18,7 @@ import type { OrdererConfig } from '@cairn/orderer/settings';
 import { CairnError } from '@cairn/transport';
 import type { Session } from '../command.ts';
 import { type ConnectionInput, withConnection } from '../connection.ts';
-import { lookAtArchives } from './archives.ts';
+import { probeArchives } from './archives.ts';
 import { examineCluster } from './cluster.ts';
 import { type Finding, finding, isProblem } from './finding.ts';
 import { examineLogin, examineNatsServer, examineOwnExpiry, loginRemedy } from './nats.ts';
@@ -189,7 +189,7 @@ async function* examineLogins(
   // single orderer may have no other key.
   const asked = input.config === undefined ? input : asOrderer(input, configs[0]!);
   const orderers = configs.map(({ name }) => name);
-  const archives = await Promise.all(configs.map(lookAtArchives));
+  const archives = await Promise.all(configs.map(probeArchives));
   yield archives.flatMap(({ findings }) => findings);
   try {
     yield await withConnection(asked, session, async (connection) => {

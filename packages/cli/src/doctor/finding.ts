@@ -42,7 +42,7 @@ export const finding = (
 ): Finding => ({ check, subject, state, message, remedy: remedy ?? null });
 
 /** Returns a finding for the first case whose condition is true. At least one must be true. */
-export function judge(
+export function firstMatch(
   check: CheckName,
   subject: string,
   ...cases: readonly (readonly [condition: boolean, ...verdict: Verdict])[]
@@ -51,7 +51,7 @@ export function judge(
   return finding(check, subject, ...verdict);
 }
 
-export interface FoldedFinding extends Finding {
+export interface CollapsedFinding extends Finding {
   readonly others: readonly string[];
 }
 
@@ -61,7 +61,7 @@ const ALIKE_MAX = 3;
 /**
  * Collapses similar findings, so that hundreds of channels with one problem do not hide the rest.
  */
-export function folded(findings: readonly Finding[]): FoldedFinding[] {
+export function collapseSimilar(findings: readonly Finding[]): CollapsedFinding[] {
   const groups = new Map<string, Finding[]>();
   for (const each of findings) {
     const kind = kindOf(each);

@@ -24,7 +24,7 @@ import {
   withoutSecrets,
 } from '@cairn/transport';
 import { z } from 'zod';
-import { type Finding, finding, judge } from './finding.ts';
+import { type Finding, finding, firstMatch } from './finding.ts';
 import { isAtLeast } from './programs.ts';
 
 const HEADER_BYTES = 16 * 1024;
@@ -61,7 +61,7 @@ export async function examineNatsServer(
       remedy:
         'Renew it on the server, then restart nats-server. If systemd provides the file as a credential, a reload keeps the old certificate.',
     };
-    return [judgeGreeting(address, greeting), ...(served ? judgeExpiry(served, Date.now()) : [])];
+    return [checkServerInfo(address, greeting), ...(served ? checkExpiry(served, Date.now()) : [])];
   } catch (error) {
     const { name } = error as Error;
     if (name === 'TimeoutError') return fault(`No reply from ${host}:${port} within 2 s.`);
@@ -69,10 +69,10 @@ export async function examineNatsServer(
   }
 }
 
-export function judgeGreeting(address: string, greeting: Greeting): Finding {
+export function checkServerInfo(address: string, greeting: Greeting): Finding {
   const { version, max_payload: payloadBytesMax, headers } = greeting;
   const limit = formatBytes(payloadBytesMax);
-  return judge(
+  return firstMatch(
     'nats',
     address,
     [
@@ -107,7 +107,7 @@ interface Expiring {
 }
 
 /** Returns no finding for a credential that never expires. */
-export function judgeExpiry(
+export function checkExpiry(
   { subject, what, expiresMs, remedy }: Expiring,
   nowMs: number,
 ): Finding[] {
@@ -116,7 +116,7 @@ export function judgeExpiry(
   const day = dayOf(expiresMs);
   const text = `${what} expires on ${day}, in ${formatCount(days, 'day')}`;
   return [
-    judge(
+    firstMatch(
       'expiry',
       subject,
       [
@@ -152,7 +152,7 @@ export function examineOwnExpiry(config: OrdererConfig): Finding[] {
       certFile === undefined ? Number.POSITIVE_INFINITY : certificateFileExpiresMs(certFile),
     remedy: 'Renew the file. The orderer rereads it the next time it connects.',
   };
-  return [login, certificate].flatMap((each) => judgeExpiry(each, Date.now()));
+  return [login, certificate].flatMap((each) => checkExpiry(each, Date.now()));
 }
 
 const CONNECT_TIMEOUT_MS = 2_000;
@@ -245,7 +245,7 @@ async function examinePermissions(
   const denied = refused.map((text) => text.replace(/^permissions violation: /, '')).join(', ');
   bus.publish(subjectsOf(config.prefix).heartbeat({ to: NOBODY, from: ANOTHER }), NOTHING);
   await roundTrip(bus);
-  return judge(
+  return firstMatch(
     'permissions',
     config.name,
     [

@@ -22,7 +22,7 @@ import { freeBytesAt } from '@cairn/store/free-space';
 import { CommandError, describeFailure, formatBytes, systemReason } from '@cairn/toolkit';
 import { defaultSubjectPrefix } from '@cairn/transport';
 import { z } from 'zod';
-import { type Finding, finding, judge } from './finding.ts';
+import { type Finding, finding, firstMatch } from './finding.ts';
 
 /**
  * Checks the configuration, keys and genesis files. `config` is null if the orderer could not
@@ -51,7 +51,7 @@ export function examineOrdererFiles(path: string, environment: NodeJS.ProcessEnv
 /** Only warns, because releases have always accepted any case and the prefix may be intentional. */
 function examinePrefix(path: string, { name, prefix }: OrdererConfig): Finding {
   const isTypo = prefix !== defaultSubjectPrefix && prefix.toLowerCase() === defaultSubjectPrefix;
-  return judge(
+  return firstMatch(
     'configuration',
     name,
     [
@@ -67,7 +67,7 @@ function examinePrefix(path: string, { name, prefix }: OrdererConfig): Finding {
 function examineKeys({ name, keys, nats }: OrdererConfig): Finding {
   const signing = publicKeyOf(keys.signingSeedFile);
   const { loginSeedFile: login } = keys;
-  return judge(
+  return firstMatch(
     'keys',
     name,
     [
@@ -102,7 +102,7 @@ function examineGenesis(
   }
   const member = genesis.members.find((each) => each.name === name);
   const own = publicKeyOf(keys.signingSeedFile);
-  return judge(
+  return firstMatch(
     'genesis',
     subject,
     [
@@ -143,7 +143,7 @@ export async function examineData(
 ): Promise<Finding[]> {
   const present = existing(directory);
   const reason = unwritable(present);
-  const space = judgeSpace(orderer, present, freeBytesAt(present));
+  const space = checkFreeSpace(orderer, present, freeBytesAt(present));
   if (reason !== null) {
     const isThere = present === directory;
     const message = isThere
@@ -157,7 +157,7 @@ export async function examineData(
   try {
     const held = await readStore(directory, (store) => store.channels().map(({ name }) => name));
     const missing = expected.filter((channel) => !held?.includes(channel));
-    const content = judge(
+    const content = firstMatch(
       'data',
       orderer,
       [
@@ -182,7 +182,7 @@ export async function examineData(
         ? 'Start the newer version of Cairn that wrote it.'
         : 'Keep a copy of the directory, check the disk, and see "Troubleshooting" in docs/operations/operate.md.';
     const isUsed = code === 'DATA_DIRECTORY_IN_USE';
-    const fault = judge(
+    const fault = firstMatch(
       'data',
       orderer,
       [isUsed, 'ok', `${directory} is in use by a running orderer.`],
@@ -207,9 +207,9 @@ function unwritable(directory: string): string | null {
 const FREE_BYTES_NEEDED = 256 * 1024 ** 2;
 const FREE_BYTES_WANTED = 2 * 1024 ** 3;
 
-export function judgeSpace(orderer: string, directory: string, freeBytes: number): Finding {
+export function checkFreeSpace(orderer: string, directory: string, freeBytes: number): Finding {
   const free = `${formatBytes(freeBytes)} are free at ${directory}`;
-  return judge(
+  return firstMatch(
     'disk',
     orderer,
     [
@@ -242,7 +242,7 @@ export async function examineListeners(config: OrdererConfig): Promise<Finding[]
   const isRunning = versionSchema.safeParse(version).data?.name === name;
   const readiness = isRunning ? await fetchReadiness(base) : null;
   if (readiness !== null) {
-    return [...judgeReadiness(name, readiness), ...(await examineAccess(config))];
+    return [...checkReadiness(name, readiness), ...(await examineAccess(config))];
   }
   const ports = Object.entries({ http, operations });
   return await Promise.all(ports.map(([setting, place]) => examinePort(name, setting, place)));
@@ -290,7 +290,7 @@ const remedyOf = (code = ''): string =>
   remedies[code as ReadinessCode] ?? 'Check the end of its log.';
 
 /** Skips NO_LEADER, which is only a symptom. The channel findings that follow report its cause. */
-function judgeReadiness(name: string, { ready, channels, ...own }: Readiness): Finding[] {
+function checkReadiness(name: string, { ready, channels, ...own }: Readiness): Finding[] {
   if (ready) return [finding('readiness', name, 'ok', 'It is running and ready.')];
   if (own.problem != null) {
     return [finding('readiness', name, 'warning', own.problem, remedyOf(own.code))];
@@ -310,7 +310,7 @@ async function examinePort(
   { host, port }: OrdererConfig['operations'],
 ): Promise<Finding> {
   const bound = await tryBind(port, host);
-  return judge(
+  return firstMatch(
     'ports',
     `${name}, ${setting}`,
     [port === 0, 'ok', 'Any free port is used.'],

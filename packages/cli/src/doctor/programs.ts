@@ -1,7 +1,7 @@
 /** Checks for the nats-server executable, which a local cluster needs. */
 import { spawnSync } from 'node:child_process';
 import { type ClusterDirectory, findNatsServer } from '@cairn/cluster';
-import { type Finding, finding, judge } from './finding.ts';
+import { type Finding, finding, firstMatch } from './finding.ts';
 
 export const isAtLeast = (version: string, wanted: string): boolean =>
   version.localeCompare(wanted, 'en', { numeric: true }) >= 0;
@@ -14,7 +14,7 @@ export function examineNatsProgram(
     const program = findNatsServer(environment, clusterDir);
     const output = program && spawnSync(program, ['--version'], { encoding: 'utf8' }).stdout;
     const version = /v?(\d+\.\d+\.\d+)/.exec(`${output}`)?.[1] ?? 'unknown version';
-    return judge(
+    return firstMatch(
       'nats-program',
       'nats-server',
       [program !== null, 'ok', `${program}, ${version}.`],

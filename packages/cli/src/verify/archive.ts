@@ -3,9 +3,9 @@
 import { auditArchive, directorySource, httpSource, UNREADABLE } from '@cairn/archiver';
 import { formatCount, usageError, verificationFailed } from '@cairn/toolkit';
 import type { Result, Session } from '../command.ts';
-import { firstOf, tick } from '../present.ts';
+import { summarizeErrors, tick } from '../present.ts';
 import { withProgress } from '../progress.ts';
-import { namingState, readGenesis, stateIn } from './given-file.ts';
+import { readGenesis, stateIn, withStateFileName } from './given-file.ts';
 
 export interface ArchiveInput {
   readonly genesis?: string | undefined;
@@ -13,7 +13,7 @@ export interface ArchiveInput {
 }
 
 /** `address` is the directory given to `cairn archive --to`, or the URL at which it is served. */
-export async function judgeArchive(
+export async function verifyArchiveAt(
   address: string,
   input: ArchiveInput,
   { terminal, signal }: Session,
@@ -29,11 +29,11 @@ export async function judgeArchive(
   const audit = await withProgress(terminal, `verifying ${genesis.channel}`, 0, (progress) =>
     auditArchive({ source, genesis, state, signal, progress }),
   ).catch((error: unknown) => {
-    throw namingState(error, input.state);
+    throw withStateFileName(error, input.state);
   });
   const { channel, certified, verified, faults } = audit;
   if (faults.length > 0) {
-    const shown = firstOf(faults.map(({ file, message }) => `${file}: ${message}.`));
+    const shown = summarizeErrors(faults.map(({ file, message }) => `${file}: ${message}.`));
     const command = `cairn archive -c ${channel} --to DIRECTORY --once --check`;
     const isClosed = faults.some(({ message }) => message.startsWith(UNREADABLE));
     const advice = isClosed

@@ -121,12 +121,12 @@ export async function readReceipt(path: string): Promise<Receipt> {
   );
 }
 
-export const isOfState = (error: unknown): error is Error =>
+export const isStateError = (error: unknown): error is Error =>
   error instanceof Error && error.cause instanceof LedgerError && error.cause.code === 'BAD_STATE';
 
 /** Adds the file name to an error that was caused by the trusted state. */
-export function namingState(error: unknown, path: string | undefined): unknown {
-  if (path === undefined || !isOfState(error)) return error;
+export function withStateFileName(error: unknown, path: string | undefined): unknown {
+  if (path === undefined || !isStateError(error)) return error;
   return verificationFailed(error.message.replace(/^.*the given state/i, path));
 }
 

@@ -12,7 +12,13 @@ import {
 import type { Receipt } from '@cairn/transport';
 import { type Result, shellWord } from '../command.ts';
 import { clip, readableText, tick } from '../present.ts';
-import { genesisSourceOf, namingState, readGenesis, requireKind, stateIn } from './given-file.ts';
+import {
+  genesisSourceOf,
+  readGenesis,
+  requireKind,
+  stateIn,
+  withStateFileName,
+} from './given-file.ts';
 
 export interface ProofInput {
   /** The directory of the local cluster, if there is one. */
@@ -68,11 +74,11 @@ function explained(
       );
     }
     default:
-      return namingState(error, state);
+      return withStateFileName(error, state);
   }
 }
 
-export function judgeProof(path: string, input: ProofInput): Result {
+export function verifyProofFile(path: string, input: ProofInput): Result {
   const { genesis, signatures, witnesses = [] } = input;
   requireKind(path, 'proof');
   const proof = readTextOrFail(path);
@@ -101,7 +107,7 @@ export function judgeProof(path: string, input: ProofInput): Result {
  * Checks the proof embedded in a receipt, which its owner also relies on. Returns the first fault,
  * or null.
  */
-export function faultOfOwnProof(receipt: Receipt, genesis: Uint8Array): string | null {
+export function checkEmbeddedProof(receipt: Receipt, genesis: Uint8Array): string | null {
   const { id, block, index, blockHash, proof } = receipt;
   try {
     const found = verifyProof(proof ?? '', { genesis, crypto: nodeCrypto });
@@ -154,7 +160,7 @@ function timeText({ timestampMs, existedAtMs }: VerifiedProof): string {
   return timestampMs < existedAtMs + TOLERANCE_MS ? `${proved}\n${dated}` : proved;
 }
 
-export function judgeEvidence(path: string, input: ProofInput): Result {
+export function verifyEvidenceFile(path: string, input: ProofInput): Result {
   const isKnown = input.genesis !== undefined;
   requireKind(path, 'evidence');
   const state = stateIn(input.state);
@@ -167,7 +173,7 @@ export function judgeEvidence(path: string, input: ProofInput): Result {
   try {
     found = verifyEvidence(readTextOrFail(path), options);
   } catch (error) {
-    throw namingState(error, input.state);
+    throw withStateFileName(error, input.state);
   }
   const { kind, of, height, liars, others } = found;
   const what = kind === 'fork' ? 'two histories' : 'two blocks at the same height';

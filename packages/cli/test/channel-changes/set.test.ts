@@ -2,7 +2,7 @@ import { clusterDirectoryAt, generateMissingKeys, publicKeyOf } from '@cairn/clu
 import { defaultBatch, defaultRaft, orThrow, readSettings } from '@cairn/ledger';
 import { expect, test } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { withNumbers } from '../../src/channel-changes/set.ts';
+import { withNumericSettings } from '../../src/channel-changes/set.ts';
 
 function channelSettings() {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
@@ -19,7 +19,7 @@ function channelSettings() {
 
 test('changes the named numbers and nothing else', () => {
   const settings = channelSettings();
-  const changed = withNumbers(settings, 'batch.maxTransactions=500, raft.electionTicks=20');
+  const changed = withNumericSettings(settings, 'batch.maxTransactions=500, raft.electionTicks=20');
   expect(changed).toEqual({
     ...settings,
     batch: { ...defaultBatch, maxTransactions: 500 },
@@ -38,5 +38,5 @@ test.each([
   ['batch.maxTransactions=many', 'must be a whole number'],
   ['batch.maxTransactions=0', 'maxTransactions'],
 ])('refuses %s, and names the way', (text, sentence) => {
-  expect(() => withNumbers(channelSettings(), text)).toThrow(sentence);
+  expect(() => withNumericSettings(channelSettings(), text)).toThrow(sentence);
 });

@@ -7,7 +7,7 @@ import { clauseOf } from '@cairn/platform';
 import { expect, onTestFinished, test } from 'vitest';
 import { makeAuthority } from '../../../../test/support/authority.ts';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { lookAtArchives, unsaidOfArchives } from '../../src/doctor/archives.ts';
+import { probeArchives, unreportedArchiveFindings } from '../../src/doctor/archives.ts';
 
 async function archiveThatAnswers(status: number): Promise<string> {
   const server = createServer((_, response) => void response.writeHead(status).end());
@@ -28,22 +28,22 @@ test.each([
       archive: [await archiveThatAnswers(status)],
       keep: undefined,
     };
-    const [ofStatus, ...others] = await unsaidOfArchives([config], []);
+    const [ofStatus, ...others] = await unreportedArchiveFindings([config], []);
     expect(ofStatus?.message).toContain(`${config.archive[0]} cannot be read: ${clauseOf(cause)}`);
     expect(others).toEqual([]);
-    expect((await lookAtArchives(config)).findings).toEqual([ofStatus]);
+    expect((await probeArchives(config)).findings).toEqual([ofStatus]);
   },
 );
 
 test('an orderer that lets old blocks leave says itself why an archive cannot be read', async () => {
   const config = { name: 'orderer1', archive: [await archiveThatAnswers(403)], keep: '30d' };
-  expect(await unsaidOfArchives([config], [])).toEqual([]);
+  expect(await unreportedArchiveFindings([config], [])).toEqual([]);
 });
 
 test('orderers without an archive have nothing to add', async () => {
-  expect(await unsaidOfArchives([{ name: 'orderer1', archive: [], keep: undefined }], [])).toEqual(
-    [],
-  );
+  expect(
+    await unreportedArchiveFindings([{ name: 'orderer1', archive: [], keep: undefined }], []),
+  ).toEqual([]);
 });
 
 test('a certificate of an archive that ends soon is a warning in both, also where blocks leave', async () => {
@@ -53,7 +53,7 @@ test('a certificate of an archive that ends soon is a warning in both, also wher
   onTestFinished(() => void server.close().closeAllConnections());
   await new Promise<void>((listening) => server.listen(0, '127.0.0.1', listening));
   const address = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const [found, ...others] = await unsaidOfArchives(
+  const [found, ...others] = await unreportedArchiveFindings(
     [{ name: 'orderer1', archive: [address], keep: '30d' }],
     [],
   );

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { makeAuthority } from '../../../../test/support/authority.ts';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { startNatsServer } from '../../../../test/support/nats-server.ts';
-import { examineNatsServer, judgeExpiry } from '../../src/doctor/nats.ts';
+import { checkExpiry, examineNatsServer } from '../../src/doctor/nats.ts';
 
 const DAY_MS = 86_400_000;
 
@@ -25,7 +25,7 @@ test.each([
     remedy: 'Renew it.',
     expiresMs: nowMs + days * DAY_MS,
   };
-  const [finding] = judgeExpiry(given, nowMs);
+  const [finding] = checkExpiry(given, nowMs);
   expect(finding && [finding.state, finding.message]).toEqual(expected);
 });
 

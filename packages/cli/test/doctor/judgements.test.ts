@@ -2,11 +2,11 @@ import type { ChannelStatus } from '@cairn/client';
 import { clusterDirectoryAt } from '@cairn/cluster';
 import { formatBytes } from '@cairn/toolkit';
 import { describe, expect, test } from 'vitest';
-import { judgeOldBlocks } from '../../src/doctor/archives.ts';
-import { judgeChannel, judgeClocks, judgeDisks } from '../../src/doctor/cluster.ts';
-import { folded } from '../../src/doctor/finding.ts';
-import { judgeGreeting } from '../../src/doctor/nats.ts';
-import { judgeSpace } from '../../src/doctor/orderer.ts';
+import { checkOldBlocks } from '../../src/doctor/archives.ts';
+import { checkChannel, checkClocks, checkDisks } from '../../src/doctor/cluster.ts';
+import { collapseSimilar } from '../../src/doctor/finding.ts';
+import { checkServerInfo } from '../../src/doctor/nats.ts';
+import { checkFreeSpace } from '../../src/doctor/orderer.ts';
 import { examineNatsProgram, isAtLeast } from '../../src/doctor/programs.ts';
 
 describe('a version', () => {
@@ -30,7 +30,7 @@ describe('findings about many channels', () => {
   test('are one line where only channel and numbers differ', () => {
     const leaderless = channels.map((name, at) => finding(name, `${name} lacks ${at} blocks.`));
     const other = finding('audit', 'audit has forked.');
-    const lines = folded([...leaderless, other]);
+    const lines = collapseSimilar([...leaderless, other]);
     expect(lines).toMatchObject([
       { subject: 'channel-0', message: 'channel-0 lacks 0 blocks.' },
       { subject: 'audit', others: [] },
@@ -40,7 +40,7 @@ describe('findings about many channels', () => {
 
   test('stay apart where they are few', () => {
     const few = channels.slice(0, 3).map((name) => finding(name, 'It has no leader.'));
-    expect(folded(few).map(({ subject }) => subject)).toEqual(channels.slice(0, 3));
+    expect(collapseSimilar(few).map(({ subject }) => subject)).toEqual(channels.slice(0, 3));
   });
 });
 
@@ -60,7 +60,7 @@ describe('a NATS server', () => {
     headers: true,
     tls_required: false,
   };
-  const judged = (changes: object) => judgeGreeting('nats://a:4222', { ...greeting, ...changes });
+  const judged = (changes: object) => checkServerInfo('nats://a:4222', { ...greeting, ...changes });
 
   test('that is new and takes blocks is well', () => {
     expect(judged({})).toMatchObject({
@@ -84,7 +84,7 @@ describe('room on the disk', () => {
     [100 * 1024 ** 2, 'problem'],
     [0, 'problem'],
   ])('of %i bytes is judged %s', (freeBytes, state) => {
-    expect(judgeSpace('orderer1', '/data', freeBytes)).toMatchObject({ check: 'disk', state });
+    expect(checkFreeSpace('orderer1', '/data', freeBytes)).toMatchObject({ check: 'disk', state });
   });
 
   test('is said in units that people read', () => {
@@ -106,15 +106,15 @@ describe('the time until a disk is full', () => {
   };
 
   test('is a warning below two weeks, and names the disk that is full first', () => {
-    const found = judgeDisks([lasting('a', 30), lasting('b', 13), lasting('c', null)]);
+    const found = checkDisks([lasting('a', 30), lasting('b', 13), lasting('c', null)]);
     expect(found).toMatchObject({ check: 'disk', subject: 'b', state: 'warning' });
     expect(found.message).toBe('The disk of b will be full in 13 days at 1.0 GiB a day.');
   });
 
   test('is well above that, and while it is not known', () => {
-    expect(judgeDisks([lasting('a', 14)])).toMatchObject({ subject: 'a', state: 'ok' });
-    expect(judgeDisks([lasting('a', null)])).toMatchObject({ state: 'ok' });
-    expect(judgeDisks([{ name: 'a', up: true, disk: null }])).toMatchObject({ state: 'ok' });
+    expect(checkDisks([lasting('a', 14)])).toMatchObject({ subject: 'a', state: 'ok' });
+    expect(checkDisks([lasting('a', null)])).toMatchObject({ state: 'ok' });
+    expect(checkDisks([{ name: 'a', up: true, disk: null }])).toMatchObject({ state: 'ok' });
   });
 });
 
@@ -126,23 +126,23 @@ describe('clocks', () => {
   });
 
   test('that agree within a second are well, wherever this machine stands', () => {
-    const found = judgeClocks([reading('orderer1', 90_000), reading('orderer2', 90_400)]);
+    const found = checkClocks([reading('orderer1', 90_000), reading('orderer2', 90_400)]);
     expect(found.state).toBe('ok');
   });
 
   test('further apart are a warning, over ten seconds a problem, with the names', () => {
-    const warned = judgeClocks([reading('orderer1', -3_000), reading('orderer2', 0)]);
+    const warned = checkClocks([reading('orderer1', -3_000), reading('orderer2', 0)]);
     expect(warned.state).toBe('warning');
     expect(warned.message).toBe('The clock of orderer2 is 3.0 s ahead of that of orderer1.');
-    const bad = judgeClocks([reading('a', 0), reading('b', 11_000), reading('c', 2)]);
+    const bad = checkClocks([reading('a', 0), reading('b', 11_000), reading('c', 2)]);
     expect(bad).toMatchObject({ state: 'problem', subject: 'orderers' });
     expect(bad.message).toContain('b is 11.0 s ahead of that of c');
-    const slow = judgeClocks([reading('a', -86_400_000 * 3), reading('b', 0), reading('c', 2)]);
+    const slow = checkClocks([reading('a', -86_400_000 * 3), reading('b', 0), reading('c', 2)]);
     expect(slow.message).toContain('a is 3 days behind that of b');
   });
 
   test('are not accused for a slow answer', () => {
-    expect(judgeClocks([reading('a', 0, 700), reading('b', 1_900, 700)]).state).toBe('ok');
+    expect(checkClocks([reading('a', 0, 700), reading('b', 1_900, 700)]).state).toBe('ok');
   });
 });
 
@@ -161,7 +161,7 @@ describe('a channel', () => {
   };
 
   test('with a leader and everybody up is well', () => {
-    expect(judgeChannel(status)).toMatchObject([
+    expect(checkChannel(status)).toMatchObject([
       { state: 'ok', message: 'orderer1 leads; 3 of 3 voters up, 2 needed, height 7.' },
     ]);
   });
@@ -170,7 +170,7 @@ describe('a channel', () => {
     const problems = (['NO_LEADER', 'NO_QUORUM', 'NO_SPARE', 'MEMBER_DOWN'] as const).map(
       (code) => ({ code, message: `${code} it is.` }),
     );
-    const found = judgeChannel({ ...status, problems });
+    const found = checkChannel({ ...status, problems });
     expect(found.map(({ state }) => state)).toEqual(['problem', 'problem', 'warning', 'warning']);
     expect(found.every(({ remedy }) => remedy !== null)).toBe(true);
   });
@@ -178,7 +178,7 @@ describe('a channel', () => {
 
 test('the remedy for a frozen channel names the channel', () => {
   const status = { channel: 'audit', frozen: true, problems: [], leader: 'a', height: 1 };
-  const found = judgeChannel({
+  const found = checkChannel({
     ...status,
     up: 1,
     voters: 1,
@@ -192,11 +192,11 @@ describe('old blocks', () => {
     ...{ name, id: 1, role: 'voter' as const, state: 'follower' as const },
     ...{ term: 2, height: 900, lag: 0, ...(kept !== undefined && { kept }) },
   });
-  const look = (orderer: string, mayCut: boolean, ...places: readonly string[]) => ({
-    ...{ orderer, mayCut, canRead: true, places: new Set(places), findings: [] },
+  const look = (orderer: string, prunes: boolean, ...places: readonly string[]) => ({
+    ...{ orderer, prunes, canRead: true, places: new Set(places), findings: [] },
   });
   const judged = (members: ReturnType<typeof member>[], looks: ReturnType<typeof look>[]) =>
-    judgeOldBlocks({ channel: 'mychannel', members, height: 2_000 }, looks).map(
+    checkOldBlocks({ channel: 'mychannel', members, height: 2_000 }, looks).map(
       ({ message }) => message,
     );
 
@@ -212,8 +212,8 @@ describe('old blocks', () => {
     const members = [member('orderer1')];
     const archived = { channel: 'mychannel', members, archivedHeight: 0 };
     const looks = [look('orderer1', true, 'here')];
-    expect(judgeOldBlocks({ ...archived, height: 900 }, looks)).toEqual([]);
-    expect(judgeOldBlocks({ ...archived, height: 2_000 }, looks)).toMatchObject([
+    expect(checkOldBlocks({ ...archived, height: 900 }, looks)).toEqual([]);
+    expect(checkOldBlocks({ ...archived, height: 2_000 }, looks)).toMatchObject([
       { state: 'warning', remedy: expect.stringContaining('cairn archive -c mychannel') },
     ]);
   });
@@ -221,7 +221,7 @@ describe('old blocks', () => {
   test('that an orderer lacks and cannot read are a warning, and it is not to be emptied', () => {
     const members = [member('orderer1', 512), member('orderer2')];
     const blind = { ...look('orderer1', false), canRead: false };
-    const [found] = judgeOldBlocks({ channel: 'mychannel', members, height: 2_000 }, [blind]);
+    const [found] = checkOldBlocks({ channel: 'mychannel', members, height: 2_000 }, [blind]);
     expect(found).toMatchObject({
       state: 'warning',
       message: expect.stringContaining('no archive configured'),

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { LogFile } from '../../src/logs/log-file.ts';
 import { merged, prettyLine } from '../../src/logs/log-line.ts';
-import { withoutColour } from '../../src/terminal.ts';
+import { withoutColor } from '../../src/terminal.ts';
 
 test('the last lines reach into the file before, and later ones follow across a new file', () => {
   const path = join(temporaryFolder(), 'orderer1.log');
@@ -45,7 +45,7 @@ test('logs are merged by time, and a line without a time stays behind its own', 
 
 test('people read time, severity, orderer, channel and message', () => {
   const record = { level: 40, time: 0, node: 'orderer1', channel: 'audit', term: 2, msg: 'hello' };
-  expect(withoutColour(prettyLine(JSON.stringify(record)))).toBe(
+  expect(withoutColor(prettyLine(JSON.stringify(record)))).toBe(
     '1970-01-01T00:00:00.000Z warn  orderer1 audit hello term=2',
   );
   for (const other of ['[INF] Starting nats-server', '{"time":', '{"time":99999999999999999}']) {

@@ -16,7 +16,7 @@ import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { ModelChannel, stateOf } from '../../../../test/support/model-channel.ts';
 import { channelWithoutHandover } from '../../../../test/support/recovered-channel.ts';
 import { cairn } from '../../../../test/support/session.ts';
-import { faultOfOwnProof } from '../../src/verify/proof.ts';
+import { checkEmbeddedProof } from '../../src/verify/proof.ts';
 
 const part = (id: string, payload: string): Uint8Array =>
   encodeBodyTransaction({ id: parseTxId(id), payload: utf8(payload) });
@@ -56,12 +56,12 @@ test('the proof in a receipt is one of the same transaction, or the receipt is f
     ...{ id: 'tx-3-a', ...place, duplicate: false, proof: readFileSync(proof, 'utf8') },
   };
   const { genesis } = channel;
-  expect(faultOfOwnProof(receipt, genesis)).toBe(null);
-  expect(faultOfOwnProof({ ...receipt, id: 'tx-3-b', index: 1 }, genesis)).toBe(
+  expect(checkEmbeddedProof(receipt, genesis)).toBe(null);
+  expect(checkEmbeddedProof({ ...receipt, id: 'tx-3-b', index: 1 }, genesis)).toBe(
     'its proof is for tx-3-a, transaction 0 of block 3, not transaction 1 of block 3',
   );
   const cut = { ...receipt, proof: receipt.proof!.slice(0, -20) };
-  expect(faultOfOwnProof(cut, genesis)).toMatch(/^its proof is not valid: /);
+  expect(checkEmbeddedProof(cut, genesis)).toMatch(/^its proof is not valid: /);
 });
 
 test('a message repeats no channel name that a shell would run', async () => {

@@ -23,10 +23,10 @@ import {
 import { type Approval, approversOf, type ChannelSettings } from '@cairn/ledger';
 import { formatCount, refused, usageError, writeFileAtomically } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
-import { keptResult } from '../../channel-changes/change-command.ts';
+import { savedChangeResult } from '../../channel-changes/change-command.ts';
 import { differencesOf } from '../../channel-changes/differences.ts';
 import { editUntilAccepted } from '../../channel-changes/editor.ts';
-import { withNumbers } from '../../channel-changes/set.ts';
+import { withNumericSettings } from '../../channel-changes/set.ts';
 import { type CommandSession, observerOf, type Result } from '../../command.ts';
 import { type ConnectionInput, withAdministration } from '../../connection.ts';
 import { tick } from '../../present.ts';
@@ -44,7 +44,7 @@ export function channelIn({ channel }: Pick<ChannelInput, 'channel'>): string {
   throw usageError('--channel is missing. See "cairn channel --help".');
 }
 
-function fileIn({ file }: ChannelInput): string {
+function requireFile({ file }: ChannelInput): string {
   if (file !== undefined) return file;
   throw usageError(
     '--file is missing. Use "cairn channel config show" to print a file that you can edit.',
@@ -137,7 +137,7 @@ const isNotApproved = (error: unknown): error is CairnError =>
   error instanceof CairnError && error.code === 'NOT_APPROVED';
 
 export async function applyConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
-  const change = readChangeFile(fileIn(input));
+  const change = readChangeFile(requireFile(input));
   return await onChannel(input, change.settings.channel, session, async (channel) => {
     try {
       return await apply(change, channel, input, session);
@@ -151,7 +151,7 @@ export async function applyConfig(input: ChannelInput, session: CommandSession):
 }
 
 export async function diffConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
-  const { settings } = readChangeFile(fileIn(input));
+  const { settings } = readChangeFile(requireFile(input));
   return await onChannel(input, settings.channel, session, async (channel) => {
     const { config } = await channel.configuration();
     const differences = differencesOf(config, settings);
@@ -185,7 +185,7 @@ async function signedDifferences(
 
 /** Adds the local signatures to the file, and drops any that predate the last edit. */
 export async function signConfig(input: ChannelInput, session: CommandSession): Promise<Result> {
-  const file = fileIn(input);
+  const file = requireFile(input);
   const change = readChangeFile(file);
   const signers = loadSigners(input, session.clusterDir);
   if (signers.length === 0)
@@ -246,7 +246,9 @@ export const setFrozen = (input: ChannelInput, session: CommandSession, frozen: 
 export async function setNumbers(input: ChannelInput, session: CommandSession): Promise<Result> {
   const { numbers } = input;
   if (numbers !== undefined) {
-    return await changeSettings(input, session, (settings) => withNumbers(settings, numbers));
+    return await changeSettings(input, session, (settings) =>
+      withNumericSettings(settings, numbers),
+    );
   }
   throw usageError(
     'Specify a setting to change, for example "cairn channel config set batch.maxTransactions=500".',
@@ -260,7 +262,7 @@ async function changeSettings(
 ): Promise<Result> {
   return await onChannel(input, channelIn(input), session, async (channel) => {
     const sent = await sendChange(channel, change, input, session.clusterDir);
-    if (sent.keptIn !== undefined) return keptResult(session, sent.keptIn);
+    if (sent.keptIn !== undefined) return savedChangeResult(session, sent.keptIn);
     return changeResult(input, sent.before.config, sent.settings, sent);
   });
 }

@@ -17,7 +17,7 @@ import {
 } from '@cairn/cluster';
 import { formatCount, until } from '@cairn/toolkit';
 import { CairnError, cairnError, type JoinReply } from '@cairn/transport';
-import { keptResult } from '../../channel-changes/change-command.ts';
+import { savedChangeResult } from '../../channel-changes/change-command.ts';
 import type { Result, Session } from '../../command.ts';
 import { confirm } from '../../confirm.ts';
 import { withAdministration } from '../../connection.ts';
@@ -81,7 +81,7 @@ async function remove(removal: Removal): Promise<Result> {
       input,
       clusterDir,
     );
-    if (keptIn !== undefined) return keptResult(session, keptIn);
+    if (keptIn !== undefined) return savedChangeResult(session, keptIn);
     if (dryRun) return resultOf(removal, 'would be removed');
   }
   markChannelRemoved(clusterDir, channel);
