@@ -133,7 +133,7 @@ describe('credentials', () => {
       return (await cairn([...words, '-c', 'mychannel', ...login])).notes;
     };
     const archive = ['archive', '--to', temporaryFolder(), '--once'];
-    const warning = /The login for NATS can be used for new connections until \d{4}-/;
+    const warning = /The NATS login can be used for new connections until \d{4}-/;
     expect(await notesOf(3, ...archive)).toMatch(warning);
     expect(await notesOf(30, ...archive)).not.toMatch(warning);
     expect(await notesOf(3, 'fetch', '0')).not.toMatch(warning);

@@ -102,7 +102,7 @@ test('a witness says that its key is new, and no later start does', async () => 
   };
   expect(await started('one')).toContain(`This is a new key`);
   expect(await started('one')).not.toContain('new');
-  expect(await started('other')).toContain(`kept in ${join(folder, 'other')}.`);
+  expect(await started('other')).toContain(`stored in ${join(folder, 'other')}.`);
 });
 
 describe('cairn witness', () => {

@@ -30,7 +30,7 @@ test('changes the named numbers and nothing else', () => {
 test.each([
   ['batch.maxTransaction=500', 'did you mean batch.maxTransactions?'],
   ['members=orderer1', '"cairn channel config edit" for all other settings'],
-  ['__proto__.x=1', 'set takes batch.maxTransactions'],
+  ['__proto__.x=1', 'the valid settings are batch.maxTransactions'],
   [
     'batch.maxTransactions',
     'batch.maxTransactions must be a whole number, for example batch.maxTransactions=500.',

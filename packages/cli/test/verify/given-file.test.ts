@@ -41,7 +41,7 @@ test('a file that was given as another one is named, however it was saved', asyn
     const { notes } = await cairn(['verify', '--proof', proofs[0]!, '--genesis', proof]);
     expect(notes).toContain(`${proof} is a transaction proof. Pass it as --proof.`);
     const evidence = await cairn(['verify', '--evidence', proof]);
-    expect(evidence.notes).toContain('--evidence takes evidence, but');
+    expect(evidence.notes).toContain('--evidence expects evidence, but');
   }
 });
 
@@ -121,7 +121,7 @@ test('a wrong file is named before a connection is tried', async () => {
     ['prove', 'order-17', '-c', 'mychannel', '--state', wrong],
   ];
   for (const words of commands) {
-    expect((await cairn([...words, ...here])).notes).toContain(`${wrong} is block 0`);
+    expect((await cairn([...words, ...here])).notes).toContain(`${wrong} is a genesis block`);
   }
   expect(connections).toBe(0);
 });
