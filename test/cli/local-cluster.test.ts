@@ -390,7 +390,7 @@ describe('submitting and reading', () => {
     await json(['submit', '-c', 'mychannel', 'pay 6', '--id', '700123']);
     const { exitCode, stderr } = await cluster.run(['fetch', '700123', '-c', 'mychannel']);
     expect(exitCode).toBe(3);
-    expect(stderr).toMatch(/ fetch --id 700123 -c mychannel --dir .*" shows it/);
+    expect(stderr).toMatch(/To show it, run ".* fetch --id 700123 -c mychannel --dir .*"/);
     expect((await cluster.run(['fetch', '700124', '-c', 'mychannel'])).stderr).not.toContain(
       '--id',
     );

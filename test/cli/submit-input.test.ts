@@ -132,7 +132,9 @@ describe('a table', () => {
     expect(mixed).toMatchObject({ exitCode: 2, stdout: '' });
     expect(mixed.stderr).toMatch(`Complete that import with --records ${first}`);
     const again = await submit(text, '--header-rows', '1', '--records', first);
-    expect(again.stdout).toMatch(/^(\d) transactions .*, \1 of them by an earlier attempt; 0 ref/);
+    expect(again.stdout).toMatch(
+      /^(\d) transactions .*, \1 of them by an earlier attempt; 0 rejected/,
+    );
   });
 
   test('without a row to submit says so', async () => {

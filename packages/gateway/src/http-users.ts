@@ -109,13 +109,13 @@ function readStable(path: string): string {
 }
 
 function parseUsers(path: string, text: string): UsersByToken | null {
-  const parsed = parseAsMeant(httpUsersSchema, parseJson(path, text));
+  const parsed = parseAsMeant(httpUsersSchema, decodeUsersFile(path, text));
   if (!parsed.success) throw new Error(describeIssues(path, parsed.error.issues));
   const { tokensRequired, users } = parsed.data;
   return tokensRequired ? new Map(users.map((user) => [user.tokenSha256, user])) : null;
 }
 
-function parseJson(path: string, text: string): unknown {
+function decodeUsersFile(path: string, text: string): unknown {
   try {
     return parseEditedJson(text);
   } catch (error) {

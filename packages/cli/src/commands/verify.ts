@@ -21,7 +21,13 @@ import { judgeTables, schemaOption } from '../postgres.ts';
 import { summarizeErrors, tick } from '../present.ts';
 import { withProgress } from '../progress.ts';
 import { verifyArchiveAt } from '../verify/archive.ts';
-import { isStateError, withStateFileName, readGenesis, readReceipt, stateIn } from '../verify/given-file.ts';
+import {
+  isStateError,
+  readGenesis,
+  readReceipt,
+  stateIn,
+  withStateFileName,
+} from '../verify/given-file.ts';
 import { blockOrNull, recoveryBelow } from '../verify/lost-block.ts';
 import {
   auditMembers,

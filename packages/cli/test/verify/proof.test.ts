@@ -37,7 +37,7 @@ test('without --genesis, the message names the file or the command that writes i
   expect([elsewhere.exitCode, elsewhere.notes]).toEqual([
     exitCodes.usage,
     expect.stringContaining(
-      `Add "--genesis mychannel.genesis"; "cairn fetch 0 -c mychannel --out mychannel.genesis --dir ${folder}" writes it.`,
+      `Add "--genesis mychannel.genesis"; create that file with "cairn fetch 0 -c mychannel --out mychannel.genesis --dir ${folder}".`,
     ),
   ]);
   const kept = join(folder, 'channels', 'mychannel.genesis');
