@@ -1,29 +1,30 @@
 /**
- * Checks that stay on in production, and the constructors of the branded numbers.
+ * Assertions that stay enabled in production, and constructors for the branded number types.
  *
- * After a violated invariant the group must stop, because it could lose or fork committed data.
- * Messages of other members must never violate one: invalid input is ignored on arrival.
+ * A group must stop after an invariant violation, because it could otherwise lose or fork committed
+ * data. A message from another member must never cause a violation, so invalid input is dropped on
+ * arrival.
  */
 
 import type { Index, MemberId, Term } from './types.ts';
 
-/** The core's state contradicts itself; the host must stop the group and keep the evidence. */
+/** The core's state is inconsistent. The host must stop the group and preserve its data. */
 export class RaftInvariantError extends Error {
   readonly code = 'RAFT_INVARIANT';
 
-  constructor(sentence: string) {
-    super(sentence);
+  constructor(message: string) {
+    super(message);
     this.name = 'RaftInvariantError';
   }
 }
 
-export function assert(condition: boolean, sentence: string): asserts condition {
-  if (!condition) throw new RaftInvariantError(sentence);
+export function assert(condition: boolean, message: string): asserts condition {
+  if (!condition) throw new RaftInvariantError(message);
 }
 
-/** As `assert`, for hot paths: `if (wrong) violated(...)` builds the message only on failure. */
-export function violated(sentence: string): never {
-  throw new RaftInvariantError(sentence);
+/** Throws like `assert`. Hot paths use it so that the message is built only on failure. */
+export function violated(message: string): never {
+  throw new RaftInvariantError(message);
 }
 
 export function unreachable(value: never): never {

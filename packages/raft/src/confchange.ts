@@ -23,18 +23,18 @@ interface Draft {
   readonly outgoing: Set<MemberId>;
   readonly learners: Set<MemberId>;
   readonly learnersNext: Set<MemberId>;
-  /** Members whose progress starts anew: not tracked before, or removed and added again. */
+  /** Members whose progress is reset because they are new, or were removed and added again. */
   readonly created: Set<MemberId>;
 }
 
 export const isJoint = (conf: ConfState): boolean => conf.outgoing.length > 0;
 
-/** All voters of `conf`, incoming and outgoing, ascending and distinct. */
+/** Returns the incoming and outgoing voters of `conf`, sorted and without duplicates. */
 export function votersOf(conf: ConfState): readonly MemberId[] {
   return isJoint(conf) ? sorted(new Set([...conf.voters, ...conf.outgoing])) : conf.voters;
 }
 
-/** All members that the leader replicates to, ascending. */
+/** Returns all members that the leader replicates to, sorted by id. */
 export function membersOf(conf: ConfState): readonly MemberId[] {
   return sorted(new Set([...conf.voters, ...conf.outgoing, ...conf.learners]));
 }
@@ -53,12 +53,12 @@ export function simpleChange(
   conf: ConfState,
   operations: readonly ConfChangeOperation[],
 ): ConfChangeResult {
-  if (isJoint(conf)) return refuse("can't apply simple config change in joint config");
+  if (isJoint(conf)) return reject("can't apply simple config change in joint config");
   const draft = draftOf(conf);
-  operate(draft, operations);
-  if (draft.voters.size === 0) return refuse('removed all voters');
-  if (differing(conf.voters, draft.voters) > 1) {
-    return refuse('more than one voter changed without entering joint config');
+  applyOperations(draft, operations);
+  if (draft.voters.size === 0) return reject('removed all voters');
+  if (countDifferences(conf.voters, draft.voters) > 1) {
+    return reject('more than one voter changed without entering joint config');
   }
   return finish(draft, false);
 }
@@ -68,16 +68,16 @@ export function enterJoint(
   autoLeave: boolean,
   operations: readonly ConfChangeOperation[],
 ): ConfChangeResult {
-  if (isJoint(conf)) return refuse('config is already joint');
-  if (conf.voters.length === 0) return refuse("can't make a zero-voter config joint");
+  if (isJoint(conf)) return reject('config is already joint');
+  if (conf.voters.length === 0) return reject("can't make a zero-voter config joint");
   const draft = { ...draftOf(conf), outgoing: new Set(conf.voters) };
-  operate(draft, operations);
-  if (draft.voters.size === 0) return refuse('removed all voters');
+  applyOperations(draft, operations);
+  if (draft.voters.size === 0) return reject('removed all voters');
   return finish(draft, autoLeave);
 }
 
 export function leaveJoint(conf: ConfState): ConfChangeResult {
-  if (!isJoint(conf)) return refuse("can't leave a non-joint config");
+  if (!isJoint(conf)) return reject("can't leave a non-joint config");
   const draft = draftOf(conf);
   for (const id of draft.learnersNext) draft.learners.add(id);
   draft.learnersNext.clear();
@@ -85,7 +85,7 @@ export function leaveJoint(conf: ConfState): ConfChangeResult {
   return finish(draft, false);
 }
 
-function operate(draft: Draft, operations: readonly ConfChangeOperation[]): void {
+function applyOperations(draft: Draft, operations: readonly ConfChangeOperation[]): void {
   const { voters, outgoing, learners, learnersNext, created } = draft;
   for (const { kind, id } of operations) {
     if (id === 0 || kind === 'update' || (kind === 'addLearner' && learners.has(id))) continue;
@@ -119,7 +119,7 @@ function finish(draft: Draft, autoLeave: boolean): ConfChangeResult {
   return { ok: true, conf, created: draft.created };
 }
 
-/** C3 and C4. An empty configuration is valid: it is not known yet. */
+/** Asserts C3 and C4. An empty configuration is valid and means "not known yet". */
 export function assertConf(conf: ConfState): void {
   const { voters, outgoing, learners, learnersNext, autoLeave } = conf;
   const isVoter = (id: MemberId): boolean => voters.includes(id) || outgoing.includes(id);
@@ -130,16 +130,18 @@ export function assertConf(conf: ConfState): void {
   assert(isJoint(conf) || !autoLeave, 'autoLeave outside a joint configuration');
 }
 
-function differing(before: readonly MemberId[], after: ReadonlySet<MemberId>): number {
+function countDifferences(before: readonly MemberId[], after: ReadonlySet<MemberId>): number {
   const kept = before.filter((id) => after.has(id)).length;
   return before.length - kept + (after.size - kept);
 }
 
 const sorted = (ids: ReadonlySet<MemberId>): readonly MemberId[] => [...ids].sort((a, b) => a - b);
 
-const refuse = (problem: string): ConfChangeResult => ({ ok: false, problem });
+const reject = (problem: string): ConfChangeResult => ({ ok: false, problem });
 
-/** `voters=(2 3 4)&&(1 2 3) learners=(5) autoleave`, ids in hex as etcd writes them. */
+/**
+ * Formats a configuration as etcd does, with ids in hex: `voters=(2 3 4)&&(1 2 3) learners=(5)`.
+ */
 export function renderConf(conf: ConfState): string {
   const parts = [`voters=${ids(conf.voters)}${isJoint(conf) ? `&&${ids(conf.outgoing)}` : ''}`];
   if (conf.learners.length > 0) parts.push(`learners=${ids(conf.learners)}`);

@@ -1,15 +1,15 @@
 /**
- * Tracks which entries are on disk, from numbered writes alone.
+ * Tracks which log entries are on disk, using only the sequence numbers of writes.
  *
  * Writes are numbered 1, 2, 3, ..., applied in that order and acknowledged cumulatively. A write in
- * flight covers the log up to `last`. Truncation lowers `last`, so an acknowledgement of
- * overwritten entries never counts for the entries that replaced them (the ABA race of
- * acknowledging by index and term).
+ * flight covers the log up to `last`. Truncation lowers `last`, so the acknowledgement of
+ * overwritten entries never counts for the entries that replaced them. This avoids the ABA race of
+ * acknowledging by index and term.
  *
  * Invariants:
  * D1 durable <= issued <= the log's last index.
- * D2 numbers are acknowledged only after they were issued.
- * D3 the log is not shortened on disk except by a write with `truncateFrom`.
+ * D2 A write is acknowledged only after it was issued.
+ * D3 Only a write with `truncateFrom` shortens the log on disk.
  */
 
 import { higherIndex, indexBefore, lowerIndex, violated } from './assert.ts';
@@ -21,13 +21,13 @@ interface PendingWrite {
 }
 
 export class Durability {
-  /** Entries up to this index are on disk, unchanged since. */
+  /** Entries up to this index are on disk and have not been overwritten since. */
   durable: Index;
   /** Entries up to this index have been issued in a write. */
   issued: Index;
   /** The log was truncated below `issued`; the next write must contain `truncateFrom`. */
   truncating = false;
-  /** The newest number issued. */
+  /** The sequence number of the most recently issued write. */
   seq = 0;
   #pending: PendingWrite[] = [];
 

@@ -1,20 +1,21 @@
 /**
- * Handles a leader's messages on a follower (paper 5.3 and the rules for AppendEntries).
+ * Handles the leader's messages on a follower (paper 5.3 and the rules for AppendEntries).
  *
  * Invariants:
- * F1 an append is accepted only if (prevIndex, prevTerm) matches; the logs then agree up to
+ * F1 An append is accepted only if (prevIndex, prevTerm) matches. The logs are then identical up to
  *    prevIndex.
- * F2 the log is truncated only at a conflicting entry, which is always above commit.
- * F3 commit rises at most to the last entry that this message confirms, not to the end of the log.
- * F4 a leader that is silent for two election timeouts is no longer reported, by any member.
- * F5 an append is left without an answer only if it has no entries, raises the commit index, and
- *    repeats an index that was acknowledged in this term. Sent again, it is answered.
- * F6 a heartbeat names no commit index beyond what this member has acknowledged. If its log is
- *    shorter, it has lost data, and the rejection lets the leader's host notice.
+ * F2 The log is truncated only at a conflicting entry, which is always above the commit index.
+ * F3 The commit index advances at most to the last entry that the message confirms, not to the end
+ *    of the log.
+ * F4 Every member stops reporting a leader that has been silent for two election timeouts.
+ * F5 An append gets no response only if it has no entries, advances the commit index, and repeats
+ *    an index that was already acknowledged in this term. A retransmission does get a response.
+ * F6 A heartbeat's commit index never exceeds the index that this member has acknowledged. If the
+ *    log is shorter, the member has lost data, and its rejection alerts the leader's host.
  */
 
 import { lowerIndex, NO_INDEX, NO_MEMBER, toIndex } from './assert.ts';
-import { note, say, withdrawAcknowledgements } from './outbox.ts';
+import { queueMessage, trace, withdrawAcknowledgements } from './outbox.ts';
 import { type RaftState, setLeader } from './state.ts';
 import type { Entry, Index, MemberId, MessageOf, Term } from './types.ts';
 
@@ -29,75 +30,86 @@ export function handleAppend(state: RaftState, message: MessageOf<'append'>): vo
     reject(state, message);
     return;
   }
-  takeIn(state, message.entries);
+  appendNewEntries(state, message.entries);
   const proven = toIndex(message.prevIndex + message.entries.length);
   const before = log.commit;
   log.commitTo(lowerIndex(message.commit, proven));
-  if (!onlyTellsCommit(state, message, before)) acknowledge(state, message.from, proven);
+  if (!isCommitOnly(state, message, before)) acknowledge(state, message.from, proven);
 }
 
 /**
- * F5. The leader learns nothing from an answer, unless the acknowledgement before it was lost; then it asks again after the
- * next heartbeat.
+ * Checks the condition of F5. A response would tell the leader nothing new unless the previous
+ * acknowledgement was lost, and in that case the leader retries after the next heartbeat.
  */
-function onlyTellsCommit(state: RaftState, message: MessageOf<'append'>, before: Index): boolean {
+function isCommitOnly(state: RaftState, message: MessageOf<'append'>, before: Index): boolean {
   if (message.entries.length > 0) return false;
   const { index, term } = state.acknowledged;
   return state.log.commit > before && term === message.term && index >= message.prevIndex;
 }
 
-/** F4 for a learner, and others that may not campaign: a campaign forgets the leader. */
+/** Enforces F4 on members that cannot campaign. Other members clear the leader by campaigning. */
 export function forgetSilentLeader(state: RaftState): void {
   if (state.electionElapsed >= 2 * state.options.electionTicks) setLeader(state, NO_MEMBER);
 }
 
-/** F2: entries that are already in the log are skipped, not truncated and rewritten. */
-function takeIn(state: RaftState, entries: readonly Entry[]): void {
+/** Appends new entries. Entries already in the log are skipped rather than rewritten (F2). */
+function appendNewEntries(state: RaftState, entries: readonly Entry[]): void {
   const from = state.log.firstNew(entries);
   if (from === 0) return;
   const cut = state.log.append(entries.filter((entry) => entry.index >= from));
   if (cut === 0) return;
   withdrawAcknowledgements(state.outbox, cut);
-  note(state, 'info', `${state.id} truncated its log from index ${cut}`);
+  trace(state, 'info', `${state.id} truncated its log from index ${cut}`);
 }
 
 function acknowledge(state: RaftState, to: MemberId, index: Index): void {
   const { id: from, term } = state;
   state.acknowledged = { index, term };
-  say(state, { type: 'appendResponse', from, to, term, reject: false, index });
+  queueMessage(state, { type: 'appendResponse', from, to, term, reject: false, index });
 }
 
 function reject(state: RaftState, message: MessageOf<'append'>): void {
   const { from: to, prevIndex: index, prevTerm } = message;
   const own = state.log.termAt(index) ?? 0;
   const asked = `[logterm: ${prevTerm}, index: ${index}] from ${to}`;
-  note(state, 'debug', `${state.id} [logterm: ${own}, index: ${index}] rejected MsgApp ${asked}`);
-  sayLacking(state, to, index, prevTerm);
+  trace(state, 'debug', `${state.id} [logterm: ${own}, index: ${index}] rejected MsgApp ${asked}`);
+  sendRejection(state, to, index, prevTerm);
 }
 
-/** `atMost`: the term of the leader's entry at `index`, or the newest that it can have. */
-function sayLacking(state: RaftState, to: MemberId, index: Index, atMost: Term): void {
+/** Rejects `index`. `atMost` is the term of the leader's entry there, or an upper bound for it. */
+function sendRejection(state: RaftState, to: MemberId, index: Index, atMost: Term): void {
   const { id: from, term, log } = state;
   const hint = log.lastAtMost(lowerIndex(index, log.last), atMost);
   const { index: hintIndex, term: hintTerm } = hint;
-  say(state, { type: 'appendResponse', from, to, term, reject: true, index, hintIndex, hintTerm });
+  queueMessage(state, {
+    type: 'appendResponse',
+    from,
+    to,
+    term,
+    reject: true,
+    index,
+    hintIndex,
+    hintTerm,
+  });
 }
 
-/** With CheckQuorum or PreVote, a leader of an older term would not learn the new one. */
+/**
+ * Tells a stale leader the new term. With CheckQuorum or PreVote it would not otherwise find out.
+ */
 export function answerStaleLeader(state: RaftState, to: MemberId): void {
   const { id: from, term } = state;
-  say(state, { type: 'appendResponse', from, to, term, reject: false, index: NO_INDEX });
+  queueMessage(state, { type: 'appendResponse', from, to, term, reject: false, index: NO_INDEX });
 }
 
 export function handleHeartbeat(state: RaftState, message: MessageOf<'heartbeat'>): void {
   const { from: to, commit, probe } = message;
   if (commit <= state.log.last) state.log.commitTo(commit);
-  // No error for a member without a node: the heartbeat may be meant for the data directory that it
-  // replaces.
+  // This is not an error on a member that has no node yet: the heartbeat may be addressed to the
+  // data directory that this member replaces.
   else if (state.tracker.self !== null) {
-    note(state, 'error', `${state.id} ignored commit ${commit} from ${to}: beyond its log`);
-    // F6
-    sayLacking(state, to, commit, state.term);
+    trace(state, 'error', `${state.id} ignored commit ${commit} from ${to}: beyond its log`);
+    // The rejection reports the data loss to the leader (F6).
+    sendRejection(state, to, commit, state.term);
   }
-  say(state, { type: 'heartbeatResponse', from: state.id, to, term: state.term, probe });
+  queueMessage(state, { type: 'heartbeatResponse', from: state.id, to, term: state.term, probe });
 }

@@ -1,5 +1,5 @@
 /**
- * The consensus core: the machine, its types, and the quorum and configuration rules it is made of.
+ * The consensus core: the Raft state machine, its types, and the quorum and configuration rules.
  */
 export {
   NO_INDEX,

@@ -1,13 +1,14 @@
 /**
- * The Raft log: which entries exist, are on disk, committed, handed out and applied. Terms are kept
- * as runs. Only recent entries are in memory; the reader provides older ones.
+ * The Raft log. It tracks which entries exist, and which are durable, committed, handed to the host
+ * and applied. Terms are run-length encoded. Only recent entries are kept in memory; older entries
+ * come from the `EntryReader`.
  *
  * Invariants:
  * L1 first - 1 <= commit <= last.
  * L2 applied <= handed <= min(commit, durable).
- * L3 an entry at or below commit is never truncated.
- * L4 commit, handed and applied never fall.
- * L5 the tail in memory is contiguous, ends at last, and begins at or below durable + 1.
+ * L3 An entry at or below the commit index is never truncated.
+ * L4 commit, handed and applied never decrease.
+ * L5 The in-memory tail is contiguous, ends at last, and starts at or below durable + 1.
  */
 
 import {
@@ -26,7 +27,7 @@ import { type EntryId, TermRuns } from './terms.ts';
 import type { Entry, EntryReader, Index, RaftInit, Term, Write } from './types.ts';
 import { appendEntriesMax } from './wellformed.ts';
 
-/** Limit for entries in memory that are on disk but not handed out yet; they save reads. */
+/** Limits the durable entries that stay in memory, to save reads, until the host takes them. */
 const tailBytesMax = 8 * 1024 * 1024;
 const scanBytes = 1024 * 1024;
 
@@ -40,7 +41,7 @@ export class RaftLog {
   #handed: Index;
   #applied: Index;
   #tail: Entry[] = [];
-  /** Config entries above applied, ascending. */
+  /** Unapplied config entries, in log order. */
   #configs: Entry[] = [];
   /** Payload bytes of the entries in (applied, handed], in order. */
   #handedSizes: number[] = [];
@@ -54,7 +55,7 @@ export class RaftLog {
     this.#applied = toIndex(init.applied);
     this.#handed = this.#applied;
     this.disk = new Durability(this.#last);
-    assert(this.first <= this.#last + 1, 'the log ends before it begins');
+    assert(this.first <= this.#last + 1, 'the last index is before the start of the log');
     assert(this.#commit <= this.#last, 'the stored commit index is beyond the log');
     assert(this.#applied <= this.#commit, 'the stored applied index is beyond commit');
     assert(this.#applied >= this.first - 1, 'the applied index is before the log');
@@ -86,7 +87,7 @@ export class RaftLog {
     return next !== null && next.index <= this.#commit;
   }
 
-  /** The term at `index`, or null where the log does not reach. */
+  /** Returns the term at `index`, or null if the index is outside the log. */
   termAt(index: Index): Term | null {
     if (index < this.first - 1 || index > this.#last) return null;
     return this.#terms.at(index);
@@ -96,19 +97,21 @@ export class RaftLog {
     return this.termAt(index) === term;
   }
 
-  /** The vote rule (paper, 5.4.1): terms first, then length. */
+  /**
+   * Applies the election restriction (paper 5.4.1): compares last terms first, then log lengths.
+   */
   isUpToDate(candidate: EntryId): boolean {
     const term = this.lastTerm;
     return candidate.term > term || (candidate.term === term && candidate.index >= this.#last);
   }
 
-  /** The last position where two logs can match. Beyond the log: `index` itself, with term 0. */
+  /** Returns the last position where two logs can match, or `index` with term 0 past the end. */
   lastAtMost(index: Index, term: Term): EntryId {
     if (index > this.#last) return { index, term: NO_TERM };
     return this.#terms.lastAtMost(index, term, indexBefore(this.first));
   }
 
-  /** The index of the first entry that this log lacks; 0 if it has all of them. */
+  /** Returns the index of the first entry that this log lacks, or 0 if it has all of them. */
   firstNew(entries: readonly Entry[]): Index {
     for (const entry of entries) {
       if (!this.matches(entry.index, entry.term)) return entry.index;
@@ -116,7 +119,7 @@ export class RaftLog {
     return NO_INDEX;
   }
 
-  /** Truncates conflicting entries. Returns the first truncated index, or 0. */
+  /** Appends entries, truncating any that conflict. Returns the first truncated index, or 0. */
   append(entries: readonly Entry[]): Index {
     const from = entries[0]?.index ?? indexAfter(this.#last);
     if (from > this.#last + 1) violated(`entry ${from} would leave a gap after ${this.#last}`);
@@ -149,7 +152,7 @@ export class RaftLog {
     return toIndex(this.#last - this.#tail.length + 1);
   }
 
-  /** Raises commit; false if it was as high already. */
+  /** Advances the commit index. Returns false if it was already at or above `index`. */
   commitTo(index: Index): boolean {
     if (index <= this.#commit) return false;
     if (index > this.#last) violated(`commit ${index} is beyond the last index ${this.#last}`);
@@ -157,7 +160,10 @@ export class RaftLog {
     return true;
   }
 
-  /** At least one entry, up to `bytesMax` and `appendEntriesMax`; null if `low` cannot be read. */
+  /**
+   * Returns entries from `low`: at least one, and up to `bytesMax` and `appendEntriesMax`. Returns
+   * null if the entry at `low` cannot be read.
+   */
   from(low: Index, bytesMax: number): readonly Entry[] | null {
     const high = lowerIndex(indexAfter(this.#last), indexAfter(low, appendEntriesMax));
     return this.#slice(low, high, bytesMax);
@@ -172,8 +178,8 @@ export class RaftLog {
     const next = indexAfter(low, stored.length);
     const rest = bytesMax - payloadBytes(stored);
     if (next < tailFirst || next >= high || rest <= 0) return stored;
-    const young = this.#tailSlice(next, high, rest);
-    return payloadBytes(young) > rest ? stored : [...stored, ...young];
+    const recent = this.#tailSlice(next, high, rest);
+    return payloadBytes(recent) > rest ? stored : [...stored, ...recent];
   }
 
   #read(low: Index, high: Index, bytesMax: number): readonly Entry[] | null {
@@ -182,9 +188,12 @@ export class RaftLog {
       assert(low <= this.#applied, `entry ${low} cannot be read and is not applied`);
       return null;
     }
-    assert(entries.length > 0 && entries.length <= high - low, `reader gave no entry at ${low}`);
+    assert(
+      entries.length > 0 && entries.length <= high - low,
+      `the reader returned no entry at ${low}`,
+    );
     for (let offset = 0; offset < entries.length; offset++) {
-      assert(entries[offset]?.index === low + offset, `reader gave a gap after ${low}`);
+      assert(entries[offset]?.index === low + offset, `the reader skipped an entry after ${low}`);
     }
     return entries;
   }
@@ -215,7 +224,7 @@ export class RaftLog {
     return this.#handedSizes.reduce((sum, bytes) => sum + bytes, 0);
   }
 
-  /** Committed and on disk. About `bytesMax` may be handed out and not yet applied. */
+  /** Returns the next committed, durable entries. About `bytesMax` may be waiting to be applied. */
   handOut(bytesMax: number): readonly Entry[] {
     if (!this.canHandOut(bytesMax)) return [];
     const low = indexAfter(this.#handed);
@@ -241,7 +250,7 @@ export class RaftLog {
     return this.disk.issued < this.#last || this.disk.truncating;
   }
 
-  /** The part of the log that the next write must carry; the caller numbers the write. */
+  /** Returns the log changes for the next write. The caller assigns the sequence number. */
   takeUnwritten(): Pick<Write, 'truncateFrom' | 'entries'> {
     const low = indexAfter(this.disk.issued);
     return {
@@ -255,10 +264,10 @@ export class RaftLog {
     this.#trim();
   }
 
-  /** Releases entries on disk from memory, except a limited number that are handed out next. */
+  /** Evicts durable entries from memory, except for a bounded number that the host takes next. */
   #trim(): void {
-    const keepYoung = payloadBytes(this.#tail) <= tailBytesMax;
-    const upTo = keepYoung ? lowerIndex(this.disk.durable, this.#handed) : this.disk.durable;
+    const keepRecent = payloadBytes(this.#tail) <= tailBytesMax;
+    const upTo = keepRecent ? lowerIndex(this.disk.durable, this.#handed) : this.disk.durable;
     const count = Math.min(this.#tail.length, upTo - this.#tailFirst + 1);
     if (count > 0) this.#tail.splice(0, count);
   }
@@ -272,7 +281,7 @@ export class RaftLog {
     }
   }
 
-  /** L1 and D1, asserted at the end of every turn. */
+  /** Asserts L1 and D1. Called at the end of every turn. */
   assertSound(): void {
     assert(this.#commit <= this.#last, 'commit is beyond the log');
     assert(this.first - 1 <= this.#commit, 'the log begins beyond commit');

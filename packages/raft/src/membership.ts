@@ -1,24 +1,25 @@
 /**
- * Configurations in the log: how one takes effect.
+ * Applies configuration entries.
  *
- * A configuration takes effect when its entry is applied, under four guards:
- * G1 one change at a time: a configuration is proposed only after all entries that may contain
- *    another one are applied.
- * G2 own-term commit first: a new leader proposes none before its own empty entry is applied.
- * G3 no election with a committed configuration not yet applied (see election.ts, E2).
- * G4 commit is persisted in the same write as the append that carried it (see raft.ts, take).
+ * A configuration takes effect when its entry is applied. Four guards make that safe:
+ * G1 One change at a time: a leader proposes a configuration only after it has applied every entry
+ *    that could contain another one.
+ * G2 A new leader proposes no configuration until its own no-op entry is applied.
+ * G3 A member with a committed but unapplied configuration does not campaign (election.ts, E2).
+ * G4 The commit index is persisted in the same write as the append that carried it (`take` in
+ *    raft.ts).
  */
 
 import { assert, higherIndex, NO_MEMBER, toIndex } from './assert.ts';
 import { applyConfChange, renderConf, votersOf } from './confchange.ts';
-import { note } from './outbox.ts';
+import { trace } from './outbox.ts';
 import { abortTransfer, advanceCommit, broadcastAppend } from './replication.ts';
 import { becomeFollower } from './roles.ts';
 import type { RaftState } from './state.ts';
 import { trackerOf } from './tracker.ts';
 import type { Entry, Index } from './types.ts';
 
-/** The host has applied everything up to `index`: configurations among it take effect, in order. */
+/** Records that the host has applied entries up to `index`, and activates their configurations. */
 export function appliedTo(state: RaftState, index: Index): void {
   const { log } = state;
   let config = log.nextConfig;
@@ -30,21 +31,21 @@ export function appliedTo(state: RaftState, index: Index): void {
   log.appliedTo(index);
 }
 
-/** An invalid change, possible only without validation, has no effect on any member. */
+/** Every member ignores an invalid change, which can be committed only if validation is off. */
 function applyConfig(state: RaftState, entry: Entry): void {
   const { conf } = state.tracker;
   // Otherwise a new member without a configuration would become a quorum of one.
   assert(conf.voters.length > 0, 'a change applies to a configuration that is not known');
   const result = applyConfChange(conf, state.ports.confChangeOf(entry, conf));
   if (!result.ok) {
-    note(state, 'error', `${state.id} ignored config entry ${entry.index}: ${result.problem}`);
+    trace(state, 'error', `${state.id} ignored config entry ${entry.index}: ${result.problem}`);
     return;
   }
-  // A new member is first probed at the newest entry; its reply shows where replication must begin.
+  // Probe a new member at the last entry. Its response shows where replication must start.
   const next = higherIndex(state.log.last, toIndex(1));
   const before = state.tracker;
   state.tracker = trackerOf(state.id, result.conf, next, state.options, before, result.created);
-  note(state, 'info', `${state.id} switched to configuration ${renderConf(result.conf)}`);
+  trace(state, 'info', `${state.id} switched to configuration ${renderConf(result.conf)}`);
   if (state.role === 'leader') leadUnderNewConfig(state);
 }
 
@@ -60,6 +61,6 @@ function leadUnderNewConfig(state: RaftState): void {
 }
 
 function stepDownRemoved(state: RaftState): void {
-  note(state, 'warn', `${state.id} stepped down to follower since it is no longer a voter`);
+  trace(state, 'warn', `${state.id} stepped down to follower since it is no longer a voter`);
   becomeFollower(state, state.term, NO_MEMBER);
 }

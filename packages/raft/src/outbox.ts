@@ -1,11 +1,12 @@
 /**
- * Effects of the core that the host has not collected yet.
+ * Holds the effects that the host has not collected yet.
  *
  * Invariants:
- * O1 a message that depends on this node's durable state waits for the write of that state: vote
- *    requests (the candidate's own vote), and all answers to votes and appends, because they contain the term.
- *    `RaftCore.take` returns them together with that write. Pre-votes change no state, and do not wait.
- * O2 if an entry is truncated before it was written, its uncollected acknowledgement is removed.
+ * O1 A message that depends on this node's durable state is held until that state is written. This
+ *    applies to vote requests, which imply the candidate's own vote, and to all vote and append
+ *    responses, which carry the term. `RaftCore.take` returns these messages together with the
+ *    write. Pre-votes change no state and are not held.
+ * O2 If an entry is truncated before it is written, its pending acknowledgement is dropped.
  */
 
 import type { Index, Message, RaftEvent } from './types.ts';
@@ -19,16 +20,17 @@ export interface Outbox {
 export const isEmpty = (outbox: Outbox): boolean =>
   outbox.send.length === 0 && outbox.afterWrite.length === 0 && outbox.events.length === 0;
 
-/** What has an outbox: the state of the node. */
+/** The part of the node's state that these functions need. */
 interface Sender {
   readonly outbox: Outbox;
 }
 
 /**
- * Queues a message. Only this function decides which messages wait for the disk. Callers write each
- * message out in full, so that a type has one object shape and nothing is copied.
+ * Queues a message. This is the only place that decides which messages wait for the disk. Callers
+ * write each message as a complete object literal, so that each message type has a single object
+ * shape and nothing is copied.
  */
-export function say({ outbox }: Sender, message: Message): void {
+export function queueMessage({ outbox }: Sender, message: Message): void {
   (waitsForDisk(message) ? outbox.afterWrite : outbox.send).push(message);
 }
 
@@ -36,8 +38,8 @@ export function emit({ outbox }: Sender, event: RaftEvent): void {
   outbox.events.push(event);
 }
 
-/** A line for the log, with the wording of etcd's Raft, which operators know. */
-export function note(
+/** Emits a log line. The wording follows etcd's Raft library, which operators already know. */
+export function trace(
   sender: Sender,
   level: 'debug' | 'info' | 'warn' | 'error',
   text: string,
@@ -57,7 +59,9 @@ function waitsForDisk(message: Message): boolean {
   }
 }
 
-/** O2: entries from `from` on were truncated before they were written. */
+/**
+ * Drops the acknowledgements of entries that were truncated at `from` before being written (O2).
+ */
 export function withdrawAcknowledgements(outbox: Outbox, from: Index): void {
   outbox.afterWrite = outbox.afterWrite.filter(
     (message) => message.type !== 'appendResponse' || message.reject || message.index < from,

@@ -1,5 +1,5 @@
 /**
- * A leader's replication state for one member.
+ * The leader's replication state for one member.
  *
  *   from        event                                        to
  *   any         leader elected                               probe (match 0, next last + 1)
@@ -7,16 +7,16 @@
  *   replicate   rejection above match, or unreachable        probe (next = match + 1)
  *
  * Invariants:
- * P1 0 <= match < next, always.
- * P2 match never falls while the leader leads.
- * P3 in probe state at most one append with entries is in flight.
+ * P1 0 <= match < next.
+ * P2 match never decreases during a leader's term.
+ * P3 In the probe state, at most one append with entries is in flight.
  */
 
 import { assert, higherIndex, indexAfter, lowerIndex, NO_INDEX, violated } from './assert.ts';
 import type { Ballot } from './quorum.ts';
 import type { Index, MemberId, ProgressStatus, RaftOptions } from './types.ts';
 
-/** Of `catchUpBytesMax`, for a member that has not shown yet how fast it answers. */
+/** The fraction of `catchUpBytesMax` allowed for a member whose speed is not known yet. */
 const CATCH_UP_SHARE_MIN = 1 / 16;
 
 export type FlowLimits = Pick<
@@ -24,23 +24,23 @@ export type FlowLimits = Pick<
   'inflightAppendsMax' | 'inflightBytesMax' | 'catchUpBytesMax'
 >;
 
-/** Only its methods change `state`, `match`, `next` and `isPaused`. */
+/** `state`, `match`, `next` and `isPaused` must be changed only through this class's methods. */
 export class Progress {
   readonly id: MemberId;
   readonly #limits: FlowLimits;
   learner: boolean;
   /** The member's vote in the current election; unused on a leader. */
   ballot: Ballot = null;
-  /** A message arrived since the last quorum check. New members had no time to send one. */
+  /** Whether the member has responded since the last quorum check. New members start as active. */
   active = true;
-  /** The newest question of this leadership that the member has answered: see `RaftCore.askMembers`. */
+  /** The latest leadership check that the member has answered. See `RaftCore.askMembers`. */
   answered = 0;
   state: ProgressStatus['state'] = 'probe';
   match: Index = NO_INDEX;
   next: Index;
   /** Nothing more is sent until the member answers. */
   isPaused = false;
-  /** The appends in flight, the oldest first: the index of the last entry, and the bytes. */
+  /** The last index and size of each append in flight, oldest first. */
   #appends: { readonly last: Index; readonly bytes: number }[] = [];
   #sentCommit: Index = NO_INDEX;
   /** Whether a heartbeat was sent since the last `resume`. */
@@ -63,7 +63,7 @@ export class Progress {
     return this.#appends.length >= inflightAppendsMax || this.#inflightBytes >= inflightBytesMax;
   }
 
-  /** The member has acknowledged the appends up to `index`. */
+  /** Releases the in-flight appends that the member has acknowledged, up to `index`. */
   freeUpTo(index: Index): void {
     while (this.#appends[0] !== undefined && this.#appends[0].last <= index) this.#appends.shift();
   }
@@ -80,7 +80,7 @@ export class Progress {
 
   becomeProbe(): void {
     this.#enter('probe');
-    this.#aim(indexAfter(this.match));
+    this.#setNext(indexAfter(this.match));
   }
 
   becomeReplicate(): void {
@@ -89,8 +89,9 @@ export class Progress {
   }
 
   /**
-   * The member answered a heartbeat. Only one answer to each heartbeat counts: a member that was
-   * stopped answers all heartbeats of that time at once, and must not get as many copies of an append.
+   * Resumes replication after a heartbeat response, at most once per heartbeat sent. A member that
+   * was suspended answers all its queued heartbeats in a burst, and must not receive a copy of the
+   * same append for each of them.
    */
   resume(): void {
     if (!this.#mayResume) return;
@@ -104,8 +105,9 @@ export class Progress {
   }
 
   /**
-   * Before the next heartbeat: if the last one is still on its way, behind entries, fewer may be in flight, because
-   * everything else that the member is sent waits behind them, too. Otherwise it catches up faster with more.
+   * Adjusts the catch-up window before a heartbeat is sent. If the previous heartbeat is still
+   * queued behind entries, the window shrinks, because those entries also delay all other messages
+   * to the member. Otherwise the window grows, so that the member catches up faster.
    */
   adaptCatchUp(): void {
     const isLate = this.#mayResume;
@@ -113,12 +115,12 @@ export class Progress {
     this.#catchUpShare = Math.min(1, Math.max(CATCH_UP_SHARE_MIN, share));
   }
 
-  /** Bytes in flight while the member lacks committed entries. */
+  /** The limit on bytes in flight while the member is missing committed entries. */
   get catchUpBytes(): number {
     return this.#limits.catchUpBytesMax() * this.#catchUpShare;
   }
 
-  /** The member has acknowledged the log up to `index`. False if that was known. */
+  /** Records an acknowledgement up to `index`. Returns false if `match` does not advance. */
   acknowledge(index: Index): boolean {
     if (index <= this.match) return false;
     this.match = index;
@@ -128,27 +130,28 @@ export class Progress {
   }
 
   /**
-   * The member rejected entries after `rejected`; the logs may match at `hint`. False if the reply
-   * is stale, or contradicts an acknowledgement: then another append would be rejected, too.
+   * Moves `next` back after the member rejected the entries that follow `rejected`. The logs may
+   * match at `hint`. Returns false if the response is stale or contradicts an acknowledgement,
+   * because another append would also be rejected.
    */
   retreat(rejected: Index, hint: Index): boolean {
     if (rejected <= this.match) return false;
     if (this.state === 'replicate') {
-      this.#aim(indexAfter(this.match));
+      this.#setNext(indexAfter(this.match));
       return true;
     }
     if (this.next - 1 !== rejected) return false;
-    this.#aim(higherIndex(lowerIndex(rejected, indexAfter(hint)), indexAfter(this.match)));
+    this.#setNext(higherIndex(lowerIndex(rejected, indexAfter(hint)), indexAfter(this.match)));
     this.isPaused = false;
     return true;
   }
 
-  #aim(next: Index): void {
+  #setNext(next: Index): void {
     this.next = next;
     this.#sentCommit = lowerIndex(this.#sentCommit, (next - 1) as Index);
   }
 
-  /** Whether no more entries may be in flight. The member catches up while it needs committed ones. */
+  /** Whether the in-flight window is full. A member missing committed entries has its own limit. */
   isWindowFull(commit: Index): boolean {
     const isCatchingUp = this.next <= commit;
     return this.#isFull || (isCatchingUp && this.#inflightBytes >= this.catchUpBytes);
@@ -173,7 +176,7 @@ export class Progress {
   }
 
   /** True if this member has not been sent commit index `commit`. */
-  canTellCommit(commit: Index): boolean {
+  needsCommitUpdate(commit: Index): boolean {
     return commit > this.#sentCommit && this.#sentCommit < this.next - 1;
   }
 

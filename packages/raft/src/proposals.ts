@@ -1,6 +1,4 @@
-/**
- * What a leader accepts into its log. G1 and G2 of `membership.ts` are checked here.
- */
+/** Decides which proposals a leader accepts. Enforces guards G1 and G2 of `membership.ts`. */
 
 import { indexAfter, NO_MEMBER } from './assert.ts';
 import { applyConfChange } from './confchange.ts';
@@ -9,14 +7,18 @@ import type { RaftState } from './state.ts';
 import type { Entry, EntryKind, ProposalRefusal, ProposeResult } from './types.ts';
 
 export function propose(state: RaftState, kind: EntryKind, data: Uint8Array): ProposeResult {
-  const reason = refusalOf(state, kind, data);
+  const reason = checkProposal(state, kind, data);
   if (reason !== null) return { ok: false, reason, leader: state.leader };
   const entry = appendOwn(state, kind, data);
   broadcastAppend(state);
   return { ok: true, term: entry.term, index: entry.index };
 }
 
-function refusalOf(state: RaftState, kind: EntryKind, data: Uint8Array): ProposalRefusal | null {
+function checkProposal(
+  state: RaftState,
+  kind: EntryKind,
+  data: Uint8Array,
+): ProposalRefusal | null {
   if (state.role !== 'leader' || state.tracker.self === null) return 'notLeader';
   if (state.transferee !== NO_MEMBER) return 'transferring';
   if (kind !== 'config' || !state.options.validateConfChange) return null;

@@ -1,12 +1,10 @@
 /**
- * The index that a quorum has, and the outcome of a vote.
- *
- * Pure functions over values that have a match or a ballot.
+ * Pure functions that compute the index replicated on a quorum and the outcome of a vote.
  *
  * Invariants:
- * Q1 an index counts only if a majority of the set holds it (paper, 5.3).
- * Q2 a joint configuration needs both majorities (thesis, 4.3).
- * Q3 the empty set agrees to everything, so an empty half of a joint configuration has no effect.
+ * Q1 An index counts only if a majority of the set has it (paper 5.3).
+ * Q2 A joint configuration requires a majority of both sets (thesis 4.3).
+ * Q3 The empty set agrees to everything, so an empty half of a joint configuration has no effect.
  */
 
 export type VoteResult = 'won' | 'lost' | 'pending';
@@ -18,7 +16,7 @@ export interface Matched {
 
 export const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
 
-/** The highest index that a majority of `members` holds; Infinity for the empty set. */
+/** Returns the highest index that a majority of `members` has, or Infinity for the empty set. */
 export function majorityIndex(members: readonly Matched[]): number {
   const matches = members.map(({ match }) => match).sort((a, b) => a - b);
   return matches.at(-majorityOf(matches.length)) ?? Number.POSITIVE_INFINITY;
@@ -28,7 +26,7 @@ export function jointIndex(incoming: readonly Matched[], outgoing: readonly Matc
   return Math.min(majorityIndex(incoming), majorityIndex(outgoing));
 }
 
-/** The outcome for one voter set; null is a missing vote. */
+/** Returns the outcome for one set of voters. A null ballot is a vote that has not arrived. */
 export function majorityVote(ballots: readonly Ballot[]): VoteResult {
   if (ballots.length === 0) return 'won';
   const quorum = majorityOf(ballots.length);

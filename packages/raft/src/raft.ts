@@ -1,19 +1,19 @@
 /**
- * The consensus core of one group on one member: every input and the one output.
+ * The consensus core for one member of one Raft group.
  *
- * Synchronous, total and deterministic: `tick` advances time, randomness is injected, and `take`
- * returns disk writes and messages as data. `step` never throws for a message of another member.
- * Only a violated invariant throws, and then the group must stop.
+ * The core is synchronous and deterministic: `tick` advances time, randomness is injected, and
+ * `take` returns disk writes and messages as data. `step` never throws because of another member's
+ * message. The core throws only on an invariant violation, after which the group must stop.
  *
  * Invariants:
- * I1 the term of every message is compared first (paper, 5.1): in step.ts, and in the two fast paths below.
- * I2 term, vote, commit, truncation and entries of one turn are one write (`take`).
- * I3 messages that depend on durable state are sent only after that write (outbox.ts).
- * I4 calls without effect take a few comparisons and allocate nothing.
+ * I1 Every message's term is compared first (paper 5.1), in step.ts or in the two fast paths below.
+ * I2 The term, vote, commit index, truncation and entries of one turn form a single write (`take`).
+ * I3 Messages that depend on durable state are sent only after that write (outbox.ts).
+ * I4 A call that has no effect costs a few comparisons and allocates nothing.
  */
 
 import { assert, indexAfter, NO_INDEX, NO_MEMBER, NO_TERM, toMemberId, toTerm } from './assert.ts';
-import { ownVotePersisted, standForElection } from './election.ts';
+import { ownVotePersisted, startElection } from './election.ts';
 import { RaftLog } from './log.ts';
 import { appliedTo } from './membership.ts';
 import { isEmpty } from './outbox.ts';
@@ -21,13 +21,13 @@ import { propose } from './proposals.ts';
 import {
   broadcastAppend,
   broadcastHeartbeat,
-  commitToTell,
   countOwnDisk,
   memberUnreachable,
+  prepareHeartbeatCommit,
   startTransfer,
 } from './replication.ts';
 import { becomeFollower } from './roles.ts';
-import { beginHeartbeat, isPromotable, isResting, NOT_DRAWN, type RaftState } from './state.ts';
+import { beginHeartbeat, isIdle, isPromotable, NOT_DRAWN, type RaftState } from './state.ts';
 import { stepMessage } from './step.ts';
 import { tickOnce } from './ticks.ts';
 import { find, quorumAnswered, trackerOf } from './tracker.ts';
@@ -53,7 +53,7 @@ const nothing: Effects = { send: [], write: null, afterWrite: [], commit: [], ev
 
 export class RaftCore {
   readonly #state: RaftState;
-  /** Term, vote and commit of the last issued write. */
+  /** The term, vote and commit index in the most recently issued write. */
   #hardIssued: HardState;
   #commitWanted = false;
 
@@ -62,7 +62,7 @@ export class RaftCore {
     const log = new RaftLog(init, ports.reader);
     const term = toTerm(init.hard.term);
     const empty = log.last < log.first;
-    assert(empty || log.lastTerm <= term, 'the log holds a term that was never persisted');
+    assert(empty || log.lastTerm <= term, 'the log contains a term that was never persisted');
     const next = indexAfter(log.last);
     this.#state = {
       id: toMemberId(options.id),
@@ -95,10 +95,10 @@ export class RaftCore {
     tickOnce(this.#state);
   }
 
-  // Fast paths for quiescent groups, of which a process may have thousands. Invariant: each has
-  // exactly the effect of `tick` or `step`, or returns false and changes nothing.
+  // Fast paths for idle groups, of which a process may have thousands. Each one either has exactly
+  // the effect of `tick` or `step`, or returns false and changes nothing.
 
-  /** Number of next ticks without effect if there is no other input. */
+  /** The number of upcoming ticks that will have no effect unless other input arrives. */
   get quietTicks(): number {
     const state = this.#state;
     const { electionTicks } = state.options;
@@ -109,21 +109,21 @@ export class RaftCore {
     }
     const untilHeartbeat = heartbeatEvery - heartbeatElapsed;
     const untilCheck = electionTicks - electionElapsed;
-    const untilDue = isResting(state) ? untilHeartbeat : Math.min(untilHeartbeat, untilCheck);
+    const untilDue = isIdle(state) ? untilHeartbeat : Math.min(untilHeartbeat, untilCheck);
     return Math.max(0, untilDue - 1);
   }
 
-  /** Equals `count` calls of `tick`. */
+  /** Equivalent to calling `tick` `count` times. */
   passQuietTicks(count: number): void {
-    assert(count <= this.quietTicks, 'only a tick without effect is skipped');
+    assert(count <= this.quietTicks, 'cannot skip a tick that has an effect');
     this.#state.electionElapsed += count;
     if (this.isLeader) this.#state.heartbeatElapsed += count;
   }
 
   /**
-   * Equals `tick` if its only effects are heartbeats. It is then true, and `send` was given each of
-   * them: they have the present term and probe 0. False if messages wait to be sent, because the
-   * heartbeats would overtake them.
+   * Performs a `tick` if its only effect is to send heartbeats. In that case it calls `send` for
+   * each heartbeat (current term, probe 0) and returns true. Returns false if other messages are
+   * queued, because the heartbeats would overtake them.
    */
   tickQuietly(send: (to: MemberId, commit: Index) => void): boolean {
     const state = this.#state;
@@ -133,12 +133,12 @@ export class RaftCore {
     state.electionElapsed += 1;
     beginHeartbeat(state);
     for (const member of state.tracker.members) {
-      if (member.id !== state.id) send(member.id, commitToTell(state, member));
+      if (member.id !== state.id) send(member.id, prepareHeartbeatCommit(state, member));
     }
     return true;
   }
 
-  /** Equals `step` if this heartbeat changes nothing. The caller must then answer it. */
+  /** Performs `step` for a heartbeat that changes nothing. If it succeeds, the caller responds. */
   hearQuietHeartbeat(from: MemberId, term: Term, commit: Index): boolean {
     const state = this.#state;
     const isKnown = state.role === 'follower' && state.leader === from && state.term === term;
@@ -147,7 +147,7 @@ export class RaftCore {
     return true;
   }
 
-  /** Equals `step` with this heartbeat response if the member has the whole log of this leader. */
+  /** Performs `step` for a heartbeat response from a member that has this leader's entire log. */
   hearQuietResponse(from: MemberId, term: Term): boolean {
     const { role, term: own, id, tracker, log } = this.#state;
     if (role !== 'leader' || own !== term || from === id) return false;
@@ -163,17 +163,19 @@ export class RaftCore {
     stepMessage(this.#state, message);
   }
 
-  /** Leader only. `data` is ordered if the entry applied at the index has the returned term. */
+  /**
+   * Proposes data on the leader. It is ordered if the returned index and term are later applied.
+   */
   propose(data: Uint8Array): ProposeResult {
     return propose(this.#state, 'data', data);
   }
 
-  /** Leader only: proposes a configuration change, encoded as `confChangeOf` reads it. */
+  /** Proposes a configuration change on the leader, in the encoding that `confChangeOf` reads. */
   proposeConfig(data: Uint8Array): ProposeResult {
     return propose(this.#state, 'config', data);
   }
 
-  /** Writes up to number `seq` are on disk. */
+  /** Reports that all writes up to sequence number `seq` are on disk. */
   persisted(seq: number): void {
     const state = this.#state;
     state.log.persisted(seq);
@@ -181,12 +183,12 @@ export class RaftCore {
     if (state.role === 'leader') countOwnDisk(state);
   }
 
-  /** Entries up to `index`, handed out by `take`, have been applied. */
+  /** Reports that the entries returned by `take` have been applied up to `index`. */
   applied(index: Index): void {
     appliedTo(this.#state, index);
   }
 
-  /** Entries that the reader could not give before can be read now: members that wait for them get them. */
+  /** Reports that previously unreadable entries are available, so that replication can resume. */
   readable(): void {
     if (this.#state.role === 'leader') broadcastAppend(this.#state, false);
   }
@@ -200,22 +202,23 @@ export class RaftCore {
   }
 
   /**
-   * Leader only: asks the members whether they still follow it (thesis, 6.4). A leader that was
-   * paused or cut off does not know that another one was elected. So it numbers its questions and
-   * sends them with heartbeats, and each member that follows it answers with the number.
+   * Starts a leadership check for a linearizable read (thesis 6.4) and returns its number. A leader
+   * that was paused or partitioned may have been replaced without knowing it. The leader therefore
+   * sends the number in a heartbeat, and each member that still follows it echoes the number.
    */
   askMembers(): number {
     const state = this.#state;
-    assert(state.role === 'leader', 'only a leader asks whether it leads');
+    assert(state.role === 'leader', 'only a leader can start a leadership check');
     state.question += 1;
     broadcastHeartbeat(state, state.question);
     return state.question;
   }
 
   /**
-   * True if this node was the only leader when it asked this question, without trust in clocks. A
-   * leader that has committed no entry of its own term is not confirmed, because entries of earlier
-   * terms that its log lacks may still commit.
+   * Returns true if this node was the only leader when it started the given leadership check. The
+   * result does not depend on clocks. A leader is not confirmed until it has committed an entry of
+   * its own term, because entries from earlier terms that are missing from its log may still
+   * commit.
    */
   isConfirmed(question: number): boolean {
     const { role, log, term, tracker, id } = this.#state;
@@ -229,9 +232,9 @@ export class RaftCore {
   }
 
   /**
-   * This node has detected that the process of the leader has ended, so the lease no longer
-   * protects that leader. Has an effect at most once a term, so that a wrong detection costs one
-   * election. True if this node may campaign at once.
+   * Reports that the leader's process has exited, which cancels that leader's lease. This takes
+   * effect at most once per term, so a false detection costs one election. Returns true if this
+   * node may campaign immediately.
    */
   leaderEnded(): boolean {
     const state = this.#state;
@@ -242,20 +245,20 @@ export class RaftCore {
     return isPromotable(state);
   }
 
-  /** Starts an election now. A voter does so when it starts. */
+  /** Starts an election immediately. A voter calls this at startup. */
   campaign(): void {
-    standForElection(this.#state, false);
+    startElection(this.#state, false);
   }
 
-  /** Promises under the old id no longer count, because no configuration in force contains it. */
+  /** Changes the node's id. Promises under the old id are void: no active configuration has it. */
   takeId(id: MemberId): void {
     const state = this.#state;
-    assert(state.tracker.self === null, 'a member keeps its id');
-    assert(state.role === 'follower', 'only a follower takes an id');
+    assert(state.tracker.self === null, 'a current member cannot change its id');
+    assert(state.role === 'follower', 'only a follower can change its id');
     state.id = toMemberId(id);
   }
 
-  /** Both timeouts start again if they change, so that none expires at once. */
+  /** Changes the timeouts. A change restarts both timers, so that neither expires immediately. */
   setTicks({ electionTicks, heartbeatTicks }: RaftTicks): void {
     const state = this.#state;
     const { options } = state;
@@ -270,7 +273,7 @@ export class RaftCore {
     state.electionTimeout = NOT_DRAWN;
   }
 
-  /** The next `take` writes the commit index if it is not on disk, even without other changes. */
+  /** Makes the next `take` persist the commit index even if nothing else needs to be written. */
   persistCommit(): void {
     this.#commitWanted = this.#state.log.commit > this.#hardIssued.commit;
   }
@@ -288,9 +291,9 @@ export class RaftCore {
     return !this.#mustWrite() && !log.canHandOut(options.applyBytesMax);
   }
 
-  /** `take` for the case that all effects are messages. */
+  /** A cheaper `take` for use when `hasOnlyMessages` is true. */
   takeMessages(): readonly Message[] {
-    assert(this.hasOnlyMessages, 'only messages are taken, and all other effects stay together');
+    assert(this.hasOnlyMessages, 'takeMessages() was called while other effects are pending');
     const { outbox } = this.#state;
     const { send } = outbox;
     outbox.send = [];
@@ -365,7 +368,7 @@ export class RaftCore {
   get lastIndex(): Index {
     return this.#state.log.last;
   }
-  /** The term at `index`, or null where the log does not reach. */
+  /** Returns the term at `index`, or null if the index is outside the log. */
   termAt(index: Index): Term | null {
     return this.#state.log.termAt(index);
   }
@@ -376,7 +379,7 @@ export class RaftCore {
     return { role, term, leader, commit: log.commit, applied: log.applied, last: log.last };
   }
 
-  /** A copy, for tests, metrics and status output. */
+  /** A snapshot of the node's state, for tests, metrics and status output. */
   get status(): RaftStatus {
     const { id, role, vote, tracker, transferee } = this.#state;
     const progress = role === 'leader' ? tracker.members.map((member) => member.status) : [];
@@ -386,9 +389,12 @@ export class RaftCore {
 }
 
 function assertOptions(options: RaftOptions): void {
-  assert(options.id > 0, 'a member id is above 0');
-  assert(options.heartbeatTicks > 0, 'heartbeatTicks is above 0');
-  assert(options.electionTicks > options.heartbeatTicks, 'electionTicks is above heartbeatTicks');
-  assert(options.inflightAppendsMax > 0, 'inflightAppendsMax is above 0');
-  assert(options.inflightBytesMax > 0, 'inflightBytesMax is above 0');
+  assert(options.id > 0, 'a member id must be greater than 0');
+  assert(options.heartbeatTicks > 0, 'heartbeatTicks must be greater than 0');
+  assert(
+    options.electionTicks > options.heartbeatTicks,
+    'electionTicks must be greater than heartbeatTicks',
+  );
+  assert(options.inflightAppendsMax > 0, 'inflightAppendsMax must be greater than 0');
+  assert(options.inflightBytesMax > 0, 'inflightBytesMax must be greater than 0');
 }

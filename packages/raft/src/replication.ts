@@ -1,17 +1,17 @@
 /**
- * Log replication on a leader: appends, heartbeats, and the handling of responses.
+ * Log replication on the leader: sending appends and heartbeats, and handling the responses.
  *
  * Invariants:
- * R1 a leader only appends to its own log (paper, leader append-only).
- * R2 commit advances only to an entry of the leader's own term that a quorum has (paper, figure 8).
- *    The leader counts itself only for entries on its own disk.
- * R3 a member never commits beyond the last entry that it has from this leader: a heartbeat caps the commit
- *    index, and the receiver of an append does.
+ * R1 A leader only appends to its own log (the paper's Leader Append-Only property).
+ * R2 The commit index advances only to an entry of the leader's own term that is on a quorum
+ *    (paper, figure 8). The leader counts itself only for entries on its own disk.
+ * R3 A member never commits beyond the last entry that it has from this leader. The leader caps the
+ *    commit index in a heartbeat, and the follower caps it in an append.
  */
 
 import { indexAfter, indexBefore, lowerIndex, NO_MEMBER, toIndex } from './assert.ts';
 import { payloadBytes } from './log.ts';
-import { note, say } from './outbox.ts';
+import { queueMessage, trace } from './outbox.ts';
 import type { Progress } from './progress.ts';
 import type { RaftState } from './state.ts';
 import { find, isVoter, quorumIndex } from './tracker.ts';
@@ -25,14 +25,14 @@ export function appendOwn(state: RaftState, kind: EntryKind, data: Uint8Array): 
   return entry;
 }
 
-/** Sends missing entries to every other member; if `evenEmpty`, at least the commit index. */
+/** Sends each member the entries it lacks. With `evenEmpty`, an append may have no entries. */
 export function broadcastAppend(state: RaftState, evenEmpty = true): void {
   for (const member of state.tracker.members) {
     if (member.id !== state.id) sendAppend(state, member, evenEmpty);
   }
 }
 
-/** Sends one append. False if nothing was sent, as when the entries cannot be read now. */
+/** Sends one append. Returns false if it sent nothing, for example if entries are unreadable. */
 export function sendAppend(state: RaftState, member: Progress, evenEmpty: boolean): boolean {
   if (member.isPaused) return false;
   const { id: from, log, term } = state;
@@ -43,7 +43,7 @@ export function sendAppend(state: RaftState, member: Progress, evenEmpty: boolea
   if (prevTerm === null || entries === null) return false;
   if (entries.length === 0 && !evenEmpty) return false;
   const { commit } = log;
-  say(state, { type: 'append', from, to, term, prevIndex, prevTerm, commit, entries });
+  queueMessage(state, { type: 'append', from, to, term, prevIndex, prevTerm, commit, entries });
   member.sent(entries.length, payloadBytes(entries), commit);
   return true;
 }
@@ -61,24 +61,31 @@ function entriesFor(state: RaftState, member: Progress): readonly Entry[] | null
   return state.log.from(member.next, bytesMax);
 }
 
-/** The members answer with the same `probe`; 0: none. */
+/** Sends heartbeats. Members echo `probe` in their responses; 0 means no leadership check. */
 export function broadcastHeartbeat(state: RaftState, probe = 0): void {
   const { id: from, term } = state;
   for (const member of state.tracker.members) {
     const { id: to } = member;
     if (to === from) continue;
-    say(state, { type: 'heartbeat', from, to, term, commit: commitToTell(state, member), probe });
+    queueMessage(state, {
+      type: 'heartbeat',
+      from,
+      to,
+      term,
+      commit: prepareHeartbeatCommit(state, member),
+      probe,
+    });
   }
 }
 
-/** In a heartbeat: limited to the entries that the member has (R3), and recorded as sent. */
-export function commitToTell(state: RaftState, member: Progress): Index {
+/** Returns the commit index for a heartbeat, capped at `match` (R3), and records it as sent. */
+export function prepareHeartbeatCommit(state: RaftState, member: Progress): Index {
   const commit = lowerIndex(member.match, state.log.commit);
   member.sentHeartbeat(commit);
   return commit;
 }
 
-/** Advances commit by rule R2; false if it stays where it was. */
+/** Advances the commit index according to R2. Returns false if it did not change. */
 export function advanceCommit(state: RaftState): boolean {
   const { log } = state;
   const index = quorumIndex(state.tracker);
@@ -87,7 +94,7 @@ export function advanceCommit(state: RaftState): boolean {
   return log.commitTo(toIndex(index));
 }
 
-/** The entries are on the leader's disk, so it now counts itself for them (R2). */
+/** Counts the leader toward the quorum for the entries that have reached its own disk (R2). */
 export function countOwnDisk(state: RaftState): void {
   const self = state.tracker.self;
   if (self === null || !self.acknowledge(state.log.disk.durable)) return;
@@ -102,7 +109,9 @@ export function handleAppendResponse(state: RaftState, message: MessageOf<'appen
   else if (message.index <= state.log.last) handleAcknowledgement(state, member, message.index);
 }
 
-/** Both sides skip whole terms that cannot match: at most one probe per distinct term. */
+/**
+ * Both sides skip entire terms that cannot match, so each distinct term costs at most one probe.
+ */
 function handleRejection(
   state: RaftState,
   member: Progress,
@@ -110,41 +119,41 @@ function handleRejection(
 ): void {
   const { index, hintIndex, hintTerm, from } = message;
   const what = `a rejection with hint (index ${hintIndex}, term ${hintTerm})`;
-  note(state, 'debug', `${state.id} received ${what} from ${from} at ${index}`);
-  const meeting = hintTerm > 0 ? state.log.lastAtMost(hintIndex, hintTerm).index : hintIndex;
-  if (!member.retreat(index, meeting)) return;
+  trace(state, 'debug', `${state.id} received ${what} from ${from} at ${index}`);
+  const matchHint = hintTerm > 0 ? state.log.lastAtMost(hintIndex, hintTerm).index : hintIndex;
+  if (!member.retreat(index, matchHint)) return;
   if (member.state === 'replicate') member.becomeProbe();
   sendAppend(state, member, true);
 }
 
 function handleAcknowledgement(state: RaftState, member: Progress, index: Index): void {
-  const news = member.acknowledge(index);
-  if (news || meetsProbe(state, member, index)) {
+  const hasAdvanced = member.acknowledge(index);
+  if (hasAdvanced || isProbeMatch(state, member, index)) {
     if (member.state === 'probe') member.becomeReplicate();
     else member.freeUpTo(index);
     if (advanceCommit(state)) broadcastAppend(state);
-    else if (member.canTellCommit(state.log.commit)) sendAppend(state, member, true);
+    else if (member.needsCommitUpdate(state.log.commit)) sendAppend(state, member, true);
     while (sendAppend(state, member, false)) {
-      // The window may have space for several appends now.
+      // The window may now have room for several appends.
     }
   }
-  const isReady = news && member.id === state.transferee && member.match === state.log.last;
+  const isReady = hasAdvanced && member.id === state.transferee && member.match === state.log.last;
   if (isReady) sendTimeoutNow(state, member.id);
 }
 
 /**
- * `match` is unchanged, but the probe has found where the logs match. Index 0 is no match: a member
- * sends it only to inform a stale leader of the new term (`answerStaleLeader`), and that leader may
- * lead the new term by now.
+ * Returns true if a probe has found where the logs match, even though `match` is unchanged. Index 0
+ * is not a match: a member sends it only to tell a stale leader the new term (`answerStaleLeader`),
+ * and that leader may since have won the new term.
  */
-function meetsProbe({ log }: RaftState, { state, match }: Progress, index: Index): boolean {
+function isProbeMatch({ log }: RaftState, { state, match }: Progress, index: Index): boolean {
   return state === 'probe' && match === index && index >= log.first - 1;
 }
 
 /** The receiver ignores the message if its term or log has changed since (thesis, 3.10). */
 export function sendTimeoutNow(state: RaftState, to: MemberId): void {
   const { id: from, term, log } = state;
-  say(state, { type: 'timeoutNow', from, to, term, lastIndex: log.last });
+  queueMessage(state, { type: 'timeoutNow', from, to, term, lastIndex: log.last });
 }
 
 export function handleHeartbeatResponse(
@@ -154,7 +163,7 @@ export function handleHeartbeatResponse(
   const member = find(state.tracker.members, message.from);
   if (member === undefined || member.id === state.id) return;
   member.active = true;
-  // Only numbers of questions that were asked count, whatever a member sends.
+  // Ignore a number that belongs to a leadership check this leader never started.
   if (message.probe <= state.question) member.answered = Math.max(member.answered, message.probe);
   member.resume();
   if (member.match < state.log.last || member.state === 'probe') sendAppend(state, member, true);
@@ -169,14 +178,14 @@ export function memberUnreachable(state: RaftState, id: MemberId): void {
 
 export function abortTransfer(state: RaftState): void {
   if (state.transferee === NO_MEMBER) return;
-  note(state, 'info', `${state.id} gave up transferring leadership to ${state.transferee}`);
+  trace(state, 'info', `${state.id} gave up transferring leadership to ${state.transferee}`);
   state.transferee = NO_MEMBER;
 }
 
 /**
- * Leadership transfer (thesis, 3.10): the leader rejects proposals, brings the successor up to
- * date, and sends it MsgTimeoutNow to start an election at once. It aborts after an election
- * timeout.
+ * Starts a leadership transfer (thesis 3.10). The leader rejects proposals, brings the successor up
+ * to date, and sends it MsgTimeoutNow to trigger an immediate election. The transfer is aborted
+ * after one election timeout.
  */
 export function startTransfer(state: RaftState, to: MemberId): void {
   const member = find(state.tracker.members, to);
@@ -186,7 +195,7 @@ export function startTransfer(state: RaftState, to: MemberId): void {
   if (to === state.id) return;
   state.electionElapsed = 0;
   state.transferee = to;
-  note(state, 'info', `${state.id} starts to transfer leadership to ${to}`);
+  trace(state, 'info', `${state.id} starts to transfer leadership to ${to}`);
   if (member.match === state.log.last) sendTimeoutNow(state, to);
   else sendAppend(state, member, true);
 }

@@ -1,14 +1,15 @@
 /**
- * The four roles and their transitions.
+ * The four roles and the transitions between them.
  *
- *   follower -> preCandidate -> candidate -> leader, and from anywhere back to follower.
+ *   follower -> preCandidate -> candidate -> leader, and from any role back to follower.
  *
- * Invariants: a leader never becomes a candidate; only a candidate becomes leader; the vote is
- * cleared only when the term rises, so a candidate that steps down in its own term keeps its vote.
+ * Invariants: A leader never becomes a candidate, and only a candidate becomes leader. The vote is
+ * cleared only when the term increases, so a candidate that steps down in its own term keeps its
+ * vote.
  */
 
 import { assert, indexAfter, NO_MEMBER } from './assert.ts';
-import { emit, note } from './outbox.ts';
+import { emit, trace } from './outbox.ts';
 import { appendOwn } from './replication.ts';
 import { NOT_DRAWN, nextTerm, type RaftState, setLeader } from './state.ts';
 import type { MemberId, Role, Term } from './types.ts';
@@ -23,13 +24,13 @@ const roleNames: Readonly<Record<Role, string>> = {
 
 export function becomeFollower(state: RaftState, term: Term, leader: MemberId): void {
   const { transferee } = state;
-  const rose = term > state.term;
+  const hasNewTerm = term > state.term;
   state.transferee = NO_MEMBER;
   reset(state, term);
   enter(state, 'follower', leader);
   if (transferee !== NO_MEMBER) {
-    const what = rose ? 'handed leadership over' : 'gave up transferring leadership';
-    note(state, 'info', `${state.id} ${what} to ${transferee}`);
+    const what = hasNewTerm ? 'handed leadership over' : 'gave up transferring leadership';
+    trace(state, 'info', `${state.id} ${what} to ${transferee}`);
   }
 }
 
@@ -48,7 +49,9 @@ export function becomeCandidate(state: RaftState): void {
   enter(state, 'candidate', NO_MEMBER);
 }
 
-/** Appends the empty entry that lets entries of older terms commit (paper, section 8). */
+/**
+ * Becomes leader and appends the no-op that commits entries of earlier terms (paper, section 8).
+ */
 export function becomeLeader(state: RaftState): void {
   assert(state.role === 'candidate', `a ${state.role} cannot become leader`);
   reset(state, state.term);
@@ -63,13 +66,13 @@ export function becomeLeader(state: RaftState): void {
 
 function enter(state: RaftState, role: Role, leader: MemberId): void {
   state.role = role;
-  note(state, 'info', `${state.id} became ${roleNames[role]} at term ${state.term}`);
+  trace(state, 'info', `${state.id} became ${roleNames[role]} at term ${state.term}`);
   emit(state, { type: 'role', role, term: state.term });
   setLeader(state, leader);
 }
 
 function reset(state: RaftState, term: Term): void {
-  assert(term >= state.term, `the term falls from ${state.term} to ${term}`);
+  assert(term >= state.term, `the term cannot decrease from ${state.term} to ${term}`);
   if (term !== state.term) {
     state.term = term;
     state.vote = NO_MEMBER;

@@ -1,17 +1,17 @@
 /**
- * The state of one member of one group, with helpers that all rules share.
+ * The state of one member of one group, and helpers shared by all the rules.
  *
- * The rules (election, replication, follower, membership, transfer) are functions over this state;
- * `raft.ts` calls them.
+ * The rules (election, replication, follower, membership, transfer) are functions over this state,
+ * called from `raft.ts`.
  *
  * Invariants:
- * S1 term never falls; within a term the vote never changes once given (paper, figure 2).
- * S2 `leader` is the node itself exactly when `role` is leader.
+ * S1 The term never decreases, and a vote never changes within a term (paper, figure 2).
+ * S2 `leader` is this node if and only if `role` is leader.
  */
 
 import { NO_MEMBER, toTerm } from './assert.ts';
 import type { RaftLog } from './log.ts';
-import { emit, note, type Outbox } from './outbox.ts';
+import { emit, type Outbox, trace } from './outbox.ts';
 import type { Tracker } from './tracker.ts';
 import type { Index, MemberId, RaftOptions, RaftPorts, Role, Term } from './types.ts';
 
@@ -20,9 +20,9 @@ export const NOT_DRAWN = 0;
 const IDLE_HEARTBEATS = 25;
 
 export interface RaftState {
-  /** Changes only while no configuration in force has it: see `RaftCore.takeId`. */
+  /** Can change only while the active configuration excludes it. See `RaftCore.takeId`. */
   id: MemberId;
-  /** Only the ticks change: see `RaftCore.setTicks`. */
+  /** Only the tick counts can change. See `RaftCore.setTicks`. */
   options: RaftOptions;
   readonly ports: RaftPorts;
   readonly log: RaftLog;
@@ -35,22 +35,25 @@ export interface RaftState {
   /** Ticks since the last message from the leader; on a leader, since the last quorum check. */
   electionElapsed: number;
   heartbeatElapsed: number;
-  /** Heartbeats that this leader has sent since its log has grown. */
+  /** The number of heartbeats that this leader has sent since it last appended an entry. */
   idleHeartbeats: number;
-  /** Set only with a heartbeat, because the host may still have to apply ticks that it skipped. */
+  /**
+   * The heartbeat interval in ticks. It is changed only when a heartbeat is sent, because the host
+   * may still have skipped ticks to apply.
+   */
   heartbeatEvery: number;
-  /** The term whose leader has lost its lease early: see `RaftCore.leaderEnded`. */
+  /** The last term in which the leader's lease was canceled. See `RaftCore.leaderEnded`. */
   endedTerm: Term;
-  /** From [electionTicks, 2 * electionTicks - 1], drawn when first needed in a role. */
+  /** A random value in [electionTicks, 2 * electionTicks - 1], chosen on first use in each role. */
   electionTimeout: number;
-  /** The write that makes a candidate's vote for itself durable; 0 = none awaited. */
+  /** The sequence number of the pending write with the candidate's own vote, or 0 if none. */
   ownVoteSeq: number;
-  /** What this follower has acknowledged last. */
+  /** The last acknowledgement that this follower sent. */
   acknowledged: { readonly index: Index; readonly term: Term };
   transferee: MemberId;
-  /** Number of the newest question to the members: see `RaftCore.askMembers`. */
+  /** The number of the latest leadership check. See `RaftCore.askMembers`. */
   question: number;
-  /** Its disk does not respond, or it is drained. The node still votes and replicates. */
+  /** Set while the disk is stalled or the node is drained. The node still votes and replicates. */
   isHeldBack: boolean;
 }
 
@@ -62,8 +65,8 @@ export function setLeader(state: RaftState, leader: MemberId): void {
   const found =
     from === 0 ? `elected leader ${leader}` : `changed leader from ${from} to ${leader}`;
   const what = leader === 0 ? `lost leader ${from}` : found;
-  note(state, 'info', `raft.node: ${id} ${what} at term ${term}`);
-  note(state, 'info', `Raft leader changed: ${from} -> ${leader}`);
+  trace(state, 'info', `raft.node: ${id} ${what} at term ${term}`);
+  trace(state, 'info', `Raft leader changed: ${from} -> ${leader}`);
   emit(state, { type: 'leader', from, to: leader, term });
   state.leader = leader;
 }
@@ -75,27 +78,28 @@ export function isPromotable(state: RaftState): boolean {
 }
 
 /**
- * A leader sends heartbeats now. An idle one sends two in each election timeout, and no more: a
- * follower still misses one without a campaign, and the leader hears each member before it checks
- * its quorum.
+ * Schedules the next heartbeat. An idle leader sends only two per election timeout. That is enough
+ * for a follower to miss one without campaigning, and for the leader to hear from every member
+ * before each quorum check.
  */
 export function beginHeartbeat(state: RaftState): void {
   const { options, ports } = state;
   const { electionTicks, heartbeatTicks } = options;
   state.heartbeatElapsed = 0;
   state.idleHeartbeats += 1;
-  const isIdle = state.idleHeartbeats >= IDLE_HEARTBEATS;
+  const hasBecomeIdle = state.idleHeartbeats >= IDLE_HEARTBEATS;
   const idleTicks = Math.max(heartbeatTicks, Math.floor((electionTicks * 2) / 5));
-  state.heartbeatEvery = isIdle ? ports.idleHeartbeatIn(idleTicks) : heartbeatTicks;
+  state.heartbeatEvery = hasBecomeIdle ? ports.idleHeartbeatIn(idleTicks) : heartbeatTicks;
 }
 
-/** Whether the leader of an idle group has begun a longer time between two heartbeats. */
-export const isResting = ({ options, heartbeatEvery }: RaftState): boolean =>
+/** Whether the leader has switched to the longer heartbeat interval of an idle group. */
+export const isIdle = ({ options, heartbeatEvery }: RaftState): boolean =>
   heartbeatEvery > options.heartbeatTicks;
 
 /**
- * For an election timeout after a leader's message, followers ignore vote requests (thesis,
- * 4.2.3). So does the leader until it checks its quorum, which an idle one does a little later.
+ * Whether this node ignores vote requests. A follower ignores them for one election timeout after a
+ * message from the leader (thesis 4.2.3). The leader ignores them until its next quorum check,
+ * which comes slightly later in an idle group.
  */
 export const inLease = (state: RaftState): boolean =>
   state.options.checkQuorum &&

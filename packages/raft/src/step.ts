@@ -1,11 +1,11 @@
 /**
- * Compares the term of every message from another member and dispatches it.
+ * Checks the term of each message from another member, and dispatches the message.
  *
- *   term lower    ignored, except: a stale leader and a stale pre-candidate are sent the newer term
- *   term higher   entered, except: by pre-votes, and by votes while a leader is in touch (the lease)
- *   term equal    dispatched by kind and role
+ *   lower term    ignored, but a stale leader or pre-candidate is told the current term
+ *   higher term   adopted, except from pre-votes and from vote requests during the leader's lease
+ *   equal term    dispatched by message type and role
  *
- * No message makes this file throw: contradictory ones are ignored.
+ * No message causes an exception here. Inconsistent messages are ignored.
  */
 
 import { NO_MEMBER, unreachable } from './assert.ts';
@@ -17,7 +17,7 @@ import {
   ignoreVote,
 } from './election.ts';
 import { answerStaleLeader, handleAppend, handleHeartbeat } from './follower.ts';
-import { note } from './outbox.ts';
+import { trace } from './outbox.ts';
 import { handleAppendResponse, handleHeartbeatResponse } from './replication.ts';
 import { becomeFollower } from './roles.ts';
 import { inLease, type RaftState, setLeader } from './state.ts';
@@ -30,7 +30,7 @@ export function stepMessage(state: RaftState, message: Message): void {
   else if (message.term === state.term || enterTerm(state, message)) dispatch(state, message);
 }
 
-/** Otherwise the leader would not learn of the term, and the pre-candidate would campaign for ever. */
+/** Without a response, a stale leader or pre-candidate would never learn the current term. */
 function answerStale(state: RaftState, message: Message): void {
   const { preVote, checkQuorum } = state.options;
   const fromLeader = message.type === 'append' || message.type === 'heartbeat';
@@ -38,21 +38,21 @@ function answerStale(state: RaftState, message: Message): void {
   else if (message.type === 'vote' && message.pre) answerVote(state, message, false);
 }
 
-/** Handles a message with a higher term. False if the message needs no further handling. */
+/** Handles a message with a higher term. Returns false if it needs no further handling. */
 function enterTerm(state: RaftState, message: Message): boolean {
   if (message.type === 'vote' && !message.force && inLease(state)) {
     ignoreVote(state, message);
     return false;
   }
-  if (speaksOfFuture(message)) return true;
+  if (hasFutureTerm(message)) return true;
   const what = `received a ${message.type} with higher term from ${message.from}`;
-  note(state, 'info', `${state.id} [term: ${state.term}] ${what} [term: ${message.term}]`);
+  trace(state, 'info', `${state.id} [term: ${state.term}] ${what} [term: ${message.term}]`);
   becomeFollower(state, message.term, isFromLeader(message) ? message.from : NO_MEMBER);
   return true;
 }
 
-/** Pre-vote requests and grants contain a term that no member has entered yet. */
-function speaksOfFuture(message: Message): boolean {
+/** Pre-vote requests and grants carry a term that no member has started yet. */
+function hasFutureTerm(message: Message): boolean {
   if (message.type === 'vote') return message.pre;
   return message.type === 'voteResponse' && message.pre && message.granted;
 }
@@ -71,7 +71,7 @@ function dispatch(state: RaftState, message: Message): void {
       if (follow(state, message)) handleHeartbeat(state, message);
       break;
     case 'snapshot':
-      // None is well-formed.
+      // Unreachable, because `isWellFormed` rejects every snapshot.
       break;
     case 'vote':
       handleVote(state, message);
@@ -94,8 +94,8 @@ function dispatch(state: RaftState, message: Message): void {
 }
 
 /**
- * A message from this term's leader: a candidate becomes its follower. False for a second leader, whose
- * messages are rejected.
+ * Accepts the sender as this term's leader, making a candidate step down. Returns false if the term
+ * already has a different leader, in which case the message must be dropped.
  */
 function follow(state: RaftState, message: MessageOf<'append' | 'heartbeat'>): boolean {
   if (state.role === 'candidate' || state.role === 'preCandidate') {
@@ -104,7 +104,7 @@ function follow(state: RaftState, message: MessageOf<'append' | 'heartbeat'>): b
   if (state.leader === NO_MEMBER) setLeader(state, message.from);
   if (state.leader !== message.from) {
     const what = `received a message from a second leader ${message.from} in term ${state.term}`;
-    note(state, 'error', `${state.id} ${what}`);
+    trace(state, 'error', `${state.id} ${what}`);
     return false;
   }
   state.electionElapsed = 0;

@@ -1,16 +1,16 @@
 /**
- * The terms of the whole log as runs. Terms change rarely, so a few numbers in memory are enough to
- * look up the term of any entry.
+ * The terms of the entire log, run-length encoded. Terms change rarely, so a few numbers in memory
+ * are enough to look up the term of any entry.
  *
  * Invariants:
- * T1 runs are ascending in `first`, strictly ascending in `term`.
- * T2 the first run covers `first - 1`, the index before the log's first entry (0 has term 0).
+ * T1 Runs are sorted by `first`, and their terms strictly increase.
+ * T2 The first run covers `first - 1`, the index before the log's first entry. Index 0 has term 0.
  */
 
 import { assert, indexBefore, lowerIndex, NO_INDEX, NO_TERM } from './assert.ts';
 import type { Index, Term, TermRun } from './types.ts';
 
-/** An index with its term; term 0 where the term is not known. */
+/** An index and its term. The term is 0 if it is unknown. */
 export interface EntryId {
   readonly index: Index;
   readonly term: Term;
@@ -29,7 +29,7 @@ export class TermRuns {
     }
   }
 
-  /** The term at `index`; the caller has checked that the log covers it. */
+  /** Returns the term at `index`. The caller must have checked that the index is in the log. */
   at(index: Index): Term {
     return (this.#runs[this.#slotOf(index)] as TermRun).term;
   }
@@ -42,12 +42,12 @@ export class TermRuns {
     this.#runs.push(run);
   }
 
-  /** Forgets the terms at and above `index`. */
+  /** Discards the terms at and above `index`. */
   cut(index: Index): void {
     while (this.#runs.length > 1 && (this.#runs.at(-1) as TermRun).first >= index) this.#runs.pop();
   }
 
-  /** The largest index at or below `index`, and not below `floor`, whose term is at most `term`. */
+  /** Returns the largest index between `floor` and `index` whose term is at most `term`. */
   lastAtMost(index: Index, term: Term, floor: Index): EntryId {
     let end = index;
     for (let slot = this.#slotOf(index); end >= floor; slot--) {
@@ -58,13 +58,13 @@ export class TermRuns {
     return { index: end, term: NO_TERM };
   }
 
-  /** From the newest run back, because most questions are about recent entries. */
+  /** Searches backward from the newest run, because most lookups are for recent entries. */
   #slotOf(index: Index): number {
     return this.#runs.findLastIndex((run) => run.first <= index);
   }
 
   #assertAscending(before: TermRun, after: TermRun): void {
     assert(before.first < after.first, `term runs overlap at index ${after.first}`);
-    assert(before.term < after.term, `terms fall from ${before.term} to ${after.term}`);
+    assert(before.term < after.term, `terms decrease from ${before.term} to ${after.term}`);
   }
 }

@@ -1,8 +1,8 @@
 /**
- * The members of the configuration in force and their progress, in dense arrays sorted by id.
+ * The members of the active configuration and their progress, in dense arrays sorted by id.
  *
- * Invariant: `members` holds exactly voters, outgoing voters and learners of `conf`; `incoming` and
- * `outgoing` hold the same Progress objects, so counting a quorum needs no look-up.
+ * Invariant: `members` contains exactly the voters, outgoing voters and learners of `conf`.
+ * `incoming` and `outgoing` share its Progress objects, so counting a quorum needs no lookup.
  */
 
 import { assertConf, membersOf } from './confchange.ts';
@@ -19,19 +19,19 @@ export interface Tracker {
   readonly self: Progress | null;
 }
 
-/** Members of `before` keep their progress unless they are in `anew`. */
+/** Creates a tracker. Members of `before` keep their progress unless they are in `created`. */
 export function trackerOf(
   id: MemberId,
   conf: ConfState,
   next: Index,
   limits: FlowLimits,
   before: Tracker | null = null,
-  anew: ReadonlySet<MemberId> = new Set(),
+  created: ReadonlySet<MemberId> = new Set(),
 ): Tracker {
   assertConf(conf);
   const members = membersOf(conf).map((member) => {
     const learner = conf.learners.includes(member);
-    const known = before === null || anew.has(member) ? undefined : find(before.members, member);
+    const known = before === null || created.has(member) ? undefined : find(before.members, member);
     const progress = known ?? new Progress(member, learner, next, limits);
     progress.learner = learner;
     return progress;
@@ -51,14 +51,14 @@ export const find = (members: readonly Progress[], id: MemberId): Progress | und
 export const isVoter = (tracker: Tracker, member: Progress): boolean =>
   tracker.incoming.includes(member) || tracker.outgoing.includes(member);
 
-/** The highest index that a quorum has (Infinity without voters). */
+/** Returns the highest index that a quorum has, or Infinity if there are no voters. */
 export const quorumIndex = (tracker: Tracker): number =>
   jointIndex(tracker.incoming, tracker.outgoing);
 
 const voteBy = (tracker: Tracker, ballotOf: (member: Progress) => Ballot): VoteResult =>
   jointVote(tracker.incoming.map(ballotOf), tracker.outgoing.map(ballotOf));
 
-/** The outcome of the present election, and its numbers for the log. */
+/** Returns the outcome of the current election, with vote counts for logging. */
 export function tally(tracker: Tracker) {
   const voters = tracker.members.filter((member) => isVoter(tracker, member));
   return {
@@ -69,10 +69,10 @@ export function tally(tracker: Tracker) {
   };
 }
 
-/** True if a quorum has answered this question of the leader `self`. */
+/** Returns true if a quorum has answered the given leadership check of the leader `self`. */
 export const quorumAnswered = (tracker: Tracker, self: MemberId, question: number): boolean =>
   voteBy(tracker, (member) => member.id === self || member.answered >= question) === 'won';
 
-/** CheckQuorum: true if a quorum was active since the last check. */
+/** Returns true if a quorum has been active since the last check (CheckQuorum). */
 export const quorumActive = (tracker: Tracker): boolean =>
   voteBy(tracker, (member) => member.active) === 'won';

@@ -1,13 +1,13 @@
 /**
- * The types of the core's inputs and effects. The terms are those of the paper and etcd. Every
- * value here is treated as immutable once handed over; indexes and terms are plain numbers,
- * asserted to be safe integers where they enter (u64 in bytes).
+ * The types of the core's inputs and effects, named as in the Raft paper and etcd. Values are
+ * treated as immutable once they are passed in or out. Indexes and terms are u64 when encoded and
+ * plain numbers here; they are asserted to be safe integers on entry.
  */
 
 declare const brand: unique symbol;
 type Branded<T, Name extends string> = T & { readonly [brand]: Name };
 
-/** A member of the group. Allocated from the channel's log, never reused; 0 means none. */
+/** Identifies a group member. Ids are allocated in the channel's log, never reused; 0 is none. */
 export type MemberId = Branded<number, 'MemberId'>;
 export type Term = Branded<number, 'Term'>;
 export type Index = Branded<number, 'Index'>;
@@ -22,14 +22,14 @@ export interface Entry {
   readonly data: Uint8Array;
 }
 
-/** Durable besides the log (paper, figure 2: persistent state; commit is etcd's addition). */
+/** The state persisted alongside the log (paper, figure 2). As in etcd, it includes `commit`. */
 export interface HardState {
   readonly term: Term;
   readonly vote: MemberId;
   readonly commit: Index;
 }
 
-/** A configuration in force: joint while `outgoing` is not empty. All lists sorted ascending. */
+/** An active configuration. It is joint while `outgoing` is not empty. All lists are sorted. */
 export interface ConfState {
   readonly voters: readonly MemberId[];
   readonly outgoing: readonly MemberId[];
@@ -65,9 +65,9 @@ export type Message =
       readonly type: 'vote';
       readonly lastIndex: Index;
       readonly lastTerm: Term;
-      /** A pre-vote, which raises no member's term (thesis 9.6). */
+      /** Marks a pre-vote, which does not increase any member's term (thesis 9.6). */
       readonly pre: boolean;
-      /** Set by a leader transfer: passes the lease check (thesis 3.10). */
+      /** Set during a leadership transfer to bypass the lease check (thesis 3.10). */
       readonly force: boolean;
     })
   | (Addressed & {
@@ -97,7 +97,10 @@ export type Message =
 
 export type MessageOf<Type extends Message['type']> = Extract<Message, { type: Type }>;
 
-/** No member sends one, because no log is ever shortened. A frame can still hold one: `faultOf` refuses it. */
+/**
+ * Members never send snapshots, because the log is never compacted. The wire format can still
+ * encode one, and `faultOf` rejects it.
+ */
 export interface SnapshotMeta {
   readonly index: Index;
   readonly term: Term;
@@ -109,19 +112,19 @@ export interface SnapshotMeta {
 export interface Write {
   readonly seq: number;
   readonly hard: HardState | null;
-  /** Entries at and above this index are deleted first; 0 = none. */
+  /** Entries at and above this index are deleted first. 0 means no truncation. */
   readonly truncateFrom: Index;
-  /** Contiguous; begins at `truncateFrom` when that is not 0. */
+  /** Contiguous entries, starting at `truncateFrom` if that is not 0. */
   readonly entries: readonly Entry[];
 }
 
 export interface Effects {
-  /** Can be sent at once. */
+  /** Messages that can be sent immediately. */
   readonly send: readonly Message[];
   readonly write: Write | null;
-  /** Must wait until `write` (or, if null, the last issued write) is on disk. */
+  /** Messages to send once `write` is on disk or, if it is null, once the last issued write is. */
   readonly afterWrite: readonly Message[];
-  /** Committed and locally on disk: apply in order, then call `applied`. */
+  /** Entries that are committed and on the local disk. Apply them in order, then call `applied`. */
   readonly commit: readonly Entry[];
   readonly events: readonly RaftEvent[];
 }
@@ -139,7 +142,7 @@ export type RaftEvent =
       readonly pre: boolean;
     }
   | { readonly type: 'voteIgnored'; readonly from: MemberId; readonly pre: boolean }
-  /** For the log alone. */
+  /** A log line. It has no other effect. */
   | {
       readonly type: 'trace';
       readonly level: 'debug' | 'info' | 'warn' | 'error';
@@ -164,7 +167,7 @@ export interface ProgressStatus {
   readonly active: boolean;
   readonly inflight: number;
   readonly inflightFull: boolean;
-  /** Until a message arrives from the member. */
+  /** Whether replication is paused until the member responds. */
   readonly paused: boolean;
 }
 
@@ -183,12 +186,12 @@ export interface RaftStatus extends RaftStanding {
   readonly vote: MemberId;
   readonly conf: ConfState;
   readonly transferee: MemberId;
-  /** Only on the leader, itself included; sorted by id. */
+  /** The progress of every member, including the leader, sorted by id. Empty on other nodes. */
   readonly progress: readonly ProgressStatus[];
 }
 
 export interface RaftTicks {
-  /** A follower waits between this and twice as many ticks before it campaigns. */
+  /** A follower waits between one and two times this many ticks before it campaigns. */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
 }
@@ -199,36 +202,37 @@ export interface RaftOptions extends RaftTicks {
   readonly checkQuorum: boolean;
   readonly stepDownOnRemoval: boolean;
   readonly validateConfChange: boolean;
-  /** Bytes of entries in one append; at least one entry is always sent. */
+  /** The limit on entry bytes in one append. At least one entry is always sent. */
   readonly appendBytesMax: number;
   readonly inflightAppendsMax: number;
   readonly inflightBytesMax: number;
   /**
-   * Bytes in flight to a member that lacks committed entries, not counting the last append. Nobody
-   * waits for them, and a member that does not read them must not fill the buffers between. The host
-   * may change it at any time.
+   * Returns the limit on bytes in flight to a member that is missing committed entries, not
+   * counting the last append. No client is waiting for these entries, and a member that stops
+   * reading must not fill up the intermediate buffers. The host may change the limit at any time.
    */
   readonly catchUpBytesMax: () => number;
-  /** Bytes of committed entries handed out and not yet applied. */
+  /** The limit on bytes of committed entries that the host has taken but not yet applied. */
   readonly applyBytesMax: number;
 }
 
 /** Reads entries on disk synchronously. The orderer uses LMDB, tests use an array. */
 export interface EntryReader {
   /**
-   * Entries in [low, high), at least one, then as many as fit `bytesMax`. Null if the one at `low`
-   * cannot be read: allowed only for entries that are applied, which other members need.
+   * Returns entries in [low, high): at least one, and as many more as fit in `bytesMax`. Returns
+   * null if the entry at `low` cannot be read. That is allowed only for applied entries, which are
+   * read only to replicate them.
    */
   entries(low: Index, high: Index, bytesMax: number): readonly Entry[] | null;
 }
 
-/** `first` is the first index with `term`: a few runs cover the whole log. */
+/** A run of entries with the same term, starting at index `first`. */
 export interface TermRun {
   readonly first: Index;
   readonly term: Term;
 }
 
-/** The durable state. The log begins after `first - 1`, whose term opens `terms` unless it is 0. */
+/** The durable state at startup. `terms` starts with the term at `first - 1`, unless that is 0. */
 export interface RaftInit {
   readonly hard: HardState;
   /** The configuration as of `applied`. */
@@ -243,8 +247,11 @@ export interface RaftPorts {
   readonly reader: EntryReader;
   /** The only source of randomness: an integer in [0, limit). */
   readonly random: { below(limit: number): number };
-  /** The change in a config entry, given the configuration before it. Total and pure. */
+  /** Decodes a config entry as a change to `current`. Must be pure and must not throw. */
   readonly confChangeOf: (entry: Entry, current: ConfState) => ConfChange;
-  /** From 1 to `ticksMax`. A host with many groups lets their heartbeats leave together. */
+  /**
+   * Returns the ticks until an idle group's next heartbeat, from 1 to `ticksMax`. A host with many
+   * groups uses this to align their heartbeats.
+   */
   readonly idleHeartbeatIn: (ticksMax: number) => number;
 }

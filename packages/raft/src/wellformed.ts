@@ -1,20 +1,20 @@
 /**
  * Validates the numbers in a member's message before they are stored, compared or used as loop
- * limits. There are three checks:
- *   isWellFormed     does the message contradict itself? The core asks this of every message.
- *   faultOf          can an honest member say this to this receiver? The host asks this first.
- *   termsExplained   which terms can elections have reached by now? The host's clock answers.
+ * bounds. There are three checks:
+ * - `isWellFormed`: Is the message internally consistent? The core checks every message.
+ * - `faultOf`: Could a correct member have sent it to this receiver? The host checks this first.
+ * - `termsExplained`: Could elections have reached this term by now? This uses the host's clock.
  *
- * A message that fails a check has no effect and gets no reply.
+ * A message that fails a check has no effect and gets no response.
  */
 
 import { unreachable } from './assert.ts';
 import type { Index, Message, MessageOf, Role, Term } from './types.ts';
 
-/** Larger numbers are never reached by counting. The limit keeps `number + 1` a safe integer. */
+/** No counter ever reaches this limit, which guarantees that `number + 1` is a safe integer. */
 const numberMax = 2 ** 53 - 2 ** 32;
 
-/** Entries of one append: a leader sends no more, a follower takes no more. */
+/** The maximum number of entries that a leader sends, and a follower accepts, in one append. */
 export const appendEntriesMax = 4096;
 
 /** The receiver's state for the checks; `RaftCore` implements it. */
@@ -25,38 +25,39 @@ export interface Receiver {
 }
 
 export const messageFaults = [
-  /** Numbers that contradict each other. */
+  /** The message's numbers are inconsistent. */
   'badNumber',
-  /** A kind of message that no orderer sends. */
+  /** Orderers never send this type of message. */
   'kindNotInUse',
-  /** No election explains this term. */
+  /** The term is higher than elections could have reached. */
   'unexplainedTerm',
-  /** A response about entries that this leader never had. */
+  /** The response refers to entries that this leader never had. */
   'beyondLog',
 ] as const;
 
 export type MessageFault = (typeof messageFaults)[number];
 
 /**
- * Elections take longer than a millisecond, so no group has had more of them than there were
- * milliseconds since 1970. A group that is driven up to this bound can hold its next election a
- * millisecond later: the numbers cannot be used up. The constant serves receivers that do not know
- * the time yet; it is 136 years of one election a second.
+ * Returns the highest plausible term at the given time. An election takes longer than a
+ * millisecond, so no group has held more elections than there have been milliseconds since 1970. A
+ * group that is pushed up to this bound can hold its next election a millisecond later, so terms
+ * cannot be exhausted. The lower bound is for receivers that do not know the time yet. It allows
+ * one election per second for 136 years.
  */
 export function termsExplained(timeMs: number): number {
   return Math.min(Math.max(2 ** 32, timeMs), termsExplainedMax);
 }
 
-/** No clock shows this time, however wrong it is: the year 2248. */
+/** Corresponds to the year 2248, which even a badly wrong clock will not show. */
 export const termsExplainedMax = 2 ** 43;
 
-/** Null if a correct member can have sent this. `termMax` is the highest accepted term. */
+/** Returns null if a correct member could have sent this. `termMax` is the highest valid term. */
 export function faultOf(
   message: Message,
   receiver: Receiver,
   termMax: number,
 ): MessageFault | null {
-  // No log is ever shortened, so no member sends snapshots.
+  // The log is never compacted, so members never send snapshots.
   if (message.type === 'snapshot') return 'kindNotInUse';
   if (!isWellFormed(message)) return 'badNumber';
   if (message.term > termMax) return 'unexplainedTerm';
@@ -71,8 +72,9 @@ export function faultOf(
 }
 
 /**
- * A no-op begins each term but the first, and stands nowhere else: where a block stands in the log follows from that. The
- * first entry of the first term is in every log before any message, so no leader sends it.
+ * Checks that every term but the first starts with a no-op, and that no-ops appear nowhere else.
+ * The mapping from block numbers to log indexes relies on this. Every log starts out with the first
+ * entry of the first term, so a leader never sends that entry.
  */
 function isLeadersLog({ entries, prevTerm }: MessageOf<'append'>): boolean {
   if (entries.length > appendEntriesMax) return false;
@@ -97,7 +99,10 @@ export function isWellFormed(message: Message): boolean {
   if (!isNatural(message.term) || message.term === 0) return false;
   switch (message.type) {
     case 'append':
-      return allNatural(message.prevIndex, message.prevTerm, message.commit) && follows(message);
+      return (
+        allNatural(message.prevIndex, message.prevTerm, message.commit) &&
+        hasContiguousEntries(message)
+      );
     case 'appendResponse':
       return isNatural(message.index) && (!message.reject || isHint(message));
     case 'heartbeat':
@@ -121,8 +126,8 @@ function isHint(message: Extract<Message, { type: 'appendResponse'; reject: true
   return allNatural(hintIndex, hintTerm) && hintIndex <= index;
 }
 
-/** Entries follow prevIndex without gaps; their terms never fall nor pass the leader's. */
-function follows(message: MessageOf<'append'>): boolean {
+/** Checks that entries follow prevIndex without gaps, with ascending terms up to the leader's. */
+function hasContiguousEntries(message: MessageOf<'append'>): boolean {
   let index: number = message.prevIndex;
   let term: number = message.prevTerm;
   for (const entry of message.entries) {

@@ -138,7 +138,7 @@ describe('a quiet group', () => {
   test('is not passed over when a tick has something to do', () => {
     const solo = new Solo({ terms: [1] });
     const { quietTicks } = solo.core;
-    expect(() => solo.core.passQuietTicks(quietTicks + 1)).toThrow('is skipped');
+    expect(() => solo.core.passQuietTicks(quietTicks + 1)).toThrow('cannot skip a tick');
     solo.core.passQuietTicks(quietTicks);
     expect(solo.core.quietTicks).toBe(0);
   });
@@ -174,7 +174,7 @@ describe('a quiet group', () => {
       '3<heartbeat commit 0',
     ]);
     expect(leader.core.hasEffects()).toBe(false);
-    expect(() => leader.core.takeMessages()).toThrow('only messages');
+    expect(() => leader.core.takeMessages()).toThrow('other effects are pending');
     leader.core.propose(bytes('x'));
     expect(leader.core.hasOnlyMessages).toBe(false);
   });
