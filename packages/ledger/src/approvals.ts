@@ -1,21 +1,21 @@
 /**
- * The approvals that a config block needs.
+ * The approvals that a config block requires:
+ * - A change of settings or a recovery requires as many administrators as the current policy
+ *   specifies, or none if there is no policy.
+ * - A new policy must also be satisfied by its own administrators, because keys that cannot sign
+ *   would lock the channel permanently.
+ * - A new node requires the approval of its own orderer, so that no other orderer can substitute a
+ *   data directory.
+ * - Any other change follows from the previous configuration and requires no approval.
  *
- *   change          approvals
- *   settings        of as many administrators as the policy in force requires; none without a policy
- *   a new policy    besides, of as many of its own administrators as it requires: keys that cannot sign
- *                   would lock the channel for ever
- *   a recovery      of as many administrators as the policy in force requires; none without a policy
- *   a new node      of the orderer itself, so that no other one can put a directory in its place
- *   anything else   none: it follows from the configuration before it
+ * The signed bytes are as follows, where `hash` is SHA-256:
  *
- * The signed bytes (`hash` is SHA-256):
- *   settings        "cairn-config-v1\0" | channel id | hash of the block that settled the settings
- *                   before | hash(canonical settings)
- *   a recovery      "cairn-recover-v1\0" | channel id | hash of the block before | orderer's name
- *   a new node      "cairn-lost-v1\0" | channel id | id that it replaces u32, 0 for none | directory u64
+ *   settings   "cairn-config-v1\0" | channel id | hash of the last block that changed the settings
+ *              | hash(canonical settings)
+ *   recovery   "cairn-recover-v1\0" | channel id | hash of the previous block | orderer name
+ *   new node   "cairn-lost-v1\0" | channel id | replaced node id u32, or 0 | directory u64
  *
- * Naming the block before makes each approval good for one change.
+ * Including the hash of the earlier block makes each approval valid for only one change.
  */
 import { verifierOf } from './authors.ts';
 import { ByteWriter } from './byte-writer.ts';
@@ -36,7 +36,7 @@ import { type ConfigAt, nodeOf } from './membership.ts';
 import type { Hash } from './names.ts';
 import { encodeKey } from './nkey.ts';
 
-const refuse = errorsOf('CONFIG_APPROVAL');
+const invalidApproval = errorsOf('CONFIG_APPROVAL');
 
 const SETTINGS_DOMAIN = utf8('cairn-config-v1\0');
 const NODE_DOMAIN = utf8('cairn-lost-v1\0');
@@ -65,14 +65,16 @@ const approvalOf = (signer: Signer, message: Uint8Array): Approval => ({
   signature: toHex(signer.sign(message)),
 });
 
-/** False if the approval was given to other settings, or to a change after another block. */
+/** Returns false if the approval is for different settings, or is based on a different block. */
 export function isApprovalOf(
   crypto: Crypto,
   at: { readonly channelId: Hash; readonly settledBy: Hash },
   settings: ChannelSettings,
   approval: Approval,
 ): boolean {
-  return firstFalse(crypto, [approval], () => settingsSigningBytes(crypto, at, settings)) === null;
+  return (
+    verifyApprovals(crypto, [approval], () => settingsSigningBytes(crypto, at, settings)) === null
+  );
 }
 
 export function nodeSigningBytes(
@@ -106,7 +108,7 @@ export function checkRecoveryApprovals(
   return checkSigned(crypto, policies, approvals, recoverySigningBytes(place));
 }
 
-/** Null if administrators have approved these settings as the next ones; they may be those in force. */
+/** Returns null if the administrators have approved these settings, even if they are unchanged. */
 export function checkSettingsApprovals(
   crypto: Crypto,
   channelId: Hash,
@@ -119,17 +121,23 @@ export function checkSettingsApprovals(
 
 function checkSigned(
   crypto: Crypto,
-  policies: readonly DemandingPolicy[],
+  policies: readonly RequiredPolicy[],
   approvals: readonly Approval[],
   message: Uint8Array,
 ): LedgerError | null {
-  const stranger = approvals.find(({ key }) => !policies.some(({ keys }) => keys.includes(key)));
-  if (stranger !== undefined) {
-    return refuse(`${stranger.key} signed the change and is not an administrator's key`);
+  const unauthorized = approvals.find(
+    ({ key }) => !policies.some(({ keys }) => keys.includes(key)),
+  );
+  if (unauthorized !== undefined) {
+    return invalidApproval(
+      `${unauthorized.key} signed the change but is not an administrator's key`,
+    );
   }
-  const lacking = policies.map((policy) => lackingIn(policy, approvals));
-  const refusal = lacking.find((sentence) => sentence !== null);
-  return refusal === undefined ? firstFalse(crypto, approvals, () => message) : refuse(refusal);
+  const lacking = policies.map((policy) => describeMissingApprovals(policy, approvals));
+  const problem = lacking.find((sentence) => sentence !== null);
+  return problem === undefined
+    ? verifyApprovals(crypto, approvals, () => message)
+    : invalidApproval(problem);
 }
 
 export function checkApprovals(
@@ -145,23 +153,26 @@ export function checkApprovals(
   const isOfEach =
     approvals.length === added.length &&
     added.every((node) => approvals.some(({ key }) => key === node.key));
-  if (!isOfEach) return refuse('each new node is approved by its own orderer, and nothing else');
-  return firstFalse(crypto, approvals, ({ key }) => {
+  if (!isOfEach)
+    return invalidApproval(
+      'each new node must be approved by its own orderer, and no other approvals are allowed',
+    );
+  return verifyApprovals(crypto, approvals, ({ key }) => {
     const node = added.find((each) => each.key === key)!;
     const replaced = replacedBy(before, node);
     return nodeSigningBytes(channelId, { replaced, directory: node.directory });
   });
 }
 
-interface DemandingPolicy extends AdminPolicy {
+interface RequiredPolicy extends AdminPolicy {
   readonly isNew: boolean;
 }
 
-/** The policy in force, and the one that the change brings in. */
+/** Returns the current policy and the policy that the change introduces. */
 function policiesFor(
   { policies: { admins: before } }: Pick<ChannelSettings, 'policies'>,
   { policies: { admins: after } }: Pick<ChannelSettings, 'policies'>,
-): DemandingPolicy[] {
+): RequiredPolicy[] {
   const isSame = before?.required === after?.required && before?.keys.join() === after?.keys.join();
   return [
     ...(before === undefined ? [] : [{ ...before, isNew: false }]),
@@ -178,8 +189,8 @@ export function approversOf(
 
 const KEYS_NAMED_MAX = 5;
 
-function lackingIn(
-  { keys, required, isNew }: DemandingPolicy,
+function describeMissingApprovals(
+  { keys, required, isNew }: RequiredPolicy,
   approvals: readonly Approval[],
 ): string | null {
   const unsigned = keys.filter((key) => !approvals.some((approval) => approval.key === key));
@@ -190,15 +201,15 @@ function lackingIn(
   const missing = others > 0 ? `${named} and ${others} others` : named;
   const whose = isNew
     ? 'the new policy takes effect only if its own administrators sign the change'
-    : 'administrators have to sign the change';
-  return `${whose}: ${signed} of ${required} signatures are there, missing are those of ${missing}`;
+    : 'administrators must sign the change';
+  return `${whose}: ${signed} of ${required} required signatures are present; not yet signed by ${missing}`;
 }
 
-/** Id of the node that a new node of this name replaces; 0 for none. */
+/** Returns the id of the node that a new node with this name replaces, or 0 if there is none. */
 export const replacedBy = ({ config }: Pick<ConfigAt, 'config'>, { name }: Pick<Node, 'name'>) =>
   nodeOf(config, name)?.id ?? 0;
 
-function firstFalse(
+function verifyApprovals(
   crypto: Crypto,
   approvals: readonly Approval[],
   messageFor: (approval: Approval) => Uint8Array,
@@ -206,7 +217,7 @@ function firstFalse(
   for (const approval of approvals) {
     const verifier = verifierOf(crypto, approval.key);
     if (verifier.verify(messageFor(approval), signatureOf(approval))) continue;
-    return refuse(`the signature of ${approval.key} is not one of this change`);
+    return invalidApproval(`the signature of ${approval.key} is not valid for this change`);
   }
   return null;
 }

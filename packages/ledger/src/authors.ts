@@ -1,6 +1,7 @@
 /**
- * Verifies the author's signature of a transaction, because a block only proves that the orderers ordered it. Keeps the
- * verifiers of all keys: making one takes about a millisecond.
+ * Verifies authors' signatures on transactions. A block by itself proves only that the orderers
+ * ordered a transaction. Verifiers are cached by key, because creating one takes about a
+ * millisecond.
  */
 import { toHex } from './bytes.ts';
 import type { Crypto, Verifier } from './crypto.ts';
@@ -19,16 +20,16 @@ export interface SignedMessage {
 
 export class AuthorVerifier {
   readonly #crypto: Crypto;
-  /** By key; an error for an invalid one. */
+  /** Maps each key to its verifier, or to an error if the key is invalid. */
   readonly #verifiers = new Map<string, Verifier | LedgerError>();
-  /** By key as text, because one is needed for each block. */
+  /** Caches the orderers' verifiers by encoded key, because every block needs one. */
   readonly ofOrderers = new Map<string, Verifier>();
 
   constructor(crypto: Crypto) {
     this.#crypto = crypto;
   }
 
-  /** False also for a transaction without author, and for an invalid key. */
+  /** Returns false if the transaction has no author, an invalid key or an invalid signature. */
   isSigned(transaction: Transaction, channelId: Hash): boolean {
     const { author, signature } = transaction;
     if (author === undefined || signature === undefined) return false;
@@ -57,14 +58,14 @@ export class AuthorVerifier {
 
 const known = new WeakMap<Crypto, AuthorVerifier>();
 
-/** One for all callers with the same `Crypto`, which share its verifiers. */
+/** Returns the `AuthorVerifier` that is shared by all users of the same `Crypto`. */
 export function authorsOf(crypto: Crypto): AuthorVerifier {
   const found = known.get(crypto) ?? new AuthorVerifier(crypto);
   known.set(crypto, found);
   return found;
 }
 
-/** The verifier of an orderer, by its key (`U...`). */
+/** Returns the verifier for an orderer's key (`U...`). */
 export function verifierOf(crypto: Crypto, key: string): Verifier {
   const authors = authorsOf(crypto);
   const verifier =

@@ -1,9 +1,11 @@
 /**
- * A block: header 142 | signature 64 | body. Built with one copy, read with none.
+ * A block: header 142 | signature 64 | body. Building copies the data once, and decoding never
+ * does.
  *
- * Invariants of a `Block`: `bytes` is exactly one block and is never written again; `hash` is the
- * hash of its first 142 bytes; `header.bodyBytes` is the number of bytes after the signature; the
- * body has been scanned. Root, signature and chain are *not* part of that: see `verify.ts`.
+ * Invariants of a `Block`: `bytes` is exactly one block and is never modified, `hash` is the hash
+ * of its first 142 bytes, `header.bodyBytes` is the number of bytes after the signature, and the
+ * body has been scanned. The Merkle root, signature and chain link are *not* verified; see
+ * `verify.ts`.
  */
 import { type BodyIndex, countTransactions, scanBody } from './body.ts';
 import { ByteWriter } from './byte-writer.ts';
@@ -22,7 +24,7 @@ import {
 import { merkleLeaves, merkleRoot } from './merkle.ts';
 import { asHash, type BlockNumber, type Hash } from './names.ts';
 
-/** Header and signature, the first 206 bytes of a block: enough to verify the signature. */
+/** The header and signature (the first 206 bytes), which suffice to verify the signature. */
 export interface BlockHead {
   readonly header: BlockHeader;
   readonly hash: Hash;
@@ -44,17 +46,20 @@ export interface BuildOptions {
   /** Null only for block 0, whose signature is zeros. */
   readonly signer: Signer | null;
   readonly header: HeaderFields;
-  /** Each holds one or more transactions in body form: length u32 | 0x00 | transaction. */
+  /** Each part holds one or more transactions in body form: length u32 | 0x00 | transaction. */
   readonly parts: readonly Uint8Array[];
 }
 
-/** Where header and signature are written. */
-const HEAD_ROOM = new Uint8Array(BODY_OFFSET);
+/** Placeholder bytes for the header and signature. */
+const EMPTY_HEAD = new Uint8Array(BODY_OFFSET);
 
 /** Copies the parts once. Throws a `LedgerError` if they are not well-formed or too large. */
 export function buildBlock({ crypto, signer, header: fields, parts }: BuildOptions): Block {
-  assert((signer === null) === (fields.number === 0), 'exactly block 0 is unsigned');
-  const bytes = concatBytes(HEAD_ROOM, ...parts);
+  assert(
+    (signer === null) === (fields.number === 0),
+    'block 0 must be unsigned, and all other blocks must be signed',
+  );
+  const bytes = concatBytes(EMPTY_HEAD, ...parts);
   if (bytes.length > BLOCK_BYTES_MAX) throw tooLarge(bytes.length);
   const count = countTransactions(bytes, BODY_OFFSET, bytes.length, TRANSACTIONS_MAX);
   const body = orThrow(scanBody(bytes, BODY_OFFSET, bytes.length, count));
@@ -69,11 +74,14 @@ export function buildBlock({ crypto, signer, header: fields, parts }: BuildOptio
   return { header, hash, signature: signatureOf(bytes), bytes, body, leaves };
 }
 
-/** Enough to verify the signature: without it, an invalid body is no evidence against any member. */
+/**
+ * Decodes just enough to verify the signature. An invalid body is evidence against a member only if
+ * the signature is valid.
+ */
 export function decodeBlockHead(crypto: Crypto, bytes: Uint8Array): BlockHead | LedgerError {
   if (bytes.length > BLOCK_BYTES_MAX) return tooLarge(bytes.length);
   if (bytes.length < BODY_OFFSET) {
-    return new LedgerError('HEADER_LENGTH', `a block has at least ${BODY_OFFSET} bytes`);
+    return new LedgerError('HEADER_LENGTH', `a block must have at least ${BODY_OFFSET} bytes`);
   }
   const headerBytes = viewOf(bytes, 0, HEADER_BYTES);
   const header = decodeHeader(headerBytes);
@@ -81,14 +89,14 @@ export function decodeBlockHead(crypto: Crypto, bytes: Uint8Array): BlockHead | 
   return { header, hash: blockHash(crypto, headerBytes), signature: signatureOf(bytes) };
 }
 
-/** Reads the body that belongs to `head`; `bytes` are the same that `head` was read from. */
+/** Decodes the body of `head`. `bytes` must be the buffer that `head` was decoded from. */
 export function decodeBlockBody(head: BlockHead, bytes: Uint8Array): Block | LedgerError {
   const { bodyBytes, transactionCount } = head.header;
   if (bodyBytes !== bytes.length - BODY_OFFSET) {
     const found = bytes.length - BODY_OFFSET;
     return new LedgerError(
       'BLOCK_BODY_BYTES',
-      `the header says ${bodyBytes} bytes of body, there are ${found}`,
+      `the header specifies a body of ${bodyBytes} bytes, but the body has ${found}`,
     );
   }
   const body = scanBody(bytes, BODY_OFFSET, bytes.length, transactionCount);
@@ -96,7 +104,7 @@ export function decodeBlockBody(head: BlockHead, bytes: Uint8Array): Block | Led
   return { ...head, bytes, body, leaves: undefined };
 }
 
-/** Checks only the structure, strictly. The block keeps `bytes`, which must not change afterwards. */
+/** Validates only the structure. The block references `bytes`, which must not be modified. */
 export function decodeBlock(crypto: Crypto, bytes: Uint8Array): Block | LedgerError {
   const head = decodeBlockHead(crypto, bytes);
   return head instanceof LedgerError ? head : decodeBlockBody(head, bytes);
@@ -121,17 +129,18 @@ function signatureOf(bytes: Uint8Array): Uint8Array {
 }
 
 function tooLarge(length: number): LedgerError {
-  const message = `a block has at most ${BLOCK_BYTES_MAX} bytes, not ${length}`;
+  const message = `a block can have at most ${BLOCK_BYTES_MAX} bytes, not ${length}`;
   return new LedgerError('BLOCK_TOO_LARGE', message);
 }
 
 /**
- * The 142 bytes that stand for a block: what is hashed, chained and signed.
+ * The 142-byte block header, which is the part that is hashed, chained and signed.
  *
  *   0x01 | kind | channel id 32 | number u64 | previousHash 32 | transactionsRoot 32
- *   | transactionCount u32 | bodyBytes u32 | timestampMs u64 | term u64 | proposer u32 | configNumber u64
+ *   | transactionCount u32 | bodyBytes u32 | timestampMs u64 | term u64 | proposer u32
+ *   | configNumber u64
  *
- * Encoding and decoding are inverse to each other on everything `decodeHeader` accepts.
+ * Every header that `decodeHeader` accepts encodes back to the same bytes.
  */
 
 export const HEADER_VERSION = 0x01;
@@ -145,7 +154,7 @@ export interface BlockHeader {
   /** Hash of block 0; zeros in block 0 itself. */
   readonly channelId: Hash;
   readonly number: BlockNumber;
-  /** Hash of the block before; zeros in block 0. */
+  /** Hash of the previous block; zeros in block 0. */
   readonly previousHash: Hash;
   readonly transactionsRoot: Hash;
   /** At least 1; exactly 1 in a config block. */
@@ -176,7 +185,7 @@ const OFFSET = {
   configNumber: 134,
 } as const;
 
-assert(OFFSET.configNumber + 8 === HEADER_BYTES, 'the header layout fills the header');
+assert(OFFSET.configNumber + 8 === HEADER_BYTES, 'the header fields must add up to HEADER_BYTES');
 
 export function encodeHeader(header: BlockHeader): Uint8Array {
   const bytes = new ByteWriter(HEADER_BYTES)
@@ -193,20 +202,20 @@ export function encodeHeader(header: BlockHeader): Uint8Array {
     .u32(header.proposer)
     .u64(header.configNumber)
     .finish();
-  assert(bytes.length === HEADER_BYTES, 'a hash in a header has 32 bytes');
+  assert(bytes.length === HEADER_BYTES, 'a hash in a header must be 32 bytes');
   return bytes;
 }
 
 /** Reads exactly 142 bytes. The hashes are views of `bytes`. */
 export function decodeHeader(bytes: Uint8Array): BlockHeader | LedgerError {
   if (bytes.length !== HEADER_BYTES) {
-    return new LedgerError('HEADER_LENGTH', `a header has ${HEADER_BYTES} bytes`);
+    return new LedgerError('HEADER_LENGTH', `a header must be ${HEADER_BYTES} bytes`);
   }
   if (bytes[OFFSET.version] !== HEADER_VERSION) {
-    return new LedgerError('HEADER_VERSION', 'a header begins with version 0x01');
+    return new LedgerError('HEADER_VERSION', 'a header must start with version 0x01');
   }
   if (bytes[OFFSET.kind]! > 1) {
-    return new LedgerError('HEADER_KIND', 'the kind of a block is 0 (data) or 1 (config)');
+    return new LedgerError('HEADER_KIND', 'the block kind must be 0 (data) or 1 (config)');
   }
   const header = readFields(bytes);
   return checkNumbers(header) ?? checkCount(header) ?? header;
@@ -237,14 +246,17 @@ function checkNumbers(header: BlockHeader): LedgerError | null {
   if (isSafe && timestampMs <= TIMESTAMP_MS_MAX) return null;
   return new LedgerError(
     'HEADER_NUMBER_RANGE',
-    'number, term and configNumber lie below 2^53 and timestampMs before the year 10000',
+    'number, term and configNumber must be below 2^53, and timestampMs must be before the year 10000',
   );
 }
 
 function checkCount({ kind, transactionCount }: BlockHeader): LedgerError | null {
-  if (transactionCount < 1) return new LedgerError('HEADER_COUNT', 'there are no empty blocks');
+  if (transactionCount < 1) return new LedgerError('HEADER_COUNT', 'a block must not be empty');
   if (kind === 'data' || transactionCount === 1) return null;
-  return new LedgerError('HEADER_CONFIG_COUNT', 'a config block holds exactly one transaction');
+  return new LedgerError(
+    'HEADER_CONFIG_COUNT',
+    'a config block must contain exactly one transaction',
+  );
 }
 
 function readHash(bytes: Uint8Array, offset: number): Hash {
@@ -253,9 +265,9 @@ function readHash(bytes: Uint8Array, offset: number): Hash {
 
 /** hash(0x02 | header). */
 export function blockHash(crypto: Crypto, headerBytes: Uint8Array): Hash {
-  assert(headerBytes.length === HEADER_BYTES, 'a block hash is taken of exactly one header');
+  assert(headerBytes.length === HEADER_BYTES, 'blockHash() requires exactly one header');
   return asHash(crypto.sha256(concatBytes(BLOCK_HASH_PREFIX, headerBytes)));
 }
 
-/** What the proposer signs: domain | blockHash. */
+/** Returns the bytes that the proposer signs: domain | blockHash. */
 export const signingBytes = (hash: Hash): Uint8Array => concatBytes(SIGNING_DOMAIN, hash);

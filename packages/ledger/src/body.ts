@@ -1,9 +1,11 @@
 /**
- * The body of a block or batch frame: a run of { length u32 | 0x00 | transaction }.
+ * The body of a block or batch frame: a sequence of { length u32 | 0x00 | transaction }.
  *
- * Scanned once, without a copy, into offsets; everything later reads slices of the same buffer.
- * Invariant of a `BodyIndex`: its ranges tile [offset, end) exactly, in order, and every
- * transaction in it has passed `checkTransaction`.
+ * A body is scanned once into offsets, without copying. All later reads are slices of the same
+ * buffer.
+ *
+ * Invariant: The ranges of a `BodyIndex` cover [offset, end) exactly and in order, and each of its
+ * transactions has passed `checkTransaction`.
  */
 import { compareSlices, readAscii, readU32, utf8 } from './bytes.ts';
 import { assert, LedgerError } from './errors.ts';
@@ -29,16 +31,19 @@ export interface BodyIndex extends IdsInPlace {
   idOrder?: IdOrder | undefined;
 }
 
-/** Scans exactly `count` transactions that must fill [offset, end) of `bytes`. A channel has narrower limits. */
+/**
+ * Scans exactly `count` transactions, which must fill [offset, end) of `bytes`. Enforces only the
+ * limits of the format, not the stricter limits of a channel.
+ */
 export function scanBody(
   bytes: Uint8Array,
   offset: number,
   end: number,
   count: number,
 ): BodyIndex | LedgerError {
-  assert(offset >= 0 && offset <= end && end <= bytes.length, 'a body lies within its buffer');
-  const refusal = checkCount(count, end - offset);
-  if (refusal !== null) return refusal;
+  assert(offset >= 0 && offset <= end && end <= bytes.length, 'a body must be within its buffer');
+  const error = checkCount(count, end - offset);
+  if (error !== null) return error;
   const body: BodyIndex = {
     bytes,
     count,
@@ -63,7 +68,7 @@ export function scanBody(
     position = transactionEnd;
   }
   if (position === end) return body;
-  return new LedgerError('BODY_TRAILING_BYTES', 'bytes follow the last transaction');
+  return new LedgerError('BODY_TRAILING_BYTES', 'unexpected bytes follow the last transaction');
 }
 
 function checkAt(
@@ -74,7 +79,7 @@ function checkAt(
 ): LedgerError | null {
   if (transactionEnd > end) return truncated();
   if (bytes[start - 1] !== LEAF_PREFIX) {
-    return new LedgerError('TX_PREFIX', 'a transaction in a body is preceded by 0x00');
+    return new LedgerError('TX_PREFIX', 'a transaction in a body must be preceded by 0x00');
   }
   return checkTransaction(bytes, start, transactionEnd);
 }
@@ -83,7 +88,7 @@ function checkAt(
 function checkCount(count: number, bodyBytes: number): LedgerError | null {
   if (!Number.isInteger(count) || count < 1 || count > TRANSACTIONS_MAX) {
     const allowed = `1 to ${TRANSACTIONS_MAX}`;
-    return new LedgerError('BODY_COUNT', `a body has ${allowed} transactions, not ${count}`);
+    return new LedgerError('BODY_COUNT', `a body must have ${allowed} transactions, not ${count}`);
   }
   const bytesMin = count * (TRANSACTION_PREFIX_BYTES + TRANSACTION_BYTES_MIN);
   return bodyBytes < bytesMin ? truncated() : null;
@@ -105,7 +110,7 @@ export function countTransactions(
 }
 
 export function idAt(body: BodyIndex, index: number): TxId {
-  assert(index >= 0 && index < body.count, 'a transaction index lies within its body');
+  assert(index >= 0 && index < body.count, 'a transaction index must be within its body');
   return readAscii(body.bytes, body.idStarts[index]!, body.idLengths[index]!) as TxId;
 }
 
@@ -119,9 +124,9 @@ export function idOrderOf(body: BodyIndex): IdOrder {
   return body.idOrder;
 }
 
-/** Views, not copies. */
+/** Returns the transaction at `index`. Its byte fields are views of the body, not copies. */
 export function transactionAt(body: BodyIndex, index: number): Transaction {
-  assert(index >= 0 && index < body.count, 'a transaction index lies within its body');
+  assert(index >= 0 && index < body.count, 'a transaction index must be within its body');
   return readTransaction(body.bytes, body.starts[index]!, body.ends[index]!);
 }
 
@@ -147,10 +152,10 @@ export function duplicateId(body: BodyIndex): TxId | null {
 }
 
 function truncated(): LedgerError {
-  return new LedgerError('TX_TRUNCATED', 'the bytes end inside a transaction');
+  return new LedgerError('TX_TRUNCATED', 'the transaction is truncated');
 }
 
-/** Ids in a buffer: id i has the `idLengths[i]` bytes from `idStarts[i]` on, none of them 0. */
+/** Ids stored in a buffer. Id i is the `idLengths[i]` nonzero bytes at `idStarts[i]`. */
 export interface IdsInPlace {
   readonly bytes: Uint8Array;
   readonly count: number;
@@ -159,16 +164,16 @@ export interface IdsInPlace {
 }
 
 export interface IdOrder {
-  /** Every position once, by ascending id. */
+  /** All positions, sorted by id. */
   readonly positions: Uint32Array;
   readonly isAscending: boolean;
   readonly isDistinct: boolean;
 }
 
-/** The sort compares all neighbours in its result, so an id that is there twice is noticed. */
+/** Detects duplicates while sorting: a sort must compare every adjacent pair of its result. */
 export function orderIds(ids: IdsInPlace): IdOrder {
   const positions = Uint32Array.from({ length: ids.count }, (_, position) => position);
-  const isAscending = ascends(ids);
+  const isAscending = areIdsAscending(ids);
   let isDistinct = true;
   if (!isAscending) {
     positions.sort((one, other) => {
@@ -180,7 +185,7 @@ export function orderIds(ids: IdsInPlace): IdOrder {
   return { positions, isAscending, isDistinct };
 }
 
-function ascends(ids: IdsInPlace): boolean {
+function areIdsAscending(ids: IdsInPlace): boolean {
   for (let i = 1; i < ids.count; i++) if (compareAt(ids, i - 1, i) >= 0) return false;
   return true;
 }

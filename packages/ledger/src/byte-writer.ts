@@ -1,16 +1,16 @@
-/** Writes fixed layouts, big-endian, into memory that grows. */
+/** Writes big-endian binary layouts into a growable buffer. */
 import { viewOf, writeU32, writeU64 } from './bytes.ts';
 import { assert } from './errors.ts';
 
 /** Enough for most records and frames. */
-const FIRST_BYTES = 256;
+const INITIAL_BYTES = 256;
 
-/** Writers share memory, because an array with memory of its own costs more than a small record. */
+/** Small writers share a pool, because a separate allocation costs more than writing a record. */
 const SHARED_BYTES = 32 * 1024;
 let shared = new Uint8Array(SHARED_BYTES);
 let sharedUsed = 0;
 
-function memoryOf(count: number): Uint8Array {
+function allocate(count: number): Uint8Array {
   if (count > SHARED_BYTES / 8) return new Uint8Array(count);
   if (sharedUsed + count > SHARED_BYTES) {
     shared = new Uint8Array(SHARED_BYTES);
@@ -25,11 +25,11 @@ export class ByteWriter {
   length = 0;
   #bytes: Uint8Array;
 
-  constructor(expectedBytes = FIRST_BYTES) {
-    this.#bytes = memoryOf(expectedBytes);
+  constructor(expectedBytes = INITIAL_BYTES) {
+    this.#bytes = allocate(expectedBytes);
   }
 
-  /** Makes room for so many more bytes at once, because memory that grows is copied. */
+  /** Reserves space for `count` more bytes in one step, to avoid copying the buffer repeatedly. */
   reserve(count: number): this {
     const needed = this.length + count;
     if (needed > this.#bytes.length) this.#grow(needed);
@@ -37,12 +37,12 @@ export class ByteWriter {
   }
 
   #grow(size: number): void {
-    const larger = memoryOf(size);
+    const larger = allocate(size);
     larger.set(this.#bytes.subarray(0, this.length));
     this.#bytes = larger;
   }
 
-  /** Returns where the next so many bytes begin. */
+  /** Claims the next `count` bytes and returns their offset. */
   #take(count: number): number {
     const start = this.length;
     const end = start + count;
@@ -52,7 +52,7 @@ export class ByteWriter {
   }
 
   u8(value: number): this {
-    assert(Number.isInteger(value) && value >= 0 && value <= 0xff, 'a byte is from 0 to 255');
+    assert(Number.isInteger(value) && value >= 0 && value <= 0xff, 'a byte must be from 0 to 255');
     const at = this.#take(1);
     this.#bytes[at] = value;
     return this;
@@ -80,14 +80,14 @@ export class ByteWriter {
     return this;
   }
 
-  /** For ids and names, which are ASCII. */
+  /** Writes an ASCII string, such as an id or a name. */
   ascii(text: string): this {
     const at = this.#take(text.length);
     for (let i = 0; i < text.length; i++) this.#bytes[at + i] = text.charCodeAt(i);
     return this;
   }
 
-  /** The bytes written so far. A view. */
+  /** Returns a view of the bytes written so far. */
   finish(): Uint8Array {
     return viewOf(this.#bytes, 0, this.length);
   }

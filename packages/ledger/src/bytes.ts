@@ -1,12 +1,12 @@
 /**
- * Bytes without Node: integers, hex, base64 and text on plain `Uint8Array`, so that this package
- * runs in a browser. Integers are big-endian. A u64 is a safe integer here: readers return NaN for
- * a larger one and callers refuse it.
+ * Integer, hex, base64 and text codecs on plain `Uint8Array`. They avoid Node APIs so that this
+ * package runs in a browser. Integers are big-endian. A u64 is represented as a safe integer:
+ * readers return NaN for larger values, which callers must reject.
  */
 import { bytesToHex, concatBytes as joined } from '@noble/hashes/utils.js';
 import { assert, LedgerError } from './errors.ts';
 
-// This package is compiled without the types of DOM and Node; both hosts have these.
+// This package is compiled without DOM or Node types, but both environments provide these.
 declare const TextEncoder: new () => { encode(text: string): Uint8Array };
 declare const TextDecoder: new (
   label: string,
@@ -17,8 +17,9 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /**
- * The bytes of a `Uint8Array`, also of one from another realm, for which `instanceof` is false: a vm context such as
- * that of jest, or another frame. Null for anything else. Nothing is copied.
+ * Returns a `Uint8Array` as a view in the current realm, without copying, or null for any other
+ * value. `instanceof` is false for arrays from another realm, such as a Jest vm context or an
+ * iframe.
  */
 export function asBytes(value: unknown): Uint8Array | null {
   if (value instanceof Uint8Array) return value;
@@ -27,7 +28,7 @@ export function asBytes(value: unknown): Uint8Array | null {
   return isBytes ? new Uint8Array(value.buffer, value.byteOffset, value.byteLength) : null;
 }
 
-/** The noble libraries refuse Node's buffers of another realm. */
+/** Converts to the current realm, because the noble libraries reject Buffers from other realms. */
 export const ownBytes = (bytes: Uint8Array): Uint8Array => asBytes(bytes) ?? bytes;
 
 export const toHex = (bytes: Uint8Array): string => bytesToHex(ownBytes(bytes));
@@ -39,7 +40,7 @@ export function utf8(text: string): Uint8Array {
   return ownBytes(encoder.encode(text));
 }
 
-/** Null if the bytes are not UTF-8. */
+/** Returns null if the bytes are not valid UTF-8. */
 export function utf8Decode(bytes: Uint8Array): string | null {
   try {
     return decoder.decode(bytes);
@@ -48,7 +49,7 @@ export function utf8Decode(bytes: Uint8Array): string | null {
   }
 }
 
-/** For bytes known to be ASCII, such as a checked transaction id. */
+/** Decodes bytes that are known to be ASCII, such as a validated transaction id. */
 export function readAscii(bytes: Uint8Array, start: number, length: number): string {
   return decoder.decode(bytes.subarray(start, start + length));
 }
@@ -73,14 +74,14 @@ export function writeU32(target: Uint8Array, offset: number, value: number): voi
 
 const TWO_POW_32 = 0x1_0000_0000;
 
-/** A plain `Uint8Array`, also of Node's buffers, whose `subarray` costs twice as much. */
+/** Returns a plain `Uint8Array` view even of a Buffer, whose `subarray` is twice as slow. */
 export function viewOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
-  // Node's buffers share memory, so a longer view would show unrelated bytes.
-  assert(start >= 0 && start <= end && end <= bytes.length, 'a view lies within its bytes');
+  // Node Buffers share a memory pool, so an out-of-bounds view would expose unrelated bytes.
+  assert(start >= 0 && start <= end && end <= bytes.length, 'a view must be within its buffer');
   return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
 }
 
-/** NaN if the value is over `Number.MAX_SAFE_INTEGER`. */
+/** Returns NaN if the value exceeds `Number.MAX_SAFE_INTEGER`. */
 export function readU64(bytes: Uint8Array, offset: number): number {
   const value = readU32(bytes, offset) * TWO_POW_32 + readU32(bytes, offset + 4);
   return Number.isSafeInteger(value) ? value : Number.NaN;
@@ -92,14 +93,14 @@ export function writeU64(target: Uint8Array, offset: number, value: number): voi
   writeU32(target, offset + 4, value % TWO_POW_32);
 }
 
-/** Not constant-time: for public values only. */
+/** Does not run in constant time, so use it only for public values. */
 export function equalBytes(left: Uint8Array, right: Uint8Array): boolean {
   if (left.length !== right.length) return false;
   for (let i = 0; i < left.length; i++) if (left[i] !== right[i]) return false;
   return true;
 }
 
-/** Bytewise order: below 0 if the left one comes first. A slice comes before those that begin with it. */
+/** Compares two slices lexicographically. Returns a negative number if the left sorts first. */
 export function compareSlices(
   left: Uint8Array,
   leftStart: number,
@@ -120,7 +121,7 @@ export function isZero(bytes: Uint8Array): boolean {
   return bytes.every((byte) => byte === 0);
 }
 
-/** Lower case only: one value has one spelling. Throws `BAD_HEX`. */
+/** Accepts only lowercase hex, so that each value has one encoding. Throws `BAD_HEX`. */
 export function fromHex(text: string): Uint8Array {
   if (text.length % 2 !== 0 || !/^[0-9a-f]*$/.test(text)) {
     throw new LedgerError('BAD_HEX', 'hex must be an even number of the characters 0-9a-f');
@@ -131,7 +132,7 @@ export function fromHex(text: string): Uint8Array {
   return bytes;
 }
 
-/** Bytes as digits of `width` bits each, without padding (RFC 4648). */
+/** Creates an unpadded RFC 4648 codec with `width` bits per character. */
 export function digitsOf(alphabet: string, width: number) {
   const codes = utf8(alphabet);
   const mask = codes.length - 1;
@@ -152,7 +153,7 @@ export function digitsOf(alphabet: string, width: number) {
       if (bits > 0) text[offset] = codes[(buffered << (width - bits)) & mask]!;
       return decoder.decode(text);
     },
-    /** Null for another character, or if unused bits are not zero. */
+    /** Returns null if a character is invalid or the unused bits are not zero. */
     read(text: string): Uint8Array | null {
       const bytes = new Uint8Array(Math.floor((text.length * width) / 8));
       let buffered = 0;
@@ -174,11 +175,11 @@ export function digitsOf(alphabet: string, width: number) {
 
 const base64 = digitsOf('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/', 6);
 
-/** RFC 4648 section 4, with padding. */
+/** Encodes as padded base64 (RFC 4648 section 4). */
 export const toBase64 = (bytes: Uint8Array): string =>
   base64.write(bytes).padEnd(4 * Math.ceil(bytes.length / 3), '=');
 
-/** Strict: padding required, unused bits zero, nothing else. Throws `BAD_BASE64`. */
+/** Accepts only canonical base64, with padding and zero unused bits. Throws `BAD_BASE64`. */
 export function fromBase64(text: string): Uint8Array {
   const bytes = text.length % 4 === 0 ? base64.read(text.replace(/={1,2}$/, '')) : null;
   if (bytes !== null) return bytes;

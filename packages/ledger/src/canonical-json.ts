@@ -1,6 +1,7 @@
 /**
- * RFC 8785 (JSON Canonicalization Scheme) for the values Cairn writes: objects, arrays, strings,
- * booleans, null and safe integers. One value has one spelling, so that a document can be hashed.
+ * RFC 8785 (JSON Canonicalization Scheme) for the values that Cairn writes: objects, arrays,
+ * strings, booleans, null and safe integers. Each value has one encoding, so documents can be
+ * hashed.
  */
 import { LedgerError } from './errors.ts';
 
@@ -18,7 +19,7 @@ export function canonicalJson(value: JsonValue): string {
   if (typeof value === 'number') return canonicalInteger(value);
   if (typeof value === 'string') return canonicalString(value);
   if (isArray(value)) return `[${value.map(canonicalJson).join(',')}]`;
-  // The default order of `sort` is by UTF-16 code units, which is what RFC 8785 asks for.
+  // By default `sort` compares UTF-16 code units, as RFC 8785 requires.
   const members = Object.keys(value)
     .sort()
     .map((key) => `${canonicalString(key)}:${canonicalJson(value[key]!)}`);
@@ -27,12 +28,12 @@ export function canonicalJson(value: JsonValue): string {
 
 function canonicalInteger(value: number): string {
   if (Number.isSafeInteger(value)) return String(value === 0 ? 0 : value);
-  throw new LedgerError('CONFIG_FIELD', 'numbers are safe integers');
+  throw new LedgerError('CONFIG_FIELD', 'numbers must be safe integers');
 }
 
 function canonicalString(value: string): string {
   if (!/\p{Surrogate}/u.test(value)) return JSON.stringify(value);
-  throw new LedgerError('CONFIG_FIELD', 'strings are well-formed Unicode');
+  throw new LedgerError('CONFIG_FIELD', 'strings must be well-formed Unicode');
 }
 
 function isArray(value: JsonValue): value is readonly JsonValue[] {

@@ -1,6 +1,6 @@
 /**
- * A walk along a channel's blocks: the configuration evolves at config blocks, and each block is
- * judged by the keys of the newest configuration with a smaller number.
+ * Verifies a channel's blocks in sequence. Config blocks update the configuration, and each block
+ * is verified with the keys of the latest configuration that precedes it.
  */
 import { verifierOf } from './authors.ts';
 import { type Block, type BlockHead, decodeBlock } from './block.ts';
@@ -27,7 +27,7 @@ export type ChainVerdict =
   | { readonly ok: true; readonly state: ChainState }
   | {
       readonly ok: false;
-      /** The first bad block, by its position in the chain. */
+      /** The position of the first invalid block in the chain. */
       readonly number: BlockNumber;
       readonly reason: ChainFault;
       readonly message: string;
@@ -39,7 +39,7 @@ export function startChain(crypto: Crypto, genesis: Block): ChainState | LedgerE
   return resumeChain(genesis.hash, genesis, configAfter(null, genesis, config));
 }
 
-/** Begins after a block that the caller trusts. `config` is in force for the *next* block. */
+/** Resumes after a block that the caller trusts. `config` applies to the *next* block. */
 export function resumeChain(
   channelId: Hash,
   { header: { number, timestampMs, term }, hash }: Block,
@@ -55,7 +55,7 @@ export function expectationsOf(
 ): BlockExpectations {
   const { config } = state.config;
   const proposerOf: VerifierOf = (proposer, kind) => {
-    // A node without a vote proposes nothing but a recovery, which `verifyBlockRules` checks.
+    // A non-voting node may propose only a recovery, which `verifyBlockRules` checks.
     const nodes = kind === 'config' ? config.nodes : proposersOf(config);
     const node = nodes.find(({ id }) => id === proposer);
     return node && verifierOf(crypto, node.key);
@@ -66,10 +66,10 @@ export function expectationsOf(
 export function advanceChain(crypto: Crypto, state: ChainState, block: Block): ChainVerdict {
   const verdict = verifyBlock(block, expectationsOf(crypto, state));
   if (verdict.ok) return { ok: true, state: stepOver(state, block) };
-  return refuse(parseBlockNumber(state.number + 1), verdict.reason, verdict.message);
+  return failure(parseBlockNumber(state.number + 1), verdict.reason, verdict.message);
 }
 
-/** The state after a block that has been verified. */
+/** Returns the chain state after a block that has already been verified. */
 export function stepOver(state: ChainState, block: Block): ChainState {
   const { header, hash } = block;
   if (header.kind === 'config') {
@@ -80,7 +80,7 @@ export function stepOver(state: ChainState, block: Block): ChainState {
   return { ...state, number, hash, timestampMs, term };
 }
 
-/** The configuration in force after a config block that was verified, or that the caller trusts. */
+/** Returns the active configuration after a verified or trusted config block. */
 export function configAfter(before: ConfigAt | null, block: Block, held: ChannelConfig): ConfigAt {
   const { number } = block.header;
   const isSettled = before !== null && sameSettings(before.config, held);
@@ -92,7 +92,7 @@ export function configAfter(before: ConfigAt | null, block: Block, held: Channel
   return { number, config, settledBy, isFirstVersion };
 }
 
-/** `state`: null before block 0. */
+/** Decodes and verifies the next block. Pass a null `state` for the genesis block. */
 export function verifyNext(
   crypto: Crypto,
   state: ChainState | null,
@@ -100,52 +100,52 @@ export function verifyNext(
 ): ChainVerdict {
   const number = state === null ? GENESIS_NUMBER : parseBlockNumber(state.number + 1);
   const block = decodeBlock(crypto, bytes);
-  if (block instanceof LedgerError) return refuse(number, 'MALFORMED', block.message);
+  if (block instanceof LedgerError) return failure(number, 'MALFORMED', block.message);
   if (state !== null) return advanceChain(crypto, state, block);
   const first = startChain(crypto, block);
-  if (first instanceof LedgerError) return refuse(number, 'GENESIS', first.message);
+  if (first instanceof LedgerError) return failure(number, 'GENESIS', first.message);
   return { ok: true, state: first };
 }
 
 /**
- * The walk from configuration to configuration, for readers that do not have all blocks.
+ * Verifies the sequence of configurations for readers that do not have every block.
  *
- * A config block contains the hash of the block before it, and that block names the configuration in force:
+ * A config block contains the hash of its predecessor, and the predecessor identifies the previous
+ * configuration. Either it is a config block itself, or it is a data block whose `configNumber`
+ * points to an earlier config block.
  *
- *   a config block   its own
- *   a data block     the one of the config block in its header: `configNumber` < number
- *
- * So the walk goes back over these pairs to a configuration that is known, at last to that of block 0, and
- * verifies forward with every rule that followers check, approvals of administrators included. Of a data
- * block only the header is needed, because the signer of the config block vouches for its hash.
+ * The walk follows these links backward to a known configuration or to the genesis block. It then
+ * verifies forward with all the rules that followers apply, including administrator approvals. Only
+ * the header of a data block is needed, because the signer of the config block vouches for its
+ * hash.
  */
 
-/** A whole config block, or the header of a data block. */
+/** A complete config block, or the header of a data block. */
 export type WalkedBlock = Block | Pick<BlockHead, 'header' | 'hash'>;
 
 export interface ConfigWalkOptions {
   readonly crypto: Crypto;
-  /** The chain after block 0. Throws if this is the block 0 of another channel. */
+  /** Returns the chain state after the genesis block. Throws if it belongs to another channel. */
   readonly begin: (genesis: Block) => ChainState;
-  /** The chain after a config block that was verified before; undefined if it was not. */
+  /** Returns the chain state after a previously verified config block, or undefined. */
   readonly known: (number: BlockNumber) => ChainState | undefined;
 }
 
 type Failure = Extract<ChainVerdict, { readonly ok: false }>;
 
-/** Where the walk has ended: the chain after each config block on the way, the newest last. */
+/** The result of a walk: the chain state after each config block visited, oldest first. */
 type Found = { readonly ok: true; readonly states: readonly ChainState[] } | Failure;
 
-/** Asks for the blocks that it needs by their numbers. The answers need not be verified. */
+/** Yields the numbers of the blocks that it needs. The caller may supply unverified blocks. */
 export type ConfigWalk = Generator<BlockNumber, Found, WalkedBlock>;
 
-/** To the config block of this number, or to the configuration in force at the block `given`. */
+/** Verifies the config block `number`, or the configuration that is active at block `given`. */
 export function* walkConfigs(
   { crypto, begin, known }: ConfigWalkOptions,
   number: BlockNumber,
   given?: WalkedBlock,
 ): ConfigWalk {
-  /** From the newest block back. */
+  /** The blocks visited, newest first. */
   const path: WalkedBlock[] = [];
   let at = number;
   let state = known(at);
@@ -154,10 +154,14 @@ export function* walkConfigs(
     const block = path.length === 0 && given ? given : yield at;
     const { kind, configNumber } = block.header;
     if (kind === 'config' ? !('body' in block) : isConfig) {
-      return refuse(at, 'CONFIG_NUMBER', 'it is not a config block');
+      return failure(at, 'CONFIG_NUMBER', 'it is not a config block');
     }
     if (kind === 'data' && configNumber >= at) {
-      return refuse(at, 'CONFIG_NUMBER', `its configuration, ${configNumber}, is not before it`);
+      return failure(
+        at,
+        'CONFIG_NUMBER',
+        `its configuration, ${configNumber}, does not precede it`,
+      );
     }
     if (at === GENESIS_NUMBER) state = begin(block as Block);
     else {
@@ -169,28 +173,31 @@ export function* walkConfigs(
   }
   const states = [state];
   for (const block of path.toReversed()) {
-    const isWhole = block.header.kind === 'config' && 'body' in block;
-    const next: ChainVerdict = isWhole
+    const isConfigBlock = block.header.kind === 'config' && 'body' in block;
+    const next: ChainVerdict = isConfigBlock
       ? advanceChain(crypto, state, block)
       : stepOverHeader(state, block);
     if (!next.ok) return next;
     state = next.state;
-    if (isWhole) states.push(state);
+    if (isConfigBlock) states.push(state);
   }
   return { ok: true, states };
 }
 
-/** The chain after a data block, from that after its configuration. The next config block has to name its hash. */
+/**
+ * Advances the state from a config block to a later data block, using only the header. The next
+ * config block must contain this block's hash.
+ */
 function stepOverHeader(state: ChainState, { header, hash }: WalkedBlock): ChainVerdict {
   const { number, channelId, timestampMs, term } = header;
   if (!equalBytes(channelId, state.channelId)) {
-    return refuse(number, 'CHANNEL_ID', 'the block belongs to another channel');
+    return failure(number, 'CHANNEL_ID', 'the block belongs to another channel');
   }
   const broken = brokenOrder(header, state);
-  if (broken !== null) return refuse(number, broken.reason, broken.message);
+  if (broken !== null) return failure(number, broken.reason, broken.message);
   return { ok: true, state: { ...state, number, hash, timestampMs, term } };
 }
 
-const refuse = (number: BlockNumber, reason: ChainFault, message: string): Failure => ({
-  ...{ ok: false, number, reason, message },
-});
+function failure(number: BlockNumber, reason: ChainFault, message: string): Failure {
+  return { ok: false, number, reason, message };
+}

@@ -1,14 +1,19 @@
 /**
- * A channel's configuration, and the document that a config block holds.
+ * A channel's configuration, and the document that stores it in a config block.
  *
- *   document := { approvals, config }         approvals: `approvals.ts`; `recovered: true` after a lost majority
+ *   document := { approvals, config }
  *
- * A configuration has two parts. Administrators decide the first: members, batch, raft, policies. The
- * second says which node fills each member now, and Raft reads only this one. It is RFC 8785 JSON
- * with integers only. `parseConfig` accepts exactly what `encodeConfig` writes: an unknown field,
- * another order or another spelling is refused, so equal configurations have equal bytes. Rules
- * within one configuration are here; rules between two are in `membership.ts`. Documents of version 1
- * are read as `first-config.ts` says.
+ * See `approvals.ts` for approvals. A document that recovers from quorum loss also has `recovered:
+ * true`.
+ *
+ * A configuration has two parts. Administrators control the settings: members, batch, raft and
+ * policies. The second part records which node currently serves each member, and is the only part
+ * that Raft reads.
+ *
+ * The encoding is RFC 8785 JSON with integers only. `parseConfig` accepts exactly what
+ * `encodeConfig` writes, and rejects unknown fields and any other order or formatting, so equal
+ * configurations have equal bytes. This file validates a single configuration, and `membership.ts`
+ * validates changes. `first-config.ts` reads version 1 documents.
  */
 import { equalBytes, fromHex, utf8, utf8Decode } from './bytes.ts';
 import { canonicalJson, type JsonValue } from './canonical-json.ts';
@@ -43,7 +48,7 @@ const notJson = errorsOf('CONFIG_NOT_JSON');
 
 export type MemberRole = 'voter' | 'learner';
 
-/** An orderer that administrators named for the channel. */
+/** An orderer that the administrators have assigned to the channel. */
 export interface Member {
   readonly name: OrdererName;
   /** The signing key, `U...`. */
@@ -51,21 +56,21 @@ export interface Member {
   readonly role: MemberRole;
 }
 
-/** The Raft participant that fills a member: an id and one data directory. */
+/** The Raft participant that serves a member. It has an id and one data directory. */
 export interface Node {
-  /** Raft id and `proposer` of blocks; from 1, never reused in a channel. */
+  /** The Raft id, also used as a block's `proposer`. Starts at 1; never reused in a channel. */
   readonly id: number;
-  /** Name of the member, or of a removed member that votes until it is replaced. */
+  /** The member's name. A removed member's node continues to vote until it is replaced. */
   readonly name: OrdererName;
   readonly key: string;
-  /** The random number that the data directory drew when it was made. */
+  /** A random number that was assigned to the data directory when it was created. */
   readonly directory: number;
   readonly votes: boolean;
 }
 
 export interface BatchConfig {
   readonly maxTransactions: number;
-  /** The largest body of a block, unless a single transaction is larger. */
+  /** The maximum size of a block's body, unless a single transaction is larger. */
   readonly preferredBytes: number;
   readonly maxTransactionBytes: number;
   readonly timeoutMs: number;
@@ -77,34 +82,34 @@ export interface RaftConfig {
   readonly heartbeatTicks: number;
 }
 
-/** `required` is the number of these keys that have to approve a change of the settings. */
+/** A change of settings must be approved by `required` of these keys. */
 export interface AdminPolicy {
   /** `U...`, sorted. */
   readonly keys: readonly string[];
   readonly required: number;
 }
 
-/** Only these authors may submit transactions, and each transaction is signed by one of them. */
+/** Restricts submissions to transactions that are signed by one of these authors. */
 export interface WriterPolicy {
   /** `U...`, sorted. */
   readonly keys: readonly string[];
 }
 
 export interface Policies {
-  /** Left out: every login that may publish to the channel's `configure` subject may change the settings. */
+  /** If omitted, any login that can publish to the `configure` subject can change the settings. */
   readonly admins?: AdminPolicy;
-  /** If it is left out, every client may submit transactions, signed or not. */
+  /** If omitted, any client can submit transactions, signed or not. */
   readonly writers?: WriterPolicy;
 }
 
-/** Administrators decide this part, and sign it if the channel has a policy for that. */
+/** The part of the configuration that administrators control, and sign if a policy requires it. */
 export interface ChannelSettings {
   readonly version: 2;
   readonly channel: ChannelName;
   readonly createdMs: number;
-  /** True: the channel takes no transactions; its blocks are still served. */
+  /** A frozen channel rejects transactions but still serves its blocks. */
   readonly frozen: boolean;
-  /** The channel takes no transactions any more, and its orderers may delete it. Left out otherwise. */
+  /** Present if the channel is permanently closed to transactions and may be deleted. */
   readonly removed?: true;
   /** Sorted by name. */
   readonly members: readonly Member[];
@@ -116,9 +121,9 @@ export interface ChannelSettings {
 export interface ChannelConfig extends ChannelSettings {
   /** Sorted by id. */
   readonly nodes: readonly Node[];
-  /** Greater than every id ever given in this channel. */
+  /** Greater than every id that has ever been assigned in this channel. */
   readonly nextNodeId: number;
-  /** During an exchange of voters the ids of the previous voters, sorted; otherwise empty. */
+  /** The sorted ids of the previous voters during a membership change; otherwise empty. */
   readonly outgoing: readonly number[];
 }
 
@@ -133,9 +138,9 @@ export interface ConfigDocument {
   readonly config: ChannelConfig;
   /** Sorted by key. */
   readonly approvals: readonly Approval[];
-  /** The majority of the voters is lost for good, and one orderer goes on alone (`membership.ts`). */
+  /** Present if the quorum was permanently lost and one orderer took over (`membership.ts`). */
   readonly recovered?: true;
-  /** The block holds a document of version 1, which is read as one of today's. */
+  /** Present if the block holds a version 1 document, which was converted when it was read. */
   readonly isFirstVersion?: true;
 }
 
@@ -150,17 +155,17 @@ export const defaultRaft: RaftConfig = { tickMs: 100, electionTicks: 10, heartbe
 
 /** Leaves room in a config block for nodes and approvals. */
 const SETTINGS_BYTES_MAX = 56 * 1024;
-const WRITERS_ABOUT = 900;
+const APPROXIMATE_WRITERS_MAX = 900;
 
-/** The largest time a Node or browser timer takes. */
+/** The longest delay that a Node or browser timer supports. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** Shorter ticks are lost between two turns of a busy process. */
+/** A busy process would miss shorter ticks between event loop iterations. */
 const TICK_MS_MIN = 10;
 const TICK_MS_MAX = 5_000;
-/** With a shorter one, a single slow write starts an election, and elections never end. */
+/** With a shorter timeout, one slow write triggers an election and elections never settle. */
 const ELECTION_MS_MIN = 100;
-/** A hanging leader stops the channel for this long, and meanwhile the timeout cannot be changed back. */
+/** A hung leader blocks the channel for this long, including any change to the timeout itself. */
 const ELECTION_MS_MAX = 60_000;
 const TICKS_MAX = ELECTION_MS_MAX / TICK_MS_MIN;
 
@@ -168,7 +173,7 @@ export function bodyBytesMax(batch: BatchConfig): number {
   return Math.max(batch.preferredBytes, batch.maxTransactionBytes + TRANSACTION_PREFIX_BYTES);
 }
 
-/** The RFC 8785 bytes of the document. Throws what `parseConfig` would return for them. */
+/** Encodes the document as RFC 8785 JSON. Throws the `parseConfig` error if it is invalid. */
 export function encodeConfig(
   config: ChannelConfig,
   approvals: readonly Approval[] = [],
@@ -181,7 +186,7 @@ export function encodeConfig(
 
 const canonical = (value: object): string => canonicalJson(value as unknown as JsonValue);
 
-/** All of them are signed by administrators. */
+/** The fields that administrators sign. */
 const settingNames: Readonly<Record<keyof ChannelSettings, true>> = {
   version: true,
   channel: true,
@@ -200,7 +205,7 @@ export function settingsOf(config: ChannelSettings): ChannelSettings {
   return Object.fromEntries(Object.entries(config).filter(isSetting)) as ChannelSettings;
 }
 
-/** The canonical text of valid settings: for comparing and signing them. */
+/** Returns the canonical JSON of valid settings, for comparing and signing. */
 export const settingsText = (config: ChannelSettings): string => canonical(settingsOf(config));
 
 export const sameSettings = (left: ChannelSettings, right: ChannelSettings): boolean =>
@@ -211,13 +216,13 @@ export const sameConfig = (left: ChannelConfig, right: ChannelConfig): boolean =
 
 export function parseConfig(bytes: Uint8Array): ConfigDocument | LedgerError {
   if (bytes.length > CONFIG_BYTES_MAX) {
-    return notJson(`a configuration has at most ${CONFIG_BYTES_MAX} bytes`);
+    return notJson(`a configuration can have at most ${CONFIG_BYTES_MAX} bytes`);
   }
   let value: Fields;
   try {
     value = JSON.parse(utf8Decode(bytes) ?? '');
   } catch {
-    return notJson('a configuration is one JSON document in UTF-8');
+    return notJson('a configuration must be one JSON document in UTF-8');
   }
   const isFirst = isFirstDocument(value);
   const document = attempt(() =>
@@ -225,10 +230,13 @@ export function parseConfig(bytes: Uint8Array): ConfigDocument | LedgerError {
   );
   if (document instanceof LedgerError) return document;
   if (equalBytes(utf8(canonical(isFirst ? value : document)), bytes)) return document;
-  return new LedgerError('CONFIG_NOT_CANONICAL', 'a configuration is canonical JSON (RFC 8785)');
+  return new LedgerError(
+    'CONFIG_NOT_CANONICAL',
+    'a configuration must be canonical JSON (RFC 8785)',
+  );
 }
 
-/** Settings as an administrator sends them, in any order and spelling. */
+/** Validates settings sent by an administrator, which need not be sorted or canonical. */
 export function readSettings(value: unknown): ChannelSettings | LedgerError {
   return attempt(() => {
     const settings = settingsIn(withSortedLists(value), 'configuration');
@@ -236,25 +244,25 @@ export function readSettings(value: unknown): ChannelSettings | LedgerError {
     if (length <= SETTINGS_BYTES_MAX) return settings;
     throw new LedgerError(
       'CONFIG_LIMITS',
-      `the settings have ${length} bytes; at most ${SETTINGS_BYTES_MAX} are allowed, enough for some ${WRITERS_ABOUT} writers`,
+      `the settings have ${length} bytes; at most ${SETTINGS_BYTES_MAX} are allowed, enough for about ${APPROXIMATE_WRITERS_MAX} writers`,
     );
   });
 }
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Administrators need not sort lists. A value of another type stays as it is: the parser refuses it. */
+/** Sorts all lists. Values of the wrong type are left unchanged for the parser to reject. */
 function withSortedLists(value: unknown): unknown {
   if (Array.isArray(value)) {
-    return value.toSorted((left, right) => (sortedBy(left) < sortedBy(right) ? -1 : 1));
+    return value.toSorted((left, right) => (sortKeyOf(left) < sortKeyOf(right) ? -1 : 1));
   }
   if (typeof value !== 'object' || value === null) return value;
   const entries = Object.entries(value).map(([key, item]) => [key, withSortedLists(item)]);
   return Object.fromEntries(entries);
 }
 
-/** Members are sorted by name, approvals by key, and keys by themselves. */
-function sortedBy(item: unknown): string {
+/** Returns the sort key: a member's name, an approval's key, or the item itself. */
+function sortKeyOf(item: unknown): string {
   const { name, key = item } = Object(item) as Fields;
   const text = name ?? key;
   return typeof text === 'string' ? text : '';
@@ -269,42 +277,45 @@ const name =
     throw wrongField(`${what} is not a valid name`);
   };
 
-const spelledKey: Read<string> = (value) => {
-  if (typeof value !== 'string') throw new LedgerError('BAD_KEY', 'a key is a text');
+const encodedKey: Read<string> = (value) => {
+  if (typeof value !== 'string') throw new LedgerError('BAD_KEY', 'a key must be a string');
   orThrow(decodeKey(value));
   return value;
 };
 
 const publicKey: Read<string> = (value, what) => {
-  const key = spelledKey(value, what);
-  const refusal = checkPublicKey(orThrow(decodeKey(key)));
-  if (refusal !== null) throw refusal;
+  const key = encodedKey(value, what);
+  const error = checkPublicKey(orThrow(decodeKey(key)));
+  if (error !== null) throw error;
   return key;
 };
 
 function checkRaft({ tickMs, electionTicks, heartbeatTicks }: RaftConfig): void {
   if (electionTicks <= heartbeatTicks) {
     throw wrongField(
-      'electionTicks is above heartbeatTicks, so that a heartbeat can arrive before',
+      'electionTicks must be greater than heartbeatTicks, so that a heartbeat can arrive before the election timeout',
     );
   }
   const electionMs = tickMs * electionTicks;
   if (electionMs >= ELECTION_MS_MIN && electionMs <= ELECTION_MS_MAX) return;
   const range = `from ${ELECTION_MS_MIN} to ${ELECTION_MS_MAX} ms`;
   throw wrongField(
-    `the election timeout, tickMs times electionTicks, is ${range}, not ${electionMs} ms`,
+    `the election timeout, tickMs times electionTicks, must be ${range}, not ${electionMs} ms`,
   );
 }
 
 function checkAdmins({ keys, required }: AdminPolicy): void {
   checkKeys(keys, 'administrator');
-  mustHold(keys.length > 0, 'at least one administrator has a key');
+  requireRule(keys.length > 0, 'the admins policy must list at least one key');
   integer(1, keys.length)(required, 'required');
 }
 
 function checkWriters({ keys }: WriterPolicy): void {
   checkKeys(keys, 'writer');
-  mustHold(keys.length > 0, 'at least one writer has a key; "frozen" ends all writing');
+  requireRule(
+    keys.length > 0,
+    'the writers policy must list at least one key; to stop all writes, set "frozen"',
+  );
 }
 
 const settingsFields = (isAllowed: NameRule) => ({
@@ -345,9 +356,9 @@ const settingsFields = (isAllowed: NameRule) => ({
         checkAdmins,
       ),
     ),
-    // Only the spelling is checked: hundreds of points would stop an orderer for a second. An unsound key
-    // verifies no signature, see `AuthorVerifier`.
-    writers: optional(checked(object<WriterPolicy>({ keys: list(spelledKey) }), checkWriters)),
+    // Check only the encoding, because validating hundreds of curve points would block an orderer
+    // for a second. An invalid key never verifies a signature; see `AuthorVerifier`.
+    writers: optional(checked(object<WriterPolicy>({ keys: list(encodedKey) }), checkWriters)),
   }),
 });
 
@@ -392,16 +403,16 @@ const SIGNATURE_PATTERN = new RegExp(`^[0-9a-f]{${2 * SIGNATURE_BYTES}}$`);
 
 const signature: Read<string> = (value) => {
   if (typeof value === 'string' && SIGNATURE_PATTERN.test(value)) return value;
-  throw wrongField(`a signature is ${SIGNATURE_BYTES} bytes in hex`);
+  throw wrongField(`a signature must be ${SIGNATURE_BYTES} bytes in hex`);
 };
 
 const approvalsIn = checked(
   list(object<Approval>({ key: publicKey, signature }), 'approval'),
   (approvals) => {
     const keys = approvals.map(({ key }) => key);
-    const twice = repeatedIn(keys);
+    const twice = findDuplicate(keys);
     if (twice !== undefined) throw wrongField(`${twice} has approved the change twice`);
-    if (!isAscending(keys)) throw wrongField('approvals are sorted by key, each key once');
+    if (!isAscending(keys)) throw wrongField('approvals must be sorted by key, without duplicates');
   },
 );
 
@@ -418,62 +429,66 @@ const readDocument = object<Omit<ConfigDocument, 'isFirstVersion'>>({
 
 const firstConfigIn = configWith(isFirstName);
 
-/** Outgoing voters that are no longer members have no node yet: `withOutgoingNodes` adds them. */
+/** Outgoing voters that are not members have no node in the result. See `withOutgoingNodes`. */
 function readFirstDocument(value: Fields): ConfigDocument {
   const fields = withTodaysFields(value);
   const config = firstConfigIn({ ...fields, outgoing: [] }, 'configuration');
   const outgoing = list(nodeId)(fields.outgoing, 'outgoing');
   const isSorted = isAscending(outgoing) && outgoing.every((id) => id < config.nextNodeId);
-  mustHold(isSorted, 'outgoing is sorted, each id once, below nextMemberId');
+  requireRule(isSorted, 'outgoing must be sorted, without duplicates, and below nextMemberId');
   return { approvals: [], config: { ...config, outgoing }, isFirstVersion: true };
 }
 
 function checkKeys(keys: readonly string[], whose: 'administrator' | 'writer'): void {
-  const twice = repeatedIn(keys);
-  mustHold(twice === undefined, `the ${whose}'s key ${twice} is there twice`);
-  mustHold(isAscending(keys), `keys of ${whose}s are sorted`);
+  const twice = findDuplicate(keys);
+  requireRule(twice === undefined, `the ${whose}'s key ${twice} is listed twice`);
+  requireRule(isAscending(keys), `${whose} keys must be sorted`);
 }
 
 function checkMembers(members: readonly Member[]): void {
   const names = members.map((member) => member.name);
-  const twice = repeatedIn(names);
-  mustHold(twice === undefined, `the member ${twice} is there twice`);
-  mustHold(isAscending(names), 'members are sorted by name');
-  const key = repeatedIn(members.map((member) => member.key));
+  const twice = findDuplicate(names);
+  requireRule(twice === undefined, `the member ${twice} is listed twice`);
+  requireRule(isAscending(names), 'members must be sorted by name');
+  const key = findDuplicate(members.map((member) => member.key));
   const sharing = members.filter((member) => member.key === key).map(({ name }) => name);
-  mustHold(key === undefined, `${sharing.join(' and ')} have the same key`);
+  requireRule(key === undefined, `${sharing.join(' and ')} have the same key`);
   const hasVoter = members.some((member) => member.role === 'voter');
-  mustHold(hasVoter, 'at least one member is a voter');
+  requireRule(hasVoter, 'at least one member must be a voter');
 }
 
 /**
- * Two nodes may have one name: the second replaces the first, whose data directory is lost, and votes
- * once it has caught up. Their key is the same, so that a name stands for one orderer.
+ * Two nodes can have the same name if the second replaces the first, whose data directory was lost.
+ * The second node starts voting once it has caught up. Both must have the same key, so that a name
+ * always identifies one orderer.
  */
 function checkNodes({ members, nodes, outgoing, nextNodeId }: ChannelConfig): void {
   const ids = nodes.map((node) => node.id);
-  mustHold(isAscending(ids), 'nodes are sorted by id, each id once');
-  mustHold(isAscending(outgoing), 'outgoing is sorted, each id once');
+  requireRule(isAscending(ids), 'nodes must be sorted by id, without duplicates');
+  requireRule(isAscending(outgoing), 'outgoing must be sorted, without duplicates');
   const areGiven = ids.every((id) => id < nextNodeId);
-  mustHold(areGiven, 'ids lie below nextNodeId');
+  requireRule(areGiven, 'node ids must be below nextNodeId');
   const areNodes = outgoing.every((id) => ids.includes(id));
-  mustHold(areNodes, 'outgoing voters are nodes');
+  requireRule(areNodes, 'every outgoing voter must be listed in nodes');
   const hasVoter = nodes.some((node) => node.votes);
-  mustHold(hasVoter, 'at least one node votes');
-  mustHold(isUnique(nodes.map((node) => node.directory)), 'each node has a directory of its own');
+  requireRule(hasVoter, 'at least one node must be a voter');
+  requireRule(
+    isUnique(nodes.map((node) => node.directory)),
+    'each node must have its own directory',
+  );
   const keys = new Map<string, string>(members.map((member) => [member.name, member.key]));
   for (const node of nodes) {
     const key = keys.get(node.name) ?? node.key;
-    mustHold(
+    requireRule(
       key === node.key,
       `the key of ${node.name} cannot be changed: remove this member first, and add it again with its new key and an empty data directory`,
     );
     keys.set(node.name, key);
   }
-  mustHold(isUnique([...keys.values()]), 'no two orderers have the same key');
+  requireRule(isUnique([...keys.values()]), 'each orderer must have its own key');
 }
 
-function mustHold(condition: boolean, rule: string): void {
+function requireRule(condition: boolean, rule: string): void {
   if (!condition) throw new LedgerError('CONFIG_MEMBERS', rule);
 }
 
@@ -481,7 +496,7 @@ function isAscending<T extends number | string>(values: readonly T[]): boolean {
   return values.every((value, i) => i === 0 || values[i - 1]! < value);
 }
 
-function repeatedIn<T>(values: readonly T[]): T | undefined {
+function findDuplicate<T>(values: readonly T[]): T | undefined {
   const seen = new Set<T>();
   return values.find((value) => seen.size === seen.add(value).size);
 }

@@ -1,13 +1,16 @@
 /**
- * The cryptographic functions of the ledger as an interface: SHA-256 and Ed25519.
+ * The interface to the ledger's cryptographic functions, SHA-256 and Ed25519.
  *
- * Two implementations exist, the portable one here (`nobleCrypto`) and Node's in `transport`. They
- * must give the same bytes and the same verdict for every input, hostile ones included. Libraries
- * differ in edge cases of Ed25519, so the rule is fixed here, in front of both:
- *   keys: canonical, not of small order, torsion-free (`checkPublicKey`, once per key);
- *   signatures: 64 bytes, S < L, R canonical (`isCanonicalSignature`) and torsion-free.
- * With a torsion-free key, a torsion-free R makes the cofactored equation (noble) and the
- * cofactorless one (OpenSSL) equivalent; OpenSSL's implies a torsion-free R by itself.
+ * There are two implementations: the portable `nobleCrypto` in this file, and one based on
+ * `node:crypto`. They must return the same bytes and verdicts for every input, including malicious
+ * input. Ed25519 libraries disagree on edge cases, so both implementations apply these rules:
+ * - A key must be canonical, torsion-free and not of small order (`checkPublicKey`, once per key).
+ * - A signature must be 64 bytes with S < L and a canonical R (`isCanonicalSignature`), and R must
+ *   be torsion-free.
+ *
+ * When the key and R are torsion-free, the cofactored equation (noble) and the cofactorless
+ * equation (OpenSSL) are equivalent. The cofactorless equation already implies that R is
+ * torsion-free.
  */
 import { ed25519, x25519 } from '@noble/curves/ed25519.js';
 import { sha256 } from '@noble/hashes/sha2.js';
@@ -21,18 +24,18 @@ export interface Signer {
   sign(message: Uint8Array): Uint8Array;
 }
 
-/** A signer that can also agree on a secret with the owner of another signing key. */
+/** A signer that can also derive a shared secret with the owner of another signing key. */
 export interface KeyPair extends Signer {
   /**
-   * 32 bytes that only the owners of the two keys can compute: X25519, with both keys mapped from
-   * Ed25519 as libsodium does. Throws `BAD_KEY` for a key that `checkPublicKey` refuses.
+   * Returns a 32-byte X25519 shared secret. Both keys are converted from Ed25519 as in libsodium.
+   * Throws `BAD_KEY` if `checkPublicKey` rejects the key.
    */
   agree(publicKey: Uint8Array): Uint8Array;
 }
 
 export interface Verifier {
   readonly publicKey: Uint8Array;
-  /** False for anything that is not a valid signature; never throws. */
+  /** Returns false for anything other than a valid signature. Never throws. */
   verify(message: Uint8Array, signature: Uint8Array): boolean;
 }
 
@@ -41,27 +44,29 @@ export interface Crypto {
   sha256Into(data: Uint8Array, target: Uint8Array, offset: number): void;
   /** Throws `BAD_SEED` unless the seed has 32 bytes. */
   createSigner(seed: Uint8Array): KeyPair;
-  /** Throws `BAD_KEY` for a key `checkPublicKey` refuses. Costs about 1 ms: keep the result. */
+  /**
+   * Throws `BAD_KEY` if `checkPublicKey` rejects the key. Takes about 1 ms, so cache the result.
+   */
   createVerifier(publicKey: Uint8Array): Verifier;
 }
 
-/** Keys that passed, in hex: those of a known configuration are not checked again. */
-const soundKeys = new Set<string>();
-const SOUND_KEYS_MAX = 10_000;
+/** Caches valid keys in hex, so that the keys of a known configuration are checked only once. */
+const validKeys = new Set<string>();
+const VALID_KEYS_MAX = 10_000;
 
-/** Null if the 32 bytes are an acceptable public key; otherwise `BAD_KEY` with the reason. */
+/** Returns null if the bytes are an acceptable public key, or `BAD_KEY` with the reason. */
 export function checkPublicKey(publicKey: Uint8Array): LedgerError | null {
   if (publicKey.length !== PUBLIC_KEY_BYTES) return badKey(`has ${publicKey.length} bytes, not 32`);
   const text = toHex(publicKey);
-  if (soundKeys.has(text)) return null;
-  const problem = problemOfPoint(publicKey);
+  if (validKeys.has(text)) return null;
+  const problem = checkPoint(publicKey);
   if (problem !== null) return problem;
-  if (soundKeys.size >= SOUND_KEYS_MAX) soundKeys.clear();
-  soundKeys.add(text);
+  if (validKeys.size >= VALID_KEYS_MAX) validKeys.clear();
+  validKeys.add(text);
   return null;
 }
 
-function problemOfPoint(publicKey: Uint8Array): LedgerError | null {
+function checkPoint(publicKey: Uint8Array): LedgerError | null {
   const point = decodePoint(publicKey);
   if (point === null) return badKey('is not the canonical encoding of a point');
   if (point.isSmallOrder()) return badKey('is of small order');
@@ -69,19 +74,19 @@ function problemOfPoint(publicKey: Uint8Array): LedgerError | null {
   return null;
 }
 
-/** u = (1 + y) / (1 - y). Throws `BAD_KEY` for a key that `checkPublicKey` refuses. */
+/** Converts a key to X25519: u = (1 + y) / (1 - y). Throws `BAD_KEY` if the key is invalid. */
 export function agreementKeyOf(publicKey: Uint8Array): Uint8Array {
-  const refusal = checkPublicKey(publicKey);
-  if (refusal !== null) throw refusal;
+  const error = checkPublicKey(publicKey);
+  if (error !== null) throw error;
   return ed25519.utils.toMontgomery(publicKey);
 }
 
-/** R canonical and torsion-free: the part of the rule that needs curve arithmetic. */
+/** Checks that R is canonical and torsion-free. This check requires curve arithmetic. */
 export function isTorsionFreeR(signature: Uint8Array): boolean {
   return decodePoint(signature.subarray(0, 32))?.isTorsionFree() ?? false;
 }
 
-/** The cheap part of the rule on signatures: length, S < L, R a reduced encoding. */
+/** Performs the cheap signature checks: the length, S < L, and a reduced encoding of R. */
 export function isCanonicalSignature(signature: Uint8Array): boolean {
   return (
     signature.length === SIGNATURE_BYTES &&
@@ -112,7 +117,7 @@ function isBelow(
   return false;
 }
 
-/** x = 0 (that is y = 1 or y = p - 1) with the sign bit of x set: two more spellings to refuse. */
+/** Detects two more noncanonical encodings: x = 0 (y = 1 or y = p - 1) with the sign bit set. */
 function isNegativeZero(encodedPoint: Uint8Array): boolean {
   if ((encodedPoint[31]! & 0x80) === 0) return false;
   return isY(encodedPoint, 0x01, 0x00, 0x00) || isY(encodedPoint, 0xec, 0xff, 0x7f);
@@ -136,7 +141,10 @@ function badKey(why: string): LedgerError {
   return new LedgerError('BAD_KEY', `this Ed25519 public key ${why}`);
 }
 
-/** On the noble libraries. Slower than Node's (Ed25519 by 14 to 16 times, SHA-256 by up to 10), the same everywhere. */
+/**
+ * The portable implementation, based on the noble libraries. It is slower than Node's: 14 to 16
+ * times for Ed25519, and up to 10 times for SHA-256.
+ */
 export const nobleCrypto: Crypto = {
   sha256: (data) => sha256(ownBytes(data)),
   sha256Into: (data, target, offset) => target.set(sha256(ownBytes(data)), offset),
@@ -145,7 +153,7 @@ export const nobleCrypto: Crypto = {
 };
 
 function createSigner(seed: Uint8Array): KeyPair {
-  if (seed.length !== SEED_BYTES) throw new LedgerError('BAD_SEED', 'a seed has 32 bytes');
+  if (seed.length !== SEED_BYTES) throw new LedgerError('BAD_SEED', 'a seed must be 32 bytes');
   const secret = Uint8Array.from(seed);
   return {
     publicKey: ed25519.getPublicKey(secret),
@@ -156,8 +164,8 @@ function createSigner(seed: Uint8Array): KeyPair {
 }
 
 function createVerifier(publicKey: Uint8Array): Verifier {
-  const refusal = checkPublicKey(publicKey);
-  if (refusal !== null) throw refusal;
+  const error = checkPublicKey(publicKey);
+  if (error !== null) throw error;
   const key = Uint8Array.from(publicKey);
   return {
     publicKey: key,

@@ -1,20 +1,21 @@
 /**
- * JSON in files that people open, edit and send on: states, receipts, settings.
+ * A lenient JSON parser for files that people edit and forward, such as trusted states, receipts
+ * and settings.
  *
- * Comments, a comma behind the last item, quotes of a word processor and spaces of other kinds leave one meaning, so
- * they are read. What JSON allows means the same here.
+ * It accepts comments, trailing commas, curly quotes and Unicode whitespace, because these are
+ * unambiguous. Valid JSON is parsed unchanged.
  */
 
 const GAP = String.raw`[\s\u200b-\u200f\u2060\ufeff]`;
-/** What stands outside of texts, which are kept as they are. */
+/** Matches string literals, which are preserved, and the nonstandard syntax between them. */
 const parts = new RegExp(
   String.raw`"(?:[^"\\\n]|\\.)*"|“([^"“”\\\n]*)”|//[^\n]*|/\*[\s\S]*?\*/|#[^\n]*|${GAP}+`,
   'g',
 );
 const extraCommas = /"(?:[^"\\\n]|\\.)*"|,(?=\s*[\]}])/g;
 
-/** With the same lines, so that a fault is where the author sees it. */
-function plainJson(text: string): string {
+/** Converts to standard JSON, preserving line breaks so that error positions match the file. */
+function toStandardJson(text: string): string {
   const plain = text.replace(parts, (part, quoted?: string) => {
     if (part.startsWith('"')) return part;
     return quoted === undefined ? part.replace(/[^\n]/g, ' ') : JSON.stringify(quoted);
@@ -22,22 +23,22 @@ function plainJson(text: string): string {
   return plain.replace(extraCommas, (part) => (part === ',' ? ' ' : part));
 }
 
-/** Throws a `SyntaxError`, whose message ends a sentence that begins with the name of the file. */
+/** Throws a `SyntaxError` whose message is written to follow the file name, as in "is empty". */
 export function parseEditedJson(text: string): unknown {
   if (faultOf(text) === null) return JSON.parse(text);
-  const plain = plainJson(text);
+  const plain = toStandardJson(text);
   if (faultOf(plain) === null) return JSON.parse(plain);
   if (plain.trim() === '') throw new SyntaxError('is empty');
-  if (!/^\s*[[{]/.test(plain)) throw new SyntaxError('is not JSON, which begins with { or [');
-  const at = firstWrong(plain);
-  if (at === null) throw new SyntaxError('is cut off: its JSON has no end');
+  if (!/^\s*[[{]/.test(plain)) throw new SyntaxError('is not JSON: it must start with { or [');
+  const at = findSyntaxError(plain);
+  if (at === null) throw new SyntaxError('is truncated: the JSON is incomplete');
   const before = plain.slice(0, at).split('\n');
-  // Only the place, because some of these files have passwords.
+  // Report only the position, because some of these files contain passwords.
   const column = before.at(-1)!.length + 1;
   throw new SyntaxError(`is not JSON: see line ${before.length}, column ${column}`);
 }
 
-/** `end`: the text could go on to be JSON. */
+/** Returns null for valid JSON, `end` for a prefix of valid JSON, and `inside` otherwise. */
 function faultOf(text: string): 'end' | 'inside' | null {
   try {
     JSON.parse(text);
@@ -49,8 +50,11 @@ function faultOf(text: string): 'end' | 'inside' | null {
   }
 }
 
-/** Where the text stops being the beginning of JSON; null if it only lacks its end. Engines do not all tell the place. */
-function firstWrong(text: string): number | null {
+/**
+ * Returns the offset of the first syntax error, or null if the text is only truncated. Uses binary
+ * search, because not all JavaScript engines report the position.
+ */
+function findSyntaxError(text: string): number | null {
   let [right, wrong] = [0, text.length + 1];
   while (wrong - right > 1) {
     const middle = (right + wrong) >> 1;

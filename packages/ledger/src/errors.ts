@@ -1,8 +1,8 @@
 /**
- * Every way ledger data can be wrong, as one typed error with a stable code.
+ * The error type for all invalid ledger data.
  *
- * Checking constructors throw a `LedgerError`; decoders return one, because bad bytes from a peer
- * are an ordinary outcome there. Codes are part of the public interface: never change one.
+ * Validating constructors throw a `LedgerError`. Decoders return it instead, because invalid bytes
+ * from a peer are an expected outcome. The codes are part of the public API and must never change.
  */
 
 export type LedgerErrorCode =
@@ -47,7 +47,7 @@ export type LedgerErrorCode =
   | 'CONFIG_LIMITS'
   | 'CONFIG_CHANGE'
   | 'CONFIG_APPROVAL'
-  // Merkle proofs, and the texts that carry them.
+  // Merkle proofs and their text formats.
   | 'BAD_PROOF_RANGE'
   | 'BAD_TILE'
   | 'BAD_BLOCK_FILE'
@@ -63,7 +63,7 @@ export type LedgerErrorCode =
   | 'BAD_PROOF'
   | 'FALSE_PROOF'
   | 'BAD_EVIDENCE'
-  // A broken invariant of this package: a bug.
+  // An invariant of this package was violated, which indicates a bug.
   | 'ASSERTION';
 
 export class LedgerError extends Error {
@@ -76,19 +76,19 @@ export class LedgerError extends Error {
   }
 }
 
-/** Makes errors with one code, whose messages begin alike. */
+/** Returns a factory for errors that share a code and a message prefix. */
 export const errorsOf =
-  (code: LedgerErrorCode, beginning = '') =>
+  (code: LedgerErrorCode, prefix = '') =>
   (rule: string): LedgerError =>
-    new LedgerError(code, beginning + rule);
+    new LedgerError(code, prefix + rule);
 
-/** Throws a returned error, with the stack of the caller. */
+/** Throws `result` with the caller's stack trace if it is an error, and returns it otherwise. */
 export function orThrow<T>(result: T | LedgerError): T {
   if (result instanceof LedgerError) throw new LedgerError(result.code, result.message);
   return result;
 }
 
-/** Returns an error of the ledger that `read` throws. */
+/** Calls `read`. If it throws a `LedgerError`, returns the error instead. */
 export function attempt<T>(read: () => T): T | LedgerError {
   try {
     return read();
@@ -98,9 +98,11 @@ export function attempt<T>(read: () => T): T | LedgerError {
   }
 }
 
-/** Also checked in production: a false condition is a bug here or in the caller, never bad input. */
-export function assert(condition: boolean, sentence: string): asserts condition {
-  if (!condition) throw new LedgerError('ASSERTION', sentence);
+/**
+ * Stays enabled in production. A failure indicates a bug here or in the caller, never bad input.
+ */
+export function assert(condition: boolean, message: string): asserts condition {
+  if (!condition) throw new LedgerError('ASSERTION', message);
 }
 
 export function unreachable(value: never): never {

@@ -1,4 +1,6 @@
-/** Reads values of parsed JSON strictly. Each reader throws a `LedgerError`; `what` names the value in its message. */
+/**
+ * Strict readers for parsed JSON. Each throws a `LedgerError` that refers to the value as `what`.
+ */
 import { errorsOf } from './errors.ts';
 
 export const wrongField = errorsOf('CONFIG_FIELD');
@@ -9,12 +11,12 @@ interface Optional<T> {
   readonly ifPresent: Read<T>;
 }
 
-/** The reader of a field that may be left out. */
+/** Marks a field as optional. */
 export const optional = <T>(read: Read<T>): Optional<T> => ({ ifPresent: read });
 
 /**
- * A field that the type marks as optional needs an `optional` reader. Otherwise a new field would make every
- * stored configuration invalid, and the compiler would not object.
+ * Requires an `optional` reader for each optional field of the type. Without this check, adding a
+ * field would invalidate every stored configuration and still compile.
  */
 type Readers<T> = {
   readonly [Key in keyof T]-?: object extends Pick<T, Key>
@@ -22,17 +24,19 @@ type Readers<T> = {
     : Read<T[Key]>;
 };
 
-/** One reader for each field. All but the `optional` fields have to be there, and no more. */
+/**
+ * Reads an object with one reader per field. Rejects unknown fields and missing required fields.
+ */
 export function object<T extends object>(fields: Readers<T>): Read<T> {
   const readers = Object.entries(fields) as [keyof T & string, Read<unknown> | Optional<unknown>][];
   return (value, what) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-      throw wrongField(`${what} is an object`);
+      throw wrongField(`${what} must be an object`);
     }
     const found = Object.keys(value);
-    const stranger = found.find((key) => !Object.hasOwn(fields, key));
-    if (stranger !== undefined) {
-      const shown = JSON.stringify(stranger.slice(0, 64));
+    const unknownField = found.find((key) => !Object.hasOwn(fields, key));
+    if (unknownField !== undefined) {
+      const shown = JSON.stringify(unknownField.slice(0, 64));
       throw wrongField(`${what} has an unknown field ${shown}`);
     }
     const given = value as T;
@@ -41,7 +45,7 @@ export function object<T extends object>(fields: Readers<T>): Read<T> {
       return given[key] === undefined ? [] : [[key, reader.ifPresent] as const];
     });
     const missing = present.find(([key]) => !found.includes(key));
-    if (missing !== undefined) throw wrongField(`${what} lacks the field ${missing[0]}`);
+    if (missing !== undefined) throw wrongField(`${what} is missing the field ${missing[0]}`);
     return Object.fromEntries(present.map(([key, read]) => [key, read(given[key], key)])) as T;
   };
 }
@@ -58,7 +62,7 @@ export const checked =
 export const list =
   <T>(item: Read<T>, of?: string): Read<readonly T[]> =>
   (value, what) => {
-    if (!Array.isArray(value)) throw wrongField(`${what} is a list`);
+    if (!Array.isArray(value)) throw wrongField(`${what} must be a list`);
     return value.map((each) => item(each, of ?? what));
   };
 
@@ -69,7 +73,7 @@ export const integer =
       return value as number;
     }
     const range = min === max ? `${min}` : `an integer from ${min} to ${max}`;
-    throw wrongField(`${what} is ${range}`);
+    throw wrongField(`${what} must be ${range}`);
   };
 
 export const oneOf =
@@ -77,5 +81,5 @@ export const oneOf =
   (value, what) => {
     const found = values.find((each) => each === value);
     if (found !== undefined) return found;
-    throw wrongField(`${what} is ${values.map((each) => JSON.stringify(each)).join(' or ')}`);
+    throw wrongField(`${what} must be ${values.map((each) => JSON.stringify(each)).join(' or ')}`);
   };

@@ -1,18 +1,18 @@
 /**
- * Changes between configurations of version 1 (`first-config.ts`), which old chains contain.
+ * Validates changes between version 1 configurations (`first-config.ts`), which old chains contain.
  *
- * A change of members took two blocks: the first had the new members and, in `outgoing`, the voters
- * before it; the second dropped `outgoing`.
+ * In version 1, a membership change took two blocks. The first had the new members and listed the
+ * previous voters in `outgoing`. The second cleared `outgoing`.
  */
 import { type ChannelConfig, type Node, sameSettings } from './config.ts';
 import { errorsOf, type LedgerError } from './errors.ts';
 import { nodeOf, votersOf } from './membership.ts';
 
-const refuse = errorsOf('CONFIG_CHANGE');
+const invalidChange = errorsOf('CONFIG_CHANGE');
 
 /**
- * Completes a configuration of version 1, whose `outgoing` may name voters that are no longer members:
- * their nodes stay until the exchange is finished, as today. They keep their ids and keys.
+ * Adds nodes for the outgoing voters of a version 1 configuration that are no longer members. As in
+ * the current format, these nodes keep their ids and keys until the membership change completes.
  */
 export function withOutgoingNodes(before: ChannelConfig, config: ChannelConfig): ChannelConfig {
   const missing = config.outgoing.filter((id) => !config.nodes.some((node) => node.id === id));
@@ -22,7 +22,7 @@ export function withOutgoingNodes(before: ChannelConfig, config: ChannelConfig):
   return { ...config, nodes: nodes.sort((left, right) => left.id - right.id) };
 }
 
-/** If the orderer is a member again, its data directory is that of its new node. */
+/** If the orderer has rejoined, its new node owns the directory number, so pick a different one. */
 function leavingNode({ nodes }: ChannelConfig, node: Node): Node {
   const isTaken = nodes.some(({ directory }) => directory === node.directory);
   return { ...node, votes: false, directory: isTaken ? node.directory + node.id : node.directory };
@@ -33,29 +33,31 @@ export function checkFirstSuccession(
   next: ChannelConfig,
 ): LedgerError | null {
   if (next.channel !== previous.channel || next.createdMs !== previous.createdMs) {
-    return refuse('channel and createdMs never change');
+    return invalidChange('channel and createdMs cannot be changed');
   }
-  if (next.nextNodeId < previous.nextNodeId) return refuse('nextMemberId never decreases');
+  if (next.nextNodeId < previous.nextNodeId) return invalidChange('nextMemberId cannot decrease');
   for (const node of next.nodes) {
     const known = previous.nodes.find(({ id }) => id === node.id);
     if (known === undefined && node.id < previous.nextNodeId) {
-      return refuse(`member id ${node.id} was given before; ids are never reused`);
+      return invalidChange(`member id ${node.id} was used before; ids are never reused`);
     }
     if (known !== undefined && known.name !== node.name) {
-      return refuse(`member ${node.id} is named ${known.name}; a new name needs a new id`);
+      return invalidChange(`member ${node.id} is named ${known.name}; a new name needs a new id`);
     }
   }
   if (next.outgoing.length > 0) {
     const voters = votersOf(previous).map(({ id }) => id);
     const isBegun = previous.outgoing.length === 0 && voters.join() === next.outgoing.join();
-    return isBegun ? null : refuse('`outgoing` names exactly the previous voters');
+    return isBegun ? null : invalidChange('`outgoing` must list exactly the previous voters');
   }
   if (previous.outgoing.length > 0 && !sameSettings(previous, next)) {
-    return refuse('during a change of members only `outgoing` is dropped');
+    return invalidChange(
+      'during a membership change, the only permitted change is to clear `outgoing`',
+    );
   }
   return sameMembers(previous, next)
     ? null
-    : refuse('a change of members names the previous voters in `outgoing`');
+    : invalidChange('a membership change must list the previous voters in `outgoing`');
 }
 
 function sameMembers(previous: ChannelConfig, next: ChannelConfig): boolean {

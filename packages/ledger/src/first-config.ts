@@ -1,12 +1,14 @@
 /**
- * Configuration documents of version 1, with which the oldest chains begin.
+ * Reads version 1 configuration documents, which appear at the start of the oldest chains.
  *
- *   document := { batch, channel, createdMs, members, nextMemberId, outgoing, policies, raft, version }
+ *   document := { batch, channel, createdMs, members, nextMemberId, outgoing, policies, raft,
+ *                 version }
  *
- * There a member was also the node that fills it: it had an id, and its data directory no number. Such a
- * document is read as one of today's. Each member becomes a node whose directory has a number derived
- * from its key (`directoryOfKey`), and an orderer gives its data directory the same number when it
- * migrates its data. The next config block has today's form; after it, version 1 is refused.
+ * Version 1 did not distinguish members from nodes: each member had an id, and data directories had
+ * no number. Such a document is converted to the current format. Each member becomes a node whose
+ * directory number is derived from its key (`directoryOfKey`), and an orderer assigns the same
+ * number to its data directory when it migrates its data. The next config block uses the current
+ * format, and version 1 is rejected after that.
  */
 import { orThrow } from './errors.ts';
 import { list, object, type Read, wrongField } from './fields.ts';
@@ -15,11 +17,11 @@ import { decodeKey } from './nkey.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-const asItIs: Read<unknown> = (value) => value;
+const anyValue: Read<unknown> = (value) => value;
 
 const text: Read<string> = (value, what) => {
   if (typeof value === 'string') return value;
-  throw wrongField(`${what} is a text`);
+  throw wrongField(`${what} must be a string`);
 };
 
 type FirstMember = Record<'id' | 'name' | 'role', unknown> & { readonly key: string };
@@ -37,21 +39,21 @@ interface FirstDocument {
 }
 
 const documentIn = object<FirstDocument>({
-  version: asItIs,
-  channel: asItIs,
-  createdMs: asItIs,
-  batch: asItIs,
-  raft: asItIs,
+  version: anyValue,
+  channel: anyValue,
+  createdMs: anyValue,
+  batch: anyValue,
+  raft: anyValue,
   policies: object<object>({}),
   members: list(
-    object<FirstMember>({ id: asItIs, name: asItIs, key: text, role: asItIs }),
+    object<FirstMember>({ id: anyValue, name: anyValue, key: text, role: anyValue }),
     'member',
   ),
-  nextMemberId: asItIs,
-  outgoing: asItIs,
+  nextMemberId: anyValue,
+  outgoing: anyValue,
 });
 
-/** Names that were still allowed then. */
+/** Reserved names that were valid in version 1. */
 const RESERVED_LATER = ['state', 'watch', 'configure', 'any'];
 
 export const isFirstName = (text: string): boolean => isName(text) || RESERVED_LATER.includes(text);
@@ -60,40 +62,48 @@ export const isFirstName = (text: string): boolean => isName(text) || RESERVED_L
 export const isFirstDocument = (value: unknown): value is Fields =>
   typeof value === 'object' && value !== null && (value as Fields).version === 1;
 
-/** The same configuration in today's fields, still to be checked. Throws `CONFIG_FIELD`. */
+/** Converts a document to the current format without validating it. Throws `CONFIG_FIELD`. */
 export function withTodaysFields(document: Fields): Fields {
   const { version, members, nextMemberId, raft, ...others } = documentIn(document, 'configuration');
   return {
-    ...{ ...others, version: 2, frozen: false, raft: withinLimits(raft), nextNodeId: nextMemberId },
+    ...others,
+    version: 2,
+    frozen: false,
+    raft: clampTiming(raft),
+    nextNodeId: nextMemberId,
     members: members
       .map(({ name, key, role }) => ({ name, key, role }))
       .sort((left, right) => (String(left.name) < String(right.name) ? -1 : 1)),
     nodes: members.map(({ id, name, key, role }) => ({
-      ...{ id, name, key, directory: directoryOfKey(key), votes: role === 'voter' },
+      id,
+      name,
+      key,
+      directory: directoryOfKey(key),
+      votes: role === 'voter',
     })),
   };
 }
 
-/** That of an orderer with this key before directories had numbers. Throws `BAD_KEY`. */
+/** Derives the directory number of a version 1 member from its key. Throws `BAD_KEY`. */
 export function directoryOfKey(key: string): number {
   const bytes = orThrow(decodeKey(key));
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   return (view.getUint32(0) % 2 ** 21) * 2 ** 32 + view.getUint32(4) || 1;
 }
 
-/** Raft's timing had hardly any limits. A value beyond those of today is read as the nearest allowed one. */
-function withinLimits(raft: unknown): unknown {
+/** Version 1 barely restricted Raft timing, so values are clamped to the current limits. */
+function clampTiming(raft: unknown): unknown {
   const { tickMs, electionTicks, heartbeatTicks, ...others } = Object(raft) as Fields;
   const isTiming = [tickMs, electionTicks, heartbeatTicks].every(
     (value) => Number.isSafeInteger(value) && (value as number) > 0,
   );
   if (!isTiming || (heartbeatTicks as number) >= (electionTicks as number)) return raft;
-  const tick = between(10, tickMs as number, 5_000);
+  const tick = clamp(10, tickMs as number, 5_000);
   const fewest = Math.max(2, Math.ceil(100 / tick));
-  const ticks = between(fewest, electionTicks as number, Math.floor(60_000 / tick));
+  const ticks = clamp(fewest, electionTicks as number, Math.floor(60_000 / tick));
   const heartbeat = Math.min(heartbeatTicks as number, ticks - 1);
   return { ...others, tickMs: tick, electionTicks: ticks, heartbeatTicks: heartbeat };
 }
 
-const between = (least: number, value: number, most: number): number =>
+const clamp = (least: number, value: number, most: number): number =>
   Math.min(Math.max(value, least), most);

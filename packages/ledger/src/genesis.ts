@@ -1,9 +1,9 @@
 /**
- * Config blocks, and above all block 0, whose hash is the identity of the channel.
+ * Config blocks, in particular the genesis block (block 0), whose hash identifies the channel.
  *
- * Block 0 has term 1, its configuration's `createdMs` as time, configNumber 0, proposer 0, zeros as
- * channel id and previous hash, and a signature of zeros. It is made once and copied, never derived
- * again from anything else.
+ * The genesis block has term 1, configNumber 0 and proposer 0. Its timestamp is the configuration's
+ * `createdMs`, and its channel id, previous hash and signature are all zeros. It is created once
+ * and then copied, never regenerated.
  */
 import { type Block, buildBlock, decodeBlock, rootOf } from './block.ts';
 import { transactionAt } from './body.ts';
@@ -42,14 +42,14 @@ export const GENESIS_TERM = 1;
 export interface ChannelDefinition {
   readonly channel: ChannelName;
   readonly createdMs: number;
-  /** Their nodes get the ids 1..n in list order. */
+  /** The members' nodes are assigned ids 1..n in list order. */
   readonly members: readonly Member[];
   readonly batch?: Partial<BatchConfig>;
   readonly raft?: Partial<RaftConfig>;
   readonly policies?: Policies;
 }
 
-/** Before any node is known. Throws what `parseConfig` finds wrong. */
+/** Returns the settings of a new channel, without nodes. Throws if they are invalid. */
 export function initialSettings(definition: ChannelDefinition): ChannelSettings {
   const { channel, createdMs, members, batch, raft, policies = {} } = definition;
   const settings: ChannelSettings = {
@@ -65,7 +65,7 @@ export function initialSettings(definition: ChannelDefinition): ChannelSettings 
   return orThrow(readSettings(settings));
 }
 
-/** `directoryOf`: the number of each member's data directory. Throws what `parseConfig` finds wrong. */
+/** `directoryOf` returns each member's data directory number. Throws if the result is invalid. */
 export function initialConfig(
   definition: ChannelDefinition,
   directoryOf: (name: OrdererName) => number,
@@ -80,7 +80,7 @@ export function initialConfig(
   return orThrow(parseConfig(encodeConfig(config))).config;
 }
 
-/** Throws `BAD_GENESIS` or what `parseConfig` finds wrong. */
+/** Builds the genesis block. Throws `BAD_GENESIS` or a `parseConfig` error. */
 export function genesisBlock(config: ChannelConfig, crypto: Crypto = nobleCrypto): Block {
   const block = buildBlock({
     crypto,
@@ -113,12 +113,12 @@ export function configBlockPart(
   });
 }
 
-/** The channel's identity. The caller knows that `genesis` is block 0. */
+/** Returns the channel id. The caller must ensure that `genesis` is block 0. */
 export function channelIdOf(genesis: Block): Hash {
   return genesis.hash;
 }
 
-/** The configuration a config block holds; refuses another id, authorship, or a bad document. */
+/** Returns a config block's configuration. Rejects a wrong id, an author or an invalid document. */
 export function configOf(block: Block): ChannelConfig | LedgerError {
   const document = documentOf(block);
   return document instanceof LedgerError ? document : document.config;
@@ -126,17 +126,20 @@ export function configOf(block: Block): ChannelConfig | LedgerError {
 
 export function documentOf(block: Block): ConfigDocument | LedgerError {
   if (block.header.kind !== 'config') {
-    return new LedgerError('CONFIG_FIELD', 'a data block holds no configuration');
+    return new LedgerError('CONFIG_FIELD', 'a data block does not contain a configuration');
   }
   const { id, author, payload } = transactionAt(block.body, 0);
   const expected = configTxId(block.header.number);
   if (id !== expected || author !== undefined) {
-    return new LedgerError('CONFIG_FIELD', `its transaction has id ${expected} and no author`);
+    return new LedgerError(
+      'CONFIG_FIELD',
+      `its transaction must have id ${expected} and no author`,
+    );
   }
   return parseConfig(payload);
 }
 
-/** What a `.genesis` file holds: block 0, and the configuration in it. */
+/** The contents of a `.genesis` file: the genesis block and its configuration. */
 export interface Genesis {
   readonly block: Block;
   readonly config: ChannelConfig;
@@ -149,7 +152,7 @@ export function decodeGenesis(crypto: Crypto, bytes: Uint8Array): Genesis | Ledg
   return config instanceof LedgerError ? config : { block, config };
 }
 
-/** The configuration of a block that is a valid block 0; `BAD_GENESIS` or a config error if not. */
+/** Validates a genesis block. Returns its configuration, `BAD_GENESIS` or a configuration error. */
 export function checkGenesis(crypto: Crypto, block: Block): ChannelConfig | LedgerError {
   const document = documentOf(block);
   if (document instanceof LedgerError) return document;
@@ -157,32 +160,32 @@ export function checkGenesis(crypto: Crypto, block: Block): ChannelConfig | Ledg
   const broken = brokenGenesisRule(crypto, block, document);
   return broken === null
     ? config
-    : new LedgerError('BAD_GENESIS', `this is no valid block 0, which ${broken}`);
+    : new LedgerError('BAD_GENESIS', `invalid genesis block: it must ${broken}`);
 }
 
-/** The rule that the block breaks, as the rest of a sentence about every block 0. */
+/** Returns the rule that the block violates, worded to follow "it must", or null. */
 function brokenGenesisRule(
   crypto: Crypto,
   block: Block,
   { config, approvals, recovered }: ConfigDocument,
 ): string | null {
   const { header, signature } = block;
-  if (header.number !== GENESIS_NUMBER) return 'has number 0';
-  if (header.configNumber !== GENESIS_NUMBER) return 'has configNumber 0';
-  if (header.term !== GENESIS_TERM) return 'has term 1';
-  if (header.proposer !== 0) return 'has proposer 0';
-  if (!isZero(header.channelId)) return 'has a channel id of zeros';
-  if (!isZero(header.previousHash)) return 'has a previous hash of zeros';
-  if (!isZero(signature)) return 'has a signature of zeros';
-  if (header.timestampMs !== config.createdMs) return 'has createdMs as its time';
-  if (approvals.length > 0) return 'has no approvals';
-  if (recovered) return 'recovers nothing';
-  if (config.outgoing.length > 0) return 'has no outgoing voters';
-  if (config.removed) return 'does not remove its channel';
-  if (!hasFirstNodes(config)) return 'has one node for each member, numbered 1 to n';
+  if (header.number !== GENESIS_NUMBER) return 'have number 0';
+  if (header.configNumber !== GENESIS_NUMBER) return 'have configNumber 0';
+  if (header.term !== GENESIS_TERM) return 'have term 1';
+  if (header.proposer !== 0) return 'have proposer 0';
+  if (!isZero(header.channelId)) return 'have a channel id of zeros';
+  if (!isZero(header.previousHash)) return 'have a previous hash of zeros';
+  if (!isZero(signature)) return 'have a signature of zeros';
+  if (header.timestampMs !== config.createdMs) return 'have createdMs as its time';
+  if (approvals.length > 0) return 'have no approvals';
+  if (recovered) return 'not be a recovery';
+  if (config.outgoing.length > 0) return 'have no outgoing voters';
+  if (config.removed) return 'not remove its channel';
+  if (!hasFirstNodes(config)) return 'have one node for each member, numbered 1 to n';
   return equalBytes(header.transactionsRoot, rootOf(crypto, block))
     ? null
-    : 'has the root of its own transactions';
+    : 'have the root of its own transactions';
 }
 
 function hasFirstNodes({ members, nodes, nextNodeId }: ChannelConfig): boolean {

@@ -1,6 +1,7 @@
 /**
- * Blocks as the JSON users see: hashes and signatures in hex, payloads in base64, times also in
- * RFC 3339, the proposer by name. Field names and order are part of the public interface.
+ * The JSON representation of blocks. Hashes and signatures are hex, payloads are base64, times are
+ * also given in RFC 3339, and the proposer is given by name. Field names and their order are part
+ * of the public API.
  */
 import type { Block, BlockHead, BlockKind } from './block.ts';
 import { transactionAt } from './body.ts';
@@ -12,32 +13,32 @@ import type { Transaction } from './transaction.ts';
 export interface BlockNaming {
   readonly channel: ChannelName;
   readonly channelId: Hash;
-  /** For instance `(id) => nodeNameOf(config, id)`; null for block 0's proposer 0. */
+  /** Maps a node id to a name, as `nodeNameOf` does. Returns null for block 0's proposer, 0. */
   readonly nameOf: (nodeId: number) => string | null;
 }
 
 export interface HeaderJson {
   readonly channel: string;
-  /** Hash of block 0. */
+  /** The hash of the genesis block. */
   readonly channelId: string;
-  /** Counts from 0, without gaps. */
+  /** Blocks are numbered consecutively from 0. */
   readonly number: number;
-  /** `config`: it contains one new configuration of the channel, and nothing else. */
+  /** A `config` block contains one new channel configuration and nothing else. */
   readonly kind: BlockKind;
   readonly hash: string;
-  /** Hash of the block before. */
+  /** The hash of the previous block. */
   readonly previousHash: string;
   /** Root of the Merkle tree over the transactions. */
   readonly transactionsRoot: string;
   readonly transactionCount: number;
   readonly bodyBytes: number;
-  /** The same time as `timestampMs`, as text in ISO 8601. */
+  /** `timestampMs` as an ISO 8601 string. */
   readonly timestamp: string;
-  /** Unix time, on the word of the leader that made the block. Never below that of the block before. */
+  /** Unix time according to the leader that created the block. It never decreases. */
   readonly timestampMs: number;
-  /** Number of the election that this leader had won. */
+  /** The Raft term in which the block was created. */
   readonly term: number;
-  /** Name of this leader, which has signed the block. */
+  /** The name of the leader that created and signed the block. */
   readonly proposer: string | null;
   readonly proposerId: number;
   readonly configNumber: number;
@@ -55,7 +56,7 @@ export interface BlockJson extends HeaderJson {
   readonly transactions: readonly TransactionJson[];
 }
 
-/** The block without its transactions: what events carry. */
+/** Returns the JSON of a block without its transactions, as sent in events. */
 export function jsonOfHeader(
   { header, hash, signature }: BlockHead,
   naming: BlockNaming,

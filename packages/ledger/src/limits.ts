@@ -1,6 +1,6 @@
 /**
- * The fixed numbers of the ledger format, in one place, and the relations between them.
- * A channel's own limits (its `batch` configuration) lie within these.
+ * The constants of the ledger format, and the relations between them. A channel's own limits (its
+ * `batch` configuration) must fall within these.
  */
 import { assert } from './errors.ts';
 
@@ -10,10 +10,10 @@ export const SEED_BYTES = 32;
 export const SIGNATURE_BYTES = 64;
 export const HEADER_BYTES = 142;
 
-/** Where a block's body begins: after header and signature. */
+/** The offset of a block's body, which follows the header and signature. */
 export const BODY_OFFSET = HEADER_BYTES + SIGNATURE_BYTES;
 
-/** Length field and RFC 6962 leaf prefix before each transaction of a body. */
+/** The length field and RFC 6962 leaf prefix that precede each transaction in a body. */
 export const TRANSACTION_PREFIX_BYTES = 5;
 
 /** Version, flags, id length, one byte of id, one byte of payload. */
@@ -21,13 +21,13 @@ export const TRANSACTION_BYTES_MIN = 5;
 
 export const ID_BYTES_MAX = 64;
 
-/** No block is larger than this, so that a block with its frame fits NATS' default `max_payload`. */
+/** Chosen so that a framed block fits in the default `max_payload` of NATS. */
 export const BLOCK_BYTES_MAX = 640 * 1024;
 export const BODY_BYTES_MAX = BLOCK_BYTES_MAX - BODY_OFFSET;
 export const TRANSACTIONS_MAX = 5000;
 export const TRANSACTION_BYTES_MAX = BODY_BYTES_MAX - TRANSACTION_PREFIX_BYTES;
 
-/** Enough for some four hundred members. Bounded, because a config document is parsed as JSON. */
+/** Limits the JSON that must be parsed for a config document. It allows about 400 members. */
 export const CONFIG_BYTES_MAX = 64 * 1024;
 
 /** The last millisecond RFC 3339 can write: 9999-12-31T23:59:59.999Z. */

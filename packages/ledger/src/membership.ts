@@ -1,21 +1,20 @@
 /**
- * Rules for the change from one configuration to the next, and the next step of a leader.
+ * The rules for changing from one configuration to the next, and the leader's choice of the next
+ * step.
  *
- * Administrators change the settings, and nodes follow the members by themselves:
+ * Administrators change the settings, and the nodes then follow the members automatically:
+ * - Changing the settings takes one config block and leaves the nodes unchanged.
+ * - Adding a node takes one block. The node starts without a vote.
+ * - Changing the voters takes two blocks. The first lists the previous voters in `outgoing`. Voters
+ *   of either set may propose blocks until the second block clears `outgoing`.
+ * - Dropping a node that has neither a vote nor a member takes one block.
+ * - Recovering from quorum loss takes two blocks. The first is marked `recovered` and gives the
+ *   only vote to a new node of a surviving voter or learner. The second clears `outgoing`.
+ * - Removing the channel takes one block. After that, members can only leave.
  *
- *   change                        config blocks
- *   settings                      one; nodes stay as they are
- *   a new node                    one; it has no vote yet
- *   voters                        two: the first names in `outgoing` the voters before it, and voters of
- *                                 either set propose until the second drops `outgoing`
- *   a node without vote or member one that drops it
- *   a lost majority               two: the first, marked `recovered`, gives the only vote to a new node of an
- *                                 orderer that is left, a voter or a learner; the second drops `outgoing`
- *   removal of the channel        one; afterwards members can only leave
- *
- * Invariants: an id, once given, means the same orderer and data directory for ever. A node gets a vote
- * only after it was a node without one. On the way to the members that administrators want, there are
- * never fewer voters than before or than they want.
+ * Invariants: An id permanently identifies one orderer and data directory. A node must join without
+ * a vote before it can get one. During a membership change, the number of voters never drops below
+ * the smaller of the previous and the requested number.
  */
 import {
   type ChannelConfig,
@@ -28,20 +27,23 @@ import {
 import { attempt, errorsOf, LedgerError } from './errors.ts';
 import type { BlockNumber, Hash, OrdererName } from './names.ts';
 
-const refuse = errorsOf('CONFIG_CHANGE');
+const invalidChange = errorsOf('CONFIG_CHANGE');
 
 export interface ConfigAt {
   readonly number: BlockNumber;
   readonly config: ChannelConfig;
-  /** Hash of the newest block that changed the settings: approvals of the next change name it. */
+  /** The hash of the last block that changed the settings. Approvals of the next change sign it. */
   readonly settledBy: Hash;
-  /** The config block holds a document of version 1, so the next one may, too. */
+  /** Present if the config block holds a version 1 document, in which case the next one may too. */
   readonly isFirstVersion?: true;
 }
 
 export const votersOf = ({ nodes }: ChannelConfig): Node[] => nodes.filter((node) => node.votes);
 
-/** Those before an exchange, if their keys are others: a reader then needs their certificate. */
+/**
+ * Returns the outgoing voters if their keys differ from the new voters' keys, because a reader then
+ * needs their certificate. Otherwise returns an empty list.
+ */
 export function leavingVoters(config: ChannelConfig): readonly Node[] {
   const before = config.nodes.filter(({ id }) => config.outgoing.includes(id));
   const keysOf = (nodes: readonly Node[]): string =>
@@ -52,7 +54,7 @@ export function leavingVoters(config: ChannelConfig): readonly Node[] {
   return keysOf(before) === keysOf(votersOf(config)) ? [] : before;
 }
 
-/** Nodes whose signature a block under this configuration may carry, sorted by id. */
+/** Returns the nodes that may sign a block under this configuration, sorted by id. */
 export function proposersOf({ nodes, outgoing }: ChannelConfig): Node[] {
   return nodes.filter((node) => node.votes || outgoing.includes(node.id));
 }
@@ -61,19 +63,19 @@ export function nodeNameOf({ nodes }: ChannelConfig, id: number): OrdererName | 
   return nodes.find((node) => node.id === id)?.name ?? null;
 }
 
-/** The node that fills a member, or will fill it; undefined if the orderer has none. */
+/** Returns the node that serves a member or is about to, or undefined if there is none. */
 export function nodeOf({ nodes }: ChannelConfig, name: string): Node | undefined {
   return nodes.findLast((node) => node.name === name);
 }
 
-/** False for a node that has to leave: its member was removed, or another node replaces it. */
+/** Returns false if the node must leave because its member was removed or it is being replaced. */
 function isWanted(config: ChannelConfig, node: Node): boolean {
   return (
     nodeOf(config, node.name) === node && config.members.some(({ name }) => name === node.name)
   );
 }
 
-/** The configuration for Raft; all lists sorted. Joint while `outgoing` is not empty. */
+/** Returns the Raft configuration, with sorted lists. It is joint while `outgoing` is not empty. */
 export function raftConfOf(config: ChannelConfig) {
   const outgoing = [...config.outgoing];
   const others = config.nodes.filter((node) => !node.votes);
@@ -82,7 +84,7 @@ export function raftConfOf(config: ChannelConfig) {
     voters: idsOf(votersOf(config)),
     outgoing,
     learners: idsOf(others.filter((node) => !outgoing.includes(node.id))),
-    /** Outgoing voters that become learners when the exchange is finished. */
+    /** Outgoing voters that become learners when the membership change completes. */
     learnersNext: idsOf(staying),
   };
 }
@@ -93,30 +95,33 @@ type SettingsChange = Partial<
   Pick<ChannelSettings, 'frozen' | 'removed' | 'members' | 'batch' | 'raft' | 'policies'>
 >;
 
-/** A change by administrators. Throws `CONFIG_CHANGE` or what `parseConfig` finds wrong. */
+/** Applies a change of settings. Throws `CONFIG_CHANGE` or a `parseConfig` error. */
 export function changeSettings(config: ChannelConfig, change: SettingsChange): ChannelConfig {
   return checked(config, { ...config, ...change });
 }
 
-/** A node without a vote for a member, with the next id. Throws as `changeSettings`. */
+/** Adds a non-voting node for a member, with the next id. Throws like `changeSettings`. */
 export function addNode(
   config: ChannelConfig,
   { name, directory }: Pick<Node, 'name' | 'directory'>,
 ): ChannelConfig {
   const member = config.members.find((each) => each.name === name);
-  if (member === undefined) throw refuse(`${name} is not a member`);
+  if (member === undefined) throw invalidChange(`${name} is not a member`);
   const node: Node = { id: config.nextNodeId, name, key: member.key, directory, votes: false };
-  // An earlier node that has no vote yet is replaced at once.
+  // An earlier node of this member is replaced immediately if it has no vote yet.
   const kept = config.nodes.filter((each) => each.votes || each.name !== name);
   return checked(config, { ...config, nodes: [...kept, node], nextNodeId: node.id + 1 });
 }
 
-/** What a leader proposes next, if anything. `isReady`: whether a node without a vote has caught up. */
+/**
+ * Returns the configuration that the leader should propose next, or null if there is none.
+ * `isReady` reports whether a non-voting node has caught up.
+ */
 export function nextNodes(
   config: ChannelConfig,
   isReady: (node: Node) => boolean,
 ): ChannelConfig | null {
-  if (config.outgoing.length > 0) return finishExchange(config);
+  if (config.outgoing.length > 0) return leaveJointConfig(config);
   const nodes = config.nodes.filter((node) => node.votes || isWanted(config, node));
   if (nodes.length < config.nodes.length) return { ...config, nodes };
   const voters = nextVoters(config, isReady);
@@ -130,9 +135,10 @@ export function nextNodes(
 }
 
 /**
- * The configuration in which one remaining orderer goes on alone, because the majority is lost for
- * good. It gets a new node, so that votes and acknowledgements of its old node no longer count. A
- * learner keeps the vote until the voters that administrators want are back. Throws `CONFIG_CHANGE`.
+ * Returns the configuration in which one surviving orderer continues alone after the quorum is
+ * permanently lost. The orderer gets a new node, which voids the votes and acknowledgements of its
+ * old node. If it is a learner, it keeps the vote until the configured voters are back. Throws
+ * `CONFIG_CHANGE`.
  */
 export function recoveredConfig(
   config: ChannelConfig,
@@ -141,8 +147,9 @@ export function recoveredConfig(
   const before =
     proposersOf(config).find((node) => node.name === name) ??
     config.nodes.find((node) => node.name === name);
-  if (before === undefined) throw refuse(`its newest configuration has no node of ${name}`);
-  if (config.outgoing.length > 0) throw refuse('an exchange of voters is finished first');
+  if (before === undefined) throw invalidChange(`its newest configuration has no node of ${name}`);
+  if (config.outgoing.length > 0)
+    throw invalidChange('the membership change in progress must complete first');
   const node: Node = {
     id: config.nextNodeId,
     name: before.name,
@@ -158,30 +165,32 @@ export function recoveredConfig(
   };
 }
 
-/** Null if `next` is the result of `recoveredConfig` for the only voter in it. */
+/** Returns null if `next` is the result of `recoveredConfig` for its only voter. */
 export function checkRecovery(previous: ChannelConfig, next: ChannelConfig): LedgerError | null {
   const [voter] = votersOf(next);
-  if (voter === undefined) return refuse('one node votes after a recovery');
+  if (voter === undefined) return invalidChange('a recovery must leave one voter');
   const expected = attempt(() => recoveredConfig(previous, voter));
   if (expected instanceof LedgerError) return expected;
-  return sameConfig(expected, next) ? null : refuse('a recovery changes nothing but the voters');
+  return sameConfig(expected, next)
+    ? null
+    : invalidChange('a recovery must change only the voters');
 }
 
-/** The second step of an exchange: drops `outgoing`, and the nodes that have left. */
-function finishExchange(config: ChannelConfig): ChannelConfig {
+/** Completes a membership change by clearing `outgoing` and dropping the nodes that have left. */
+function leaveJointConfig(config: ChannelConfig): ChannelConfig {
   const nodes = config.nodes.filter((node) => node.votes || isWanted(config, node));
   return { ...config, nodes, outgoing: [] };
 }
 
-/** Nodes that have to leave keep their votes until others are ready to take them. */
+/** Departing nodes keep their votes until their replacements are ready. */
 function nextVoters(config: ChannelConfig, isReady: (node: Node) => boolean): Node[] {
   const wanted = voterNamesOf(config);
   const ready = wanted
     .flatMap((name) => nodeOf(config, name) ?? [])
     .filter((node) => node.votes || isReady(node));
   const leaving = votersOf(config).filter((node) => !ready.some(({ name }) => name === node.name));
-  // Nodes without a newer node of the same name come first, because the data directories of the
-  // others are lost.
+  // Prefer nodes that are not being replaced by a newer node of the same name, because a replaced
+  // node has lost its data directory.
   const ordered = [
     ...leaving.filter((node) => nodeOf(config, node.name) === node),
     ...leaving.filter((node) => nodeOf(config, node.name) !== node),
@@ -194,28 +203,30 @@ const voterNamesOf = ({ members }: ChannelSettings): OrdererName[] =>
 
 function checked(previous: ChannelConfig, next: ChannelConfig): ChannelConfig {
   encodeConfig(next);
-  const refusal = checkSuccession(previous, next);
-  if (refusal !== null) throw refusal;
+  const error = checkSuccession(previous, next);
+  if (error !== null) throw error;
   return next;
 }
 
-/** Null if `next` may follow `previous` in the same channel; both are valid by themselves. */
+/** Returns null if `next` may follow `previous`. Each must already be valid on its own. */
 export function checkSuccession(previous: ChannelConfig, next: ChannelConfig): LedgerError | null {
   if (next.channel !== previous.channel || next.createdMs !== previous.createdMs) {
-    return refuse('channel and createdMs never change');
+    return invalidChange('channel and createdMs cannot be changed');
   }
-  if (sameConfig(next, previous)) return refuse('the configuration is the one already in force');
+  if (sameConfig(next, previous)) return invalidChange('the configuration is unchanged');
   if (previous.outgoing.length > 0) {
-    const finishes = sameConfig(next, finishExchange(previous));
-    return finishes ? null : refuse('while voters are exchanged, the exchange is finished first');
+    const finishes = sameConfig(next, leaveJointConfig(previous));
+    return finishes ? null : invalidChange('the membership change in progress must complete first');
   }
   if (!sameSettings(previous, next)) {
     if (previous.removed === true && !hasFewerMembers(previous, next)) {
-      return refuse('a channel that was removed stays removed: its members can only leave it');
+      return invalidChange(
+        'the channel was removed, so the only permitted change is to remove members',
+      );
     }
     const { nodes, nextNodeId, outgoing } = previous;
     const isSettingsAlone = sameConfig({ ...next, nodes, nextNodeId, outgoing }, next);
-    return isSettingsAlone ? null : refuse('a change of settings leaves the nodes as they are');
+    return isSettingsAlone ? null : invalidChange('a change of settings must not change the nodes');
   }
   return checkIds(previous, next) ?? checkVotes(previous, next);
 }
@@ -227,49 +238,55 @@ function hasFewerMembers(previous: ChannelSettings, next: ChannelSettings): bool
   return sameSettings({ ...previous, members: kept }, next);
 }
 
-/** New ids are given without gaps from `previous.nextNodeId` on; known ids keep their node. */
+/** Checks that new ids are consecutive from `previous.nextNodeId`, and that no id is reassigned. */
 function checkIds(previous: ChannelConfig, next: ChannelConfig): LedgerError | null {
   const added = next.nodes.filter(({ id }) => id >= previous.nextNodeId);
   if (next.nextNodeId !== previous.nextNodeId + added.length) {
-    return refuse('ids are given one after the other');
+    return invalidChange('node ids must be assigned consecutively');
   }
   for (const node of next.nodes) {
     const known = previous.nodes.find(({ id }) => id === node.id);
     if (known === undefined && !added.includes(node)) {
-      return refuse(`node id ${node.id} was used before; ids are never reused`);
+      return invalidChange(`node id ${node.id} was used before; ids are never reused`);
     }
     const isSame =
       known === undefined || (known.name === node.name && known.directory === node.directory);
-    if (!isSame) return refuse(`node ${node.id} is that of ${known.name} and its data directory`);
+    if (!isSame)
+      return invalidChange(
+        `node ${node.id} must remain assigned to ${known.name} and its data directory`,
+      );
     if (known === undefined && (node.votes || !isWanted(next, node))) {
-      return refuse(`node ${node.id} is new: it fills a member and has no vote yet`);
+      return invalidChange(
+        `node ${node.id} is new, so it must belong to a member and start without a vote`,
+      );
     }
   }
   const dropped = previous.nodes.filter(({ id }) => !next.nodes.some((node) => node.id === id));
   const isDue = dropped.every((node) => !node.votes && !isWanted(next, node));
-  return isDue ? null : refuse('a node is dropped only without a vote and without a member');
+  return isDue
+    ? null
+    : invalidChange('a node can be dropped only if it has neither a vote nor a member');
 }
 
 /**
- * votes     outgoing            verdict
- * same      empty               allowed
- * changed   previous voters     allowed, if no node comes or goes and enough of them vote
- * any       anything else       refused
+ * Checks a change of votes. If the votes are unchanged, `outgoing` must be empty. If they change,
+ * `outgoing` must list the previous voters, no node may be added or removed, and enough voters must
+ * remain.
  */
 function checkVotes(previous: ChannelConfig, next: ChannelConfig): LedgerError | null {
   const [before, after] = [idsOf(votersOf(previous)), idsOf(votersOf(next))];
   if (next.outgoing.length === 0) {
     return sameIds(before, after)
       ? null
-      : refuse('a change of voters names the previous ones in `outgoing`');
+      : invalidChange('a change of voters must list the previous voters in `outgoing`');
   }
   if (!sameIds(before, next.outgoing))
-    return refuse('`outgoing` names exactly the previous voters');
+    return invalidChange('`outgoing` must list exactly the previous voters');
   if (!sameIds(idsOf(previous.nodes), idsOf(next.nodes))) {
-    return refuse('no node comes or goes while voters change');
+    return invalidChange('nodes cannot be added or removed during a change of voters');
   }
   const fewest = Math.min(before.length, voterNamesOf(next).length);
-  return after.length >= fewest ? null : refuse(`at least ${fewest} nodes vote`);
+  return after.length >= fewest ? null : invalidChange(`at least ${fewest} nodes must be voters`);
 }
 
 const sameIds = (left: readonly number[], right: readonly number[]): boolean =>

@@ -1,10 +1,10 @@
 /**
- * The Merkle tree of RFC 6962 over a block's transactions.
+ * The RFC 6962 Merkle tree over a block's transactions.
  *
  *   leaf = hash(0x00 | transaction)      node = hash(0x01 | left | right)
  *
- * A level with an odd number of nodes passes its last one up unchanged; that gives the same tree as
- * the RFC's split at the largest power of two.
+ * On a level with an odd number of nodes, the last node is promoted unchanged. This produces the
+ * same tree as the RFC's split at the largest power of two.
  */
 import type { BodyIndex } from './body.ts';
 import { concatBytes, equalBytes } from './bytes.ts';
@@ -27,11 +27,12 @@ export function merkleLeaves(crypto: Crypto, bytes: Uint8Array, body: BodyIndex)
 }
 
 /**
- * Root over `count` leaves; of no leaves, hash of nothing (RFC 6962 section 2.1).
- * Works in one buffer: [0x01 and a pair to hash | the level, which each pass halves in place].
+ * Computes the root of `count` leaves. The root of an empty tree is the hash of the empty string
+ * (RFC 6962 section 2.1). Uses a single buffer that holds the hash input (0x01 and a pair of nodes)
+ * followed by the current level, which each pass halves in place.
  */
 export function merkleRoot(crypto: Crypto, leaves: Uint8Array, count: number): Hash {
-  assert(leaves.length === count * HASH_BYTES, 'leaves are 32 bytes each');
+  assert(leaves.length === count * HASH_BYTES, 'leaves must be 32 bytes each');
   if (count === 0) return asHash(crypto.sha256(leaves));
   if (count === 1) return asHash(leaves.slice());
   const buffer = new Uint8Array(NODE_INPUT_BYTES + leaves.length);
@@ -42,7 +43,7 @@ export function merkleRoot(crypto: Crypto, leaves: Uint8Array, count: number): H
   return asHash(buffer.slice(NODE_INPUT_BYTES, NODE_INPUT_BYTES + HASH_BYTES));
 }
 
-/** Node i is written to place i and made of 2i and 2i + 1, so writing never overtakes reading. */
+/** Node i is computed from nodes 2i and 2i + 1, so no node is overwritten before it is read. */
 function halve(crypto: Crypto, buffer: Uint8Array, input: Uint8Array, width: number): void {
   const pairs = width >>> 1;
   for (let i = 0; i < pairs; i++) {
@@ -56,14 +57,15 @@ function halve(crypto: Crypto, buffer: Uint8Array, input: Uint8Array, width: num
 }
 
 export function nodeHash(crypto: Crypto, left: Uint8Array, right: Uint8Array): Hash {
-  assert(left.length === HASH_BYTES && right.length === HASH_BYTES, 'tree nodes are hashes');
+  assert(left.length === HASH_BYTES && right.length === HASH_BYTES, 'tree nodes must be hashes');
   return asHash(crypto.sha256(concatBytes(Uint8Array.of(NODE_PREFIX), left, right)));
 }
 
 /**
- * Inclusion and consistency proofs of RFC 6962 (section 2.1). The ranges of leaves under their hashes follow
- * from the sizes alone, so the verifier goes by the same ranges as the prover. Sizes are safe integers and may
- * exceed 32 bits, because a channel's whole history is such a tree, too.
+ * Inclusion and consistency proofs (RFC 6962 section 2.1). The leaf range under each proof hash
+ * depends only on the tree sizes, so the prover and the verifier compute the same ranges. Sizes are
+ * safe integers and may exceed 32 bits, because the same code handles the tree over a channel's
+ * entire history.
  */
 
 /** Leaves from `start` up to, but not including, `end`. */
@@ -72,28 +74,28 @@ export interface LeafRange {
   readonly end: number;
 }
 
-/** A subtree beside the way, and whether it is the one before. */
-interface Beside extends LeafRange {
+/** A sibling subtree of the audit path. `isBefore` is true for a left sibling. */
+interface SiblingRange extends LeafRange {
   readonly isBefore: boolean;
 }
 
-/** PATH of RFC 6962 section 2.1.1, from the leaf upwards. Throws `BAD_PROOF_RANGE` unless index < size. */
-export function inclusionRanges(index: number, size: number): Beside[] {
+/** Computes PATH (section 2.1.1), leaf first. Throws `BAD_PROOF_RANGE` unless index < size. */
+export function inclusionRanges(index: number, size: number): SiblingRange[] {
   if (!isSize(index) || !isSize(size) || index >= size) throw badRange();
-  return wayTo(index, size, ({ start, end }) => end - start === 1).beside;
+  return descendTo(index, size, ({ start, end }) => end - start === 1).siblingRanges;
 }
 
-/** SUBPROOF of section 2.1.2. Throws `BAD_PROOF_RANGE` unless 1 <= oldSize <= size. */
+/** Computes SUBPROOF (section 2.1.2). Throws `BAD_PROOF_RANGE` unless 1 <= oldSize <= size. */
 export function consistencyRanges(oldSize: number, size: number): LeafRange[] {
   if (!isSize(oldSize) || !isSize(size) || oldSize < 1 || oldSize > size) throw badRange();
-  const { beside, rest } = wayTo(oldSize - 1, size, ({ end }) => end === oldSize);
-  // The verifier knows the root of a subtree that is the whole old tree.
-  return rest.start > 0 ? [rest, ...beside] : beside;
+  const { siblingRanges, rest } = descendTo(oldSize - 1, size, ({ end }) => end === oldSize);
+  // If the subtree is the entire old tree, the verifier already knows its root.
+  return rest.start > 0 ? [rest, ...siblingRanges] : siblingRanges;
 }
 
-/** The subtrees beside the way down to a leaf, the last one first, and the `rest` where it ends. */
-function wayTo(index: number, size: number, isRest: (range: LeafRange) => boolean) {
-  const beside: Beside[] = [];
+/** Descends toward a leaf until `isRest`. Returns that subtree and the siblings, lowest first. */
+function descendTo(index: number, size: number, isRest: (range: LeafRange) => boolean) {
+  const siblingRanges: SiblingRange[] = [];
   let rest: LeafRange = { start: 0, end: size };
   while (!isRest(rest)) {
     const { start, end } = rest;
@@ -103,13 +105,13 @@ function wayTo(index: number, size: number, isRest: (range: LeafRange) => boolea
       { start, end: split },
       { start: split, end },
     ];
-    beside.unshift({ ...(isBefore ? left : right), isBefore });
+    siblingRanges.unshift({ ...(isBefore ? left : right), isBefore });
     rest = isBefore ? right : left;
   }
-  return { beside, rest };
+  return { siblingRanges, rest };
 }
 
-/** Sibling hashes from the leaf upwards. Throws `BAD_PROOF_RANGE` unless index < number of leaves. */
+/** Returns the sibling hashes, leaf first. Throws `BAD_PROOF_RANGE` if `index` is out of range. */
 export function inclusionProof(crypto: Crypto, leaves: Uint8Array, index: number): Hash[] {
   const ranges = inclusionRanges(index, leaves.length / HASH_BYTES);
   return ranges.map(({ start, end }) =>
@@ -125,7 +127,7 @@ export interface InclusionClaim {
   readonly root: Uint8Array;
 }
 
-/** True only if `leaf` stands at `index` of the tree with this size and root. */
+/** Returns true only if `leaf` is at `index` in the tree with this size and root. */
 export function verifyInclusion(crypto: Crypto, claim: InclusionClaim): boolean {
   const { leaf, index, treeSize, proof, root } = claim;
   if (!isSize(index) || !isSize(treeSize) || index >= treeSize) return false;
@@ -134,25 +136,28 @@ export function verifyInclusion(crypto: Crypto, claim: InclusionClaim): boolean 
   return ranges.length === proof.length && equalBytes(climb(crypto, leaf, ranges, proof)[1], root);
 }
 
-/** From a proof in any larger tree: the siblings on the left are the complete subtrees before the leaf. */
+/**
+ * Computes the root of the tree that ends with the leaf, from its inclusion proof in any larger
+ * tree. The left siblings in the proof are exactly the complete subtrees that precede the leaf.
+ */
 export function rootEndingWith(crypto: Crypto, claim: Omit<InclusionClaim, 'root'>): Uint8Array {
   const { leaf, index, treeSize, proof } = claim;
   return climb(crypto, leaf, inclusionRanges(index, treeSize), proof)[0];
 }
 
 /**
- * From the root of a subtree, with those of the subtrees beside its way up: the root of the leaves up to the
- * subtree's end, and that of all leaves.
+ * Hashes a subtree's root with its siblings up to the top. Returns two roots: that of the tree
+ * ending with the subtree, and that of the entire tree.
  */
 function climb(
   crypto: Crypto,
   from: Uint8Array,
-  beside: readonly Beside[],
+  siblingRanges: readonly SiblingRange[],
   siblings: readonly Uint8Array[],
 ): readonly [Uint8Array, Uint8Array] {
   let [ending, whole] = [from, from];
   for (const [at, sibling] of siblings.entries()) {
-    const { isBefore } = beside[at]!;
+    const { isBefore } = siblingRanges[at]!;
     if (isBefore) ending = nodeHash(crypto, sibling, ending);
     whole = isBefore ? nodeHash(crypto, sibling, whole) : nodeHash(crypto, whole, sibling);
   }
@@ -167,7 +172,7 @@ export interface ConsistencyClaim {
   readonly newRoot: Uint8Array;
 }
 
-/** False for an empty old tree, because nothing follows from it. */
+/** Verifies a consistency proof. Returns false for an empty old tree, which proves nothing. */
 export function verifyConsistency(crypto: Crypto, claim: ConsistencyClaim): boolean {
   const roots = rootsIn(crypto, claim, claim.oldRoot);
   return (
@@ -176,9 +181,9 @@ export function verifyConsistency(crypto: Crypto, claim: ConsistencyClaim): bool
 }
 
 /**
- * The root of the first `oldSize` leaves of the new tree, which a consistency proof shows whatever old
- * root the reader knows; null if it does not lead to the new root. Null, too, if the old size is a power
- * of two: such a proof does not contain the root.
+ * Extracts the root of the first `oldSize` leaves from a consistency proof, regardless of the old
+ * root that the reader expects. Returns null if the proof does not match the new root, or if
+ * `oldSize` is a power of two, in which case the proof omits the old root.
  */
 export function oldRootIn(
   crypto: Crypto,
@@ -189,7 +194,7 @@ export function oldRootIn(
   return roots !== null && equalBytes(roots[1], newRoot) ? roots[0] : null;
 }
 
-/** The old and the new root that the proof leads to; null if it has too few or too many hashes. */
+/** Computes the old and new roots from a proof. Returns null if the proof has the wrong length. */
 function rootsIn(
   crypto: Crypto,
   { oldSize, newSize, proof, newRoot }: Omit<ConsistencyClaim, 'oldRoot'>,
@@ -197,12 +202,13 @@ function rootsIn(
 ): readonly [Uint8Array, Uint8Array] | null {
   if (!isSize(oldSize) || !isSize(newSize) || oldSize > newSize) return null;
   if (oldSize === 0 && newSize > 0) return null;
-  const { beside, rest } = wayTo(oldSize - 1, newSize, ({ end }) => end === oldSize);
+  const { siblingRanges, rest } = descendTo(oldSize - 1, newSize, ({ end }) => end === oldSize);
   // A complete old tree is itself the first node of the path and is not repeated in the proof.
   const path = rest.start > 0 ? proof : oldRoot && [oldRoot, ...proof];
   const [from, ...siblings] = path ?? [];
-  const isWhole = siblings.length === beside.length && [newRoot, ...(path ?? [])].every(isHash);
-  return from !== undefined && isWhole ? climb(crypto, from, beside, siblings) : null;
+  const isComplete =
+    siblings.length === siblingRanges.length && [newRoot, ...(path ?? [])].every(isHash);
+  return from !== undefined && isComplete ? climb(crypto, from, siblingRanges, siblings) : null;
 }
 
 function largestPowerOfTwoBelow(count: number): number {
@@ -220,5 +226,5 @@ function isHash(bytes: Uint8Array): boolean {
 }
 
 function badRange(): LedgerError {
-  return new LedgerError('BAD_PROOF_RANGE', 'the index or size lies outside the tree');
+  return new LedgerError('BAD_PROOF_RANGE', 'the index or size is outside the tree');
 }

@@ -1,6 +1,7 @@
 /**
- * Branded types for names, ids, numbers and hashes, which the compiler keeps apart. A value of a
- * branded type exists only after its checking constructor has accepted it; `parse...` throws where `check...` returns.
+ * Branded types for names, ids, numbers and hashes, so that the compiler can tell them apart. A
+ * branded value can be obtained only from a validating constructor. On invalid input, `parse...`
+ * functions throw and `check...` functions return the error.
  */
 import { LedgerError, orThrow } from './errors.ts';
 import { HASH_BYTES, ID_BYTES_MAX } from './limits.ts';
@@ -12,12 +13,12 @@ export type ChannelName = Branded<string, 'ChannelName'>;
 export type OrdererName = Branded<string, 'OrdererName'>;
 /** 1 to 64 printable ASCII characters without spaces. */
 export type TxId = Branded<string, 'TxId'>;
-/** Counts from 0, the genesis block, without gaps; a safe integer. */
+/** A safe integer. Blocks are numbered consecutively from 0, the genesis block. */
 export type BlockNumber = Branded<number, 'BlockNumber'>;
 /** 32 bytes of SHA-256. */
 export type Hash = Branded<Uint8Array, 'Hash'>;
 
-/** Words of Cairn's subjects: a permission for one would also reach a channel of that name. */
+/** Tokens in Cairn's subjects. A permission for one would also match a channel with that name. */
 export const RESERVED_NAMES: readonly string[] = [
   'submit',
   'batch',
@@ -36,7 +37,7 @@ export const RESERVED_NAMES: readonly string[] = [
   'any',
 ];
 
-/** Names of channels and orderers. `RESERVED_NAMES` match it and are none. */
+/** The pattern for channel and orderer names. `RESERVED_NAMES` match it but are not allowed. */
 export const NAME_PATTERN = /^[a-z][a-z0-9-]{0,62}$/;
 const ID_PATTERN = /^[\x21-\x7e]{1,64}$/;
 
@@ -52,7 +53,7 @@ const checkName =
     if (isName(text)) return text as Name;
     const shown = JSON.stringify(text.slice(0, ID_BYTES_MAX));
     const reserved = RESERVED_NAMES.join(', ');
-    const rule = `it has up to 63 characters a-z, 0-9 and -, begins with a letter, and is none of ${reserved}`;
+    const rule = `use up to 63 characters from a-z, 0-9 and -, starting with a letter. These names are reserved: ${reserved}`;
     return new LedgerError(code, `${shown} is not ${kind} name: ${rule}`);
   };
 
@@ -62,18 +63,18 @@ const checkOrdererName = checkName<OrdererName>('BAD_ORDERER_NAME', 'an orderer'
 export const parseChannelName = (text: string): ChannelName => orThrow(checkChannelName(text));
 export const parseOrdererName = (text: string): OrdererName => orThrow(checkOrdererName(text));
 
-/** Any id that may stand in a block, `config-` ids included. */
+/** Accepts any id that may appear in a block, including `config-` ids. */
 export function checkTxId(text: string): TxId | LedgerError {
   if (ID_PATTERN.test(text)) return text as TxId;
   return new LedgerError(
     'BAD_TX_ID',
-    'a transaction id has 1 to 64 printable ASCII characters and no spaces',
+    'a transaction id must be 1 to 64 printable ASCII characters with no spaces',
   );
 }
 
 export const parseTxId = (text: string): TxId => orThrow(checkTxId(text));
 
-/** An id a client may choose: refuses `config-...` with `RESERVED_ID`. */
+/** Accepts any id that a client may choose. Rejects `config-...` with `RESERVED_ID`. */
 export function checkClientTxId(text: string): TxId | LedgerError {
   const id = checkTxId(text);
   if (id instanceof LedgerError || !isReservedId(id)) return id;
@@ -90,10 +91,10 @@ export function configTxId(number: BlockNumber): TxId {
 
 export function parseBlockNumber(value: number): BlockNumber {
   if (Number.isSafeInteger(value) && value >= 0) return value as BlockNumber;
-  throw new LedgerError('BAD_BLOCK_NUMBER', 'a block number is a non-negative safe integer');
+  throw new LedgerError('BAD_BLOCK_NUMBER', 'a block number must be a non-negative safe integer');
 }
 
-/** Decimal without sign, spaces or leading zeros; otherwise NaN. */
+/** Parses a decimal number with no sign, spaces or leading zeros. Returns NaN for other input. */
 export const numberIn = (text: string): number =>
   /^(0|[1-9][0-9]{0,15})$/.test(text) ? Number(text) : Number.NaN;
 
@@ -102,8 +103,8 @@ export const parseBlockNumberText = (text: string): BlockNumber => parseBlockNum
 /** Throws `BAD_HASH` unless 32 bytes long. Does not copy. */
 export function asHash(bytes: Uint8Array): Hash {
   if (bytes.length === HASH_BYTES) return bytes as Hash;
-  throw new LedgerError('BAD_HASH', `a hash is ${HASH_BYTES} bytes, not ${bytes.length}`);
+  throw new LedgerError('BAD_HASH', `a hash must be ${HASH_BYTES} bytes, not ${bytes.length}`);
 }
 
-/** Stands for "none": previous hash and channel id of block 0. Never write to it. */
+/** The previous hash and channel id in the genesis block's header. Must not be modified. */
 export const ZERO_HASH: Hash = asHash(new Uint8Array(HASH_BYTES));

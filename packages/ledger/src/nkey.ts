@@ -1,7 +1,7 @@
 /**
- * Keys as text, in the spelling of NATS nkeys: base32 (RFC 4648, no padding) of prefix, key and a
- * CRC-16/XMODEM, least significant byte first. `U...` is a public key (56 characters), `SU...` a
- * seed (58). Strict: one key has exactly one spelling.
+ * Encodes keys in the NATS nkey format: unpadded base32 (RFC 4648) of a prefix, the key and a
+ * little-endian CRC-16/XMODEM. `U...` is a public key (56 characters) and `SU...` is a seed (58
+ * characters). Decoding is strict, so each key has exactly one encoding.
  */
 import { concatBytes, digitsOf } from './bytes.ts';
 import { LedgerError } from './errors.ts';
@@ -12,24 +12,25 @@ const PREFIX_USER = 20 << 3;
 const PREFIX_SEED = 18 << 3;
 
 export function encodeKey(publicKey: Uint8Array): string {
-  if (publicKey.length !== PUBLIC_KEY_BYTES) throw new LedgerError('BAD_KEY', 'a key has 32 bytes');
+  if (publicKey.length !== PUBLIC_KEY_BYTES)
+    throw new LedgerError('BAD_KEY', 'a key must be 32 bytes');
   return encodeChecked([PREFIX_USER], publicKey);
 }
 
-/** The 32 bytes of a `U...` text, or `BAD_KEY`. Checks only the spelling: see `checkPublicKey`. */
+/** Decodes a `U...` key, or returns `BAD_KEY`. Checks only the encoding; see `checkPublicKey`. */
 export function decodeKey(text: string): Uint8Array | LedgerError {
   const body = decodeChecked(text, 1 + PUBLIC_KEY_BYTES);
   if (body !== null && body[0] === PREFIX_USER) return body.subarray(1);
   return new LedgerError('BAD_KEY', 'not a user nkey: expected U and 55 base32 characters');
 }
 
-/** The `SU...` text of a 32-byte seed. Secret. */
+/** Encodes a 32-byte seed as `SU...`. The result is secret. */
 export function encodeSeed(seed: Uint8Array): string {
-  if (seed.length !== SEED_BYTES) throw new LedgerError('BAD_SEED', 'a seed has 32 bytes');
+  if (seed.length !== SEED_BYTES) throw new LedgerError('BAD_SEED', 'a seed must be 32 bytes');
   return encodeChecked(seedPrefix(), seed);
 }
 
-/** The 32 bytes of an `SU...` text, or `BAD_SEED`. The message never repeats the text. */
+/** Decodes an `SU...` seed, or returns `BAD_SEED`. The error message never includes the input. */
 export function decodeSeed(text: string): Uint8Array | LedgerError {
   const body = decodeChecked(text, 2 + SEED_BYTES);
   const [first, second] = seedPrefix();
@@ -37,7 +38,7 @@ export function decodeSeed(text: string): Uint8Array | LedgerError {
   return new LedgerError('BAD_SEED', 'not a user nkey seed: expected SU and 56 base32 characters');
 }
 
-/** A seed carries two prefixes in five bits each: "seed" and the kind of its public key. */
+/** A seed has two 5-bit prefixes: one marks it as a seed, the other gives the public key's type. */
 function seedPrefix(): [number, number] {
   return [PREFIX_SEED | (PREFIX_USER >>> 5), (PREFIX_USER & 31) << 3];
 }
@@ -49,8 +50,8 @@ function encodeChecked(prefix: readonly number[], key: Uint8Array): string {
 }
 
 function decodeChecked(text: string, bodyLength: number): Uint8Array | null {
-  const isWhole = text.length === Math.ceil(((bodyLength + 2) * 8) / 5);
-  const bytes = isWhole ? base32.read(text) : null;
+  const hasValidLength = text.length === Math.ceil(((bodyLength + 2) * 8) / 5);
+  const bytes = hasValidLength ? base32.read(text) : null;
   if (bytes === null) return null;
   const body = bytes.subarray(0, bodyLength);
   return crc16(body) === (bytes[bodyLength]! | (bytes[bodyLength + 1]! << 8)) ? body : null;

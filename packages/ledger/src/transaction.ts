@@ -1,10 +1,10 @@
 /**
- * One transaction:
+ * The transaction encoding:
  *
  *   0x01 | flags | id length | id | [author 32 | signature 64] | payload
  *
- * Bit 0 of flags says that author and signature are there; all other bits are 0. The payload is
- * opaque and at least one byte. A transaction has exactly one encoding.
+ * Bit 0 of flags is set if the author and signature are present. All other bits are 0. The payload
+ * is opaque and has at least one byte. Each transaction has exactly one encoding.
  */
 import { concatBytes, readAscii, utf8, writeU32 } from './bytes.ts';
 import type { Crypto, Signer } from './crypto.ts';
@@ -34,9 +34,9 @@ export interface Authorship {
 
 export interface Transaction {
   readonly id: TxId;
-  /** At least one byte. `textOf` and `jsonOf` of the client library read it. */
+  /** At least one byte. Decode it with the client library's `textOf` or `jsonOf`. */
   readonly payload: Uint8Array;
-  /** Present together with `signature`, or not at all. */
+  /** The author's public key. Present if and only if `signature` is present. */
   readonly author?: Uint8Array;
   readonly signature?: Uint8Array;
 }
@@ -53,14 +53,14 @@ export function encodeTransaction(transaction: Transaction): Uint8Array {
   return bytes;
 }
 
-/** The form a transaction has in a block body or batch frame: length u32 | 0x00 | transaction. */
+/** Encodes a transaction for a block body or batch frame: length u32 | 0x00 | transaction. */
 export function encodeBodyTransaction(transaction: Transaction): Uint8Array {
   const bytes = new Uint8Array(TRANSACTION_PREFIX_BYTES + encodedTransactionBytes(transaction));
   writeBodyTransaction(transaction, bytes, 0);
   return bytes;
 }
 
-/** Writes the same form into `target`, which must be large enough. Returns the end offset. */
+/** Writes the body encoding into `target`, which must be large enough. Returns the end offset. */
 export function writeBodyTransaction(
   transaction: Transaction,
   target: Uint8Array,
@@ -89,10 +89,13 @@ function writeTransaction(transaction: Transaction, target: Uint8Array, start: n
   }
   target.set(payload, offset);
   offset += payload.length;
-  assert(offset === start + encodedTransactionBytes(transaction), 'a transaction fills its bytes');
+  assert(
+    offset === start + encodedTransactionBytes(transaction),
+    'the encoded transaction has an unexpected length',
+  );
 }
 
-/** Checked as it is written, because clients write some 50,000 ids in a second. */
+/** Validates and writes the id in one pass, because clients write about 50,000 ids per second. */
 function writeId(target: Uint8Array, start: number, id: TxId): void {
   for (let i = 0; i < id.length; i++) {
     const code = id.charCodeAt(i);
@@ -114,29 +117,32 @@ function checkEncodable(transaction: Transaction): void {
   if (!authorOk || !signatureOk || (author === undefined) !== (signature === undefined)) {
     throw new LedgerError(
       'TX_SIGNATURE',
-      'author (32 bytes) and signature (64 bytes) are given together or not at all',
+      'author (32 bytes) and signature (64 bytes) must both be present or both be absent',
     );
   }
 }
 
-/** Reads a whole transaction without its body prefix. Author, signature and payload are views. */
+/** Decodes a transaction that has no body prefix. Author, signature and payload are views. */
 export function decodeTransaction(bytes: Uint8Array): Transaction | LedgerError {
   return checkTransaction(bytes, 0, bytes.length) ?? readTransaction(bytes, 0, bytes.length);
 }
 
-/** Made once: a hostile frame holds hundreds of bad transactions, and a stack for each costs much. */
+/**
+ * Preallocated, because a malicious frame can hold hundreds of invalid transactions and capturing a
+ * stack trace for each is expensive.
+ */
 const faults = {
-  truncated: new LedgerError('TX_TRUNCATED', 'the bytes end inside a transaction'),
-  version: new LedgerError('TX_VERSION', 'a transaction begins with version 0x01'),
+  truncated: new LedgerError('TX_TRUNCATED', 'the transaction is truncated'),
+  version: new LedgerError('TX_VERSION', 'a transaction must start with version 0x01'),
   flags: new LedgerError('TX_FLAGS', "only bit 0 of a transaction's flags may be set"),
   badId: new LedgerError(
     'TX_ID',
-    'a transaction id has 1 to 64 printable ASCII characters and no spaces',
+    'a transaction id must be 1 to 64 printable ASCII characters with no spaces',
   ),
-  emptyPayload: new LedgerError('TX_PAYLOAD_EMPTY', 'a payload has at least one byte'),
+  emptyPayload: new LedgerError('TX_PAYLOAD_EMPTY', 'a payload must have at least one byte'),
 } as const;
 
-/** Null if the transaction at [start, end) of `bytes` is valid. The body scan uses the same function. */
+/** Returns null if the transaction at [start, end) is valid. `scanBody` also uses this check. */
 export function checkTransaction(
   bytes: Uint8Array,
   start: number,
@@ -160,7 +166,7 @@ export function checkTransaction(
   return payloadStart === end ? faults.emptyPayload : null;
 }
 
-/** Reads a transaction that `checkTransaction` has accepted. Views, not copies. */
+/** Reads a transaction that `checkTransaction` has accepted. Returns views, not copies. */
 export function readTransaction(bytes: Uint8Array, start: number, end: number): Transaction {
   const idStart = start + TRANSACTION_FIXED_BYTES;
   const idEnd = idStart + bytes[start + 2]!;
@@ -176,7 +182,7 @@ export function readTransaction(bytes: Uint8Array, start: number, end: number): 
   };
 }
 
-/** The author's public key in a transaction that `checkTransaction` has accepted; null without one. */
+/** Returns the author's public key from a validated transaction, or null if it is unsigned. */
 export function authorAt(bytes: Uint8Array, start: number): Uint8Array | null {
   if (bytes[start + 1] !== FLAG_SIGNED) return null;
   const authorStart = start + TRANSACTION_FIXED_BYTES + bytes[start + 2]!;
@@ -188,15 +194,15 @@ export function leafHash(crypto: Crypto, transactionBytes: Uint8Array): Hash {
   return asHash(crypto.sha256(concatBytes(Uint8Array.of(LEAF_PREFIX), transactionBytes)));
 }
 
-/** What an author signs: domain | channel id | author | leaf of the transaction without authorship. */
+/** Returns the bytes that an author signs: domain | channel id | author | unsigned leaf hash. */
 export function transactionSigningBytes(
   crypto: Crypto,
   channelId: Hash,
   author: Uint8Array,
   content: { readonly id: TxId; readonly payload: Uint8Array },
 ): Uint8Array {
-  assert(author.length === PUBLIC_KEY_BYTES, 'an author is a 32-byte public key');
-  assert(channelId.length === HASH_BYTES, 'a channel id is a 32-byte hash');
+  assert(author.length === PUBLIC_KEY_BYTES, 'an author must be a 32-byte public key');
+  assert(channelId.length === HASH_BYTES, 'a channel id must be a 32-byte hash');
   const unsigned = encodeTransaction({ id: content.id, payload: content.payload });
   return concatBytes(SIGNING_DOMAIN, channelId, author, leafHash(crypto, unsigned));
 }
@@ -212,5 +218,8 @@ export function signTransaction(
 }
 
 function tooLarge(bytesMax: number): LedgerError {
-  return new LedgerError('TX_TOO_LARGE', `an encoded transaction has at most ${bytesMax} bytes`);
+  return new LedgerError(
+    'TX_TOO_LARGE',
+    `an encoded transaction can have at most ${bytesMax} bytes`,
+  );
 }

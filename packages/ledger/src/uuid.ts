@@ -1,9 +1,10 @@
 /**
- * UUIDv7 (RFC 9562 section 5.7): ids that sort by time, which keeps the transaction index cheap.
+ * UUIDv7 (RFC 9562 section 5.7). These ids sort by time, which keeps inserts into the id index
+ * cheap.
  *
- * A client makes an id for each transaction, so the text is written into one buffer that is kept.
- * The time is written only once per millisecond, and the buffer is read as a flat string, which
- * joined pieces would not be.
+ * A client generates an id for every transaction, so this code reuses one buffer and writes the
+ * timestamp only once per millisecond. Decoding the buffer also yields a flat string, which
+ * concatenation would not.
  */
 import { readAscii, utf8 } from './bytes.ts';
 import { LedgerError } from './errors.ts';
@@ -13,15 +14,15 @@ const TIME_MS_MAX = 2 ** 48 - 1;
 const RANDOM_BYTES = 10;
 
 const DIGITS = utf8('0123456789abcdef');
-/** Time, version and random bits, variant and random bits, random. Between two calls it holds the last id. */
+/** Layout: time, version and random bits, variant and random bits, random. Holds the last id. */
 const text = utf8('00000000-0000-7000-8000-000000000000');
-/** The time that stands in `text`. */
+/** The timestamp currently written in `text`. */
 let writtenMs = 0;
 
-/** `randomBytes`: 10 bytes from `start`, of which 74 bits are used. Throws `BAD_TIME` or `BAD_TX_ID`. */
+/** Uses 74 bits of the 10 `randomBytes` at `start`. Throws `BAD_TIME` or `BAD_TX_ID`. */
 export function txIdUuidV7(nowMs: number, randomBytes: Uint8Array, start = 0): TxId {
   if (start < 0 || start + RANDOM_BYTES > randomBytes.length) {
-    throw new LedgerError('BAD_TX_ID', `a UUIDv7 takes ${RANDOM_BYTES} random bytes`);
+    throw new LedgerError('BAD_TX_ID', `a UUIDv7 requires ${RANDOM_BYTES} random bytes`);
   }
   if (nowMs !== writtenMs) writeTime(nowMs);
   writeHex(14, 0x70 | (randomBytes[start]! & 0x0f));
@@ -34,7 +35,10 @@ export function txIdUuidV7(nowMs: number, randomBytes: Uint8Array, start = 0): T
 
 function writeTime(nowMs: number): void {
   if (!Number.isInteger(nowMs) || nowMs < 0 || nowMs > TIME_MS_MAX) {
-    throw new LedgerError('BAD_TIME', 'a UUIDv7 takes whole milliseconds of 48 bits');
+    throw new LedgerError(
+      'BAD_TIME',
+      'a UUIDv7 timestamp must be a 48-bit integer in milliseconds',
+    );
   }
   const digits = utf8(nowMs.toString(16).padStart(12, '0'));
   text.set(digits.subarray(0, 8), 0);

@@ -1,14 +1,15 @@
 /**
- * Verifies a block against its place in the chain.
+ * Verifies a block against its position in the chain.
  *
- * `verifyBlock` verifies the signature first, so its result has two kinds. `PROPOSER` and
- * `SIGNATURE` mean that no authorised member signed the block: drop and count it. Every other
- * reason means that a proposer of the channel broke a rule, or that another sender has changed the
- * block's body or place: `ChainLog` of the orderer tells them apart. Limits are those of the
- * configuration in force: the newest config block with a smaller number.
+ * `verifyBlock` checks the signature first, so there are two classes of failure. `PROPOSER` and
+ * `SIGNATURE` mean that no authorized member signed the block, which should be dropped and counted.
+ * Any other reason means that a legitimate proposer broke a rule, or that another sender altered
+ * the block's body or position. The orderer's `ChainLog` distinguishes these two cases. Limits come
+ * from the latest config block that precedes the block.
  *
- * Every release judges a block alike, or a channel with orderers of two releases would stop: a new rule
- * holds only where a new field of the configuration asks for it. `test/releases/rules.long.test.ts` compares them.
+ * All releases must reach the same verdict on a block, or a channel with mixed releases would halt.
+ * A new rule may therefore apply only when a new configuration field enables it.
+ * `test/releases/rules.long.test.ts` compares the releases.
  */
 import { checkApprovals, checkRecoveryApprovals } from './approvals.ts';
 import { authorsOf } from './authors.ts';
@@ -40,7 +41,7 @@ import type { BlockNumber, Hash } from './names.ts';
 import { readTransaction } from './transaction.ts';
 import { brokenWriteRule, type IsAuthentic } from './write-rules.ts';
 
-/** Stable codes; labels of metrics and evidence files. */
+/** These codes are stable, because metric labels and evidence files contain them. */
 export const blockFaults = [
   'PROPOSER',
   'SIGNATURE',
@@ -91,19 +92,19 @@ export type VerifierOf = (proposer: number, kind: BlockKind) => Verifier | undef
 
 export interface BlockExpectations {
   readonly crypto: Crypto;
-  /** After the block before. */
+  /** The chain state after the previous block. */
   readonly state: ChainState;
-  /** Undefined for a node that may not propose a block of this kind. */
+  /** Returns undefined for a node that may not propose this kind of block. */
   readonly verifierOf: VerifierOf;
-  /** Term of the Raft entry that carries the block, where there is one. */
+  /** The term of the Raft entry that carries the block, if any. */
   readonly entryTerm?: number | undefined;
-  /** Left out: each signature of an author is verified when its turn comes. */
+  /** Checks an author's signature. By default, each signature is verified on demand. */
   readonly isAuthentic?: IsAuthentic;
 }
 
 const OK: Verdict = { ok: true };
 
-/** Signature first, then every rule. The block has come through `decodeBlock`. */
+/** Verifies the signature and then all other rules. The block must come from `decodeBlock`. */
 export function verifyBlock(block: Block, expectations: BlockExpectations): Verdict {
   const signed = verifyProposer(block, expectations.verifierOf);
   return signed.ok ? verifyBlockRules(block, expectations) : signed;
@@ -112,23 +113,24 @@ export function verifyBlock(block: Block, expectations: BlockExpectations): Verd
 export function verifyProposer(head: BlockHead, verifierOf: VerifierOf): Verdict {
   const { proposer, kind } = head.header;
   const verifier = verifierOf(proposer, kind);
-  if (verifier === undefined) return fault('PROPOSER', `node ${proposer} may not propose here`);
+  if (verifier === undefined)
+    return fault('PROPOSER', `node ${proposer} is not allowed to propose this block`);
   if (verifySignature(head, verifier)) return OK;
-  return fault('SIGNATURE', `the signature is not that of node ${proposer}`);
+  return fault('SIGNATURE', `the block is not signed by node ${proposer}`);
 }
 
-/** Every rule but the signature, cheapest first; for a block whose signature has been verified. */
+/** Checks all rules except the signature, cheapest first. The signature must be verified first. */
 export function verifyBlockRules(block: Block, expectations: BlockExpectations): Verdict {
   return (
-    brokenLink(block, expectations) ??
+    checkLink(block, expectations) ??
     brokenOrder(block.header, expectations.state, expectations.entryTerm) ??
-    brokenLimit(block, expectations.state.config.config) ??
-    brokenContent(block, expectations) ??
+    checkLimits(block, expectations.state.config.config) ??
+    checkContent(block, expectations) ??
     OK
   );
 }
 
-function brokenLink({ header }: BlockHead, { state }: BlockExpectations): Fault | null {
+function checkLink({ header }: BlockHead, { state }: BlockExpectations): Fault | null {
   const number = state.number + 1;
   if (header.number !== number) {
     return fault('NUMBER', `number ${header.number} instead of ${number}`);
@@ -155,8 +157,8 @@ export function brokenOrder(
   return fault('TIME', `time ${timestampMs} after ${before.timestampMs}`);
 }
 
-/** A config block obeys only the limits of the format, which are checked when it is decoded. */
-function brokenLimit(block: Block, config: ChannelConfig): Verdict | null {
+/** A config block is subject only to the limits of the format, which decoding has checked. */
+function checkLimits(block: Block, config: ChannelConfig): Verdict | null {
   const { batch } = config;
   const { kind, bodyBytes } = block.header;
   if (bodyBytes !== block.bytes.length - BODY_OFFSET) {
@@ -164,30 +166,38 @@ function brokenLimit(block: Block, config: ChannelConfig): Verdict | null {
   }
   if (kind === 'config') return null;
   if (block.body.count > batch.maxTransactions || block.body.count > TRANSACTIONS_MAX) {
-    return fault('LIMITS', `${block.body.count} transactions, at most ${batch.maxTransactions}`);
+    return fault(
+      'LIMITS',
+      `${block.body.count} transactions exceed the limit of ${batch.maxTransactions}`,
+    );
   }
   if (bodyBytes > bodyBytesMax(batch)) {
-    return fault('LIMITS', `${bodyBytes} bytes of body, at most ${bodyBytesMax(batch)}`);
+    return fault(
+      'LIMITS',
+      `a body of ${bodyBytes} bytes exceeds the limit of ${bodyBytesMax(batch)}`,
+    );
   }
   return null;
 }
 
-function brokenContent(block: Block, expected: BlockExpectations): Verdict | null {
+function checkContent(block: Block, expected: BlockExpectations): Verdict | null {
   if (!equalBytes(block.header.transactionsRoot, rootOf(expected.crypto, block))) {
     return fault('ROOT', 'the transactions do not hash to transactionsRoot');
   }
-  if (block.header.kind === 'config') return brokenConfig(block, expected);
-  return brokenIds(block) ?? brokenWrite(block, expected);
+  if (block.header.kind === 'config') return checkConfigBlock(block, expected);
+  return checkIds(block) ?? checkWriteRules(block, expected);
 }
 
-function brokenIds({ body }: Block): Verdict | null {
+function checkIds({ body }: Block): Verdict | null {
   const twice = duplicateId(body);
   if (twice !== null) return fault('DUPLICATE_ID', `id ${twice} occurs in the block twice`);
-  return hasReservedId(body) ? fault('RESERVED_ID', 'a config- id in a data block') : null;
+  return hasReservedId(body)
+    ? fault('RESERVED_ID', 'a data block contains a reserved config- id')
+    : null;
 }
 
-/** Comes last, because signatures of authors are expensive: a body that was changed on its way fails before. */
-function brokenWrite({ body }: Block, expected: BlockExpectations): Verdict | null {
+/** Runs last because verifying authors is expensive. A body altered in transit fails earlier. */
+function checkWriteRules({ body }: Block, expected: BlockExpectations): Verdict | null {
   const { crypto, state } = expected;
   const isAuthentic =
     expected.isAuthentic ??
@@ -201,7 +211,7 @@ function brokenWrite({ body }: Block, expected: BlockExpectations): Verdict | nu
   return null;
 }
 
-function brokenConfig(block: Block, expected: BlockExpectations): Verdict | null {
+function checkConfigBlock(block: Block, expected: BlockExpectations): Verdict | null {
   const { crypto, state } = expected;
   const { channelId, config: inForce } = state;
   const next = documentOf(block);
@@ -211,27 +221,30 @@ function brokenConfig(block: Block, expected: BlockExpectations): Verdict | null
   const isOwnRecovery =
     next.recovered && votersOf(next.config)[0]?.name === nodeNameOf(inForce.config, proposer);
   if (!hasVote && !isOwnRecovery) {
-    return fault('PROPOSER', `node ${proposer} has no vote: it may only go on alone`);
+    return fault(
+      'PROPOSER',
+      `node ${proposer} is not a voter, so it can propose only its own recovery`,
+    );
   }
-  if (next.recovered) return brokenRecovery(next, expected);
+  if (next.recovered) return checkRecoveryBlock(next, expected);
   if (next.isFirstVersion && !inForce.isFirstVersion) {
-    return fault('CONFIG_CHANGE', 'a configuration of version 1 follows only one of version 1');
+    return fault('CONFIG_CHANGE', 'a version 1 configuration cannot follow a newer version');
   }
-  const refusal = next.isFirstVersion
+  const error = next.isFirstVersion
     ? checkFirstSuccession(inForce.config, next.config)
     : checkSuccession(inForce.config, next.config);
-  if (refusal !== null) return fault('CONFIG_CHANGE', refusal.message);
+  if (error !== null) return fault('CONFIG_CHANGE', error.message);
   if (next.isFirstVersion) return null;
   const unapproved = checkApprovals(crypto, channelId, inForce, next);
   return unapproved === null ? null : fault('CONFIG_APPROVAL', unapproved.message);
 }
 
-function brokenRecovery(
+function checkRecoveryBlock(
   { config, approvals }: ConfigDocument,
   { crypto, state: { channelId, hash: previousHash, config: inForce } }: BlockExpectations,
 ): Verdict | null {
-  const refusal = checkRecovery(inForce.config, config);
-  if (refusal !== null) return fault('CONFIG_CHANGE', refusal.message);
+  const error = checkRecovery(inForce.config, config);
+  if (error !== null) return fault('CONFIG_CHANGE', error.message);
   const place = { channelId, previousHash, orderer: votersOf(config)[0]!.name };
   const unapproved = checkRecoveryApprovals(crypto, inForce.config, place, approvals);
   return unapproved === null ? null : fault('CONFIG_APPROVAL', unapproved.message);

@@ -1,14 +1,14 @@
 /**
- * What a channel takes from clients: the rules of its configuration for every transaction.
+ * The rules that a channel's configuration imposes on each transaction.
  *
- * A leader asks at admission and again when it cuts a block, because the configuration may have
- * changed in between; followers ask before they acknowledge the block, and so does whoever reads it.
- * At admission this comes after the lookup of the id: a transaction that is submitted again keeps its
- * receipt, whatever the rules are by now.
+ * The leader checks them at admission, and again when it cuts a block, because the configuration
+ * may have changed in between. Followers check them before they acknowledge a block, and readers
+ * check them too. At admission the id lookup comes first, so a resubmitted transaction keeps its
+ * receipt even if the rules have changed.
  *
- * A block may come from a leader of another release, and stays valid for ever. So each rule here belongs to a field of
- * the configuration, and holds only where the field is set: a new rule needs a new field. What leaders alone refuse
- * is in `submissions.ts` of the orderer.
+ * A block may come from a leader running another release, and must remain valid forever. Each rule
+ * therefore belongs to a configuration field and applies only when that field is set: a new rule
+ * requires a new field. Checks that only leaders perform are in the orderer's `submissions.ts`.
  */
 import { equalBytes, readU32 } from './bytes.ts';
 import type { ChannelConfig, WriterPolicy } from './config.ts';
@@ -19,7 +19,7 @@ import { authorAt } from './transaction.ts';
 export type WriteRules = Pick<ChannelConfig, 'batch' | 'frozen' | 'removed' | 'policies'>;
 
 export interface BrokenWriteRule {
-  /** Whether the channel takes no transaction at all now. */
+  /** Whether the channel currently rejects all transactions. */
   readonly isClosed: boolean;
   readonly code:
     | 'CHANNEL_REMOVED'
@@ -28,44 +28,44 @@ export interface BrokenWriteRule {
     | 'NOT_SIGNED'
     | 'NOT_A_WRITER';
   readonly details?: { readonly message: string };
-  /** Why followers refuse a block with such a transaction. */
+  /** The reason with which followers reject a block that contains such a transaction. */
   readonly fault: 'REMOVED' | 'FROZEN' | 'LIMITS' | 'AUTHOR';
   readonly message: string;
 }
 
-/** `bytes` have a transaction at [start, end). Asked only for authors who may write. */
+/** Verifies the signature of the transaction at [start, end). Called only for permitted writers. */
 export type IsAuthentic = (bytes: Uint8Array, start: number, end: number) => boolean;
 
 const REMOVED: BrokenWriteRule = {
   isClosed: true,
   code: 'CHANNEL_REMOVED',
   fault: 'REMOVED',
-  message: 'a channel that was removed takes no transactions',
+  message: 'a removed channel does not accept transactions',
 };
 
 const FROZEN: BrokenWriteRule = {
   isClosed: true,
   code: 'FROZEN',
   fault: 'FROZEN',
-  message: 'a frozen channel takes no transactions',
+  message: 'a frozen channel does not accept transactions',
 };
 
 const NOT_SIGNED: BrokenWriteRule = {
   isClosed: false,
   code: 'NOT_SIGNED',
   fault: 'AUTHOR',
-  message: 'a transaction is not signed, although the channel names its writers',
+  message: 'a transaction is not signed, but the channel has a writers policy',
 };
 
-const FALSE_SIGNATURE: BrokenWriteRule = {
+const INVALID_SIGNATURE: BrokenWriteRule = {
   isClosed: false,
   code: 'NOT_SIGNED',
   details: {
     message:
-      "The signature is not the author's for this channel, id and payload. Sign the transaction anew.",
+      "The author's signature is not valid for this channel, id and payload. Sign the transaction again.",
   },
   fault: 'AUTHOR',
-  message: 'the signature of a transaction is not that of its author',
+  message: 'a transaction has an invalid author signature',
 };
 
 const NOT_A_WRITER: BrokenWriteRule = {
@@ -75,7 +75,7 @@ const NOT_A_WRITER: BrokenWriteRule = {
   message: 'the author of a transaction is not among the writers of the channel',
 };
 
-/** The rule that the transaction at [start, end) of `bytes` breaks; null if the channel takes it. */
+/** Returns the rule that the transaction at [start, end) violates, or null if it is acceptable. */
 export function brokenWriteRule(
   { batch, frozen, removed, policies: { writers } }: WriteRules,
   bytes: Uint8Array,
@@ -90,10 +90,10 @@ export function brokenWriteRule(
   const author = authorAt(bytes, start);
   if (author === null) return NOT_SIGNED;
   if (!mayWrite(writers, author)) return NOT_A_WRITER;
-  return isAuthentic(bytes, start, end) ? null : FALSE_SIGNATURE;
+  return isAuthentic(bytes, start, end) ? null : INVALID_SIGNATURE;
 }
 
-/** The keys of each policy by their first four bytes, decoded when they are first needed. */
+/** Caches each policy's decoded keys, indexed by their first four bytes. */
 const decoded = new WeakMap<WriterPolicy, ReadonlyMap<number, readonly Uint8Array[]>>();
 
 export function mayWrite(writers: WriterPolicy, author: Uint8Array): boolean {
@@ -117,7 +117,7 @@ function tooLarge(bytesMax: number): BrokenWriteRule {
     isClosed: false,
     code: 'TRANSACTION_TOO_LARGE',
     details: {
-      message: `An encoded transaction has at most ${bytesMax} bytes. Submit a smaller payload, or the hash of data that is stored elsewhere.`,
+      message: `An encoded transaction can have at most ${bytesMax} bytes. Submit a smaller payload, or the hash of data that is stored elsewhere.`,
     },
     fault: 'LIMITS',
     message: `a transaction has over ${bytesMax} bytes`,

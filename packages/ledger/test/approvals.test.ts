@@ -65,7 +65,7 @@ describe('a change of settings', () => {
   test('names the keys whose signatures are missing', () => {
     const missing = keys.filter((key) => key !== encodeKey(signerOf(11).publicKey)).join(', ');
     expect(judge(faster, approvalsBy([11], faster))?.message).toContain(
-      `1 of 2 signatures are there, missing are those of ${missing}`,
+      `1 of 2 required signatures are present; not yet signed by ${missing}`,
     );
   });
 

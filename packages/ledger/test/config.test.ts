@@ -212,7 +212,7 @@ describe('writers', () => {
     expect(orThrow(parseConfig(bytes)).config.policies.writers?.keys).toHaveLength(900);
     const refusal = settingsWith(writers(1_000));
     expectReturned(refusal, 'CONFIG_LIMITS');
-    expect((refusal as LedgerError).message).toMatch(/some 900 writers/);
+    expect((refusal as LedgerError).message).toMatch(/about 900 writers/);
   });
 
   test.each([
@@ -266,16 +266,16 @@ describe('settings that people write', () => {
   });
 
   test.each([
-    ['a member twice', { members: [member(1), member(1)] }, /the member orderer1 is there twice/],
+    ['a member twice', { members: [member(1), member(1)] }, /the member orderer1 is listed twice/],
     [
       'a key twice',
       { members: [member(1), member(2, { key: memberOf(1).key })] },
       /orderer1 and orderer2 have the same key/,
     ],
-    ['an administrator twice', admins([keys[0], keys[0]]), /key U\w+ is there twice/],
-    ['another version', { version: 3 }, /^version is 2$/],
+    ['an administrator twice', admins([keys[0], keys[0]]), /key U\w+ is listed twice/],
+    ['another version', { version: 3 }, /^version must be 2$/],
     ['hostile names', { members: [{ name: { toString: 1 } }, { name: null }, 7] }, /member/],
-    ['hostile keys', admins([{ toString: 1 }, null]), /a key is a text/],
+    ['hostile keys', admins([{ toString: 1 }, null]), /a key must be a string/],
   ])('are refused with %s, in words', (_, change, sentence) => {
     expect((written(change) as LedgerError).message).toMatch(sentence);
   });

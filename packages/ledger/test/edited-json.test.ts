@@ -6,12 +6,12 @@ test.each([
   ['{\n"a": 1,\nusers: [\n1]}', /^is not JSON: see line 3, column 1$/],
   ['{"a": 1 "b": 2}', /^is not JSON: see line 1, column 9$/],
   ['{"a": nul, "b": 1}', /^is not JSON: see line 1, column 10$/],
-  ['{"a": [tru', /^is cut off/],
-  ['{"a": "x\\u00', /^is cut off/],
-  ['{"a": -', /^is cut off/],
-  ['[1, 2', /^is cut off/],
+  ['{"a": [tru', /^is truncated/],
+  ['{"a": "x\\u00', /^is truncated/],
+  ['{"a": -', /^is truncated/],
+  ['[1, 2', /^is truncated/],
   ['  ', /^is empty$/],
-  ['a: 1', /^is not JSON, which begins with/],
+  ['a: 1', /^is not JSON: it must start with/],
 ])('%s is refused where it is wrong', (text, fault) => {
   expect(() => parseEditedJson(text)).toThrow(fault);
 });

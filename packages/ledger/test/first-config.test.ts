@@ -139,7 +139,7 @@ describe('a chain that begins with version 1', () => {
     expect(verdictOf(verdict.state, { batch })).toMatchObject({
       ok: false,
       reason: 'CONFIG_CHANGE',
-      message: 'a configuration of version 1 follows only one of version 1',
+      message: 'a version 1 configuration cannot follow a newer version',
     });
   });
 

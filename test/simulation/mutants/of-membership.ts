@@ -107,7 +107,7 @@ export const membershipMutants: readonly Mutant[] = [
     bug: 'B-51',
     does: 'no leader proposes the second step of an exchange of voters',
     file: 'packages/ledger/src/membership.ts',
-    find: 'if (config.outgoing.length > 0) return finishExchange(config);',
+    find: 'if (config.outgoing.length > 0) return leaveJointConfig(config);',
     replace: 'if (config.outgoing.length > 0) return null;',
     expects: ['liveness', 'scenario'],
     profile: 'members',

@@ -30,9 +30,9 @@ export const writerMutants: readonly Mutant[] = [
     bug: 'writers',
     does: 'followers acknowledge a block with what nobody may write',
     file: 'packages/ledger/src/verify.ts',
-    find: 'return brokenIds(block) ?? brokenWrite(block, expected);',
+    find: 'return checkIds(block) ?? checkWriteRules(block, expected);',
     replace:
-      'return brokenIds(block) ?? (expected.state.number < 0 ? brokenWrite(block, expected) : null);',
+      'return checkIds(block) ?? (expected.state.number < 0 ? checkWriteRules(block, expected) : null);',
     expects: ['scenario'],
     scenario: 'writers and a lying leader',
   },

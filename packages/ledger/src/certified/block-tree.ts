@@ -3,9 +3,9 @@
  *
  *   leaf = hash(0x00 | block hash)      node = hash(0x01 | left | right)
  *
- * Only some hashes are stored, in levels: level 0 holds the leaves, and each higher level the roots of
- * complete subtrees of 256 hashes of the level below. Roots and proofs of every size are computed
- * from these, with at most 255 reads of neighbours in each level.
+ * Only some hashes are stored. Level 0 holds the leaves, and each higher level holds the roots of
+ * complete subtrees of 256 hashes from the level below. Roots and proofs for any tree size are
+ * computed from these by reading at most 255 adjacent hashes per level.
  */
 import { concatBytes } from '../bytes.ts';
 import type { Crypto } from '../crypto.ts';
@@ -20,28 +20,30 @@ import {
 } from '../merkle.ts';
 import { asHash, type Hash } from '../names.ts';
 
-/** Hashes of one level below a hash of the next one; also the width of a complete tile. */
+/** The fan-out between stored levels, which is also the width of a full tile. */
 export const TILE_WIDTH = 256;
 const TILE_HEIGHT = 8;
-/** The length u16 of a block's hash, and the hash. */
+/** An entry is a u16 length followed by the block hash. */
 const ENTRY_BYTES = 2 + HASH_BYTES;
 
 const LEAF_PREFIX = Uint8Array.of(0x00);
 
-/** `count` neighbouring hashes of a level, 32 bytes each. Only complete subtrees of the tree are asked for. */
+/** Reads `count` consecutive 32-byte hashes of a level. Only complete subtrees are requested. */
 export type ReadHashes = (level: number, first: number, count: number) => Uint8Array;
 
 export function blockLeaf(crypto: Crypto, hash: Uint8Array): Hash {
-  assert(hash.length === HASH_BYTES, 'the entries of a tree are block hashes');
+  assert(hash.length === HASH_BYTES, 'tree entries must be block hashes');
   return asHash(crypto.sha256(concatBytes(LEAF_PREFIX, hash)));
 }
 
-/** The root over the first `size` blocks; of none, hash of nothing. */
+/**
+ * Returns the root of the first `size` blocks. For size 0, that is the hash of the empty string.
+ */
 export function treeRoot(crypto: Crypto, read: ReadHashes, size: number): Hash {
-  return joined(crypto, rootsOfComplete(crypto, read, { start: 0, end: size }));
+  return combineRoots(crypto, rootsOfComplete(crypto, read, { start: 0, end: size }));
 }
 
-/** From the leaf up to the root over `size` blocks. Throws `BAD_PROOF_RANGE` unless number < size. */
+/** Returns a block's inclusion proof, leaf first. Throws `BAD_PROOF_RANGE` unless number < size. */
 export function blockInclusion(
   crypto: Crypto,
   read: ReadHashes,
@@ -51,7 +53,9 @@ export function blockInclusion(
   return inclusionRanges(number, size).map((range) => rootOfRange(crypto, read, range));
 }
 
-/** Empty for an old size of 0. Throws `BAD_PROOF_RANGE` unless oldSize <= size. */
+/**
+ * Returns a consistency proof (empty if oldSize is 0). Throws `BAD_PROOF_RANGE` if oldSize > size.
+ */
 export function blockConsistency(
   crypto: Crypto,
   read: ReadHashes,
@@ -63,10 +67,13 @@ export function blockConsistency(
 }
 
 function rootOfRange(crypto: Crypto, read: ReadHashes, range: LeafRange): Hash {
-  return joined(crypto, rootsOfComplete(crypto, read, range));
+  return combineRoots(crypto, rootsOfComplete(crypto, read, range));
 }
 
-/** The largest first. The range begins where such a subtree may begin, as all ranges of proofs do. */
+/**
+ * Returns the roots of the complete subtrees that cover a range, largest first. The range must
+ * start on a subtree boundary, as all proof ranges do.
+ */
 function rootsOfComplete(crypto: Crypto, read: ReadHashes, range: LeafRange): Hash[] {
   const roots: Hash[] = [];
   let { start } = range;
@@ -89,16 +96,16 @@ function rootOfSubtree(crypto: Crypto, read: ReadHashes, start: number, height: 
   const level = Math.floor(height / TILE_HEIGHT);
   const count = 2 ** (height % TILE_HEIGHT);
   const first = start / 2 ** (level * TILE_HEIGHT);
-  assert(Number.isInteger(first), 'a complete subtree begins at a multiple of its size');
+  assert(Number.isInteger(first), 'a complete subtree must start at a multiple of its size');
   return merkleRoot(crypto, read(level, first, count), count);
 }
 
-function joined(crypto: Crypto, roots: readonly Hash[]): Hash {
+function combineRoots(crypto: Crypto, roots: readonly Hash[]): Hash {
   if (roots.length === 0) return asHash(crypto.sha256(new Uint8Array(0)));
   return roots.reduceRight((right, left) => nodeHash(crypto, left, right));
 }
 
-/** The root of a complete subtree that a level above 0 stores. */
+/** The root of a complete subtree, to be stored in a level above 0. */
 export interface CompletedTile {
   readonly level: number;
   readonly index: number;
@@ -108,16 +115,16 @@ export interface CompletedTile {
 const NOTHING: readonly CompletedTile[] = [];
 
 /**
- * The right edge of a growing tree: enough to append a block and to compute the root.
+ * The right edge of a growing tree, which is enough to append a block and compute the root.
  *
- * Invariant: `#roots` holds the root of one complete subtree for each bit that is set in `#size`, the
- * largest first. So it has at most 53 hashes, and 40 suffice for a trillion blocks.
+ * Invariant: `#roots` holds the root of one complete subtree for each set bit of `#size`, largest
+ * first. It therefore has at most 53 hashes, and 40 are enough for a trillion blocks.
  */
 export class Frontier {
   #size: number;
   readonly #roots: Hash[];
 
-  /** Of an empty tree; `at` gives that of others. */
+  /** Creates the frontier of an empty tree by default. Use `at` for an existing tree. */
   constructor(size = 0, roots: Hash[] = []) {
     this.#size = size;
     this.#roots = roots;
@@ -131,9 +138,9 @@ export class Frontier {
     return this.#size;
   }
 
-  /** Appends the next block, and returns the roots of the tiles that it completes: mostly none. */
+  /** Appends the next block and returns the roots of the tiles that it completes, usually none. */
   append(crypto: Crypto, blockHash: Uint8Array): readonly CompletedTile[] {
-    assert(this.#size < Number.MAX_SAFE_INTEGER, 'the size of a tree is a safe integer');
+    assert(this.#size < Number.MAX_SAFE_INTEGER, 'the tree size must be a safe integer');
     let completed = NOTHING;
     let root = blockLeaf(crypto, blockHash);
     let index = this.#size;
@@ -149,32 +156,34 @@ export class Frontier {
   }
 
   root(crypto: Crypto): Hash {
-    return joined(crypto, this.#roots);
+    return combineRoots(crypto, this.#roots);
   }
 }
 
 /**
- * Addresses and contents of tiles (C2SP `tlog-tiles`): 256 neighbouring hashes of one level, or the
- * entries of 256 neighbouring blocks. Readers and caches fetch these and compute every proof from them.
+ * Tile paths and contents (C2SP `tlog-tiles`). A tile holds 256 consecutive hashes of one level, or
+ * the entries of 256 consecutive blocks. Readers and caches fetch tiles and compute all proofs from
+ * them.
  *
  *   tile/<level>/<index>[.p/<width>]      tile/entries/<index>[.p/<width>]
  *
- * The index has groups of three digits, all but the last after an `x`: 1234067 is `x001/x234/067`.
+ * The index is split into groups of three digits, and every group but the last is prefixed with
+ * `x`. For example, 1234067 is `x001/x234/067`.
  */
 
 export interface Tile {
-  /** `entries`: the block hashes themselves instead of hashes of the tree. */
+  /** The tree level, or `entries` for a tile that holds the block hashes themselves. */
   readonly level: number | 'entries';
   readonly index: number;
   /** 256, or fewer in the last tile of a level. */
   readonly width: number;
 }
 
-/** Levels that a tree of 2^53 blocks has. */
+/** The number of levels in a tree of 2^53 blocks. */
 const LEVELS = 7;
 const PATH_PATTERN = /^tile\/(entries|\d{1,2})\/((?:x\d{3}\/){0,5}\d{3})(?:\.p\/([1-9]\d{0,2}))?$/;
 
-/** Accepts the one spelling that an address has. */
+/** Parses a tile path. Accepts only the canonical form. */
 export function parseTilePath(path: string): Tile | LedgerError {
   const [, level, index, width] = PATH_PATTERN.exec(path) ?? [];
   if (level === undefined || index === undefined) return badTile();
@@ -198,19 +207,19 @@ function isTile({ level, index, width }: Tile): boolean {
   return isLevel && Number.isSafeInteger(index * TILE_WIDTH + width) && width <= TILE_WIDTH;
 }
 
-/** Hashes that a tree of `size` blocks has in this tile: 0 to 256. */
+/** Returns how many hashes of this tile exist in a tree of `size` blocks, from 0 to 256. */
 export function tileWidthAt(size: number, { level, index }: Pick<Tile, 'level' | 'index'>): number {
   const height = level === 'entries' ? 0 : level;
   const hashes = Math.floor(size / TILE_WIDTH ** height);
   return Math.max(0, Math.min(TILE_WIDTH, hashes - index * TILE_WIDTH));
 }
 
-/** The bytes of a tile of hashes. The caller has compared its width with `tileWidthAt`. */
+/** Returns the bytes of a hash tile. The caller must have checked its width with `tileWidthAt`. */
 export function hashTile(read: ReadHashes, level: number, { index, width }: Tile): Uint8Array {
   return read(level, index * TILE_WIDTH, width);
 }
 
-/** The bytes of a tile of entries: each block hash after its length in two bytes. */
+/** Encodes an entry tile, in which each block hash is preceded by its two-byte length. */
 export function entryTile(blockHashes: readonly Uint8Array[]): Uint8Array {
   const bytes = new Uint8Array(blockHashes.length * ENTRY_BYTES);
   for (const [at, hash] of blockHashes.entries()) {
@@ -220,7 +229,7 @@ export function entryTile(blockHashes: readonly Uint8Array[]): Uint8Array {
   return bytes;
 }
 
-/** The hashes in such a tile; null if it has another width. */
+/** Returns the block hashes in an entry tile, or null if the tile has a different width. */
 export function hashesInEntryTile(tile: Uint8Array, width: number): Uint8Array[] | null {
   if (tile.length !== width * ENTRY_BYTES) return null;
   return Array.from({ length: width }, (_, at) =>
@@ -231,6 +240,6 @@ export function hashesInEntryTile(tile: Uint8Array, width: number): Uint8Array[]
 function badTile(): LedgerError {
   return new LedgerError(
     'BAD_TILE',
-    'a tile is named like tile/0/x001/234 or tile/entries/000.p/17',
+    'a tile path must look like tile/0/x001/234 or tile/entries/000.p/17',
   );
 }

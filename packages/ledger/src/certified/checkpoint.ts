@@ -1,14 +1,15 @@
 /**
- * Checkpoints (C2SP `tlog-checkpoint`): how many blocks a channel has, and the root of the tree over
- * them. The text has exactly three lines:
+ * Checkpoints (C2SP `tlog-checkpoint`). A checkpoint states how many blocks a channel has and the
+ * root of the tree over them. Its text has exactly three lines:
  *
- *   cairn/<channel>/<hash, in hex, of the block that begins this history>
+ *   cairn/<channel>/<hex hash of the block that starts this history>
  *   <size>
  *   <root in base64>
  *
- * Signatures follow in a note. The orderer that answers signs as the log, and each voter cosigns with a
- * time (C2SP `tlog-cosignature`). Both use the orderer's signing key, and no message can pass for
- * another: blocks are signed with a text that contains a zero byte, and a note contains none.
+ * The text is wrapped in a signed note. The responding orderer signs as the log, and each voter
+ * adds a timestamped cosignature (C2SP `tlog-cosignature`). Both use the orderer's signing key.
+ * These signatures cannot be confused with block signatures, because the signed bytes of a block
+ * contain a zero byte and a note never does.
  */
 import { ByteWriter } from '../byte-writer.ts';
 import { equalBytes, fromHex, readU64, toBase64, toHex, utf8 } from '../bytes.ts';
@@ -27,7 +28,7 @@ import {
   signatureTypes,
 } from './note.ts';
 
-const badCheckpoint = errorsOf('BAD_CHECKPOINT', 'this is not a checkpoint of Cairn: ');
+const badCheckpoint = errorsOf('BAD_CHECKPOINT', 'not a valid Cairn checkpoint: ');
 
 const TIME_BYTES = 8;
 
@@ -76,27 +77,27 @@ export function parseOrigin(text: string): Origin | LedgerError {
 
 export const cosignerName = (orderer: string): string => `cairn/${orderer}`;
 
-/** Not a witness or a log. */
+/** Returns true for the name of an orderer, as opposed to a witness or a log. */
 export const isCosignerName = (name: string): boolean => /^cairn\/[^/]+$/.test(name);
 
 export function checkpointText({ origin, size, root }: Checkpoint): string {
   return `${origin}\n${size}\n${toBase64(root)}\n`;
 }
 
-/** Refuses extension lines: implementations disagree on whether cosignatures cover them. */
+/** Rejects extension lines, because implementations disagree on whether cosignatures cover them. */
 export function parseCheckpointText(text: string): Checkpoint | LedgerError {
   const [origin = '', digits = '', base64 = '', ...rest] = text.split('\n');
   const size = numberIn(digits);
   const root = base64In(base64);
   if (origin === '' || rest.length !== 1 || rest[0] !== '') {
-    return badCheckpoint('its text has three lines: origin, size and root');
+    return badCheckpoint('its text must have three lines: origin, size and root');
   }
   if (!Number.isSafeInteger(size)) return badCheckpoint('its second line is not a size');
   if (root?.length !== HASH_BYTES) return badCheckpoint('its third line is not a root in base64');
   return { origin, size, root: asHash(root) };
 }
 
-/** Verifies no signature. */
+/** Parses a signed checkpoint without verifying its signatures. */
 export function parseCheckpoint(note: string): SignedCheckpoint | LedgerError {
   const signed = parseNote(note);
   if (signed instanceof LedgerError) return signed;
@@ -111,7 +112,7 @@ export function formatCheckpoint(
   return formatNote({ text: checkpointText(checkpoint), signatures });
 }
 
-/** The signature that tools of others expect from a log, under the origin as its name. */
+/** Creates the log signature that third-party tools expect, with the origin as the key name. */
 export function signAsLog(crypto: Crypto, signer: Signer, checkpoint: Checkpoint): NoteSignature {
   const { publicKey } = signer;
   const name = checkpoint.origin;
@@ -152,7 +153,10 @@ export function noteSignatureOf(
   return { name, keyId, signature: new ByteWriter().u64(timeS).put(signature).finish() };
 }
 
-/** Those of these keys, each key once; `BAD_COSIGNATURE` if one is false. Other lines are ignored. */
+/**
+ * Returns the cosignatures of the given keys, at most one per key, and ignores other signatures.
+ * Returns `BAD_COSIGNATURE` if one of them is invalid.
+ */
 export function cosignaturesOf(
   crypto: Crypto,
   checkpoint: SignedCheckpoint,
@@ -201,14 +205,14 @@ export function formatUpdate(
   return `old ${oldSize}\n${hashes}\n${formatNote(checkpoint)}`;
 }
 
-/** Verifies nothing but the form. */
+/** Parses an update. Checks only the syntax. */
 export function parseUpdate(text: string): Update | LedgerError {
   const end = text.indexOf('\n\n');
   const [first = '', ...lines] = text.slice(0, Math.max(end, 0)).split('\n');
   const oldSize = numberIn(/^old (.*)$/.exec(first)?.[1] ?? '');
   const consistency = hashesIn(lines);
   if (!Number.isSafeInteger(oldSize) || consistency === null) {
-    return new LedgerError('BAD_CHECKPOINT', 'an update begins with `old`, a size and hashes');
+    return new LedgerError('BAD_CHECKPOINT', 'an update must start with `old`, a size and hashes');
   }
   const checkpoint = parseCheckpoint(text.slice(end + 2));
   return checkpoint instanceof LedgerError ? checkpoint : { oldSize, consistency, checkpoint };

@@ -1,22 +1,25 @@
 /**
- * Evidence that orderers signed what contradicts itself: a text that a third party judges offline.
+ * Evidence that orderers signed conflicting statements, as text that a third party can verify
+ * offline.
  *
  *   cairn/evidence@v1                       cairn/evidence@v1
  *   fork                                    blocks
  *   key <name+id+base64>                    key <name+id+base64>
  *   root <base64>                           block <base64 of header 142 | signature 64>
- *   <hash of the consistency proof>         block <the same of another block>
+ *   <hash of the consistency proof>         block <the same for the other block>
  *
  *   <checkpoint>
  *
  *   <checkpoint of the same or a larger size>
  *
- * fork: the second tree begins with `root` where the first checkpoint has another one. The keys are those of
- * the cosigners; keys that signed both checkpoints lied, or ran on an old copy of their data.
- * blocks: two blocks of one number and term, signed with one key.
+ * `fork` shows that a prefix of the second tree has the root `root`, which differs from the first
+ * checkpoint's root for the same size. The keys are the cosigners' keys. An orderer that signed
+ * both checkpoints either lied or ran on an old copy of its data.
  *
- * Anyone can sign contradictions with keys of their own, and write any name beside a key. So a reader passes the
- * names that the channel has for its keys, and others do not count.
+ * `blocks` shows two different blocks with the same number and term, signed with the same key.
+ *
+ * Anyone can sign conflicting statements with their own keys and attach any name to a key. The
+ * reader therefore supplies the channel's known keys and their names, and other keys are ignored.
  */
 import { type BlockHead, decodeBlockHead, verifySignature } from '../block.ts';
 import { equalBytes, toBase64, toHex, viewOf } from '../bytes.ts';
@@ -44,7 +47,7 @@ import {
   tidied,
 } from './note.ts';
 
-const nothing = errorsOf('BAD_EVIDENCE', 'this proves no contradiction: ');
+const badEvidence = errorsOf('BAD_EVIDENCE', 'the evidence does not prove a contradiction: ');
 
 const FIRST_LINE = 'cairn/evidence@v1';
 const CHARACTERS_MAX = 1024 * 1024;
@@ -52,16 +55,16 @@ const KEYS_MAX = 1_000;
 
 export interface Fork {
   readonly cosigners: readonly Pick<Cosigner, 'name' | 'verifier'>[];
-  /** The checkpoint of the smaller or same size. */
+  /** The checkpoint whose size is less than or equal to the other's. */
   readonly first: SignedNote;
   readonly second: SignedNote;
-  /** Root of the first size in the second tree. */
+  /** The root of the second tree when truncated to the size of the first. */
   readonly otherRoot: Hash;
-  /** Leads from `otherRoot` to the root of the second checkpoint. */
+  /** The consistency proof from `otherRoot` to the root of the second checkpoint. */
   readonly consistency: readonly Hash[];
 }
 
-/** A reader has met a fork that a majority of the voters signed. */
+/** A reader has detected a fork in which a majority of the voters signed both histories. */
 export class TwoHistoriesError extends LedgerError {
   readonly evidence: string;
 
@@ -77,17 +80,17 @@ export class TwoHistoriesError extends LedgerError {
 
 export interface Contradiction {
   readonly kind: 'fork' | 'blocks';
-  /** Origin of the checkpoints, or the channel id in hex. */
+  /** The origin of the checkpoints, or the channel id in hex. */
   readonly of: string;
-  /** The contradiction lies in the first blocks, this many. */
+  /** The conflict is within the first `height` blocks. */
   readonly height: number;
   readonly liars: readonly Signatory[];
-  /** Keys that signed only one of two checkpoints. */
+  /** Keys that signed only one of the two checkpoints. */
   readonly others: readonly Signatory[];
 }
 
 export interface Signatory {
-  /** Of the member with this key. If the reader knows no members, what the evidence says. */
+  /** The member that has this key or, if no members are known, the name given in the evidence. */
   readonly name: string;
   /** `U...` */
   readonly key: string;
@@ -101,7 +104,7 @@ export function formatFork(crypto: Crypto, fork: Fork): string {
   return `${head}\n${formatNote(first)}\n${formatNote(second)}`;
 }
 
-/** Two blocks of one number and term; `bytes` begin with header and signature. */
+/** Formats evidence from two blocks with the same number and term. Only their heads are used. */
 export function formatTwoBlocks(
   crypto: Crypto,
   { name, verifier }: Cosigner,
@@ -116,10 +119,10 @@ function keyLine(crypto: Crypto, name: string, publicKey: Uint8Array): string {
   return `key ${formatNoteKey(crypto, { name, type, publicKey })}\n`;
 }
 
-/** Names of members by their keys (`U...`). */
+/** Maps public keys (`U...`) to member names. */
 export type KeyNames = ReadonlyMap<string, string>;
 
-/** `BAD_EVIDENCE` says why the text proves nothing. Without `names`, keys of anyone count. */
+/** Verifies evidence, or returns `BAD_EVIDENCE` and the reason. Without `names`, any key counts. */
 export const judgeEvidence = (
   crypto: Crypto,
   text: string,
@@ -138,14 +141,16 @@ function judge(crypto: Crypto, text: string, names: KeyNames | null): Contradict
     .map(({ name, publicKey }) => ({ name, publicKey, known: names?.get(encodeKey(publicKey)) }))
     .filter(({ known }) => names === null || known !== undefined)
     .map(({ name, publicKey, known = name }) => ({
-      ...{ name, known, verifier: crypto.createVerifier(publicKey) },
+      name,
+      known,
+      verifier: crypto.createVerifier(publicKey),
     }));
   const hasKnownKey = keyLines.length === 0 || cosigners.length > 0;
   mustHold(hasKnownKey, 'none of its keys is a known key of the channel');
   const lines = rest.slice(keyLines.length);
   const isFork = kind === 'fork' && notes.length === 4;
-  const isWhole = isFork || (kind === 'blocks' && notes.length === 0);
-  mustHold(isWhole, 'it contains neither two checkpoints nor two blocks');
+  const isComplete = isFork || (kind === 'blocks' && notes.length === 0);
+  mustHold(isComplete, 'it contains neither two checkpoints nor two blocks');
   const signatoryOf = ({ publicKey }: Pick<Cosignature, 'publicKey'>): Signatory => {
     const cosigner = cosigners.find(({ verifier }) => equalBytes(verifier.publicKey, publicKey))!;
     return { name: cosigner.known, key: encodeKey(publicKey) };
@@ -156,7 +161,7 @@ function judge(crypto: Crypto, text: string, names: KeyNames | null): Contradict
   return { ...found, liars: found.liars.map(signatoryOf), others: found.others.map(signatoryOf) };
 }
 
-/** `liars` and `others` as keys. */
+/** A `Contradiction` whose signers are identified only by public key. */
 interface Found extends Omit<Contradiction, 'liars' | 'others'> {
   readonly liars: readonly Pick<Cosignature, 'publicKey'>[];
   readonly others: readonly Pick<Cosignature, 'publicKey'>[];
@@ -171,8 +176,8 @@ function judgeFork(
   const first = orThrow(parseCheckpoint(`${parts[0]}\n\n${parts[1]}\n`));
   const second = orThrow(parseCheckpoint(`${parts[2]}\n\n${parts[3]}`));
   const [oldRoot, ...proof] = hashesIn([rootLine.replace(/^root /, ''), ...hashes]) ?? [];
-  if (oldRoot === undefined) throw nothing('its hashes are damaged');
-  mustHold(first.origin === second.origin, 'the checkpoints are of two histories');
+  if (oldRoot === undefined) throw badEvidence('its hashes are damaged');
+  mustHold(first.origin === second.origin, 'the checkpoints have different origins');
   mustHold(!equalBytes(oldRoot, first.root), 'the checkpoints agree');
   const sizes = { oldSize: first.size, newSize: second.size };
   const leads = verifyConsistency(crypto, { ...sizes, proof, oldRoot, newRoot: second.root });
@@ -180,7 +185,7 @@ function judgeFork(
   const before = orThrow(cosignaturesOf(crypto, first, cosigners));
   const after = orThrow(cosignaturesOf(crypto, second, cosigners));
   const areSigned = before.length > 0 && after.length > 0;
-  mustHold(areSigned, 'one of the checkpoints carries no signature of the named keys');
+  mustHold(areSigned, 'one of the checkpoints is not signed by any of the listed keys');
   const isIn = (list: readonly Cosignature[], { publicKey }: Cosignature): boolean =>
     list.some((each) => equalBytes(each.publicKey, publicKey));
   return {
@@ -203,13 +208,13 @@ function judgeBlocks(
   const heads = lines.map((line) => headIn(crypto, line));
   const [left, right] = heads;
   if (cosigner === undefined || heads.length !== 2 || !left || !right) {
-    throw nothing('it does not contain a key and the headers of two blocks');
+    throw badEvidence('it does not contain a key and the headers of two blocks');
   }
-  const isOnePlace =
+  const isSamePosition =
     left.header.number === right.header.number &&
     left.header.term === right.header.term &&
     equalBytes(left.header.channelId, right.header.channelId);
-  mustHold(isOnePlace, 'the blocks have different numbers, terms or channels');
+  mustHold(isSamePosition, 'the blocks have different numbers, terms or channels');
   mustHold(!equalBytes(left.hash, right.hash), 'both blocks are the same');
   const areSigned = [left, right].every((head) => verifySignature(head, cosigner.verifier));
   mustHold(areSigned, 'the blocks are not both signed with the named key');
@@ -229,5 +234,5 @@ function headIn(crypto: Crypto, line: string): BlockHead | null {
 }
 
 function mustHold(holds: boolean, otherwise: string): void {
-  if (!holds) throw nothing(otherwise);
+  if (!holds) throw badEvidence(otherwise);
 }

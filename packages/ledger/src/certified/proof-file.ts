@@ -1,18 +1,18 @@
 /**
- * The text of a `.tlog-proof` file (C2SP `tlog-proof`): a block's number, the hashes that lead from it to
- * a checkpoint, and the signed checkpoint. The line `extra` is base64 of one of these:
+ * The `.tlog-proof` file format (C2SP `tlog-proof`): a block number, the block's inclusion proof,
+ * and a signed checkpoint. The `extra` line holds one of the following in base64:
  *
  *   transaction   0x01 | check 4 | header 142 | position u32 | path length u8 | path, 32 each
- *                 | handovers u8 | handovers x { length u32 | proof file } | transaction (may be left out)
+ *                 | handovers u8 | handovers x { length u32 | proof file } | optional transaction
  *   config block  0x02 | check 4 | block
  *   header        0x03 | check 4 | header 142
  *
- * `check` shows damage that other checks cannot: a majority of valid signatures suffices, so a damaged
- * line beyond it would look like one of an unknown key. It is the beginning of the hash of all that
- * follows it in `extra`, and of all signature lines whose names begin with `cairn/`. So witnesses can
- * add theirs later.
+ * `check` detects corruption that verification would miss: a majority of valid signatures is
+ * enough, so an additional corrupted signature line would pass as a signature by an unknown key.
+ * `check` is a truncated hash of the rest of `extra` and of all signature lines whose names start
+ * with `cairn/`. It excludes other signatures so that witnesses can add theirs later.
  *
- * Reading verifies nothing but the form; `verify-proof.ts` does.
+ * Parsing checks only the syntax. `verify-proof.ts` verifies a proof.
  */
 import { type Block, leavesOf } from '../block.ts';
 import { ByteWriter } from '../byte-writer.ts';
@@ -34,7 +34,7 @@ import {
 } from './note.ts';
 
 const FIRST_LINE = 'c2sp.org/tlog-proof@v1';
-/** A transaction of 640 KiB and some hundred handovers. */
+/** Allows for a 640 KiB transaction and a few hundred handovers. */
 const CHARACTERS_MAX = 16 * 1024 * 1024;
 const OWN_NAMES = 'cairn/';
 const CHECK_BYTES = 4;
@@ -44,7 +44,7 @@ export interface TransactionContent {
   readonly header: Uint8Array;
   readonly position: number;
   readonly path: readonly Hash[];
-  /** Proof files of the config blocks in which voters were exchanged, the oldest first. */
+  /** The proof files of the config blocks that changed the voters, oldest first. */
   readonly handovers: readonly string[];
   readonly transaction: Uint8Array | null;
 }
@@ -75,13 +75,13 @@ export function formatProof(crypto: Crypto, proof: ProofFile): string {
   return `${FIRST_LINE}\nextra ${toBase64(extra)}\nindex ${number}\n${hashes}\n${formatNote(checkpoint)}`;
 }
 
-/** Mail programs break long lines, and editors remove empty ones. */
+/** Email clients wrap long lines, and editors remove empty lines. */
 const GET_AGAIN = 'Get the file again, as an attachment';
 
 const badFile = (why: string): LedgerError =>
-  new LedgerError('BAD_PROOF', `this is no whole proof of Cairn: ${why}. ${GET_AGAIN}`);
+  new LedgerError('BAD_PROOF', `not a complete Cairn proof: ${why}. ${GET_AGAIN}`);
 
-/** Also reads a file with a byte order mark, other line ends, or spaces around its lines. */
+/** Parses a proof file. Tolerates a byte order mark, other line endings and extra whitespace. */
 export const parseProof = (crypto: Crypto, text: string): ParsedProof | LedgerError =>
   attempt(() => readProof(crypto, text));
 
@@ -104,7 +104,7 @@ function readProof(crypto: Crypto, text: string): ParsedProof {
   const checkpoint = parseCheckpoint(tidy.slice(end + 2));
   if (checkpoint instanceof LedgerError) {
     const { code, message } = checkpoint;
-    throw new LedgerError(code, `it is cut off or was changed: ${message}. ${GET_AGAIN}`);
+    throw new LedgerError(code, `it is truncated or was modified: ${message}. ${GET_AGAIN}`);
   }
   const data = base64In(extra.slice('extra '.length)) ?? new Uint8Array(0);
   const content = readExtra(crypto, data, checkpoint);
@@ -134,11 +134,11 @@ function readExtra(
   throw badFile('the data after `extra`, or a line with a signature, is damaged or missing');
 }
 
-/** Takes one part after the other, the last one without a length. */
+/** Reads consecutive fields. Calling `take` without a length returns the remaining bytes. */
 function partsOf(bytes: Uint8Array) {
   let at = 0;
   const take = (length = bytes.length - at): Uint8Array => {
-    if (at + length > bytes.length) throw badFile('the data after `extra` is cut off');
+    if (at + length > bytes.length) throw badFile('the data after `extra` is truncated');
     at += length;
     return viewOf(bytes, at - length, at);
   };
@@ -147,7 +147,7 @@ function partsOf(bytes: Uint8Array) {
 
 function encodeContent(content: ProofContent): Uint8Array {
   if (content.kind === 'config') return content.block;
-  assert(content.header.length === HEADER_BYTES, 'a proof contains one whole header');
+  assert(content.header.length === HEADER_BYTES, 'a proof must contain one complete header');
   if (content.kind === 'header') return content.header;
   const { header, position, path, handovers, transaction } = content;
   const bytes = new ByteWriter().put(header).u32(position).u8(path.length);
@@ -166,7 +166,7 @@ function readContent(kind: number, bytes: Uint8Array): ProofContent {
   if (kind === kinds.header && bytes.length === HEADER_BYTES) {
     return { kind: 'header', header: bytes };
   }
-  throw badFile('the data after `extra` is not what Cairn writes');
+  throw badFile('the data after `extra` is not in a format that Cairn recognizes');
 }
 
 function readTransactionContent(bytes: Uint8Array): TransactionContent {
@@ -177,7 +177,7 @@ function readTransactionContent(bytes: Uint8Array): TransactionContent {
   const handovers = Array.from({ length: parts.u8() }, () => {
     const text = utf8Decode(parts.take(parts.u32()));
     if (text) return text;
-    throw badFile('a handover in the data after `extra` is no text');
+    throw badFile('a handover in the data after `extra` is not valid text');
   });
   const rest = parts.take();
   const transaction = rest.length === 0 ? null : rest;
@@ -192,7 +192,7 @@ export interface ProofSource {
 
 type HeaderBytes = Pick<Block, 'header' | 'bytes'>;
 
-/** `handovers`: the proofs of the exchanges of voters before the checkpoint was signed, the oldest first. */
+/** `handovers` are the proofs of membership changes that precede the checkpoint, oldest first. */
 export function proveTransaction(
   source: ProofSource,
   block: Block,
@@ -210,12 +210,12 @@ export function proveTransaction(
   });
 }
 
-/** Proves a config block, with all its bytes. Such a file is a handover if the block exchanges voters. */
+/** Creates a proof containing an entire config block. It is a handover if the voters change. */
 export function proveConfig(source: ProofSource, block: Block): string {
   return proofOf(source, block, { kind: 'config', block: block.bytes });
 }
 
-/** Proves the header of a block, of which more bytes are not needed. */
+/** Creates a proof of a block's header. The block's body is not needed. */
 export function proveHeader(source: ProofSource, block: HeaderBytes): string {
   return proofOf(source, block, { kind: 'header', header: headerOf(block) });
 }

@@ -1,6 +1,6 @@
 /**
- * Which cosignatures certify a checkpoint: those of a majority of the voters, counted by key. While
- * voters are exchanged, a majority of the previous ones is needed too.
+ * A checkpoint is certified by the cosignatures of a majority of the voters, counted by key. During
+ * a membership change, a majority of the previous voters is also required.
  */
 import { equalBytes } from '../bytes.ts';
 import type { ChannelConfig, Node } from '../config.ts';
@@ -11,7 +11,7 @@ import type { Cosignature } from './checkpoint.ts';
 
 export const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
 
-/** The cosignatures have been verified. */
+/** The caller must already have verified the cosignatures. */
 export function isCertified(
   config: ChannelConfig,
   cosignatures: readonly Pick<Cosignature, 'publicKey'>[],
@@ -19,7 +19,7 @@ export function isCertified(
   return votingGroups(config).every((group) => hasMajority(group, cosignatures));
 }
 
-/** The voters and, while they are exchanged, the previous ones. */
+/** Returns the current voters and, during a membership change, the previous voters. */
 export function votingGroups(config: ChannelConfig): readonly (readonly Node[])[] {
   const outgoing = config.nodes.filter(({ id }) => config.outgoing.includes(id));
   return outgoing.length === 0 ? [votersOf(config)] : [votersOf(config), outgoing];
@@ -30,7 +30,7 @@ export const hasMajority = (
   cosignatures: readonly Pick<Cosignature, 'publicKey'>[],
 ): boolean => signersIn(group, cosignatures) >= majorityOf(group.length);
 
-/** How many of these nodes have signed; two nodes with one key count once. */
+/** Counts how many of these nodes have signed. Two nodes with the same key count once. */
 export function signersIn(
   nodes: readonly Node[],
   cosignatures: readonly Pick<Cosignature, 'publicKey'>[],

@@ -1,7 +1,7 @@
 /**
- * The tiles of a growing tree as files, for a copy that any web server can serve.
+ * Produces the tile files of a growing tree, so that any web server can serve a copy of it.
  *
- * Invariant: `#levels` has the hashes of the last, incomplete tile of each level, fewer than 256.
+ * Invariant: `#levels` holds the hashes of each level's last, partial tile (fewer than 256).
  */
 import { concatBytes } from '../bytes.ts';
 import type { Crypto } from '../crypto.ts';
@@ -28,15 +28,15 @@ export class TileWriter {
   #blockHashes: Uint8Array[] = [];
   readonly #levels: Hash[][];
 
-  /** From block 0 on; `at` goes on elsewhere. */
+  /** Starts at block 0 by default. Use `at` to resume. */
   constructor(size = 0, levels: Hash[][] = []) {
     this.#size = size;
     this.#levels = levels;
   }
 
-  /** Goes on after `size` blocks, a multiple of 256, with the hashes of the incomplete tiles. */
+  /** Resumes after `size` blocks, a multiple of 256, by reading the hashes of the partial tiles. */
   static at(read: ReadHashes, size: number): TileWriter {
-    assert(size % TILE_WIDTH === 0, 'tiles are continued where one of blocks begins');
+    assert(size % TILE_WIDTH === 0, 'a TileWriter must resume at a tile boundary');
     const levels: Hash[][] = [];
     for (let level = 0; TILE_WIDTH ** level <= size; level++) {
       const hashes = Math.floor(size / TILE_WIDTH ** level);
@@ -55,7 +55,7 @@ export class TileWriter {
     return this.#size;
   }
 
-  /** Returns the tiles that the next block completes: mostly none. */
+  /** Appends the next block and returns the tiles that it completes, usually none. */
   append(crypto: Crypto, blockHash: Uint8Array): readonly TileFile[] {
     const complete: TileFile[] = [];
     this.#size++;
@@ -82,7 +82,7 @@ export class TileWriter {
     return { tile: { level, index: Math.ceil(this.#size / blocks) - 1, width }, bytes };
   }
 
-  /** The incomplete tiles at the right edge of the tree. */
+  /** Returns the partial tiles at the right edge of the tree. */
   rest(): readonly TileFile[] {
     const levels = this.#levels.flatMap((hashes, level) =>
       hashes.length === 0 ? [] : [this.#fileOf(level, concatBytes(...hashes), hashes.length)],

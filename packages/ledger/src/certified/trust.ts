@@ -1,9 +1,9 @@
 /**
- * The voters whose cosignatures are believed: those of one verified configuration. `walkHandovers` leads from
- * them to their successors.
+ * A `Trust` is the set of voters, from one verified configuration, whose cosignatures a reader
+ * accepts. `walkHandovers` advances from those voters to their successors.
  *
- * Invariant: the configuration of a `Trust` comes from block 0, from a block that a majority of the voters
- * of an earlier one has certified, or from a block that the application vouches for.
+ * Invariant: The configuration of a `Trust` comes from the genesis block, from a block certified by
+ * a majority of the voters of an earlier `Trust`, or from a block that the application vouches for.
  */
 import { verifierOf } from '../authors.ts';
 import { type Block, decodeBlock, rootOf, verifySignature } from '../block.ts';
@@ -42,7 +42,7 @@ export interface Trust {
   readonly cosigners: readonly Cosigner[];
 }
 
-/** Begins with the bytes of block 0, which the application vouches for. */
+/** Creates the initial `Trust` from a genesis block that the application vouches for. */
 export function trustGenesis(crypto: Crypto, bytes: Uint8Array): Trust | LedgerError {
   const genesis = decodeGenesis(crypto, bytes);
   if (genesis instanceof LedgerError) return genesis;
@@ -51,21 +51,27 @@ export function trustGenesis(crypto: Crypto, bytes: Uint8Array): Trust | LedgerE
   return { channelId: block.hash, origin, ...votersAt(crypto, block, config) };
 }
 
-/** The trust in the voters of a config block, which the caller has verified. */
+/** Returns the `Trust` for the voters of a config block that the caller has verified. */
 export function trustAfter(crypto: Crypto, trust: Trust, block: Block): Trust | LedgerError {
   const config = configOf(block);
   return config instanceof LedgerError ? config : { ...trust, ...votersAt(crypto, block, config) };
 }
 
 const votersAt = (crypto: Crypto, block: Block, config: ChannelConfig) => ({
-  ...{ block, number: block.header.number, config },
+  block,
+  number: block.header.number,
+  config,
   cosigners: cosignersAmong(crypto, votersOf(config)),
 });
 
 export const cosignersAmong = (crypto: Crypto, nodes: readonly Node[]): readonly Cosigner[] =>
   nodes.map(({ name, key }) => ({ name: cosignerName(name), verifier: verifierOf(crypto, key) }));
 
-/** `OTHER_HISTORY`, `BAD_COSIGNATURE` if one is false, or `TOO_FEW_SIGNATURES` if fewer than `needed`. */
+/**
+ * Returns the voters' cosignatures on a checkpoint. Fails with `OTHER_HISTORY` for a different
+ * origin, `BAD_COSIGNATURE` for an invalid signature, or `TOO_FEW_SIGNATURES` for fewer than
+ * `needed`.
+ */
 export function certifiersOf(
   crypto: Crypto,
   trust: Trust,
@@ -74,23 +80,23 @@ export function certifiersOf(
 ): Cosignature[] | LedgerError {
   if (checkpoint.origin !== trust.origin) {
     const other = checkpoint.origin.slice(0, 150);
-    const message = `the checkpoint is one of ${other}, not of ${trust.origin}`;
+    const message = `the checkpoint belongs to ${other}, not to ${trust.origin}`;
     return new LedgerError('OTHER_HISTORY', message);
   }
   const cosignatures = cosignaturesOf(crypto, checkpoint, trust.cosigners);
   if (cosignatures instanceof LedgerError) return cosignatures;
-  if (!isLogSignatureSound(crypto, trust, checkpoint)) {
-    return new LedgerError('BAD_COSIGNATURE', 'the signature of the answering orderer is false');
+  if (!isLogSignatureValid(crypto, trust, checkpoint)) {
+    return new LedgerError('BAD_COSIGNATURE', 'the signature of the responding orderer is invalid');
   }
   if (cosignatures.length >= needed) return cosignatures;
   return new LedgerError(
     'TOO_FEW_SIGNATURES',
-    `${cosignatures.length} of the ${trust.cosigners.length} voters of block ${trust.number} signed the checkpoint, not ${needed}`,
+    `${cosignatures.length} of the ${trust.cosigners.length} voters of block ${trust.number} signed the checkpoint, but ${needed} must sign`,
   );
 }
 
-/** True also if it was signed with a key that these voters do not have. */
-function isLogSignatureSound(
+/** Verifies the log signatures. Signatures by keys other than these voters' keys are ignored. */
+function isLogSignatureValid(
   crypto: Crypto,
   { cosigners }: Trust,
   { origin, text, signatures }: SignedCheckpoint,
@@ -105,9 +111,9 @@ function isLogSignatureSound(
   });
 }
 
-const badHandover = errorsOf('BAD_HANDOVER', 'a handover to new voters is false: ');
+const badHandover = errorsOf('BAD_HANDOVER', 'a handover to new voters is invalid: ');
 
-/** Whether the checkpoint of the proof covers the block with this hash, at the number of the proof. */
+/** Whether the proof's checkpoint includes this block hash at the proof's block number. */
 export function isInTree(crypto: Crypto, proof: ParsedProof, blockHash: Hash): boolean {
   const { number, inclusion, checkpoint } = proof;
   return verifyInclusion(crypto, {
@@ -124,7 +130,10 @@ export function handOver(crypto: Crypto, trust: Trust, text: string): Trust | Le
   return proof instanceof LedgerError ? proof : successorsOf(crypto, trust, proof);
 }
 
-/** Null if the handover is about no later configuration, or no majority of these voters has signed it. */
+/**
+ * Returns the `Trust` after a handover. Returns null if the handover is not for a later
+ * configuration, or was not signed by a majority of the trusted voters.
+ */
 export function successorsOf(
   crypto: Crypto,
   trust: Trust,
@@ -138,26 +147,27 @@ export function successorsOf(
   return certifiers.code === 'TOO_FEW_SIGNATURES' ? null : certifiers;
 }
 
-/** The config block of a proof, whose checkpoint covers it. The checkpoint's signatures are not verified. */
+/** Returns a proof's config block after checking its inclusion. Does not verify signatures. */
 export function configBlockIn(crypto: Crypto, proof: ParsedProof): Block | LedgerError {
   const { content, number } = proof;
   if (content.kind !== 'config') return badHandover('it contains no config block');
   const block = decodeBlock(crypto, content.block);
   if (block instanceof LedgerError) return block;
-  if (block.header.number !== number) return badHandover('its config block has another number');
+  if (block.header.number !== number) return badHandover('its config block has the wrong number');
   if (!equalBytes(block.header.transactionsRoot, rootOf(crypto, block))) {
     return badHandover('the configuration does not hash to the root in its block');
   }
   return isInTree(crypto, proof, block.hash)
     ? block
-    : badHandover('its tree has another block there');
+    : badHandover('its tree has a different block at that position');
 }
 
 /**
- * Whether a majority of its voters signed the checkpoint of a state; false if only the application vouches for it.
- * An error if its text, its signatures and its configuration do not belong together.
+ * Returns true if a majority of voters signed a trusted state's checkpoint, and false if only the
+ * application vouches for it. Returns an error if the state's text, signatures and configuration
+ * are inconsistent.
  *
- * The voters before an exchange count, too: they sign the tree that ends with it.
+ * Outgoing voters also count, because they sign the tree that ends with the membership change.
  */
 export function isSignedState(
   crypto: Crypto,
@@ -168,7 +178,7 @@ export function isSignedState(
   const found = certifiersOf(crypto, { ...trust, cosigners }, checkpoint, 0);
   if (found instanceof LedgerError) return found;
   if (found.length === 0 && checkpoint.signatures.some(({ name }) => isCosignerName(name))) {
-    const why = 'none of its signatures is that of a voter in its configuration';
+    const why = 'it is not signed by any voter in its configuration';
     return new LedgerError('TOO_FEW_SIGNATURES', why);
   }
   return votingGroups(trust.config).some((group) => hasMajority(group, found));
@@ -179,38 +189,40 @@ export function faultOfConfigBlock(crypto: Crypto, { block, config }: Trust): st
   if (!equalBytes(transactionsRoot, rootOf(crypto, block))) {
     return 'the configuration does not hash to the root in its block';
   }
-  // A leader that leaves with this block is no longer in the configuration, so that its key is not known.
+  // If this block removes the leader that signed it, the leader's key is not in the configuration.
   const node = config.nodes.find(({ id }) => id === proposer);
   return node === undefined || verifySignature(block, verifierOf(crypto, node.key))
     ? null
     : 'the signature of its config block does not verify';
 }
 
-/** The voters signed another tree than that of a state without their signatures: that is no evidence against them. */
+/**
+ * Creates the error for an unsigned trusted state that conflicts with a tree the voters signed.
+ * Such a conflict is not evidence against the voters.
+ */
 export function otherThanVouched(trust: Trust, { size }: SignedCheckpoint): LedgerError {
   return new LedgerError(
     'BAD_STATE',
-    `the given state has another tree of ${size} blocks than the voters signed, and no majority of them signed that of the state, so it may be damaged. Get it again from an administrator: \`cairn channel info -c ${trust.config.channel} --state\``,
+    `the given state has a different tree of ${size} blocks from the one that the voters signed. The state is not signed by a majority of voters, so it may be damaged. Get it again from an administrator: \`cairn channel info -c ${trust.config.channel} --state\``,
   );
 }
 
 /**
- * From what a reader believes to a checkpoint. All verifiers take this one way:
+ * All verifiers use the same procedure to decide whether to accept a checkpoint:
+ * 1. Accept it if it is the checkpoint of the trusted state, even without signatures.
+ * 2. Accept it if a majority of the trusted voters signed it.
+ * 3. Otherwise, find the first handover to a later configuration that a majority of the trusted
+ *    voters signed, trust the voters of that configuration, and repeat step 2.
+ * 4. Reject it if there are no more handovers.
  *
- *   the checkpoint is that of the reader's state            it counts, also without signatures
- *   a majority of the voters that are believed signed it    it counts
- *   otherwise                                               the first handover to a later configuration that a
- *                                                           majority of them signed names the voters to ask next
- *   no handover is left                                     it proves nothing
- *
- * The first voters are those of the state or, only without one, those of block 0. Keys that were replaced
- * before the state can therefore sign nothing that counts.
+ * The initial voters are those of the trusted state or, if there is none, of the genesis block.
+ * Keys that were replaced before the trusted state therefore cannot sign anything that is accepted.
  */
 
-/** What a reader believes before it looks at any signature. */
+/** A trust anchor: the data that a reader trusts before it verifies any signature. */
 export interface Root {
   readonly trust: Trust;
-  /** That of the state; null for block 0. */
+  /** The checkpoint of the trusted state, or null if the anchor is the genesis block. */
   readonly checkpoint: SignedCheckpoint | null;
 }
 
@@ -218,15 +230,15 @@ export interface Certified {
   /** The voters that signed the checkpoint. */
   readonly trust: Trust;
   readonly cosignatures: readonly Cosignature[];
-  /** Of all voters on the way, those of whom the fewest keys are a majority; null for the tree of a state. */
+  /** The voter set with the smallest majority along the path. Null for the trusted state's tree. */
   readonly weakest: Trust | null;
-  /** The texts that led to these voters, the oldest first. */
+  /** The handovers that lead to these voters, oldest first. */
   readonly handovers: readonly string[];
 }
 
 /**
- * Asks for the first handover at or after block `from`, because too few of these voters have signed. Takes its
- * text, or null if there is none.
+ * When too few trusted voters have signed, yields a request for the first handover at or after
+ * block `from`. The caller responds with the handover's text, or null if there is none.
  */
 export type Walk = Generator<
   { readonly trust: Trust; readonly from: number },
@@ -234,10 +246,10 @@ export type Walk = Generator<
   string | null
 >;
 
-/** As many as a proof can contain. Each costs an online reader a question. */
-const USELESS_MAX = 255;
+/** The most handovers that fit in a proof. Each one costs an online reader a request. */
+const SKIPPED_HANDOVERS_MAX = 255;
 
-/** `signatures`: how many voters have to have signed the checkpoint, if a majority is not enough. */
+/** `signatures` is the minimum number of voter signatures, if more than a majority is required. */
 export function* walkHandovers(
   crypto: Crypto,
   root: Root,
@@ -248,8 +260,8 @@ export function* walkHandovers(
   let { trust } = root;
   let weakest = trust;
   const handovers: string[] = [];
-  for (let useless = 0, from = trust.number + 1; ; ) {
-    const needed = isOwn ? signatures : Math.max(signatures, keysOf(trust));
+  for (let skipped = 0, from = trust.number + 1; ; ) {
+    const needed = isOwn ? signatures : Math.max(signatures, quorumOf(trust));
     const cosignatures = certifiersOf(crypto, trust, checkpoint, needed);
     if (!(cosignatures instanceof LedgerError)) {
       const other = contradictionOf(crypto, root, trust, checkpoint);
@@ -258,36 +270,36 @@ export function* walkHandovers(
     if (cosignatures.code !== 'TOO_FEW_SIGNATURES') return cosignatures;
     let next: Trust | null = null;
     while (next === null) {
-      const text = useless > USELESS_MAX ? null : yield { trust, from };
+      const text = skipped > SKIPPED_HANDOVERS_MAX ? null : yield { trust, from };
       if (text === null) return cosignatures;
       const handover = parseProof(crypto, text);
       if (handover instanceof LedgerError) return handover;
       const successors = successorsOf(crypto, trust, handover);
       if (successors instanceof LedgerError) return successors;
       from = Math.max(from, handover.number + 1);
-      if (successors === null) useless++;
+      if (successors === null) skipped++;
       else handovers.push(text);
       next = successors;
     }
     trust = next;
-    if (keysOf(trust) < keysOf(weakest)) weakest = trust;
+    if (quorumOf(trust) < quorumOf(weakest)) weakest = trust;
   }
 }
 
-const keysOf = ({ cosigners }: Trust): number => majorityOf(cosigners.length);
+const quorumOf = ({ cosigners }: Trust): number => majorityOf(cosigners.length);
 
 const isSameTree = (known: Checkpoint | null, { origin, size, root }: Checkpoint): boolean =>
   known?.origin === origin && known.size === size && equalBytes(known.root, root);
 
-/** The way with the handovers of a file, the oldest first. */
-export function walkThrough(handovers: readonly string[], way: Walk): Certified | LedgerError {
+/** Runs a walk with the handovers from a proof file, oldest first. */
+export function walkThrough(handovers: readonly string[], walk: Walk): Certified | LedgerError {
   const texts = handovers.values();
-  let step = way.next();
-  while (step.done !== true) step = way.next(texts.next().value ?? null);
+  let step = walk.next();
+  while (step.done !== true) step = walk.next(texts.next().value ?? null);
   return step.value;
 }
 
-/** Another tree of the size of the reader's state. */
+/** Returns an error if the checkpoint has the size of the trusted state but a different root. */
 function contradictionOf(
   crypto: Crypto,
   root: Root,
@@ -300,7 +312,11 @@ function contradictionOf(
   if (isSignedState(crypto, trust, first) !== true) return otherThanVouched(trust, first);
   const all = [...new Set([...trust.cosigners, ...later])];
   return new TwoHistoriesError(crypto, {
-    ...{ cosigners: all, first, second, otherRoot, consistency: [] },
+    cosigners: all,
+    first,
+    second,
+    otherRoot,
+    consistency: [],
   });
 }
 
@@ -308,7 +324,7 @@ export function formatPolicy(crypto: Crypto, { origin, config, number }: Trust):
   const keyOf = (name: string, type: SignatureType, key: string): string =>
     formatNoteKey(crypto, { name, type, publicKey: orThrow(decodeKey(key)) });
   const voters = votersOf(config);
-  // Witnesses and groups share their names, and an orderer may be called `voters` or `none`.
+  // Witnesses and groups share a namespace, and an orderer could be named `voters` or `none`.
   const names = voters.map(({ name }) => cosignerName(name));
   const keys = new Set(config.nodes.map(({ key }) => key));
   const lines = [

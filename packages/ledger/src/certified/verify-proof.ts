@@ -1,11 +1,11 @@
 /**
  * Verifies offline that a transaction is in a channel:
  *
- *   transaction -> path -> transactionsRoot -> header -> tree -> checkpoint <- voters <- handovers <- root
+ *   transaction -> path -> transactionsRoot -> header -> tree -> checkpoint
+ *   trust anchor -> handovers -> voters -> checkpoint
  *
- * The root is a state that the caller has or, without one, block 0 (`trust.ts`).
- *
- * The first broken link is named in the message.
+ * The trust anchor is the caller's trusted state or, if there is none, the genesis block
+ * (`trust.ts`). An error message identifies the first link that fails.
  */
 import { authorsOf } from '../authors.ts';
 import { blockHash, decodeHeader } from '../block.ts';
@@ -40,12 +40,12 @@ import {
   walkThrough,
 } from './trust.ts';
 
-const isFalse = errorsOf('FALSE_PROOF');
+const invalidProof = errorsOf('FALSE_PROOF');
 
 export interface ProofOptions {
   readonly crypto: Crypto;
   readonly genesis: Uint8Array;
-  /** A later root that the caller believes. Then block 0 only says which channel it is. */
+  /** A later trust anchor. If it is given, `genesis` only identifies the channel. */
   readonly state?: Root | undefined;
   readonly signatures?: number | undefined;
   readonly witnesses?: readonly string[] | undefined;
@@ -58,7 +58,7 @@ export interface ProofSignature {
   readonly timestampMs: number;
 }
 
-/** What a valid proof shows. Hashes are lower-case hex. */
+/** The facts that a valid proof establishes. Hashes are lowercase hex. */
 export interface VerifiedProof {
   readonly channel: string;
   readonly channelId: string;
@@ -66,23 +66,24 @@ export interface VerifiedProof {
   readonly block: number;
   readonly index: number;
   readonly blockHash: string;
-  /** Time of the block, on the word of the orderer that made it. */
+  /** The block's timestamp, according to the orderer that created it. */
   readonly timestampMs: number;
   /**
-   * The block existed by then: at least one of the voters that say so is honest while a majority is. Null without
-   * so many signatures, as in the tree of a state.
+   * A time by which the block existed. If a majority of voters is honest, at least one honest voter
+   * attests to this time. Null if there are too few signatures, as can happen for the tree of a
+   * trusted state.
    */
   readonly existedAtMs: number | null;
   readonly payload: Uint8Array;
-  /** `U...`, if the transaction carries this key's valid signature; otherwise null. */
+  /** The author's key (`U...`) if the transaction has a valid signature; otherwise null. */
   readonly author: string | null;
   /** Number of blocks that the checkpoint covers. */
   readonly height: number;
   readonly voters: readonly ProofSignature[];
   readonly witnesses: readonly ProofSignature[];
   /**
-   * What a forger would have needed: so many keys of the voters of this config block. Null if the proof is in
-   * the tree of the given state, which no key can change.
+   * The keys that an attacker would need to forge this proof: `keys` of the `voters` in config
+   * block `block`. Null if the proof is in the tree of the trusted state, which no key can alter.
    */
   readonly restsOn: {
     readonly keys: number;
@@ -100,7 +101,7 @@ function check(text: string, options: ProofOptions): VerifiedProof {
   const proof = orThrow(parseProof(crypto, text));
   const { content, checkpoint } = proof;
   if (content.kind !== 'transaction') {
-    throw isFalse('it is about a block, not about a transaction');
+    throw invalidProof('it proves a block, not a transaction');
   }
   const { bytes, transaction } = transactionIn(content, options.transaction);
   const place = placeOf(crypto, proof, content, bytes, first);
@@ -123,12 +124,12 @@ function check(text: string, options: ProofOptions): VerifiedProof {
   };
 }
 
-/** What a proof rests on, as people read it. */
+/** Describes the trust assumption of a proof in human-readable form. */
 export function basisText({ restsOn }: Pick<VerifiedProof, 'restsOn'>): string {
   if (restsOn === null)
-    return 'the tree of your state, so on the word of the one who gave it to you';
+    return 'the tree of your trusted state, and therefore on whoever gave you that state';
   const { keys, voters, block } = restsOn;
-  if (voters === 1) return `1 key, that of the only voter of block ${block}`;
+  if (voters === 1) return `1 key, which belongs to the only voter of block ${block}`;
   return `${keys} keys, a majority of the ${voters} voters of block ${block}`;
 }
 
@@ -138,10 +139,10 @@ function transactionIn({ transaction: bytes }: TransactionContent, given?: Trans
     if (expected === undefined || equalBytes(bytes, expected)) {
       return { bytes, transaction: orThrow(decodeTransaction(bytes)) };
     }
-    throw isFalse('it contains another transaction than the given one');
+    throw invalidProof('it contains a different transaction from the one provided');
   }
   if (given !== undefined && expected !== undefined) return { bytes: expected, transaction: given };
-  throw isFalse('the transaction is left out of this file, and has to be given beside it');
+  throw invalidProof('the file omits the transaction, which must be provided separately');
 }
 
 type Place = Pick<VerifiedProof, 'block' | 'index' | 'blockHash' | 'timestampMs'>;
@@ -161,15 +162,17 @@ function placeOf(
     proof: path,
     root: header.transactionsRoot,
   });
-  if (!isInBlock) throw isFalse(`the transaction is not in block ${header.number}`);
+  if (!isInBlock) throw invalidProof(`the transaction is not in block ${header.number}`);
   if (header.number !== proof.number) {
-    throw isFalse(`it names block ${proof.number}, but contains the header of ${header.number}`);
+    throw invalidProof(
+      `it specifies block ${proof.number}, but contains the header of block ${header.number}`,
+    );
   }
   const hash = blockHash(crypto, bytes);
   const belongs = isZero(header.channelId) ? hash : header.channelId;
-  if (!equalBytes(belongs, trust.channelId)) throw isElsewhere(proof, belongs, trust);
+  if (!equalBytes(belongs, trust.channelId)) throw wrongChannel(proof, belongs, trust);
   if (!isInTree(crypto, proof, hash)) {
-    throw isFalse(`the checkpoint covers another block ${header.number}`);
+    throw invalidProof(`the checkpoint covers a different block ${header.number}`);
   }
   const { number: block, timestampMs } = header;
   return { block, index: position, blockHash: toHex(hash), timestampMs };
@@ -189,19 +192,19 @@ function certify(
   if (!(certified instanceof LedgerError)) return certified;
   const isOfState = certified.code === 'TWO_HISTORIES' || certified.code === 'BAD_STATE';
   if (state === undefined || isOfState || from(first) instanceof LedgerError) throw certified;
-  // The id is what the proof says, so only one that no shell takes for more is repeated.
+  // The id comes from an untrusted proof, so include it in the command only if it is shell-safe.
   const typed = /^\w[\w.:-]*$/.test(id) ? id : 'ID';
   const renew = `cairn prove ${typed} -c ${genesis.config.channel} --state FILE --out FILE`;
   throw new LedgerError(
     'OLD_KEYS',
-    `your state does not lead to the keys that signed this. If they were replaced, it may be forged. Renew it: \`${renew}\``,
+    `the keys that signed this proof cannot be reached from your trusted state. If those keys were replaced, the proof may be forged. Request a new proof: \`${renew}\``,
   );
 }
 
 function existedAtMs({ trust: { cosigners }, cosignatures }: Certified): number | null {
   const times = cosignatures.map(({ timeS }) => timeS).sort((left, right) => left - right);
   const timeS = times[majorityOf(cosigners.length) - 1];
-  // It was signed within this second.
+  // Round up, because the signature was created at some point within this second.
   return timeS === undefined ? null : (timeS + 1) * 1000;
 }
 
@@ -221,10 +224,10 @@ function witnessesOf(
     if (type === signatureTypes.cosignature) {
       return { name, verifier: crypto.createVerifier(publicKey) };
     }
-    throw new LedgerError('BAD_KEY', `the key of ${name} is not one of a witness`);
+    throw new LedgerError('BAD_KEY', `the key of ${name} is not a witness key`);
   });
   const found = orThrow(cosignaturesOf(crypto, checkpoint, cosigners));
-  // A witness chooses its own name, which may be that of another one.
+  // Compare keys too, because witnesses choose their own names and two may choose the same.
   const hasSigned = ({ name, verifier }: Cosigner): boolean =>
     found.some((each) => each.name === name && equalBytes(each.publicKey, verifier.publicKey));
   const missing = cosigners.find((each) => !hasSigned(each));
@@ -237,14 +240,14 @@ const signatureOf = ({ name, timeS }: Cosignature): ProofSignature => ({
   timestampMs: timeS * 1000,
 });
 
-function isElsewhere(
+function wrongChannel(
   proof: ParsedProof,
   id: Uint8Array,
   { channelId, config }: Trust,
 ): LedgerError {
   const origin = parseOrigin(proof.checkpoint.origin);
   const channel = origin instanceof LedgerError ? 'another channel' : origin.channel;
-  return isFalse(
-    `it is about ${channel} with the channel id ${toHex(id)}, and the given block 0 is that of ${config.channel} with the id ${toHex(channelId)}. Use block 0 of that channel`,
+  return invalidProof(
+    `it is for ${channel} with channel id ${toHex(id)}, but the genesis block provided is for ${config.channel} with id ${toHex(channelId)}. Use the genesis block of the proof's channel`,
   );
 }

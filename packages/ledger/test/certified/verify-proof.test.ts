@@ -94,10 +94,10 @@ describe('a proof of a transaction', () => {
     const broken: [string, RegExp][] = [
       [withContent({ position: 0 }), /transaction is not in block 217/],
       [withContent({ header }), /transaction is not in block 218/],
-      [changed(() => ({ number: other.header.number })), /names block 218/],
-      [changed(() => ({ inclusion: [] })), /covers another block 217/],
-      [changed(() => ({ checkpoint: foreign.checkpoint() })), /covers another block 217/],
-      [withContent({ transaction: null }), /left out of this file/],
+      [changed(() => ({ number: other.header.number })), /specifies block 218/],
+      [changed(() => ({ inclusion: [] })), /covers a different block 217/],
+      [changed(() => ({ checkpoint: foreign.checkpoint() })), /covers a different block 217/],
+      [withContent({ transaction: null }), /omits the transaction/],
     ];
     for (const [proof, message] of broken) {
       const verdict = checkProof(proof, options);
