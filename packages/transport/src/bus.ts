@@ -1,9 +1,10 @@
 /**
- * The bus port: everything that travels between processes goes through these few verbs.
+ * The bus interface, through which all communication between processes passes.
  *
- * Two implementations, one conformance suite: the NATS bus (production) and the memory bus (tests
- * and simulation). Callbacks, not promises, so that a simulator decides every order. Delivery is at
- * most once; per publisher and subject order holds; nothing is buffered while disconnected.
+ * Two implementations share one conformance suite: the NATS bus for production, and the in-memory
+ * bus for tests and simulation. The interface uses callbacks rather than promises, so that the
+ * simulator controls the order of all events. Delivery is at most once, and ordered per publisher
+ * and subject. Nothing is buffered while disconnected.
  */
 import type { Cancellable } from '@cairn/platform';
 import type { Payload } from './pieces.ts';
@@ -13,13 +14,13 @@ export type HeaderRecord = Readonly<Record<string, string>>;
 export interface BusMessage {
   readonly subject: string;
   /**
-   * Owned by the receiver: never reused by the bus, may be kept and sliced without a copy. It may
-   * be a view of a larger chunk as it was read (64 KiB): copy what is small and kept for long.
+   * Owned by the receiver, which may keep or slice it without copying. It may be a view of a larger
+   * 64 KiB read buffer, so copy small values that are kept for a long time.
    */
   readonly payload: Uint8Array;
-  /** An inbox. A message with any other reply subject is dropped before it gets here. */
+  /** An inbox subject. Messages with any other reply subject are dropped before delivery. */
   readonly reply: string | null;
-  /** Names are matched exactly, as in NATS. If one occurs twice, the first value counts. */
+  /** Names are case-sensitive, as in NATS. If a header is repeated, the first value is used. */
   header(name: string): string | undefined;
 }
 
@@ -34,11 +35,11 @@ export interface RequestOptions {
 }
 
 export type RequestOutcome =
-  /** Includes refusals of the NATS server: a request without permission gets `NOT_ALLOWED`. */
+  /** Includes rejections by the NATS server, such as `NOT_ALLOWED` for a missing permission. */
   | { readonly kind: 'reply'; readonly message: BusMessage }
   | { readonly kind: 'noResponders' }
   | { readonly kind: 'timeout' }
-  /** Not sent, or the connection was lost before a reply: it may have been received. */
+  /** The request was not sent, or the connection was lost. It may still have been received. */
   | { readonly kind: 'disconnected' };
 
 export interface SubscribeOptions {
@@ -50,9 +51,9 @@ export interface Subscription {
 }
 
 export interface ServiceRequest extends BusMessage {
-  /** Frees payload, subject and headers before the answer. Reading them afterwards throws. */
+  /** Frees the payload, subject and headers before replying. Reading them afterward throws. */
   release(): void;
-  /** False if the payload is too large: nothing was sent, and an answer is still due. */
+  /** Returns false if the payload is too large. The caller must then send another response. */
   respond(payload: Uint8Array, headers?: HeaderRecord): boolean;
   /** Counts as an error in $SRV.STATS; adds Nats-Service-Error-Code and Nats-Service-Error. */
   respondError(status: number, message: string, payload: Uint8Array, headers?: HeaderRecord): void;
@@ -63,9 +64,9 @@ export interface ServiceEndpoint {
   readonly name: string;
   readonly subject: string;
   readonly metadata?: HeaderRecord;
-  /** A longer payload is refused before `handle` sees it. Default 1 KiB. */
+  /** Longer payloads are rejected before they reach `handle`. Defaults to 1 KiB. */
   readonly payloadBytesMax?: number;
-  /** Exceptions of the handler are reported, and the request is answered with `INTERNAL`. */
+  /** If the handler throws, the exception is reported and the request fails with `INTERNAL`. */
   readonly handle: (request: ServiceRequest) => void;
 }
 
@@ -79,9 +80,9 @@ export interface ServiceDefinition {
 
 export interface Bus {
   readonly connected: boolean;
-  /** Why there is no connection, as a sentence; null if that is not known. */
+  /** A sentence that explains why the bus is disconnected, or null if the reason is unknown. */
   readonly problem?: string | null;
-  /** The server's max_payload; the last known one while disconnected. */
+  /** The server's max_payload or, while disconnected, its last known value. */
   readonly payloadBytesMax: number;
   /**
    * Returns false if the message was dropped and counted (disconnected, too large, outbound queue
@@ -89,7 +90,7 @@ export interface Bus {
    * this call, because a large one is not copied and may wait in the socket beyond this turn.
    */
   publish(subject: string, payload: Payload, options?: PublishOptions): boolean;
-  /** Exceptions of `handle` are reported and affect only this message. */
+  /** If `handle` throws, the exception is reported and affects only that message. */
   subscribe(
     subject: string,
     handle: (message: BusMessage) => void,

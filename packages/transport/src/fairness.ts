@@ -1,25 +1,28 @@
 /**
- * How users take turns and share limits, so that the flood of one user neither delays nor excludes the others.
+ * Scheduling and limits that keep one user's flood of requests from delaying or starving others.
  *
  *   class     | divides                | a single user gets | several users get
- *   --------- | ---------------------- | ------------------ | --------------------------------------
- *   Lanes     | turns                  | every turn         | one turn after the other
- *   Allowance | a limit of work        | all of it          | equal shares, even beyond the limit
- *   Shares    | connections and memory | half of them       | each at most as much as stays free
+ *   --------- | ---------------------- | ------------------ | -----------------------------------
+ *   Lanes     | turns                  | every turn         | turns in round-robin order
+ *   Allowance | a limit on work        | all of it          | equal shares, even beyond the limit
+ *   Shares    | connections and memory | half               | each at most as much as is left
  *
- * There are two rules for limits because work may exceed its limit for a while, and memory may not.
+ * There are two kinds of limit because work may exceed its limit temporarily, but memory may not.
  *
- * The orderer has two variants. Its queue applies the rule of `Allowance` to count and bytes together, and
- * `RequestSlices` serves the user that has had the least time, because requests differ much in cost.
+ * The orderer has two variants of its own. Its queue applies the `Allowance` rule to count and
+ * bytes together. `RequestSlices` serves the user that has consumed the least time, because
+ * requests vary widely in cost.
  */
 
-/** All senders of requests without a user token. No user has this name. */
+/** Represents all senders whose requests have no user token. No real user has this name. */
 export const UNNAMED_USER = '';
 
 /**
- * A lane for each user that waits. The user whose last turn is longest ago comes first.
+ * A round-robin scheduler with one lane (queue) per waiting user. The least recently served user
+ * goes first.
  *
- * Invariant: no lane is empty, as long as `served` or `dropIfEmpty` follows whatever takes from a lane.
+ * Invariant: No lane is empty, provided that every removal from a lane is followed by `served` or
+ * `dropIfEmpty`.
  */
 export class Lanes<Lane> {
   readonly #byUser = new Map<string, Lane>();
@@ -40,7 +43,7 @@ export class Lanes<Lane> {
     return this.#byUser.entries().next().value;
   }
 
-  /** In the order of their turns. A loop reaches a user again that was `served` and still waits. */
+  /** Iterates in turn order. A user that is `served` and still waiting is visited again. */
   [Symbol.iterator](): Iterator<readonly [user: string, lane: Lane]> {
     return this.#byUser.entries();
   }
@@ -49,7 +52,7 @@ export class Lanes<Lane> {
     return this.#byUser.get(user);
   }
 
-  /** The lane to add to. A user that has none gets one behind all others. */
+  /** Returns the user's lane, creating one at the back of the order if necessary. */
   of(user: string): Lane {
     const known = this.#byUser.get(user);
     if (known !== undefined) return known;
@@ -58,14 +61,14 @@ export class Lanes<Lane> {
     return lane;
   }
 
-  /** The user has had its turn. If it still waits, its next turn comes after all others. */
+  /** Ends the user's turn, and moves the user to the back if its lane is not empty. */
   served(user: string): void {
     const lane = this.#byUser.get(user);
     this.#byUser.delete(user);
     if (lane !== undefined && !this.#isEmpty(lane)) this.#byUser.set(user, lane);
   }
 
-  /** Something has left the lane without a turn, so the user keeps its place if it still waits. */
+  /** Call this after removing an item out of turn. A user that is still waiting keeps its place. */
   dropIfEmpty(user: string): void {
     const lane = this.#byUser.get(user);
     if (lane !== undefined && this.#isEmpty(lane)) this.#byUser.delete(user);
@@ -85,19 +88,19 @@ export class Lanes<Lane> {
 }
 
 /**
- * A limit of which a single user may use all, and several users get equal shares.
+ * A soft limit. A single user may use all of it, and several users get equal shares.
  *
- * Invariant: a user below its share is never refused, however much the others hold. So the sum
- * exceeds the limit while one user holds more than its share: at most by the harmonic number of the
- * users, which is 2.9 for ten.
+ * Invariant: A user below its share is never rejected, regardless of what the others hold. The
+ * total can therefore exceed the limit while a user holds more than its share, by at most a factor
+ * of the harmonic number of the user count (2.9 for ten users).
  */
 export class Allowance {
-  readonly #most: number;
+  readonly #limit: number;
   readonly #held = new Map<string, number>();
   #total = 0;
 
-  constructor(most: number) {
-    this.#most = most;
+  constructor(limit: number) {
+    this.#limit = limit;
   }
 
   get total(): number {
@@ -108,13 +111,13 @@ export class Allowance {
     return this.#held.get(user) ?? 0;
   }
 
-  /** Takes nothing and returns false if the limit is reached and the user has its share. */
+  /** Returns false and takes nothing if the limit is reached and the user has its full share. */
   take(user: string, amount = 1): boolean {
     const held = this.#held.get(user);
     const after = (held ?? 0) + amount;
-    if (this.#total + amount > this.#most) {
+    if (this.#total + amount > this.#limit) {
       const users = this.#held.size + (held === undefined ? 1 : 0);
-      if (after > this.#most / users) return false;
+      if (after > this.#limit / users) return false;
     }
     this.#held.set(user, after);
     this.#total += amount;
@@ -128,15 +131,15 @@ export class Allowance {
     this.#total -= amount;
   }
 
-  /** `OVERLOADED` if this user alone uses up the limit, `THROTTLED` if others share it. */
+  /** Returns `OVERLOADED` if this user alone exhausts the limit, and `THROTTLED` otherwise. */
   refusalFor(user: string): 'OVERLOADED' | 'THROTTLED' {
     return this.#held.size === 1 && this.#held.has(user) ? 'OVERLOADED' : 'THROTTLED';
   }
 }
 
 /**
- * A limit that is never exceeded. A holder may have at most as much as stays free: a single holder gets
- * half, two get a third each, and the next one always finds as much free as the greediest has.
+ * A hard limit. Each holder may have at most as much as remains free: a single holder gets half,
+ * two holders get a third each, and a newcomer always finds as much free as the largest holder has.
  */
 export class Shares {
   readonly #total: number;
@@ -151,7 +154,7 @@ export class Shares {
     return this.#used;
   }
 
-  /** False if the holder has its share, or nothing is left. */
+  /** Returns false if the holder already has its full share or nothing is left. */
   take(holder: string, amount = 1): boolean {
     const held = this.#held.get(holder) ?? 0;
     if (held + amount > this.#total - this.#used) return false;

@@ -1,4 +1,4 @@
-/** Subjects, errors and the bus: the communication between processes. */
+/** Communication between processes: subjects, errors and the bus. */
 
 export * from './bus/arrival-gate.ts';
 export * from './bus/headers.ts';

@@ -1,9 +1,9 @@
-/** Payloads in pieces, which are joined on their way: large byte arrays are not copied. */
+/** A payload as a list of buffers, so that large arrays can be sent without concatenating them. */
 export type Pieces = readonly Uint8Array[];
 
 export type Payload = Uint8Array | Pieces;
 
-/** Bytes of another realm are no `Uint8Array` of this one, but never an array. */
+/** Uses `Array.isArray`, because `instanceof Uint8Array` fails for bytes from another realm. */
 export const isPieces = (payload: Payload): payload is Pieces => Array.isArray(payload);
 
 export function bytesIn(payload: Payload): number {
@@ -11,7 +11,7 @@ export function bytesIn(payload: Payload): number {
   return payload.reduce((bytes, piece) => bytes + piece.length, 0);
 }
 
-/** The payload in one piece, copied only if there are several. */
+/** Returns the payload as one buffer. Copies only if it has several pieces. */
 export function whole(payload: Payload): Uint8Array {
   if (!isPieces(payload)) return payload;
   return payload.length === 1 ? payload[0]! : Buffer.concat(payload);

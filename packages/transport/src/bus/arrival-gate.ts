@@ -1,9 +1,12 @@
 /**
- * Validates every received message before a handler reads it, the same on every bus.
+ * Validates each received message before a handler sees it. All bus implementations use this gate.
  *
- * Invariants: a reply subject that a handler sees is an inbox, or the reply subject of a service
- * import, and can be published to; a header block is looked at only below its limit; an exception
- * never leaves a handler, so no message ends a process or the read loop of the NATS library.
+ * Invariants:
+ * - A reply subject that reaches a handler is publishable, and is either an inbox or the reply
+ *   subject of a service import.
+ * - A header block is parsed only if it is within the size limit.
+ * - Handler exceptions are caught, so no message can stop the process or the NATS library's read
+ *   loop.
  */
 import type { BusMessage, HeaderRecord, PublishOptions } from '../bus.ts';
 import type { ErrorCode } from '../protocol/error-table.ts';
@@ -28,19 +31,19 @@ export const dropReasons = [
 
 export type DropReason = (typeof dropReasons)[number];
 
-/** nats-server cuts the connection of a client that replies to a subject of 4 KiB. */
+/** nats-server disconnects a client that replies to a 4 KiB subject. */
 export const REPLY_SUBJECT_BYTES_MAX = 256;
 export const HEADER_BLOCK_BYTES_MAX = 4 * 1024;
 
-/** Tokens without wildcards. `_R_.` begins reply subjects of imports between NATS accounts. */
+/** Matches subjects without wildcards. `_R_.` prefixes replies for cross-account imports. */
 const replyPattern = /^(?:_INBOX|_R_)(?:\.[!-)+,\-/-=?-~]+)+$/;
 
-/** Whether a reply may be sent to this subject. Every bus applies this one rule. */
+/** Whether a reply may be sent to this subject. All bus implementations apply this rule. */
 export function isReplySubject(subject: string): boolean {
   return subject.length <= REPLY_SUBJECT_BYTES_MAX && replyPattern.test(subject);
 }
 
-/** Throws for a subject with a line break, which would begin another command. */
+/** Throws if the subject is empty or has whitespace. A line break would inject a NATS command. */
 export function assertSubject(subject: string): void {
   if (subject === '' || /\s/.test(subject)) {
     throw new RangeError(`${JSON.stringify(subject)} is not a NATS subject`);
@@ -63,11 +66,11 @@ export class ArrivalGate {
   receive(message: ReceivedMessage, handle: (message: BusMessage) => void): void {
     const { reply, headerBytes } = message;
     if (reply !== null && !isReplySubject(reply)) this.drop('badReply');
-    else if (headerBytes > HEADER_BLOCK_BYTES_MAX) this.#refuseHeaders(reply, headerBytes);
+    else if (headerBytes > HEADER_BLOCK_BYTES_MAX) this.#rejectHeaders(reply, headerBytes);
     else this.run(handle, message);
   }
 
-  #refuseHeaders(reply: string | null, headerBytes: number): void {
+  #rejectHeaders(reply: string | null, headerBytes: number): void {
     this.drop('longHeaders');
     if (reply === null) return;
     const found = `The headers have ${headerBytes} bytes`;
@@ -94,7 +97,9 @@ export class ArrivalGate {
   }
 }
 
-/** A refusal as NATS services send it: JSON, with status and message in two headers, too. */
+/**
+ * Encodes a rejection as a NATS service error: JSON, with the status and message also in headers.
+ */
 export function refusalMessage(
   code: ErrorCode,
   message: string,

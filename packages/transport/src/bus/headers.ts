@@ -1,8 +1,8 @@
 /**
- * Headers as NATS carries them: `NATS/1.0`, an optional status, then one `Name: value` a line.
+ * NATS message headers: `NATS/1.0`, an optional status, and then one `Name: value` per line.
  *
- * Reading takes time linear in the block, whatever a sender has written into it, and looks for one name at a time: the
- * parser of the `nats` library builds a table of all names and takes half a minute for 100 KB of them.
+ * Headers are looked up one name at a time, in linear time for any input. The `nats` library's
+ * parser builds a table of all names instead, which takes half a minute for 100 KB of headers.
  */
 import { Buffer } from 'node:buffer';
 import type { BusMessage, HeaderRecord } from '../bus.ts';
@@ -12,7 +12,7 @@ const namePattern = /^[!-9;-~]+$/;
 const versionLine = 'NATS/1.0';
 const lineEnd = '\r\n';
 
-/** The bytes that these headers add. Throws for those that would break the header block. */
+/** Returns the encoded size of the headers. Throws if one would corrupt the header block. */
 export function headerBytesOf(headers: HeaderRecord | undefined): number {
   if (headers === undefined) return 0;
   let bytes = 0;
@@ -27,17 +27,17 @@ export function headerBytesOf(headers: HeaderRecord | undefined): number {
 }
 
 /**
- * A message as a bus has it before the gate.
+ * A received message that has not passed through the `ArrivalGate` yet.
  *
- * If a header occurs twice, the first value counts. A folded line ends the value before it. Bytes
- * that are not UTF-8 become U+FFFD, so that checks refuse the value.
+ * If a header is repeated, the first value is used. A value ends at a folded line. Invalid UTF-8 is
+ * decoded as U+FFFD, so that validation rejects the value.
  */
 export class ReceivedMessage implements BusMessage {
   readonly subject: string;
   readonly payload: Uint8Array;
   readonly reply: string | null;
   readonly #headerBlock: Uint8Array | null;
-  /** The header block as text, with one character for each byte. */
+  /** The header block decoded as Latin-1, one character per byte. */
   #text: string | null = null;
 
   constructor(

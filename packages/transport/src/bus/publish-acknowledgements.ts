@@ -1,22 +1,23 @@
 /**
- * Publish acknowledgements of JetStream. If a stream captures the subjects of requests, as an archive of `cairn.>` does,
- * the NATS server answers each request, too, and before the service. That answer says nothing about the request.
+ * Recognizes JetStream publish acknowledgements. If a stream captures Cairn's request subjects, for
+ * example with `cairn.>`, the NATS server acknowledges each request before the service replies. The
+ * acknowledgement says nothing about the request's outcome.
  *
  *   {"stream":"ARCHIVE","seq":17}
- *   {"error":{"code":503,"err_code":10077,"description":"maximum messages exceeded"},"stream":"ARCHIVE","seq":0}
+ *   {"error":{"code":503,"err_code":10077,"description":"..."},"stream":"ARCHIVE","seq":0}
  */
 import type { BusMessage } from '../bus.ts';
 import { parseJson } from '../protocol/reply-checks.ts';
 
 const BYTES_MAX = 1024;
 
-/** Compared first, because parsing every reply would cost time. */
-const beginnings = ['{"stream":', '{"error":{'];
+/** Checked first, to avoid parsing every reply. */
+const prefixes = ['{"stream":', '{"error":{'];
 
 export function isPublishAcknowledgement({ payload }: BusMessage): boolean {
   if (payload.length > BYTES_MAX) return false;
-  const beginning = String.fromCharCode(...payload.subarray(0, 10));
-  if (!beginnings.includes(beginning)) return false;
+  const prefix = String.fromCharCode(...payload.subarray(0, 10));
+  if (!prefixes.includes(prefix)) return false;
   const value = parseJson(new TextDecoder().decode(payload));
   const { stream, seq, status } = Object(value) as Record<string, unknown>;
   return typeof stream === 'string' && Number.isInteger(seq) && status === undefined;

@@ -1,10 +1,12 @@
 /**
- * Requests and their replies over one wildcard subscription, for every bus.
+ * Multiplexes requests and replies over one wildcard subscription, for all bus implementations.
  *
- * Invariants: `done` is called exactly once unless cancelled or `request` throws; a lost connection
- * ends every open request as `disconnected`, because its reply subject may have missed the reply; a
- * reply subject cannot be derived from earlier ones, otherwise another client could make a service
- * send the answer to its own request there.
+ * Invariants:
+ * - `done` is called exactly once, unless the request is canceled or `request` throws.
+ * - A lost connection ends every open request as `disconnected`, because the reply may have been
+ *   missed.
+ * - Reply subjects are unpredictable. Otherwise, another client could make a service send the reply
+ *   to its own request there.
  */
 
 import type { Cancellable } from '@cairn/platform';
@@ -21,7 +23,7 @@ import { headerNames } from '../protocol/subjects.ts';
 import { type ArrivalGate, refusalMessage } from './arrival-gate.ts';
 import { isPublishAcknowledgement } from './publish-acknowledgements.ts';
 
-/** What requests and services need of the bus that they are a part of. */
+/** The bus operations that requests and services depend on. */
 export interface BusCore extends Pick<Bus, 'payloadBytesMax' | 'publish' | 'createInbox'> {
   readonly gate: ArrivalGate;
   subscribe(
@@ -29,16 +31,16 @@ export interface BusCore extends Pick<Bus, 'payloadBytesMax' | 'publish' | 'crea
     handle: (message: BusMessage) => void,
     options?: SubscribeOptions,
   ): CoreSubscription;
-  /** One token of a subject, never repeated. On a real network it cannot be guessed. */
+  /** Returns a unique subject token. On a real network it must be unguessable. */
   createToken(): string;
   setTimer(delayMs: number, fire: () => void): Cancellable;
-  /** Runs soon, after the present call has returned, in order. */
+  /** Runs a callback after the current call returns. Callbacks run in order. */
   defer(run: () => void): void;
   nowMs(): number;
 }
 
 export interface CoreSubscription extends Subscription {
-  /** Ends the subscription, but messages sent before still reach the handler. */
+  /** Unsubscribes, but still delivers messages that were already sent. */
   drain(): void;
 }
 
@@ -85,7 +87,7 @@ export class RequestMux {
     for (const token of [...this.#pending.keys()]) this.#settle(token, { kind: 'disconnected' });
   }
 
-  /** Open requests to this subject get the refusal of a service: no reply can come. */
+  /** Fails the open requests to this subject with `NOT_ALLOWED`, because no reply can arrive. */
   notAllowed(subject: string): void {
     const { payload, headers } = refusalMessage('NOT_ALLOWED', deniedRequest(subject));
     for (const [token, request] of [...this.#pending]) {

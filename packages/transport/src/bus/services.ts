@@ -1,11 +1,11 @@
 /**
- * NATS services (ADR-32) on any bus. Those of the client library do not count a reply with an error
- * as one, do not measure the time of later replies, and cannot open endpoints within the call. A
- * test with the library's own service client shows no difference.
+ * Implements NATS services (ADR-32) on any bus. The NATS library's implementation does not count
+ * error replies as errors, does not time asynchronous replies, and cannot open endpoints
+ * synchronously. A test with the library's own service client confirms that the two are compatible.
  *
- * Invariants: a stopped service still handles requests that were delivered before; every request
- * that can be answered is answered or passed to its handler, also if its payload is too long or its
- * handler throws.
+ * Invariants: A stopped service still handles requests that were already delivered. Every request
+ * that can be answered is either answered or passed to its handler, even if its payload is too long
+ * or its handler throws.
  */
 
 import type {
@@ -26,17 +26,17 @@ export const serviceName = 'cairn';
 export const serviceQueue = 'q';
 
 /**
- * Answers of a service to one discovery verb within a second. Further requests are answered only to those
- * who have had less than an equal part of them, so that a loop of one client hides no service from the others.
+ * The limit on replies per discovery verb and second. Above it, only clients that have had less
+ * than an equal share get a reply, so one looping client cannot hide a service from the others.
  */
 const DISCOVERY_PER_SECOND_MAX = 500;
 
 const verbs = ['PING', 'INFO', 'STATS'] as const;
 type Verb = (typeof verbs)[number];
 
-/** The longest payload of a request, unless its endpoint allows more. */
+/** The default limit on a request's payload. An endpoint can raise it. */
 export const REQUEST_BYTES_MAX = 1024;
-/** The longest text in `Nats-Service-Error`. The payload has the whole text. */
+/** The limit on the text in `Nats-Service-Error`. The payload carries the full text. */
 const ERROR_LENGTH_MAX = 512;
 
 interface Statistics {
@@ -54,7 +54,7 @@ interface RunningEndpoint {
 
 type Describe = (verb: Verb) => Readonly<Record<string, unknown>>;
 
-/** `id` is the instance's name in discovery: unique, one token. */
+/** Starts a service. `id` identifies the instance in discovery, and must be a unique token. */
 export function startService(
   core: BusCore,
   id: string,
@@ -67,7 +67,10 @@ export function startService(
   }));
   const describe: Describe = (verb) => ({
     type: `io.nats.micro.v1.${verb.toLowerCase()}_response`,
-    ...{ name: serviceName, id, version, metadata },
+    name: serviceName,
+    id,
+    version,
+    metadata,
     ...(verb === 'INFO' && { description, endpoints: running.map(infoOf) }),
     ...(verb === 'STATS' && { started, endpoints: running.map(statisticsOf) }),
   });
@@ -90,8 +93,11 @@ function statisticsOf({ endpoint: { name, subject }, statistics }: RunningEndpoi
   const { num_requests: requests, processing_time: time } = statistics;
   const average = requests === 0 ? 0 : Math.round(time / requests);
   return {
-    ...{ name, subject, queue_group: serviceQueue },
-    ...{ ...statistics, average_processing_time: average },
+    name,
+    subject,
+    queue_group: serviceQueue,
+    ...statistics,
+    average_processing_time: average,
   };
 }
 
@@ -129,7 +135,7 @@ function subscribeVerb(
   );
 }
 
-/** Discovery subjects name no user, but inboxes do: `_INBOX.<user>`, or `_INBOX.<connection>`. */
+/** Identifies the requester by its inbox prefix: `_INBOX.<user>` or `_INBOX.<connection>`. */
 const askerOf = (reply: string): string => reply.split('.', 2).join('.');
 
 function subscribeEndpoint(core: BusCore, running: RunningEndpoint): CoreSubscription {
@@ -141,8 +147,8 @@ function subscribeEndpoint(core: BusCore, running: RunningEndpoint): CoreSubscri
     const { length } = message.payload;
     if (length > bytesMax) {
       core.gate.drop('longRequest');
-      const sentence = `The request has ${length} bytes; ${endpoint.name} takes at most ${bytesMax}.`;
-      refuse(request, 'MALFORMED_REQUEST', sentence);
+      const text = `The request has ${length} bytes; ${endpoint.name} takes at most ${bytesMax}.`;
+      reject(request, 'MALFORMED_REQUEST', text);
     } else handle(core, endpoint, request);
   };
   return core.subscribe(endpoint.subject, accept, { queue: serviceQueue });
@@ -153,16 +159,16 @@ function handle(core: BusCore, endpoint: ServiceEndpoint, request: ServiceReques
     endpoint.handle(request);
   } catch (error) {
     core.gate.fail(error);
-    refuse(request, 'INTERNAL', 'Internal error: this request cannot be answered. This is a bug.');
+    reject(request, 'INTERNAL', 'Internal error: this request cannot be answered. This is a bug.');
   }
 }
 
-function refuse(request: ServiceRequest, code: ErrorCode, message: string): void {
+function reject(request: ServiceRequest, code: ErrorCode, message: string): void {
   const { status, payload } = refusalMessage(code, message);
   request.respondError(status, message, payload);
 }
 
-/** A class, so that its methods are not created again for each request. */
+/** This is a class so that its methods are not allocated for each request. */
 class Request implements ServiceRequest {
   readonly reply: string | null;
   readonly #core: BusCore;
@@ -180,7 +186,7 @@ class Request implements ServiceRequest {
   }
 
   get #received(): BusMessage {
-    if (this.#message === null) throw new Error('a released request is read no more');
+    if (this.#message === null) throw new Error('a request cannot be read after it is released');
     return this.#message;
   }
 

@@ -1,4 +1,4 @@
-/** The first connection to NATS: credentials, retries, and errors, without the library. */
+/** Credentials, retries and errors for the initial NATS connection. Does not import the library. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CERTIFICATE_CODES, troubleOf } from '@cairn/platform';
 import { errorRow } from '../protocol/error-table.ts';
@@ -8,39 +8,41 @@ import { whatHasExpired } from './expiry.ts';
 import type { NatsTls } from './tls.ts';
 
 export interface NatsConnectOptions {
-  /** `nats://host:port`, `tls://` or `host:port`, if need be with user and password. */
+  /** URLs of the form `nats://host:port`, `tls://...` or `host:port`, optionally with a login. */
   readonly servers: readonly string[];
   readonly credentials: NatsCredentials;
   /** Shown by the server's monitoring. */
   readonly name: string;
   readonly tls?: NatsTls;
-  /** How long the first connection is tried for. Default 5000. */
+  /** How long to retry the initial connection. Defaults to 5000. */
   readonly connectTimeoutMs?: number;
   /** Rejects with `NOT_ALLOWED` if the login may not receive replies, instead of timing out. */
   readonly requiresInbox?: boolean;
   readonly signal?: AbortSignal;
-  /** For the log: permission violations, refused logins, and other errors of the server. */
+  /** Reports permission violations, rejected logins and other server errors, for logging. */
   readonly onError?: (text: string) => void;
-  /** Why the connection is lost, or cannot be restored; null when it is restored. */
+  /**
+   * Called with the reason when the connection is lost or a reconnect fails, and null on success.
+   */
   readonly onConnection?: (problem: string | null) => void;
 }
 
-/** The reason why an attempt failed. `detail` is part of a sentence. */
+/** The reason why a connection attempt failed. `detail` is a sentence fragment. */
 export type DialFailure =
   | { readonly kind: 'unreachable'; readonly detail: string; readonly isSlow?: boolean }
   | { readonly kind: 'notAuthenticated' }
-  /** The server refuses the certificate of this client, or requires one. */
+  /** The server rejected this client's certificate, or requires one. */
   | { readonly kind: 'certificateRefused'; readonly detail: string }
   | { readonly kind: 'notTrusted'; readonly detail: string; readonly isAuthorityUnknown?: boolean };
 
 const connectTimeoutMsDefault = 5000;
 const retryDelayMs = 150;
-/** A busy machine can take longer for a handshake than client and server wait for it. */
+/** On a busy machine, a handshake can exceed the client's and the server's timeouts. */
 const slowTimeoutMs = 15_000;
 
 /**
- * Throws `NO_NATS` after the time given, and at once what waiting does not mend: a refused login or
- * certificate.
+ * Retries until connected. Throws `NO_NATS` after the timeout, and throws immediately for errors
+ * that waiting cannot fix, such as a rejected login or certificate.
  */
 export async function dialUntilConnected<T>(
   options: NatsConnectOptions,
@@ -64,7 +66,7 @@ export async function dialUntilConnected<T>(
       if (failure.kind !== lastReported) options.onError?.(final.message);
       lastReported = failure.kind;
     }
-    // Ends early when aborted. Then the next failed attempt throws.
+    // An abort ends the sleep early, and the next failed attempt then throws.
     await sleep(retryDelayMs, null, { signal: options.signal }).catch(() => {});
   }
 }
@@ -106,7 +108,7 @@ export function connectError(
   }
 }
 
-/** OpenSSL codes for a server that refuses the client certificate. */
+/** OpenSSL error codes which indicate that the server rejected the client certificate. */
 const REFUSAL_CODES = /ALERT_.*(CERT|UNKNOWN_CA|ACCESS_DENIED)/;
 
 interface SocketError {
@@ -130,14 +132,16 @@ export function dialFailureOf(error: SocketError): DialFailure {
   return { kind: 'unreachable', detail, isSlow: cause === 'silent' };
 }
 
-/** Scheme and user info. The last "@" ends them, also if a password has one unescaped. */
+/**
+ * Matches the scheme and user info. They end at the last "@", which a password may also contain.
+ */
 const beforeHost = /^([a-z][a-z0-9+.-]*:\/\/)?(.*)@/i;
 
 export function withoutSecrets(server: string): string {
   return server.replace(beforeHost, '$1');
 }
 
-/** The credentials to use: those given, otherwise those in the first address that has some. */
+/** Returns the explicit credentials, or else those in the first server URL that has any. */
 export function credentialsOf(options: NatsConnectOptions): NatsCredentials {
   if (options.credentials.kind !== 'none') return options.credentials;
   for (const server of options.servers) {

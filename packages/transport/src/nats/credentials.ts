@@ -3,7 +3,7 @@ export type NatsCredentials =
   | { readonly kind: 'none' }
   | { readonly kind: 'nkeySeed'; readonly nkeySeed: string }
   | { readonly kind: 'credsFile'; readonly credsFile: string }
-  /** A JWT whose user signs nothing. */
+  /** A bearer JWT, which requires no signature. */
   | { readonly kind: 'jwt'; readonly jwt: string }
   | { readonly kind: 'password'; readonly user: string; readonly password: string }
   | { readonly kind: 'token'; readonly token: string };

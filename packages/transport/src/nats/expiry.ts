@@ -1,4 +1,4 @@
-/** When credentials and certificates for NATS expire. Then every new connection is refused. */
+/** Reports when NATS credentials and certificates expire, after which new connections fail. */
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -8,15 +8,15 @@ import { wasReplaced } from '@cairn/platform';
 import type { NatsCredentials } from './credentials.ts';
 import { hostOf, type NatsTls } from './tls.ts';
 
-/** People are warned so many days before. */
+/** Warnings start this many days before expiry. */
 export const EXPIRY_DAYS_WANTED = 14;
 
 const NEVER = Number.POSITIVE_INFINITY;
-const LOOK_TIMEOUT_MS = 2_000;
+const PROBE_TIMEOUT_MS = 2_000;
 const DEFAULT_PORT = 4222;
 const INFO_BYTES_MAX = 64 * 1024;
 
-/** Keys and passwords do not expire; a JWT may. `Infinity`: never, or only the server knows. */
+/** Returns a JWT's expiry time, or `Infinity` if there is none or only the server knows it. */
 export function credentialsExpireMs(credentials: NatsCredentials): number {
   const token =
     credentials.kind === 'jwt'
@@ -29,7 +29,7 @@ export function credentialsExpireMs(credentials: NatsCredentials): number {
   return seconds > 0 ? seconds * 1000 : NEVER;
 }
 
-/** The first end of the certificates in a PEM file, which may be renewed between two calls. */
+/** Returns the earliest expiry in a PEM file. Rereads the file, which may have been renewed. */
 export function certificateFileExpiresMs(path: string): number {
   try {
     return certificatesExpireMs(readFileSync(path, 'utf8'));
@@ -38,24 +38,24 @@ export function certificateFileExpiresMs(path: string): number {
   }
 }
 
-/** The first end of the certificates in a PEM text. */
+/** Returns the earliest expiry time of the certificates in a PEM string. */
 export function certificatesExpireMs(pem: string): number {
   const parts = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
   return Math.min(NEVER, ...parts.map((part) => Date.parse(new X509Certificate(part).validTo)));
 }
 
 export interface Ending {
-  /** As the beginning of a sentence. */
+  /** The item that expires, worded as the start of a sentence. */
   readonly what: string;
   readonly expiresMs: number;
-  /** What to do, as a sentence. */
+  /** The recommended action, as a complete sentence. */
   readonly remedy: string;
 }
 
 const DAY_MS = 86_400_000;
-const LOOK_AGAIN_MS = 3_600_000;
+const CHECK_INTERVAL_MS = 3_600_000;
 
-/** Sentences about what has expired or will within `EXPIRY_DAYS_WANTED`. */
+/** Returns a warning for each item that has expired or expires within `EXPIRY_DAYS_WANTED`. */
 export function endingSoon(endings: readonly Ending[], nowMs: number): readonly string[] {
   return endings
     .filter(({ expiresMs }) => expiresMs - nowMs < EXPIRY_DAYS_WANTED * DAY_MS)
@@ -66,21 +66,21 @@ export function endingSoon(endings: readonly Ending[], nowMs: number): readonly 
     });
 }
 
-/** Says each of them once a day, at once and for as long as the process runs. */
+/** Emits each warning immediately, and then once a day for as long as the process runs. */
 export function warnOfEndings(
   look: () => readonly Ending[],
   warn: (sentence: string) => void,
 ): void {
   const said = new Map<string, string>();
-  const lookAgain = (): void => {
+  const check = (): void => {
     const today = dayOf(Date.now());
     for (const sentence of endingSoon(look(), Date.now())) {
       if (said.get(sentence) !== today) warn(sentence);
       said.set(sentence, today);
     }
   };
-  lookAgain();
-  setInterval(lookAgain, LOOK_AGAIN_MS).unref();
+  check();
+  setInterval(check, CHECK_INTERVAL_MS).unref();
 }
 
 export interface ServedCertificate {
@@ -89,17 +89,17 @@ export interface ServedCertificate {
 }
 
 export interface NatsLook {
-  /** The first line that the server sends: of a NATS server, `INFO` and a JSON object. */
+  /** The first line that the server sends. A NATS server sends `INFO` and a JSON object. */
   readonly greeting: string;
-  /** Of its certificate and those of its authorities, the one that expires first; null without TLS. */
+  /** The certificate in the server's chain that expires first, or null without TLS. */
   readonly certificate: ServedCertificate | null;
 }
 
-/** What a NATS server shows to anyone, unverified. Rejects with an error of the system. */
+/** Fetches a NATS server's greeting and certificate, unverified. Rejects with a system error. */
 export async function lookAtNats(server: string, tls: NatsTls = {}): Promise<NatsLook> {
-  const signal = AbortSignal.timeout(LOOK_TIMEOUT_MS);
+  const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
   const { host, port } = natsPlaceOf(server);
-  // Errors also arrive after nobody waits for them any more, and would end the process.
+  // An error can arrive after this function returns, and would crash the process if unhandled.
   const socket = connect({ host, port, signal }).on('error', () => {});
   try {
     const greeting = tls.handshakeFirst === true ? '' : await firstLineOf(socket);
@@ -113,7 +113,7 @@ export async function lookAtNats(server: string, tls: NatsTls = {}): Promise<Nat
   }
 }
 
-/** The certificate of a web server, unverified; null if it shows none. */
+/** Fetches a web server's certificate without verifying it. Returns null if there is none. */
 export async function certificateOfWebServer(address: string): Promise<ServedCertificate | null> {
   const { protocol, hostname, port } = new URL(address);
   if (protocol !== 'https:') return null;
@@ -145,20 +145,22 @@ async function certificateOn(
 ): Promise<ServedCertificate | null> {
   const files = { ca: tls.caFile, cert: tls.certFile, key: tls.keyFile };
   const secure = startTls({
-    ...{ socket, rejectUnauthorized: false, servername: isIP(host) === 0 ? host : '' },
+    socket,
+    rejectUnauthorized: false,
+    servername: isIP(host) === 0 ? host : '',
     ...Object.fromEntries(
       Object.entries(files).flatMap(([key, path]) => (path ? [[key, readFileSync(path)]] : [])),
     ),
   });
   secure.on('error', () => {});
-  await once(secure, 'secureConnect', { signal: AbortSignal.timeout(LOOK_TIMEOUT_MS) });
+  await once(secure, 'secureConnect', { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) });
   return firstToExpire(secure);
 }
 
 function firstToExpire(socket: TLSSocket): ServedCertificate | null {
   const chain: DetailedPeerCertificate[] = [];
   let next: DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
-  // The certificate of a root names itself as its issuer.
+  // A root certificate is its own issuer.
   while (next?.valid_to !== undefined && !chain.includes(next)) {
     chain.push(next);
     next = next.issuerCertificate;

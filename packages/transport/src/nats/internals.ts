@@ -1,19 +1,23 @@
 /**
- * The insides of the NATS client library, where its public interface lacks information or is slow.
+ * Uses internals of the NATS client library where its public API is incomplete or slow.
  *
- * `nats` 2.29.3 sends published messages only at the end of the current microtask. It knows at once
- * that a connection is lost but reports it a few promises later, and does not tell how many bytes
- * wait in the socket. It takes a message only in one piece, copies a large one again before sending
- * it, and several times while reading it. It considers a connection dead if a flood of messages
- * delays the pong. Its version is exact, so the compiler and the tests find what the next one changes.
+ * This module works around the following behavior of `nats` 2.29.3:
+ * - It sends published messages only at the end of the current microtask.
+ * - It detects a lost connection immediately, but reports it a few promises later.
+ * - It does not report how many bytes are waiting in the socket.
+ * - It requires a message in a single buffer, and copies a large message once more when sending it
+ *   and several times when reading it.
+ * - It considers a connection dead if a flood of messages delays the pong.
+ *
+ * The version is pinned, so that the compiler and the tests catch any change in an upgrade.
  */
 import type { Parser } from 'nats/lib/nats-base-client/parser.js';
 import type { ProtocolHandler } from 'nats/lib/nats-base-client/protocol.js';
 import type { NodeTransport } from 'nats/lib/src/node_transport.js';
 
-/** What the library declares as private, or as a transport of any kind. */
+/** Members that the library declares as private, or types only as a generic transport. */
 interface Hidden {
-  /** The socket is missing from its end until the next connection, at first while `connected` is still true. */
+  /** The socket is undefined between connections, briefly even while `connected` is true. */
   readonly transport: Omit<NodeTransport, 'socket'> & { readonly socket?: NodeTransport['socket'] };
   flushPending(): void;
 }
@@ -23,22 +27,23 @@ export type NatsProtocol = Omit<ProtocolHandler, keyof Hidden> & Hidden;
 export const protocolOf = (connection: object): NatsProtocol =>
   (connection as { readonly protocol: NatsProtocol }).protocol;
 
-/** Smaller buffers are copied together, because each separate buffer in a write costs more. */
+/** Smaller buffers are concatenated, because writing them separately costs more than copying. */
 const largeBytes = 32 * 1024;
-/** The largest `max_payload`. No more memory is reserved, whatever a message announces. */
+/** The largest `max_payload`. It caps preallocation, whatever size a message announces. */
 const messageBytesMax = 64 * 1024 * 1024;
 const readingMsMax = 10;
 
 /**
- * Replaces functions of the library on this connection. Only for orderers, which forward a hundred
- * megabytes a second; applications keep the library unchanged. docs/bench.md has the gain.
+ * Patches the library's methods on this connection. Only orderers use this, because they forward a
+ * hundred megabytes per second. Applications run without these patches. For the measured
+ * gain, see docs/bench.md.
  */
 export function patchNatsLibrary(protocol: NatsProtocol): void {
   sendLargeBuffersUncopied(protocol);
   readWithShortcuts(protocol);
 }
 
-/** Lets the connection use the other servers of the cluster, ignored while it was made. */
+/** Enables the discovery of other cluster servers, which is disabled while first connecting. */
 export function followCluster({ options, info, servers, transport }: NatsProtocol): void {
   options.ignoreClusterUpdates = false;
   const isEncrypted = transport.isEncrypted();
@@ -46,7 +51,7 @@ export function followCluster({ options, info, servers, transport }: NatsProtoco
   if (isEncrypted) servers.updateTLSName();
 }
 
-/** Reports why attempts to restore the connection fail, which the library does not. */
+/** Reports why reconnection attempts fail, which the library does not do. */
 export function watchDials(
   protocol: NatsProtocol,
   failed: (server: string, error: unknown) => void,
@@ -62,7 +67,9 @@ export function watchDials(
   };
 }
 
-/** The library copies all that waits into one buffer. Here large buffers are sent as they are. */
+/**
+ * Sends large buffers directly, whereas the library would copy all pending data into one buffer.
+ */
 function sendLargeBuffersUncopied(protocol: NatsProtocol): void {
   const flushPending = protocol.flushPending.bind(protocol);
   protocol.flushPending = () => {
@@ -100,17 +107,18 @@ function packSmallBuffers(buffers: readonly Uint8Array[]): readonly Uint8Array[]
   return pieces;
 }
 
-/** `resetOutbound` makes a new parser for every connection, which is prepared again. */
+/** Patches the parser. `resetOutbound` creates a new one per connection, so it is patched too. */
 function readWithShortcuts(protocol: NatsProtocol): void {
-  const takeTurn = turnsOf(protocol);
+  const takeTurn = createReadLimiter(protocol);
   const prepareParser = (): void => {
     const { parser } = protocol;
     const parse = parser.parse.bind(parser);
     parser.parse = (chunk) => {
       takeTurn();
       parse(chunk);
-      makeRoomForMessage(parser);
-      // Any received bytes show that the connection is alive. Behind megabytes of messages a pong may take seconds.
+      preallocateMessage(parser);
+      // Any received data proves that the connection is alive. A pong that is queued behind
+      // megabytes of messages can take seconds to arrive.
       if (protocol.heartbeats.pendings.length > 0) protocol.heartbeats._reset();
     };
   };
@@ -123,11 +131,11 @@ function readWithShortcuts(protocol: NatsProtocol): void {
 }
 
 /**
- * Node.js reads a socket up to 32 times in a row, and messages are handled in between, so under a
- * flood no timer fires for a second. Here the socket pauses after `readingMsMax`, until other
- * events have been handled.
+ * Node.js reads a socket up to 32 times in a row and handles the messages in between, so a flood
+ * can block timers for a second. This pauses the socket after `readingMsMax`, until other events
+ * have been handled.
  */
-function turnsOf(protocol: NatsProtocol): () => void {
+function createReadLimiter(protocol: NatsProtocol): () => void {
   let startedAtMs: number | null = null;
   let paused: NodeTransport['socket'] | null = null;
   const end = (): void => {
@@ -146,12 +154,12 @@ function turnsOf(protocol: NatsProtocol): () => void {
 }
 
 /**
- * The library collects a message that spans chunks in a buffer that grows, and is copied, several
- * times. Here it gets its final size after the first chunk. The uninitialised rest is never read,
- * because a message is delivered only when all of it has been written.
+ * The library collects a message that spans several chunks in a buffer that is repeatedly grown and
+ * copied. This allocates the final size after the first chunk. The uninitialized remainder is never
+ * read, because a message is delivered only after it has been written completely.
  */
-function makeRoomForMessage({ ma, msgBuf }: Parser): void {
-  // `ma` is missing before the first message.
+function preallocateMessage({ ma, msgBuf }: Parser): void {
+  // `ma` is undefined before the first message.
   if (msgBuf === undefined || msgBuf._off !== 0 || ma.size > messageBytesMax) return;
   const { size } = ma;
   const read = msgBuf._buf;

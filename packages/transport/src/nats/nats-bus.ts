@@ -1,11 +1,15 @@
 /**
- * The bus on a NATS server. Only this module and `nats/internals.ts` depend on the NATS client library.
+ * The NATS implementation of the bus. Only this module and `nats/internals.ts` depend on the NATS
+ * client library.
  *
- * Invariants: nothing published while disconnected is sent later; sizes are enforced here, because
- * the library checks them only while connected; the connection is restored for ever; handlers run
- * synchronously as messages are read, behind the gate, because an exception in the library's read
- * loop would end the loop. Payloads are views of freshly read chunks, or of memory of their own,
- * that is never reused.
+ * Invariants:
+ * - A message that is published while disconnected is never sent later.
+ * - Size limits are enforced here, because the library checks them only while connected.
+ * - The bus reconnects indefinitely.
+ * - Handlers run synchronously as messages are read. They run behind the `ArrivalGate`, because an
+ *   exception would end the library's read loop.
+ * - A payload is a view of a freshly read chunk or of its own buffer, and that memory is never
+ *   reused.
  */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -73,15 +77,15 @@ export interface NatsBusOptions extends NatsConnectOptions {
   /** Replaces slow functions of the library, see `nats/internals.ts`. Default false. */
   readonly patchesLibrary?: boolean;
   readonly onDropped?: (reason: DropReason) => void;
-  /** For exceptions of handlers, which are bugs. Default: a warning of the process. */
+  /** Called with exceptions from handlers, which are bugs. Defaults to a process warning. */
   readonly onFailure?: (error: unknown) => void;
 }
 
 const lineEnd = Uint8Array.of(0x0d, 0x0a);
 const inboxPrefixDefault = '_INBOX';
-/** Publishing is refused while so many bytes wait for a slow server. */
+/** Publishing fails while this many bytes are waiting for a slow server. */
 const outboundBytesMax = 16 * 1024 * 1024;
-/** The default of nats-server, until the server has announced its limit. */
+/** nats-server's default, which applies until the server announces its limit. */
 const payloadBytesMaxDefault = 1024 * 1024;
 const handshakeTimeoutMs = 2000;
 const reconnectWaitMs = 100;
@@ -89,7 +93,7 @@ const reconnectJitterMs = 150;
 /** A connection without pongs is closed after at most three intervals. */
 const pingIntervalMs = 2000;
 const pingsOutMax = 2;
-/** One token of a subject, which a client that knows others cannot compute. */
+/** Returns a random subject token that cannot be predicted from earlier tokens. */
 const uniqueToken = (): string => randomBytes(15).toString('base64url');
 /** How long `close` waits for the last messages to reach the server. */
 const closeFlushMs = 500;
@@ -103,13 +107,14 @@ export async function connectNatsBus(options: NatsBusOptions): Promise<Bus> {
 }
 
 /**
- * In TLS 1.3 a server refuses the certificate of a client only after the handshake, and the library
- * waits until the connection times out. In TLS 1.2 the handshake fails, which tells the cause.
+ * In TLS 1.3, a server rejects a client certificate only after the handshake, and the library waits
+ * until the connection times out. Retrying with TLS 1.2 makes the handshake itself fail, which
+ * reveals the cause.
  */
 async function dial(options: ConnectionOptions): Promise<NatsConnection> {
   try {
-    // Otherwise a refused login is never reported, because the library tries all other servers of
-    // the cluster.
+    // Without `ignoreClusterUpdates`, the library would try all the other servers in the cluster
+    // and never report a rejected login.
     const connection = await connect({ ...options, ignoreClusterUpdates: true });
     followCluster(protocolOf(connection));
     return connection;
@@ -123,7 +128,7 @@ async function dial(options: ConnectionOptions): Promise<NatsConnection> {
   }
 }
 
-/** The server reports a subscription that is not allowed before it answers the `flush`. */
+/** Probes the inbox. The server reports a denied subscription before it answers the `flush`. */
 async function requireInbox(
   { inboxPrefix = inboxPrefixDefault, servers }: NatsBusOptions,
   connection: NatsConnection,
@@ -134,7 +139,7 @@ async function requireInbox(
       if (error !== null) isAllowed = false;
     },
   });
-  // A connection that is lost meanwhile is restored like any other.
+  // If the connection is lost during the probe, it is restored as usual.
   await flushWithin(connection, handshakeTimeoutMs);
   if (!probe.isClosed()) probe.unsubscribe();
   if (isAllowed) return;
@@ -167,8 +172,8 @@ function natsOptionsOf(options: NatsBusOptions): ConnectionOptions {
 }
 
 /**
- * Signs as the library does. The library itself cannot where the program has other arrays than Node.js, as in a vm
- * context of jest.
+ * Signs the nonce as the library would. The library's own signer fails when the application's typed
+ * arrays come from another realm, as in a Jest vm context.
  */
 function signatureOf(seed: string): (nonce?: string) => NKeyAuth {
   const signer = nodeCrypto.createSigner(orThrow(decodeSeed(seed.trim())));
@@ -265,13 +270,13 @@ class NatsBus implements Bus, BusCore {
       return false;
     }
     if (!isPieces(payload) || options.reply !== undefined || headerBytes > 0) {
-      // The library takes only a `Uint8Array` of its own realm.
+      // The library accepts only a `Uint8Array` from its own realm.
       this.connection.publish(subject, asBytes(whole(payload))!, {
         ...(options.reply !== undefined && { reply: options.reply }),
         ...(headerBytes > 0 && { headers: natsHeaders(options.headers) }),
       });
     } else {
-      // The command that the library sends for a payload in one piece.
+      // This is the same command that the library sends for a contiguous payload.
       this.protocol.sendCommand(`PUB ${subject} ${bytes}\r\n`, ...payload, lineEnd);
     }
     return true;
@@ -369,7 +374,7 @@ class NatsBus implements Bus, BusCore {
   }
 }
 
-/** The library would parse the headers in time that grows with the square of their number. */
+/** Bypasses the library's header parser, whose time is quadratic in the number of headers. */
 function receivedOf(native: MsgImpl): ReceivedMessage {
   const { subject, data: payload, reply, _msg, _rdata } = native;
   const headerBlock = _msg.hdr > 0 ? _rdata.subarray(0, _msg.hdr) : null;
@@ -392,7 +397,7 @@ function errorTextOf(status: Status): string {
 function drainQuietly(subscription: NatsSubscription): void {
   if (subscription.isClosed()) return;
   subscription.drain().catch(() => {
-    // The connection was lost meanwhile: there is nothing left to drain.
+    // The connection was lost, so there is nothing left to drain.
   });
 }
 

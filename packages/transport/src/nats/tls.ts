@@ -1,4 +1,4 @@
-/** TLS towards the NATS servers: checks the files with certificates and makes the options. */
+/** Validates the certificate files and builds the TLS options for connecting to NATS. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
@@ -6,27 +6,27 @@ import { checkServerIdentity } from 'node:tls';
 import { shownPath } from '@cairn/platform';
 import { cairnError } from '../protocol/refusals.ts';
 
-/** Paths of PEM files. With any of them, only TLS connections are made. */
+/** Paths of PEM files. Setting any of them makes TLS mandatory. */
 export interface NatsTls {
-  /** Authorities that may have signed the server's certificate; default: those of Node.js. */
+  /** The CAs that are trusted to sign the server's certificate. Defaults to those of Node.js. */
   readonly caFile?: string | undefined;
   readonly certFile?: string | undefined;
   readonly keyFile?: string | undefined;
-  /** TLS from the first byte, for servers with `handshake_first`. */
+  /** Starts with the TLS handshake, for servers configured with `handshake_first`. */
   readonly handshakeFirst?: boolean | undefined;
 }
 
 type CheckIdentity = (host: string, certificate: never) => Error | undefined;
 
-/** TLS options in the form that the library and Node.js take. */
+/** TLS options in the form that the NATS library and Node.js accept. */
 type TlsOptions = { readonly [Name in keyof NatsTls]?: NonNullable<NatsTls[Name]> } & {
   readonly checkServerIdentity?: CheckIdentity;
 };
 
 /**
- * Options for the library, which reads the files again for each connection, so that they can be
- * renewed. Null if the server decides whether the connection uses TLS. Throws `CREDENTIALS_INVALID`
- * for files that cannot be used.
+ * Returns TLS options for the NATS library, which rereads the files on each connection so that
+ * certificates can be renewed. Returns null if the server decides whether to use TLS. Throws
+ * `CREDENTIALS_INVALID` for unusable files.
  */
 export function tlsOptionsOf(servers: readonly string[], tls: NatsTls = {}): TlsOptions | null {
   const { caFile, certFile, keyFile, handshakeFirst = false } = tls;
@@ -55,8 +55,8 @@ export const hostOf = (server: string): string =>
     .replace(/^\[(.*)\]$/, '$1');
 
 /**
- * The library compares the certificate of a server that is addressed by IP with the name
- * "localhost". With this check, the certificate has to contain one of the addresses instead.
+ * When a server is addressed by IP, the NATS library checks its certificate against the name
+ * "localhost". This check requires the certificate to contain one of the IP addresses instead.
  */
 function identityCheck(addresses: readonly string[]): TlsOptions {
   if (addresses.length === 0) return {};
@@ -87,7 +87,7 @@ function read<T>(path: string, what: string, parse: (pem: Buffer) => T): T {
   try {
     return parse(pem);
   } catch {
-    // OpenSSL finds nothing behind a byte order mark, nor in UTF-16.
+    // OpenSSL cannot read PEM files that have a byte order mark or are encoded as UTF-16.
     const advice = pem[0]! < 0x80 ? '' : ': save it as plain text without a byte order mark';
     throw invalid(`${path} holds no ${what} in PEM format${advice}.`);
   }
@@ -101,7 +101,7 @@ function readOrThrow(path: string): Buffer {
   }
 }
 
-/** The reason in a message such as "ENOENT: no such file or directory, open '/x'". */
+/** Extracts the reason from a message such as "ENOENT: no such file or directory, open '/x'". */
 export const systemReasonOf = ({ message }: Error): string =>
   /^[A-Z]+: ([^,]+)/.exec(message)?.[1] ?? message;
 

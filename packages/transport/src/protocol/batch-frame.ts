@@ -1,9 +1,10 @@
 /**
- * The batch frame: many transactions in one request. Clients write it, orderers read it.
+ * The batch frame, in which a client sends many transactions to an orderer in one request.
  *
  *   0x01 | count u32 | count x { length u32 | 0x00 | transaction }
  *
- * After the head it has the form of a block body, so that an orderer copies the bytes into blocks.
+ * Everything after the count has the format of a block body, so an orderer can copy it directly
+ * into blocks.
  */
 import {
   assert,
@@ -20,7 +21,7 @@ export const BATCH_BYTES_MAX = 512 * 1024;
 export const BATCH_HEAD_BYTES = 5;
 const VERSION = 0x01;
 
-/** `bodyBytes`: length of the transaction in body form. */
+/** Encodes a frame. `bodyBytes` is each transaction's size including its prefix. */
 export function encodeBatch(
   members: readonly { readonly transaction: Transaction; readonly bodyBytes: number }[],
 ): Uint8Array {
@@ -33,7 +34,7 @@ export function encodeBatch(
   for (const { transaction } of members) {
     offset = writeBodyTransaction(transaction, frame, offset);
   }
-  assert(offset === length, 'a frame is filled by its transactions');
+  assert(offset === length, 'the transactions must fill the frame exactly');
   return frame;
 }
 
@@ -43,17 +44,17 @@ export interface Batch {
   readonly bounds: Uint32Array;
 }
 
-/** Version, count, and lengths that fill the frame. Transactions are judged one by one. */
+/** Validates the version, count and lengths. The caller validates each transaction separately. */
 export function decodeBatch(bytes: Uint8Array): Batch | RequestProblem {
   if (bytes.length < BATCH_HEAD_BYTES || bytes[0] !== VERSION) {
-    return malformed('A batch frame begins with 0x01 and a count of four bytes.');
+    return malformed('A batch frame must start with 0x01 and a four-byte count.');
   }
   const count = readU32(bytes, 1);
   if (count > BATCH_TRANSACTIONS_MAX || bytes.length > BATCH_BYTES_MAX) {
     const found = `${count} transactions and ${bytes.length} bytes`;
     return { code: 'BATCH_TOO_LARGE', message: `The frame has ${found}.` };
   }
-  if (count === 0) return malformed('The batch frame holds no transaction.');
+  if (count === 0) return malformed('The batch frame contains no transactions.');
   const bounds = new Uint32Array(count + 1);
   let end = BATCH_HEAD_BYTES;
   for (let seen = 0; ; seen++) {
@@ -64,7 +65,8 @@ export function decodeBatch(bytes: Uint8Array): Batch | RequestProblem {
       if (seen === count) return { bytes, bounds };
       return malformed(`The frame declares ${count} transactions and contains ${seen}.`);
     }
-    if (bytes[end + 4] !== 0) return malformed('A 0x00 follows each length in a batch frame.');
+    if (bytes[end + 4] !== 0)
+      return malformed('Each length in a batch frame must be followed by 0x00.');
     end += TRANSACTION_PREFIX_BYTES + readU32(bytes, end);
   }
 }

@@ -1,18 +1,18 @@
-/** How long the disk of an orderer lasts: headers of `info`, whose body is about the channel. */
+/** An orderer's disk usage forecast. It is sent in the headers of `info` replies. */
 import type { BusMessage } from '../bus.ts';
 import { headerNames } from './subjects.ts';
 
-/** A disk that will be full in fewer days is reported. */
+/** A warning is raised if a disk will be full in fewer days than this. */
 export const DISK_DAYS_WANTED = 14;
 
 export interface DiskOutlook {
   /** Free bytes above the reserve. */
   readonly roomBytes: number;
-  /** Growth of the data files. Null: not known yet. */
+  /** The growth rate of the data files, or null if it is not known yet. */
   readonly bytesPerDay: number | null;
 }
 
-/** Whole days until the disk has reached its reserve. Null: not known. `Infinity`: nothing grows. */
+/** Returns the whole days until only the reserve is left: null if unknown, `Infinity` if never. */
 export function diskDaysLeft({ roomBytes, bytesPerDay }: DiskOutlook): number | null {
   if (roomBytes <= 0) return 0;
   return bytesPerDay === null ? null : Math.floor(roomBytes / bytesPerDay);
@@ -26,7 +26,7 @@ export function diskHeaders({ roomBytes, bytesPerDay }: DiskOutlook): Record<str
     : { ...room, [headerNames.diskBytesPerDay]: String(bytesPerDay) };
 }
 
-/** Null if the orderer does not report it. */
+/** Returns null if the orderer does not report its disk usage. */
 export function diskIn(reply: BusMessage): DiskOutlook | null {
   const roomBytes = countIn(reply.header(headerNames.diskRoomBytes));
   if (roomBytes === null) return null;

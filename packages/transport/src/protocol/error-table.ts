@@ -1,24 +1,32 @@
 /**
- * The one public table of errors: what a code means and what to do about it.
+ * The public error table: the meaning of each code and what to do about it.
  *
- * Every refusal a user can meet, on NATS, HTTP or the command line, is a row here; the documentation page is generated
- * from it. A code is API and never changes its meaning; the texts are not API. The status is the same on NATS and HTTP.
+ * Every error that a user can get from NATS, HTTP or the CLI has a row here, and the reference page
+ * is generated from this table. Codes are part of the API and never change their meaning, but the
+ * texts may change. The status is the same on NATS and HTTP.
  */
 
-/** `outcomes.ts` of the orderer says why: a leader that a majority has confirmed knows all that may commit. */
+/**
+ * When a rejection also applies to earlier requests with the same id. A leader confirmed by a
+ * quorum knows every transaction that may still commit; see the orderer's `outcomes.ts`.
+ */
 export type TrueOfId = 'always' | 'confirmed leader' | 'never';
 
 interface Row {
-  /** 504 without `proposed: false` says that the transaction may still be ordered. Exit codes follow from it, too. */
+  /**
+   * Also determines the exit code. 504 without `proposed: false` means that the transaction may
+   * still be ordered.
+   */
   readonly status: number;
-  /** The same request under the same id may succeed after this time. Left out: it never will. */
+  /** The delay after which a retry with the same id may succeed. Omitted if it never can. */
   readonly retryAfterMs?: number;
   /**
-   * Only codes that have it refuse transactions, and the metric counts them from 0. It says when the refusal
-   * also holds for earlier requests under the id; otherwise clients are told `OUTCOME_UNKNOWN`.
+   * Present only for codes that can reject a transaction, whose metric series start at 0. Specifies
+   * when the rejection also applies to earlier requests with the same id. In other cases clients
+   * get `OUTCOME_UNKNOWN`.
    */
   readonly trueOfId?: TrueOfId;
-  /** What happened: the message of the error unless there is a more specific one. */
+  /** Describes what happened. Used as the error message unless there is a more specific one. */
   readonly meaning: string;
   readonly whatToDo: string;
 }
@@ -51,7 +59,7 @@ const errorTable = {
     trueOfId: 'always',
     meaning: 'The transaction id is not 1 to 64 printable ASCII characters without spaces.',
     whatToDo:
-      'Choose another id, a UUID for example. `transactionIdOf` of the client library makes one of any text.',
+      'Use a valid id, such as a UUID. In the client library, `transactionIdOf` derives one from any string.',
   },
   RESERVED_ID: {
     status: 400,
@@ -63,22 +71,22 @@ const errorTable = {
     status: 400,
     trueOfId: 'never',
     meaning: 'A request header has an invalid value.',
-    whatToDo: 'Correct the header that the message names.',
+    whatToDo: 'Correct the header specified in the error message.',
   },
   BAD_NUMBER: {
     status: 400,
-    meaning: 'The block number is neither newest, oldest, config nor a whole number.',
-    whatToDo: 'Request newest, oldest, config or a number from 0.',
+    meaning: 'The block number is not newest, oldest, config or a non-negative integer.',
+    whatToDo: 'Request newest, oldest, config or a block number (0 or greater).',
   },
   NO_CHANGE: {
     status: 400,
-    meaning: 'The channel has these settings already.',
-    whatToDo: 'Nothing is to be done.',
+    meaning: 'The channel already has these settings.',
+    whatToDo: 'No action is needed.',
   },
   CREDENTIALS_INVALID: {
     status: 400,
-    meaning: 'A file with credentials or certificates cannot be used.',
-    whatToDo: 'Mend the file or the option that the message names.',
+    meaning: 'A credentials or certificate file cannot be used.',
+    whatToDo: 'Fix the file or option specified in the error message.',
   },
   NOT_AUTHENTICATED: {
     status: 401,
@@ -88,13 +96,13 @@ const errorTable = {
   NOT_SIGNED: {
     status: 401,
     trueOfId: 'confirmed leader',
-    meaning: 'The channel names its writers, and the transaction has no valid signature.',
+    meaning: 'The channel has a writers policy, and the transaction has no valid signature.',
     whatToDo:
       'Sign it with the key of a writer: `cairn submit --author NAME`, or `author` in the client library.',
   },
   NOT_ALLOWED: {
     status: 403,
-    meaning: 'The sender has no permission for this request.',
+    meaning: 'The sender does not have permission for this request.',
     whatToDo: 'Ask a channel administrator for the permission.',
   },
   NOT_A_WRITER: {
@@ -123,9 +131,9 @@ const errorTable = {
   NOT_CERTIFIED: {
     status: 503,
     retryAfterMs: 200,
-    meaning: 'No majority of the voters has signed this part of the channel yet.',
+    meaning: 'This part of the channel has not been signed by a majority of the voters yet.',
     whatToDo:
-      'Retry; if it persists, see `cairn status`: a majority of the orderers has to run, with a release that signs checkpoints.',
+      'Retry. If the error persists, run `cairn status`: a majority of the orderers must be running a release that signs checkpoints.',
   },
   NOT_FOUND: {
     status: 404,
@@ -134,69 +142,71 @@ const errorTable = {
   },
   METHOD_NOT_ALLOWED: {
     status: 405,
-    meaning: 'The route does not have this HTTP method.',
-    whatToDo: 'Use a method that the header Allow names.',
+    meaning: 'The route does not support this HTTP method.',
+    whatToDo: 'Use a method listed in the Allow header.',
   },
   MAJORITY_ANSWERS: {
     status: 409,
-    meaning: 'A majority of the voters answers, so the channel needs no recovery.',
+    meaning: 'A majority of the voters is responding, so the channel does not need recovery.',
     whatToDo:
-      'Wait a few seconds for a leader; `cairn doctor` says what keeps it from being elected.',
+      'Wait a few seconds for a leader. If none is elected, run `cairn doctor` to find out why.',
   },
   BACKUP_FAILED: {
     status: 503,
     meaning: 'The data directory could not be copied.',
-    whatToDo: 'Mend what the message names, mostly free space on the disk, and repeat the backup.',
+    whatToDo:
+      'Fix the problem in the error message, usually a lack of disk space, and run the backup again.',
   },
   NOT_FOUNDED: {
     status: 503,
-    meaning: 'This orderer has no data for the channel and does not take part in it.',
+    meaning: 'This orderer has no data for the channel and does not participate in it.',
     whatToDo:
-      'Wait a few seconds if the channel exists: its leader sends it to every member. Create a new channel with `cairn channel create`.',
+      'If the channel exists, wait a few seconds for its leader to replicate it. To create a new channel, run `cairn channel create`.',
   },
   CHANNEL_EXISTS: {
     status: 409,
-    meaning: 'The orderer already has a channel with this name and a different block 0.',
-    whatToDo: 'Choose another name, or use the block 0 of the existing channel.',
+    meaning: 'The orderer already has a channel with this name and a different genesis block.',
+    whatToDo: 'Choose another name, or use the genesis block of the existing channel.',
   },
   DATA_LOST: {
     status: 409,
-    meaning: 'The channel exists, but no majority of its voters has its data.',
+    meaning: 'The channel exists, but fewer than a majority of its voters have its data.',
     whatToDo:
-      'Mount or restore the data directories. With those of a majority, the other members receive the blocks by themselves. A channel is never created twice.',
+      'Mount or restore the data directories. Once a majority is restored, the other members catch up automatically. A channel is never created twice.',
   },
   CONFIG_STALE: {
     status: 409,
-    meaning: 'The settings of the channel have changed since this change was made.',
-    whatToDo: 'Read the settings again, repeat the change on them, and collect new signatures.',
+    meaning: 'The settings of the channel have been modified since this change was prepared.',
+    whatToDo: 'Read the settings again, reapply the change, and collect new signatures.',
   },
   CHANGE_IN_PROGRESS: {
     status: 409,
     retryAfterMs: 500,
-    meaning: 'Another change of this channel is not finished yet.',
-    whatToDo: 'Repeat the same change: it is made once.',
+    meaning: 'Another change to this channel is still in progress.',
+    whatToDo: 'Retry the same change. It is applied only once.',
   },
   QUORUM_AT_RISK: {
     status: 409,
-    meaning: 'After this change no majority of the voters would be up.',
+    meaning: 'After this change, too few voters would be up to form a quorum.',
     whatToDo: 'Start the members that are down first, or remove those instead.',
   },
   ORDERER_TOO_OLD: {
     status: 409,
-    meaning: 'The change uses a field that the release of a member does not know.',
+    meaning:
+      'The change uses a field that is not supported by the release that one of the members runs.',
     whatToDo: 'Upgrade all members of the channel, then repeat the change.',
   },
   NOT_A_VOTER: {
     status: 409,
-    meaning: 'Only a voter of the channel can lead it, and this orderer is none.',
+    meaning: 'This orderer is not a voter of the channel, so it cannot become the leader.',
     whatToDo: 'Choose a voter: `cairn status` lists them.',
   },
   ID_CONFLICT: {
     status: 409,
     trueOfId: 'always',
-    meaning: 'The channel already has a transaction with this id and other bytes.',
+    meaning: 'The channel already has a transaction with this id and different content.',
     whatToDo:
-      'Look at the transaction that has this id before you use another one: under that, the data would be ordered once more. Repeat an id only with the same bytes.',
+      'Check the existing transaction first: submitting under a new id could create a duplicate. Reuse an id only with identical content.',
   },
   TRANSACTION_TOO_LARGE: {
     status: 413,
@@ -224,23 +234,23 @@ const errorTable = {
   },
   HOST_NOT_ALLOWED: {
     status: 421,
-    meaning: 'The Host header names a host that this HTTP listener does not accept.',
+    meaning: 'The Host header specifies a host that this HTTP listener does not accept.',
     whatToDo: 'Use the IP address, or add the name to the orderer setting `hosts`.',
   },
   THROTTLED: {
     status: 429,
     retryAfterMs: 1000,
     trueOfId: 'confirmed leader',
-    meaning: 'This user has reached its share while other users are waiting.',
-    whatToDo:
-      'Wait retryAfterMs, then retry; submit under the same id. Each user has its own share.',
+    meaning: 'This user has used up its fair share while other users are waiting.',
+    whatToDo: 'Wait retryAfterMs, then retry under the same id. Each user has its own share.',
   },
   NOT_LEADER: {
     status: 503,
     retryAfterMs: 200,
     trueOfId: 'never',
     meaning: 'This orderer is not the leader of the channel.',
-    whatToDo: 'Submit again under the same id. The field leader names the leader, if it is known.',
+    whatToDo:
+      'Submit again under the same id. The leader field identifies the leader, if it is known.',
   },
   NO_LEADER: {
     status: 503,
@@ -253,7 +263,7 @@ const errorTable = {
     status: 503,
     retryAfterMs: 200,
     trueOfId: 'confirmed leader',
-    meaning: 'The queue of the leader is full.',
+    meaning: 'The leader queue is full.',
     whatToDo: 'Wait retryAfterMs, then submit again under the same id, at a lower rate.',
   },
   STOPPING: {
@@ -261,7 +271,7 @@ const errorTable = {
     retryAfterMs: 200,
     trueOfId: 'never',
     meaning: 'This orderer is stopping.',
-    whatToDo: 'Retry under the same id. Another orderer answers.',
+    whatToDo: 'Retry under the same id. Another orderer will respond.',
   },
   DISK_FULL: {
     status: 507,
@@ -282,8 +292,9 @@ const errorTable = {
   CHANNEL_REMOVED: {
     status: 410,
     trueOfId: 'confirmed leader',
-    meaning: 'The channel was removed: it never accepts a transaction again.',
-    whatToDo: 'Use another channel. A transaction that has a receipt was ordered before.',
+    meaning: 'The channel was removed and permanently rejects transactions.',
+    whatToDo:
+      'Use another channel. A transaction that has a receipt was ordered before the removal.',
   },
   STILL_A_MEMBER: {
     status: 409,
@@ -296,43 +307,44 @@ const errorTable = {
     retryAfterMs: 1000,
     trueOfId: 'never',
     meaning: 'The channel has stopped on this orderer because a protocol rule was violated.',
-    whatToDo: 'Retry under the same id: another orderer may answer. Operators: see `cairn status`.',
+    whatToDo:
+      'Retry under the same id: another orderer may respond. Operators: see `cairn status`.',
   },
   CHANNEL_FORKED: {
     status: 503,
     retryAfterMs: 1000,
     trueOfId: 'never',
     meaning:
-      'This orderer committed another block than the majority committed. The channel has stopped here.',
+      'This orderer committed a block that differs from the block the majority committed, and has stopped the channel.',
     whatToDo:
-      'Retry under the same id: another orderer answers. Operators: see the alert CairnChannelForked.',
+      'Retry under the same id: another orderer will respond. Operators: see the alert CairnChannelForked.',
   },
   DATA_DAMAGED: {
     status: 503,
     retryAfterMs: 200,
     trueOfId: 'never',
     meaning: 'The requested data is damaged on the disk of this orderer.',
-    whatToDo: 'Retry: another orderer answers. Operators: see the alert CairnDataDamaged.',
+    whatToDo: 'Retry: another orderer will respond. Operators: see the alert CairnDataDamaged.',
   },
   ARCHIVE_UNREACHABLE: {
     status: 503,
     retryAfterMs: 1000,
-    meaning: 'The block lies in an archive, and this orderer could not read it there in time.',
+    meaning: 'The block is archived, and this orderer could not read it from the archive in time.',
     whatToDo:
-      'Retry: newer blocks and submissions are not affected. Operators: `cairn doctor` says why the archive cannot be read.',
+      'Retry: newer blocks and submissions are not affected. Operators: run `cairn doctor` to find out why the archive cannot be read.',
   },
   ARCHIVE_DAMAGED: {
     status: 503,
     meaning:
-      'The file of the block in the archive is lost or damaged, and no orderer has the block on disk.',
+      'The archive file that contains the block is missing or damaged, and no orderer has the block on disk.',
     whatToDo:
-      'Newer blocks and submissions are not affected. Operators: `cairn status` names the file. Copy it from a second archive or a backup.',
+      'Newer blocks and submissions are not affected. Operators: `cairn status` reports the file. Copy it from a second archive or a backup.',
   },
   DISCONNECTED: {
     status: 503,
     retryAfterMs: 200,
     meaning: 'The connection to NATS is down.',
-    whatToDo: 'Retry under the same id. The client reconnects by itself.',
+    whatToDo: 'Retry under the same id. The client reconnects automatically.',
   },
   NO_NATS: {
     status: 503,
@@ -382,41 +394,42 @@ const errorTable = {
   },
   FALSE_RECEIPT: {
     status: 500,
-    meaning: 'An orderer has sent a receipt that the voters of the channel contradict.',
+    meaning: 'An orderer sent a receipt that contradicts the blocks certified by the voters.',
     whatToDo:
       'Submit the transaction again under its id, and compare the members with `cairn verify`.',
   },
   FORKED: {
     status: 500,
-    meaning: 'A majority of the voters signed two histories of the channel that differ.',
+    meaning: 'A majority of the voters signed two conflicting histories of the channel.',
     whatToDo:
-      'Stop relying on the channel, keep the evidence, and judge it with `cairn verify --evidence`.',
+      'Stop relying on the channel, keep the evidence, and check it with `cairn verify --evidence`.',
   },
   STALE: {
     status: 503,
     retryAfterMs: 1_000,
-    meaning: 'No majority of the voters has signed the newest blocks lately.',
-    whatToDo: 'Retry; if it persists, see `cairn status`: a majority of the orderers has to run.',
+    meaning: 'The latest blocks have not been signed recently by a majority of the voters.',
+    whatToDo:
+      'Retry. If the error persists, run `cairn status`: a majority of the orderers must be running.',
   },
   PIN_NEEDED: {
     status: 409,
-    meaning: 'The voters of the channel changed in a way that the known ones did not certify.',
+    meaning:
+      'The voters of the channel changed, and the trusted voters did not certify the change.',
     whatToDo:
-      'After `cairn recover`, ask an administrator for the file that `cairn channel info -c CHANNEL --state` writes, and give it with `--state FILE`, or as `state` in a program.',
+      'After `cairn recover`, ask an administrator for a new trusted state (`cairn channel info -c CHANNEL --state`). Pass it with `--state FILE`, or as `state` in the client library.',
   },
   CHANNEL_MISMATCH: {
     status: 409,
     trueOfId: 'never',
-    meaning:
-      'The channel of this name is another one: its channel id is not the one that the request is for.',
+    meaning: 'The channel with this name has a different channel id from the one in the request.',
     whatToDo:
       'The old channel was removed, or another cluster has it. Use the new channel id and read from block 0, or check the server address.',
   },
   ARCHIVE_CONTRADICTS: {
     status: 409,
-    meaning: 'The archive has valid blocks that are not those of the channel.',
+    meaning: 'The archive has valid blocks that differ from the blocks of the channel.',
     whatToDo:
-      'After `cairn recover`, move the files that the message names elsewhere, and run `cairn archive` again. Otherwise keep them, and compare the members with `cairn verify`.',
+      'After `cairn recover`, move the files listed in the error message out of the archive, and run `cairn archive` again. Otherwise keep them, and compare the members with `cairn verify`.',
   },
   CLIENT_CLOSED: {
     status: 503,
@@ -439,10 +452,10 @@ type CodeWith<Fields> = {
   [Code in ErrorCode]: Rows[Code] extends Fields ? Code : never;
 }[ErrorCode];
 
-/** The codes that can refuse a transaction. */
+/** The codes that can reject a transaction. */
 export type SubmissionCode = CodeWith<{ readonly trueOfId: TrueOfId }>;
 
-/** Those that the same transaction meets again, however often it is submitted. */
+/** The submission codes that are permanent: resubmitting the transaction gives the same error. */
 export type LastingCode = Exclude<SubmissionCode, CodeWith<{ readonly retryAfterMs: number }>>;
 
 export const errorCodes = Object.keys(errorTable) as readonly ErrorCode[];
@@ -457,7 +470,7 @@ export function isErrorCode(text: string): text is ErrorCode {
 
 export const trueOfId = (code: SubmissionCode): TrueOfId => errorTable[code].trueOfId;
 
-/** False for codes that only newer releases know. */
+/** Returns false for unknown codes, which may come from a newer release. */
 export const isLastingCode = (code: string): code is LastingCode =>
   isErrorCode(code) && 'trueOfId' in errorTable[code] && !('retryAfterMs' in errorTable[code]);
 

@@ -1,4 +1,4 @@
-/** Errors as modules need them that also run in a browser: nothing here loads NATS or Node.js. */
+/** The error exports for code that also runs in a browser. Loads neither NATS nor Node.js APIs. */
 export type { HeaderRecord } from '../bus.ts';
 export type { ErrorCode } from './error-table.ts';
 export { CairnError, cairnError, channelMismatch } from './refusals.ts';

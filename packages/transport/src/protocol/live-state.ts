@@ -1,19 +1,19 @@
 /**
- * The state of a channel, which its orderers publish as JSON on `cairn.<channel>.state.<orderer>`
- * while viewers publish on `cairn.<channel>.watch` every few seconds.
+ * The live state of a channel. Orderers publish it as JSON on `cairn.<channel>.state.<orderer>` for
+ * as long as a viewer publishes on `cairn.<channel>.watch` every few seconds.
  */
 import type { RaftState } from './replies.ts';
 
 /** One step of an election, as one orderer saw it. Times are Unix time in milliseconds. */
 export type LiveStep = { readonly atMs: number; readonly term: number } & (
   | { readonly what: 'role'; readonly role: RaftState }
-  /** The orderer no longer knows a leader. `name`: the former one. */
+  /** The orderer lost its leader. `name` is the former leader. */
   | { readonly what: 'leaderLost'; readonly name: string | null }
   | { readonly what: 'asked'; readonly to: string; readonly isPreVote: boolean }
   | { readonly what: 'granted' | 'refused'; readonly to: string; readonly isPreVote: boolean }
 );
 
-/** Transactions that wait for the next block, and the limits at which it is cut. */
+/** The transactions waiting for the next block, and the limits at which that block is cut. */
 export interface BlockFill {
   readonly transactions: number;
   readonly transactionsMax: number;
@@ -30,11 +30,11 @@ export interface LiveState {
   readonly leader: string | null;
   readonly height: number;
   readonly fill: BlockFill | null;
-  /** Steps since the last message, in their order. */
+  /** The election steps since the previous message, in order. */
   readonly steps: readonly LiveStep[];
 }
 
-/** Orderers publish for this time after each message of a viewer. */
+/** How long orderers keep publishing after each message from a viewer. */
 export const WATCHED_MS = 10_000;
 /** While a channel is watched, each of its orderers publishes at least this often. */
 export const LIVE_STATE_EVERY_MS = 500;

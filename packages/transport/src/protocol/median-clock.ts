@@ -1,9 +1,9 @@
 /** The median of clocks that may be wrong or unknown. */
 
-/** Clocks and block times that are further off than this are reported. */
+/** Clocks and block timestamps that are off by more than this are reported. */
 export const CLOCK_OFF_MS_MAX = 10_000;
 
-/** Of two middle clocks the slower one. An unknown clock (null) counts as the slowest. */
+/** Returns the lower median. An unknown clock (null) counts as the earliest time. */
 export function medianClock(clocksMs: readonly (number | null)[]): number | null {
   const sorted = clocksMs.map((clockMs) => clockMs ?? Number.NEGATIVE_INFINITY);
   sorted.sort((left, right) => left - right);
@@ -11,7 +11,7 @@ export function medianClock(clocksMs: readonly (number | null)[]): number | null
   return median === undefined || median === Number.NEGATIVE_INFINITY ? null : median;
 }
 
-/** `400 days`, `3 hours`, `11.0 s`. */
+/** Formats a duration, for example as `400 days`, `3 hours` or `11.0 s`. */
 export function spanText(ms: number): string {
   const seconds = Math.abs(ms) / 1_000;
   if (seconds < 120) return `${seconds.toFixed(1)} s`;

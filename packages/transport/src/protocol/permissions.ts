@@ -1,10 +1,13 @@
 /**
  * The publish and subscribe permissions of each NATS user, for the server's configuration.
  *
- * Invariants: only an orderer publishes on Raft and heartbeat subjects; the last token of those
- * subjects, and of requests with a user token, is the user that is connected; one user cannot read
- * another user's inbox. The lists only allow: nats-server does not apply `deny` to a subscription
- * whose wildcards overlap the denied subjects.
+ * Invariants:
+ * - Only orderers can publish on Raft and heartbeat subjects.
+ * - The last token of those subjects, and of requests with a user token, is the connected user.
+ * - A user cannot read another user's inbox.
+ *
+ * Only allow lists are used, because nats-server does not apply `deny` to a subscription whose
+ * wildcards overlap the denied subjects.
  */
 
 import { ANY_ORDERER, EVERY_USER, MEMBERS, userIn } from './subjects.ts';
@@ -13,24 +16,24 @@ export interface SubjectPermissions {
   readonly publish: readonly string[];
   readonly subscribe: readonly string[];
   /**
-   * nats-server's `allow_responses`: one answer to each message received, with which readers of
-   * `deliver` acknowledge blocks.
+   * nats-server's `allow_responses`, which permits one reply to each received message. Readers of
+   * `deliver` need it to acknowledge blocks.
    */
   readonly allowResponses: boolean;
 }
 
-/** The inbox prefix that a user's permissions allow; give it to the connection. */
+/** Returns the inbox prefix that a user's permissions allow. Pass it to the connection. */
 export function inboxPrefixOf(user: string): string {
   return `_INBOX.${user}`;
 }
 
-/** The request verbs of a channel, without administration. */
+/** A channel's request verbs, excluding administration. */
 const clientVerbs = ['submit', 'batch', 'fetch', 'deliver', 'transaction', 'info'] as const;
 const namedClientVerbs = ['submit', 'batch', 'fetch', 'info'] as const;
 
 export interface UserAccess {
   readonly maySubmit: boolean;
-  /** Null: every channel, also later ones. */
+  /** Null grants access to all channels, including future ones. */
   readonly channels: readonly string[] | null;
 }
 
@@ -38,18 +41,18 @@ export const fullAccess: UserAccess = { maySubmit: true, channels: null };
 
 const submitVerbs: readonly string[] = ['submit', 'batch'];
 
-/** Why NATS refused a request to this subject, in the words of the product. */
+/** Explains in Cairn's terms why NATS denied a request to this subject. */
 export function deniedRequest(subject: string): string {
   const [, channel = '', verb = ''] = subject.split('.');
   const user = userIn(subject);
   const who = user === null ? 'This login' : `The user ${user}`;
-  const whole = `(NATS refuses it the subject ${subject})`;
-  if (submitVerbs.includes(verb)) return `${who} may not submit to ${channel} ${whole}.`;
-  if (clientVerbs.some((each) => each === verb)) return `${who} may not read ${channel} ${whole}.`;
-  return `${who} may not do this: it takes the login of an administrator ${whole}.`;
+  const detail = `(NATS denied access to the subject ${subject})`;
+  if (submitVerbs.includes(verb)) return `${who} may not submit to ${channel} ${detail}.`;
+  if (clientVerbs.some((each) => each === verb)) return `${who} may not read ${channel} ${detail}.`;
+  return `${who} may not do this: it requires an administrator login ${detail}.`;
 }
 
-/** Subjects to publish on: requests without a user token, and requests that name this user. */
+/** Returns the subjects that a user may publish requests on, with and without its user token. */
 function requestsOf(prefix: string, user: string, access = fullAccess): readonly string[] {
   const isAllowed = (verb: string): boolean => access.maySubmit || !submitVerbs.includes(verb);
   const verbs = clientVerbs.filter(isAllowed);
@@ -61,7 +64,7 @@ function requestsOf(prefix: string, user: string, access = fullAccess): readonly
   ]);
 }
 
-/** Subjects to subscribe to: requests to any orderer and to this one, from every user. */
+/** Returns the subjects on which an orderer receives requests, by name or as any orderer. */
 function requestsTo(prefix: string, orderer: string): readonly string[] {
   return [
     ...clientVerbs.map((verb) => `${prefix}.*.${verb}`),
@@ -71,7 +74,7 @@ function requestsTo(prefix: string, orderer: string): readonly string[] {
   ];
 }
 
-/** An orderer is a user, too: its HTTP listener relays requests, and it fetches blocks. */
+/** An orderer is also a client, because its HTTP listener relays requests and it fetches blocks. */
 export function ordererPermissions(prefix: string, orderer: string): SubjectPermissions {
   return {
     publish: [
@@ -101,7 +104,7 @@ export function ordererPermissions(prefix: string, orderer: string): SubjectPerm
   };
 }
 
-/** Services name all channels, so only users of all channels discover them. */
+/** Discovery reveals all channel names, so it is allowed only with access to all channels. */
 export function clientPermissions(
   prefix: string,
   user: string,
@@ -117,7 +120,7 @@ export function clientPermissions(
   };
 }
 
-/** A user that may also change channels, and use the administration verbs of every orderer. */
+/** An administrator may also change channels and send administrative requests to any orderer. */
 export function administratorPermissions(prefix: string, user: string): SubjectPermissions {
   const client = clientPermissions(prefix, user);
   return {

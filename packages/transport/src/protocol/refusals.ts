@@ -1,38 +1,42 @@
-/** Refusals, errors and exit codes, made from rows of the error table. */
+/** Builds rejections, errors and exit codes from the error table. */
 import { type ErrorCode, errorRow, isErrorCode } from './error-table.ts';
 import type { Refusal, RefusalError } from './replies.ts';
 
 export interface RefusalDetails {
-  /** Replaces the meaning in the table, to name the value that is wrong. */
+  /** Overrides the table's generic message, for example to include the offending value. */
   readonly message?: string | undefined;
-  /** Replaces the value in the table; ignored if the code is not retryable. */
+  /** Overrides the table's delay. Ignored if the code is not retryable. */
   readonly retryAfterMs?: number | undefined;
-  /** null: there is no leader, or none is known. */
+  /** Null if there is no leader or the leader is unknown. */
   readonly leader?: string | null | undefined;
   readonly height?: number | undefined;
   readonly proposed?: boolean | undefined;
-  /** Why the request orders nothing, for `OUTCOME_UNKNOWN`; what is behind the refusal, for others. */
+  /** The underlying error. For `OUTCOME_UNKNOWN`, the reason why this request was not ordered. */
   readonly cause?: ErrorCode | undefined;
   readonly channel?: string | undefined;
   readonly channelId?: string | undefined;
   readonly id?: string | undefined;
 }
 
-/** The refusal for an error code. `DEADLINE_PASSED` implies `proposed: false`. */
+/** Creates the rejection for an error code. `DEADLINE_PASSED` implies `proposed: false`. */
 export function refusal(code: ErrorCode, details: RefusalDetails = {}): Refusal {
   const { channel, channelId, id } = details;
   const { status } = errorRow(code);
-  return { status, ...given({ channel, channelId, id }), error: refusalError(code, details) };
+  return {
+    status,
+    ...definedFields({ channel, channelId, id }),
+    error: refusalError(code, details),
+  };
 }
 
 type Given<T> = { readonly [Name in keyof T]?: Exclude<T[Name], undefined> };
 
-/** Only the fields that have a value: JSON has no others, and neither has what is compared with it. */
-const given = <T extends object>(fields: T): Given<T> =>
+/** Drops undefined fields, so that the result is equal to its JSON round trip. */
+const definedFields = <T extends object>(fields: T): Given<T> =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Given<T>;
 
-/** The same request meets these again, however often it is repeated. */
-const lastingCauses: ReadonlySet<ErrorCode | undefined> = new Set<ErrorCode>([
+/** Causes that retrying the same request cannot fix. */
+const permanentCauses: ReadonlySet<ErrorCode | undefined> = new Set<ErrorCode>([
   'CLIENT_CLOSED',
   'CHANNEL_NOT_FOUND',
 ]);
@@ -40,17 +44,22 @@ const lastingCauses: ReadonlySet<ErrorCode | undefined> = new Set<ErrorCode>([
 function refusalError(code: ErrorCode, details: RefusalDetails): RefusalError {
   const row = errorRow(code);
   const { leader, height, cause } = details;
-  const retryable = row.retryable && !lastingCauses.has(cause);
+  const retryable = row.retryable && !permanentCauses.has(cause);
   const retryAfterMs = retryable ? (details.retryAfterMs ?? row.retryAfterMs) : undefined;
   const proposed = details.proposed ?? (code === 'DEADLINE_PASSED' ? false : undefined);
   const message = details.message ?? row.meaning;
-  return { code, message, retryable, ...given({ retryAfterMs, leader, height, proposed, cause }) };
+  return {
+    code,
+    message,
+    retryable,
+    ...definedFields({ retryAfterMs, leader, height, proposed, cause }),
+  };
 }
 
-/** For an id that an earlier submission may bring into a block. This one orders nothing. */
+/** Converts a rejection to `OUTCOME_UNKNOWN` when an earlier submission may still be ordered. */
 export function unknownBecauseOf({ error }: Refusal, channel: string, id: string): Refusal {
   const cause = error.cause ?? error.code;
-  const submit = lastingCauses.has(cause) ? 'once this is mended, submit' : 'submit';
+  const submit = permanentCauses.has(cause) ? 'once this is fixed, submit' : 'submit';
   return refusal('OUTCOME_UNKNOWN', {
     channel,
     id,
@@ -62,11 +71,11 @@ export function unknownBecauseOf({ error }: Refusal, channel: string, id: string
   });
 }
 
-/** Without the promise of that refusal that the id is in no block. */
+/** Returns a rejection's message without its guarantee that the transaction is in no block. */
 export const whatHappened = ({ message }: Pick<RefusalError, 'message'>): string =>
   message.replace(/: (?:it|the transaction) will never be in (?:one|a block)\..*$/s, '.');
 
-/** What the table advises, after a space; empty if the message has its own advice. */
+/** Returns the table's advice with a leading space, or '' if the message is a custom one. */
 export function adviceFor({ code, message }: Pick<RefusalError, 'code' | 'message'>): string {
   if (!isErrorCode(code)) return '';
   const { meaning, whatToDo } = errorRow(code);
@@ -74,36 +83,37 @@ export function adviceFor({ code, message }: Pick<RefusalError, 'code' | 'messag
 }
 
 /**
- * What the calls of the client library reject with. `cause` is the error behind it, if there is one.
+ * The error with which the client library's methods reject. `cause` is the underlying error, if
+ * any.
  *
  * @example
  * if (error instanceof CairnError && error.retryable) await payments.submit(payload, { id });
  */
 export class CairnError extends Error {
   override readonly name = 'CairnError';
-  /** Never renamed, so programs can compare it. `docs/reference/errors.md` lists all. */
+  /** A stable code that applications can compare. `docs/reference/errors.md` lists all codes. */
   readonly code: ErrorCode;
-  // Node.js prints the fields of an error that nobody catches, so none repeats the message.
+  // Private, because Node.js prints an uncaught error's fields and this one repeats the message.
   readonly #refusal: Refusal;
 
-  /** `cause`: unless another one is given, the error that the refusal names as its cause. */
+  /** By default, `cause` is the error that the rejection specifies as its cause. */
   constructor(answer: Refusal, options: ErrorOptions | undefined = causeIn(answer.error)) {
     super(`${answer.error.message}${adviceFor(answer.error)}`, options);
     this.code = answer.error.code;
     this.#refusal = answer;
   }
 
-  /** All that is known, as the orderer has sent it: the id of the transaction, the leader, when to try again. */
+  /** The full rejection from the orderer, including the transaction id, leader and retry delay. */
   get refusal(): Refusal {
     return this.#refusal;
   }
 
-  /** As in HTTP: 400 to 599. */
+  /** The HTTP status code, from 400 to 599. */
   get status(): number {
     return this.refusal.status;
   }
 
-  /** Whether the same call may succeed later. Repeat a submission under the same id: it is ordered at most once. */
+  /** Whether a retry may succeed. Resubmit with the same id, which is ordered at most once. */
   get retryable(): boolean {
     return this.refusal.error.retryable;
   }
@@ -126,7 +136,7 @@ export function cairnError(
   return cause === undefined ? new CairnError(answer) : new CairnError(answer, { cause });
 }
 
-/** For a request for the channel `wanted`, where that of this name has the id `found`. */
+/** Creates the rejection for a request for channel id `wanted` that reached channel id `found`. */
 export function channelMismatch(channel: string, wanted: string, found: string): Refusal {
   const message =
     `Here, the channel ${channel} has the id ${found}, not ${wanted}: the old channel was removed, or another ` +
@@ -144,7 +154,7 @@ export const exitCodes = {
   interrupted: 130,
 } as const;
 
-/** 200: done; 404: not found; 429, 503 and 504: unavailable. */
+/** Maps a status to an exit code: 200 is done, 404 not found, and 429, 503 and 504 unavailable. */
 export function exitCodeOf(status: number): number {
   if (status === 200) return exitCodes.done;
   if (status === 404) return exitCodes.notFound;
@@ -152,11 +162,11 @@ export function exitCodeOf(status: number): number {
   return exitCodes.refused;
 }
 
-const isFalsehood = (code: ErrorCode): boolean =>
+const isVerificationFailure = (code: ErrorCode): boolean =>
   code === 'VERIFICATION_FAILED' || code === 'FORKED' || code === 'FALSE_RECEIPT';
 
-/** As `exitCodeOf`, except for codes that have an exit code of their own. */
+/** Like `exitCodeOf`, but some error codes have their own exit code. */
 export function exitCodeOfError(error: CairnError): number {
-  if (isFalsehood(error.code)) return exitCodes.verificationFailed;
+  if (isVerificationFailure(error.code)) return exitCodes.verificationFailed;
   return error.code === 'CREDENTIALS_INVALID' ? exitCodes.usage : exitCodeOf(error.status);
 }

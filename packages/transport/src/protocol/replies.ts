@@ -1,4 +1,4 @@
-/** The JSON that clients receive, the same on NATS and HTTP. That of blocks is in `ledger`. */
+/** The JSON replies, which are the same on NATS and HTTP. `ledger` defines the JSON of blocks. */
 import type { BusMessage } from '../bus.ts';
 import type { ErrorCode } from './error-table.ts';
 import { headerNames } from './subjects.ts';
@@ -7,51 +7,53 @@ import { headerNames } from './subjects.ts';
 export interface Receipt {
   readonly status: 200;
   readonly channel: string;
-  /** Hash of the channel's block 0, in hex. */
+  /** The hex hash of the channel's genesis block. */
   readonly channelId: string;
-  /** The id that was given, or else made. `transaction(id)` and `prove(id)` find the transaction by it, at any time. */
+  /**
+   * The supplied or generated id. Pass it to `transaction(id)` or `prove(id)` at any later time.
+   */
   readonly id: string;
-  /** Number of its block, which `block(number)` reads. */
+  /** The number of the block that contains the transaction. Read it with `block(number)`. */
   readonly block: number;
-  /** Its position in the block; the first has 0. */
+  /** The transaction's zero-based position in the block. */
   readonly index: number;
-  /** In hex. */
+  /** The block's hash in hex. */
   readonly blockHash: string;
   /**
-   * Unix time of the block, on the word of the leader that made it. Left out if the orderer that replied does not know it:
-   * for a config block, for an old block that has left its disk, and by the releases up to 0.4.
+   * The block's Unix time, according to the leader that created it. Omitted for config blocks, for
+   * blocks that the responding orderer has pruned, and by releases up to 0.4.
    */
   readonly timestampMs?: number;
-  /** True if an earlier submission under this id was ordered: then this is where it stands, and nothing was ordered now. */
+  /** True if this id was already ordered. The receipt then describes the earlier transaction. */
   readonly duplicate: boolean;
-  /** Text of a `.tlog-proof` file; only the library adds it, to a submission with `certified: true`. */
+  /** A `.tlog-proof` file. The client library adds it to submissions with `certified: true`. */
   readonly proof?: string;
-  /** Instead of `proof`: why there is none yet. The transaction is committed; `prove` gives the proof later. */
+  /** Why `proof` is missing. The transaction is committed, and `prove` can fetch a proof later. */
   readonly unproved?: RefusalError;
 }
 
 export interface RefusalError {
-  /** Never renamed, so programs can compare it. `docs/reference/errors.md` lists all. */
+  /** A stable code that applications can compare. `docs/reference/errors.md` lists all codes. */
   readonly code: ErrorCode;
-  /** For people; its words may change. */
+  /** A human-readable message. Its wording may change between releases. */
   readonly message: string;
-  /** Whether the same request may succeed later. For a submission, repeat it under the same id. */
+  /** Whether retrying the request may succeed. Retry a submission with the same id. */
   readonly retryable: boolean;
-  /** Wait at least so long before that. */
+  /** The minimum delay before retrying. */
   readonly retryAfterMs?: number;
-  /** Name of the orderer that leads the channel; null if none is known. */
+  /** The name of the channel's leader, or null if none is known. */
   readonly leader?: string | null;
-  /** Number of blocks that the channel has. */
+  /** The number of blocks in the channel. */
   readonly height?: number;
-  /** With status 504: false if the transaction was never in a proposed block and never will be. */
+  /** With status 504, false means that the transaction was never proposed and never will be. */
   readonly proposed?: boolean;
-  /** With `OUTCOME_UNKNOWN`: why this request orders nothing. An earlier one still may. */
+  /** With `OUTCOME_UNKNOWN`, why this request was not ordered. An earlier one still may be. */
   readonly cause?: ErrorCode;
 }
 
-/** A request that had no success. The transaction is in no block, unless `error.code` is `OUTCOME_UNKNOWN`. */
+/** A failed request. The transaction is in no block, unless `error.code` is `OUTCOME_UNKNOWN`. */
 export interface Refusal {
-  /** As in HTTP: 400 to 599. */
+  /** The HTTP status code, from 400 to 599. */
   readonly status: number;
   readonly channel?: string;
   readonly channelId?: string;
@@ -59,19 +61,21 @@ export interface Refusal {
   readonly error: RefusalError;
 }
 
-/** For senders that accept `contentTypes.ranges`: a few ranges replace hundreds of receipts. */
+/**
+ * A compact reply for senders that accept `contentTypes.ranges`. Each range covers many receipts.
+ */
 export interface RangesReply {
   readonly status: 200;
   readonly channel: string;
   readonly channelId: string;
-  /** In frame order; their counts add up to the transactions of the frame. */
+  /** The ranges in frame order. Their counts add up to the frame's transaction count. */
   readonly ranges: readonly OutcomeRange[];
 }
 
 /** Consecutive transactions of a frame with the same outcome. */
 export type OutcomeRange = {
   readonly count: number;
-  /** Id of the first transaction; absent if its bytes contain no valid one. */
+  /** The id of the first transaction. Omitted if that transaction has no valid id. */
   readonly id?: string;
 } & (
   | Pick<Refusal, 'status' | 'error'>
@@ -79,19 +83,22 @@ export type OutcomeRange = {
   | Pick<Receipt, 'block' | 'index' | 'blockHash' | 'timestampMs' | 'duplicate'>
 );
 
-/** Upper bounds for the answer to one transaction in a reply: a line of JSON, or a range. */
+/** The maximum size of one transaction's answer, as a JSON line or as a range. */
 export const ANSWER_BYTES_MAX = { line: 1024, range: 520 } as const;
 const REPLY_HEADER_BYTES_MAX = 4 * 1024;
 
-/** Transactions of a frame that one message of a server with this `max_payload` can answer. */
+/** Returns how many answers fit in one message, given the server's `max_payload`. */
 export function answersMax(payloadBytesMax: number, form: keyof typeof ANSWER_BYTES_MAX): number {
   const room = payloadBytesMax - REPLY_HEADER_BYTES_MAX;
   return Math.max(1, Math.floor(room / ANSWER_BYTES_MAX[form]));
 }
 
 /**
- * `committed`: it is in a block for ever. `pending`: an orderer has it, but no majority yet, so it may still be lost: ask again.
- * `unknown`: no block has it. One that is on its way, or is submitted again, may still be ordered.
+ * The state of a transaction:
+ * - `committed`: It is permanently in a block.
+ * - `pending`: An orderer has it, but a majority does not yet, so it may still be lost. Check again
+ *   later.
+ * - `unknown`: It is in no block. It may still be ordered if it is in transit or is resubmitted.
  */
 export type TransactionState = 'committed' | 'pending' | 'unknown';
 
@@ -101,15 +108,15 @@ export interface TransactionReply {
   readonly channelId: string;
   readonly id: string;
   readonly state: TransactionState;
-  /** Number of blocks that the orderer had when it replied. */
+  /** The number of blocks that the orderer had when it replied. */
   readonly height: number;
-  /** Number of its block. This and the fields below are there once the state is `committed`. */
+  /** The block number. This field and those below are present once the state is `committed`. */
   readonly block?: number;
-  /** Its position in the block; the first has 0. */
+  /** The transaction's zero-based position in the block. */
   readonly index?: number;
-  /** In hex. */
+  /** The block's hash in hex. */
   readonly blockHash?: string;
-  /** Unix time of the block. Left out where a receipt leaves it out. */
+  /** The block's Unix time. Omitted in the same cases as in a receipt. */
   readonly timestampMs?: number;
 }
 
@@ -118,7 +125,7 @@ export interface InfoMember {
   readonly name: string;
   readonly role: 'voter' | 'learner';
   readonly active: boolean;
-  /** Blocks that the member has on disk. Only the leader knows this of others; else 0. */
+  /** The number of blocks on the member's disk. Non-leaders report 0 for other members. */
   readonly height: number;
 }
 
@@ -127,7 +134,7 @@ export interface InfoVoter {
   readonly name: string;
 }
 
-/** Of the answering orderer. `stopped`: it takes no part in the channel, see `problem`. */
+/** The responding orderer's role. `stopped` means that it is not participating; see `problem`. */
 export const raftStates = ['follower', 'pre-candidate', 'candidate', 'leader', 'stopped'] as const;
 export type RaftState = (typeof raftStates)[number];
 
@@ -135,72 +142,72 @@ export interface InfoReply {
   readonly status: 200;
   readonly channel: string;
   readonly channelId: string;
-  /** Number of committed blocks. The newest one has the number `height - 1`. */
+  /** The number of committed blocks. The newest block's number is `height - 1`. */
   readonly height: number;
   /** Hash of the newest block, in hex. */
   readonly newestHash: string;
   /** Unix time of the newest block. */
   readonly newestTimestampMs: number;
-  /** Certified by a majority, as far as this orderer knows. Earlier releases omit it. */
+  /** The number of certified blocks known to this orderer. Earlier releases omit it. */
   readonly certifiedHeight?: number;
-  /** Signatures for which blocks or an exchange of voters have waited for seconds. Left out otherwise. */
+  /** Present if blocks or a membership change have been waiting for signatures for seconds. */
   readonly uncertified?: InfoDelay;
-  /** The first block from which on the answering orderer has all on its disk. Earlier releases omit it. */
+  /** The oldest block that the responding orderer has not pruned. Earlier releases omit it. */
   readonly kept?: number;
-  /** Blocks that every archive of the answering orderer has. Left out if it reads none. */
+  /** The number of blocks present in all of the orderer's archives. Omitted if it has none. */
   readonly archivedHeight?: number;
-  /** Why older blocks stay on its disk although its configuration lets them leave. Left out otherwise. */
+  /** Why old blocks are not being pruned although pruning is configured. Omitted otherwise. */
   readonly staying?: string;
-  /** Exchanges of voters that no member can prove. Left out if there are none. */
+  /** Membership changes that no member can prove. Omitted if there are none. */
   readonly unproved?: readonly InfoExchange[];
   /** Timestamp of the newest block minus the median of the voters' clocks, if positive. */
   readonly timeAheadMs: number;
-  /** Name of the orderer that leads the channel. Null: nobody does, so nothing is ordered now. */
+  /** The name of the channel's leader. Null if there is none, in which case nothing is ordered. */
   readonly leader: string | null;
-  /** What the orderer that this reply describes is in the channel: the leader, unless another one was asked for. */
+  /** The role of the orderer described, which is the leader unless another one was requested. */
   readonly state: RaftState;
-  /** Number of the election that the leader has won. */
+  /** The current Raft term. */
   readonly term: number;
   /** Number of the newest config block. */
   readonly configNumber: number;
-  /** Hash of the block that settled the settings in force, which a change has to name. */
+  /** The hash of the block that last changed the settings. The next change must include it. */
   readonly settledBy: string;
-  /** The channel takes no transactions until an administrator changes this. */
+  /** True if the channel rejects transactions until an administrator unfreezes it. */
   readonly frozen: boolean;
-  /** The channel was removed, and its orderers delete it. */
+  /** True if the channel was removed and its orderers are deleting it. */
   readonly removed: boolean;
   readonly members: readonly InfoMember[];
-  /** Nodes with a vote. The old node of a member keeps it until the new one has caught up. */
+  /** The voting nodes. A member's old node keeps its vote until the new one has caught up. */
   readonly voters: readonly InfoVoter[];
-  /** Of the answering orderer; 0: the configuration that it knows does not contain it. */
+  /** The responding orderer's node id, or 0 if its configuration does not include it. */
   readonly node: number;
-  /** Why the channel has stopped there, or which data is damaged; null if neither. */
+  /** Why the channel has stopped on this orderer, or which data is damaged. Otherwise null. */
   readonly problem: InfoProblem | null;
-  /** Members whose frames the answering orderer cannot read. Left out if there are none. */
+  /** Members whose frames the responding orderer cannot decode. Omitted if there are none. */
   readonly unread?: readonly InfoUnread[];
 }
 
 export interface InfoDelay {
   readonly forMs: number;
-  /** The voters that have not signed, and whether they answer. */
+  /** Lists the voters that have not signed, and whether they are responding. */
   readonly message: string;
 }
 
 export interface InfoExchange {
-  /** The config block that names the next voters. */
+  /** The config block that lists the new voters. */
   readonly block: number;
-  /** The voters before. A majority of them can still sign it, with their keys of that time. */
+  /** The previous voters. A majority of them can still sign the change with their old keys. */
   readonly voters: readonly string[];
 }
 
 export interface InfoUnread {
   readonly name: string;
   readonly version: number;
-  /** The fault, and which of the two orderers to upgrade. */
+  /** Describes the problem and which of the two orderers to upgrade. */
   readonly message: string;
 }
 
-/** A member that is further behind counts as catching up; fewer blocks are usually in flight. */
+/** A member with more lag is considered to be catching up. Normal replication lags less. */
 export const BEHIND_MAX = 64;
 
 export interface InfoProblem {
@@ -209,7 +216,7 @@ export interface InfoProblem {
   readonly message: string;
 }
 
-/** The wall clock of the orderer that answered `info`; undefined if it is not in the reply. */
+/** Returns the orderer's wall clock time from an `info` reply, or undefined if it is absent. */
 export function clockIn(reply: BusMessage): number | undefined {
   const text = reply.header(headerNames.timeMs);
   return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : undefined;
@@ -219,28 +226,29 @@ export function clockIn(reply: BusMessage): number | undefined {
 export interface BackupReply {
   readonly status: 200;
   readonly orderer: string;
-  /** Path of the copy on the machine of the orderer. */
+  /** The path of the copy on the orderer's machine. */
   readonly path: string;
 }
 
-/** The reply to `recover`: what an orderer has of a channel, committed or not. */
+/** The reply to `recover`. It describes an orderer's log, including uncommitted entries. */
 export interface RecoverReply {
   readonly status: 200;
   readonly orderer: string;
   readonly channel: string;
   readonly channelId: string;
-  /** Of the newest log entry. The survivor with the greatest continues the channel. */
+  /** The last log entry's term and index. The survivor with the highest continues the channel. */
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly blocks: number;
   /**
-   * Hash of the block that the recovery continues, in hex; administrators sign it. It is the newest
-   * of these blocks, or the one that first ends an exchange of voters.
+   * The hex hash of the block that the recovery builds on, which administrators sign. It is the
+   * orderer's newest block or, if a membership change must complete first, the block that completes
+   * it.
    */
   readonly hash: string;
-  /** Keys of the administrators who may sign; empty without a policy. Earlier versions omit it. */
+  /** The administrators' keys, or an empty list without a policy. Earlier releases omit it. */
   readonly administrators?: readonly string[];
-  /** False if the request only asked for these facts. */
+  /** False if the request was only a query. */
   readonly recovered: boolean;
 }
 
@@ -249,15 +257,15 @@ export interface DrainReply {
   readonly orderer: string;
   readonly drained: boolean;
   readonly leads: readonly string[];
-  /** Those of `leads` that no other voter can lead now. */
+  /** The channels in `leads` that no other voter can currently take over. */
   readonly stays: readonly string[];
 }
 
-/** Whether the orderer that answered `info` leads only channels that nobody else can lead. */
+/** Whether the orderer is drained, so that it leads only channels that no other voter can lead. */
 export const isDrainedIn = (reply: BusMessage): boolean =>
   reply.header(headerNames.drained) !== undefined;
 
-/** How far a channel has come on one orderer: unknown, block 0 stored, or taking part. */
+/** A channel's state on one orderer: unknown, genesis block stored, or participating. */
 export const joinStates = ['none', 'prepared', 'active'] as const;
 export type JoinState = (typeof joinStates)[number];
 
@@ -270,12 +278,12 @@ export interface JoinReply {
   readonly channel: string;
   readonly state: JoinState;
   readonly channels: number;
-  /** Whether the orderer has the removal of the channel on its disk. */
+  /** Whether the orderer has stored the block that removes the channel. */
   readonly removed: boolean;
-  /** Ids of the channels of this name that the orderer has left. */
+  /** The ids of channels with this name that the orderer has left. */
   readonly left: readonly string[];
   readonly height: number | null;
   readonly channelId: string | null;
-  /** Block 0 in base64; null where there is none. */
+  /** The genesis block in base64, or null if the orderer has none. */
   readonly genesis: string | null;
 }

@@ -1,7 +1,7 @@
 /**
- * Whether a reply answers the request it came for. Another client can make a service send the
- * answer to a different request to its reply subject. So a receipt or refusal counts only if it
- * names the channel and transaction of the request.
+ * Checks that a reply belongs to its request. Another client can make a service send an unrelated
+ * reply to this client's inbox, so a receipt or rejection is accepted only if it matches the
+ * request's channel and transaction.
  */
 import { utf8Decode } from '@cairn/ledger';
 import type { BusMessage } from '../bus.ts';
@@ -11,14 +11,14 @@ import { headerNames } from './subjects.ts';
 
 export interface Asked {
   readonly channel: string;
-  /** Hex; null where it is not known yet. */
+  /** The channel id in hex, or null if it is not known yet. */
   readonly channelId: string | null;
   readonly id?: string;
 }
 
 type Named = { readonly [field in keyof Asked]?: unknown };
 
-/** True unless the reply names another channel or transaction. A refusal may leave names out. */
+/** Returns false if the reply is for another channel or transaction. Missing fields match. */
 export function isAbout({ channel, channelId, id }: Named, asked: Asked): boolean {
   return (
     (channel === undefined || channel === asked.channel) &&
@@ -70,7 +70,7 @@ export function isRefusal(value: unknown): value is Refusal {
   );
 }
 
-/** The refusal in a message; `BAD_REPLY` for an error of another service, null for none. */
+/** Returns a message's rejection, `BAD_REPLY` for another service's error, or null for no error. */
 export function refusalIn(message: BusMessage): Refusal | null {
   const code = message.header(headerNames.errorCode);
   if (code === undefined) return null;

@@ -1,4 +1,4 @@
-/** Reads the headers of requests strictly: a malformed header is refused, never guessed. */
+/** Parses request headers strictly. A malformed value is rejected rather than guessed at. */
 import { type Authorship, decodeKey, fromHex, LedgerError, SIGNATURE_BYTES } from '@cairn/ledger';
 import type { SubmissionCode } from './error-table.ts';
 import { headerNames } from './subjects.ts';
@@ -12,7 +12,7 @@ export interface HeaderSource {
   header(name: string): string | undefined;
 }
 
-/** A whole number of milliseconds in [0, max], the default if absent, null if malformed. */
+/** Parses milliseconds, capped at `maxMs`. Returns the default if absent, or null if malformed. */
 function millisecondsOf(
   source: HeaderSource,
   name: string,
@@ -28,7 +28,7 @@ function millisecondsOf(
 export const timeoutMsOf = (source: HeaderSource): number | null =>
   millisecondsOf(source, headerNames.timeoutMs, TIMEOUT_MS_DEFAULT, TIMEOUT_MS_MAX);
 
-/** Undefined for a first attempt, and where the value makes no sense: nothing is refused for it. */
+/** Returns undefined for a first attempt or an invalid value, which does not fail the request. */
 export function sentWithinMsOf(source: HeaderSource): number | undefined {
   const text = source.header(headerNames.sentWithinMs) ?? '';
   return /^[0-9]{1,12}$/.test(text) ? Number(text) : undefined;
@@ -42,19 +42,19 @@ export interface RequestProblem {
   readonly message: string;
 }
 
-/** Author and signature of a bare submission: both, or neither (null). */
+/** Returns the author and signature headers of a bare submission, or null if both are absent. */
 export function authorshipOf(source: HeaderSource): Authorship | null | RequestProblem {
   const author = source.header(headerNames.author) ?? '';
   const signature = source.header(headerNames.signature) ?? '';
   if (author === '' && signature === '') return null;
   if (author === '' || signature === '') {
-    return badHeader('Cairn-Author and Cairn-Signature are given together or not at all.');
+    return badHeader('Cairn-Author and Cairn-Signature must both be present or both be absent.');
   }
   const key = decodeKey(author);
   if (key instanceof LedgerError) return badHeader(`Cairn-Author: ${key.message}`);
   const signatureBytes = hexOrNull(signature);
   if (signatureBytes?.length !== SIGNATURE_BYTES) {
-    return badHeader('Cairn-Signature is 64 bytes in hexadecimal.');
+    return badHeader('Cairn-Signature must be 64 bytes in hexadecimal.');
   }
   return { author: key, signature: signatureBytes };
 }

@@ -1,9 +1,9 @@
 /**
- * Every subject and header name of Cairn, in one place.
+ * All of Cairn's subjects and header names.
  *
- * Channel and orderer names are one NATS token each, and never one of the words used as a subject's
- * verb: otherwise the permission for one subject would reach another. `parse` functions never
- * throw: they return null for all other subjects.
+ * Channel and orderer names are single NATS tokens, and must not equal a subject verb, because a
+ * permission for one subject would then match another. The `parse` functions return null for
+ * unrecognized subjects and never throw.
  */
 
 import { isName } from '@cairn/ledger';
@@ -13,7 +13,7 @@ export const isSubjectPrefix = (prefix: string): boolean => /^[A-Za-z0-9_-]{1,64
 
 export const defaultSubjectPrefix = 'cairn';
 
-/** Reserved words in the place of an orderer: several receivers, and any orderer that can answer. */
+/** Reserved tokens in the orderer position: several recipients, or any orderer that can reply. */
 export const MEMBERS = 'members';
 export const ANY_ORDERER = 'any';
 
@@ -22,18 +22,18 @@ export const EVERY_USER = '*';
 /** Names of the headers in requests and replies. NATS matches them exactly. */
 export const headerNames = {
   transactionId: 'Nats-Msg-Id',
-  /** In requests: the hash of block 0. An orderer whose channel has another one refuses the request. */
+  /** The expected channel id. An orderer rejects the request if its channel has a different id. */
   channelId: 'Cairn-Channel-Id',
   timeoutMs: 'Cairn-Timeout-Ms',
   waitMs: 'Cairn-Wait-Ms',
-  /** Of a repeated request: its transactions were first sent within so many milliseconds. */
+  /** On a retry, an upper bound on the milliseconds since the transactions were first sent. */
   sentWithinMs: 'Cairn-Sent-Within-Ms',
   author: 'Cairn-Author',
   signature: 'Cairn-Signature',
   accept: 'Accept',
   contentType: 'Content-Type',
   block: 'Cairn-Block',
-  /** In `fetch` and `deliver` requests for bytes: the most blocks that one reply may contain. */
+  /** In binary `fetch` and `deliver` requests, the maximum number of blocks per reply. */
   blocksMax: 'Cairn-Blocks-Max',
   /** The number of consecutive blocks in a reply, if there is more than one. */
   blockCount: 'Cairn-Block-Count',
@@ -41,17 +41,17 @@ export const headerNames = {
   status: 'Status',
   errorCode: 'Nats-Service-Error-Code',
   error: 'Nats-Service-Error',
-  /** At the end of a stream, whose last message has no body: the code of the refusal. */
+  /** The error code in the final message of a stream, which has no body. */
   refusal: 'Cairn-Refusal',
   timeMs: 'Cairn-Time-Ms',
   drained: 'Cairn-Drained',
-  /** In answers of `info`: for how long the orderer has known the present leader. */
+  /** In `info` replies, how long the orderer has known the current leader. */
   leaderForMs: 'Cairn-Leader-For-Ms',
-  /** Number of blocks in the log of the orderer that answers `info`, committed or not. */
+  /** In `info` replies, the number of blocks in the orderer's log, committed or not. */
   logHeight: 'Cairn-Log-Height',
   diskRoomBytes: 'Cairn-Disk-Room-Bytes',
   diskBytesPerDay: 'Cairn-Disk-Bytes-Per-Day',
-  /** Orderers on which the requested data is damaged, and which forwarded the request. */
+  /** The orderers that forwarded the request because their copy of the data is damaged. */
   damagedOn: 'Cairn-Damaged-On',
   traceparent: 'traceparent',
   tracestate: 'tracestate',
@@ -66,7 +66,7 @@ export const contentTypes = {
 
 type ContentType = (typeof contentTypes)[keyof typeof contentTypes];
 
-/** Whether the header `Accept` names the type: alone or in a list, in any case (RFC 9110, 12.5.1). */
+/** Whether the `Accept` header lists the type. Case-insensitive (RFC 9110 section 12.5.1). */
 export function accepts(accept: string | undefined, type: ContentType): boolean {
   if (accept === undefined || accept === type) return accept === type;
   return accept.split(',').some((each) => each.split(';')[0]!.trim().toLowerCase() === type);
@@ -82,10 +82,11 @@ export interface RaftAddress extends PeerAddress {
 }
 
 /**
- * The subjects under one prefix. Requests to a channel end in a user token if a user was named: only that user's
- * allow-list contains the subject, so the NATS server vouches for the sender. Otherwise the sender is unknown.
+ * Returns the subjects under one prefix. If a user is given, channel requests end in a user token.
+ * Only that user is allowed to publish on such a subject, so the NATS server authenticates the
+ * sender. Without a token, the sender is unknown.
  *
- * `user`: the sender of the requests, or `EVERY_USER` to subscribe to requests of users.
+ * `user` is the sender of the requests, or `EVERY_USER` to subscribe to all users' requests.
  */
 export function subjectsOf(prefix: string = defaultSubjectPrefix, user: string | null = null) {
   const toAny = user === null ? '' : `.${ANY_ORDERER}.${user}`;
@@ -107,48 +108,48 @@ export function subjectsOf(prefix: string = defaultSubjectPrefix, user: string |
     info: request('info'),
     infoFrom: requestTo('info'),
     events: (channel: string) => `${prefix}.${channel}.events`,
-    /** One orderer's state of a channel, for viewers; `*`: that of each orderer. */
+    /** Carries one orderer's view of a channel to viewers. Pass `*` to match all orderers. */
     state: (channel: string, orderer: string) => `${prefix}.${channel}.state.${orderer}`,
-    /** Viewers publish here to receive a channel's state; `*`: that of any channel. */
+    /** Viewers publish here to request a channel's state. Pass `*` to match all channels. */
     watch: (channel: string) => `${prefix}.${channel}.watch`,
     configure: (channel: string) => `${prefix}.${channel}.configure`,
     raft: ({ channel, to, from }: RaftAddress) => `${prefix}.${channel}.raft.${to}.${from}`,
-    /** One channel's Raft frames for several members together. The frames list their receivers. */
+    /** Carries a channel's Raft frames to several members at once. Each frame lists recipients. */
     raftToMembers: (channel: string, from: string) =>
       `${prefix}.${channel}.raft.${MEMBERS}.${from}`,
-    /** To subscribe: frames for several members of a channel together, from any sender. */
+    /** The subscription for `raftToMembers` frames from any sender. */
     raftForMembers: (channel: string) => `${prefix}.${channel}.raft.${MEMBERS}.*`,
-    /** To subscribe: one channel's Raft frames for one orderer, from any sender. */
+    /** The subscription for a channel's Raft frames to one orderer, from any sender. */
     raftFor: (channel: string, to: string) => `${prefix}.${channel}.raft.${to}.*`,
     heartbeat: ({ to, from }: PeerAddress) => `${prefix}.heartbeat.${to}.${from}`,
     heartbeatFor: (to: string) => `${prefix}.heartbeat.${to}.*`,
     admin: (orderer: string, verb: string) => `${prefix}.admin.${orderer}.${verb}`,
     /** `to` is `members` for the subjects of `raftToMembers`. */
-    parseRaft: remembered((subject) => parseRaft(prefix, subject)),
-    parseHeartbeat: remembered((subject) => parseHeartbeat(prefix, subject)),
+    parseRaft: memoize((subject) => parseRaft(prefix, subject)),
+    parseHeartbeat: memoize((subject) => parseHeartbeat(prefix, subject)),
   };
 }
 
 export type Subjects = Readonly<ReturnType<typeof subjectsOf>>;
 
-/** The user in `<prefix>.<channel>.<verb>.<to>.<user>`, for whom NATS vouches; null without one. */
+/** Returns the authenticated user in `<prefix>.<channel>.<verb>.<to>.<user>`, or null if absent. */
 export function userIn(subject: string): string | null {
   const tokens = subject.split('.');
   return tokens.length === 5 ? tokens[4]! : null;
 }
 
 /** Enough for a thousand channels with ten members each. */
-const REMEMBERED_MAX = 10_000;
+const CACHED_SUBJECTS_MAX = 10_000;
 
-/** Caches valid subjects: every frame has one, and few are different. */
-function remembered<Address>(parse: (subject: string) => Address | null) {
+/** Caches parsed subjects, because every frame has a subject and few of them are distinct. */
+function memoize<Address>(parse: (subject: string) => Address | null) {
   const known = new Map<string, Address>();
   return (subject: string): Address | null => {
     const before = known.get(subject);
     if (before !== undefined) return before;
     const address = parse(subject);
     if (address === null) return null;
-    if (known.size >= REMEMBERED_MAX) known.clear();
+    if (known.size >= CACHED_SUBJECTS_MAX) known.clear();
     known.set(subject, address);
     return address;
   };

@@ -1,6 +1,7 @@
 /**
- * The header `traceparent` (W3C Trace Context, level 1). Version 00 is read exactly, a later one by
- * its known part, and any other value is ignored. Cairn makes no spans, so it passes the header on.
+ * Parses the `traceparent` header (W3C Trace Context, level 1). Version 00 is parsed strictly,
+ * later versions are parsed by their known prefix, and other values are ignored. Cairn creates no
+ * spans, so it forwards the header unchanged.
  */
 
 export interface Trace {
@@ -8,7 +9,7 @@ export interface Trace {
   readonly traceId: string;
   readonly spanId: string;
   readonly flags: string;
-  /** Whether the trace is to be recorded, as its originator decided. */
+  /** Whether the trace's originator chose to record it. */
   readonly isSampled: boolean;
 }
 
@@ -27,12 +28,12 @@ export function parseTraceparent(text: string | undefined): Trace | null {
   return { traceparent: text, traceId, spanId, flags, isSampled };
 }
 
-/** `tracestate`, to be passed on unread; null if it cannot be sent as a header. */
+/** Returns `tracestate` for forwarding, or null if it is not a valid header value. */
 export function tracestateOf(text: string | undefined): string | null {
   return text !== undefined && /^[\x20-\x7e]{1,512}$/.test(text) ? text : null;
 }
 
-/** The fields of a log line, with the names of OpenTelemetry. */
+/** Returns log fields with the OpenTelemetry names. */
 export function traceFields({ traceId, spanId, flags }: Trace): Readonly<Record<string, string>> {
   return { trace_id: traceId, span_id: spanId, trace_flags: flags };
 }

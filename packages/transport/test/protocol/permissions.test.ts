@@ -12,6 +12,8 @@ test('what NATS refuses is said in words of the product', () => {
   );
   expect(deniedRequest(own.fetch('payments'))).toMatch(/^The user support may not read payments/);
   expect(deniedRequest(subjectsOf().submit('payments'))).toMatch(/^This login may not submit/);
-  expect(deniedRequest(own.configure('payments'))).toContain('the login of an administrator');
-  expect(deniedRequest(own.admin('orderer1', 'backup'))).toContain('the login of an administrator');
+  expect(deniedRequest(own.configure('payments'))).toContain('requires an administrator login');
+  expect(deniedRequest(own.admin('orderer1', 'backup'))).toContain(
+    'requires an administrator login',
+  );
 });
