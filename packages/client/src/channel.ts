@@ -1,8 +1,8 @@
 /**
- * The API for one channel: submit, fetch, follow, query, audit.
+ * The API for one channel: submit, fetch, follow, query and audit.
  *
- * Concurrent submissions share frames. Fetched blocks are verified against the channel id before
- * they are returned, unless the application opts out.
+ * Concurrent submissions are batched into frames. Fetched blocks are verified against the channel
+ * id before they are returned, unless the application opts out.
  */
 import {
   type Approval,
@@ -86,17 +86,17 @@ import {
   transactionOf,
 } from './submit/transactions.ts';
 
-/** Reading a range of blocks ends with an error when no block has come for this time. */
+/** Reading a range of blocks fails if no block arrives for this long. */
 const STALL_TIMEOUT_MS_DEFAULT = 30_000;
 
 export interface ChannelOptions extends ReaderOptions {
-  /** Signs submissions that name no author; null: they are not signed. */
+  /** Signs submissions that do not specify an author. If null, they are not signed. */
   readonly author: Signer | null;
   readonly administrator: Author | null;
   readonly ids: TransactionIds;
 }
 
-/** What belongs to one ledger, and is replaced when the name belongs to another one (`pin.ts`). */
+/** Per-ledger state, which is replaced if the channel is re-created (`pin.ts`). */
 interface Ledger {
   readonly pin: ChannelPin;
   readonly submitter: Submitter;
@@ -129,7 +129,7 @@ export class ChannelClient {
     return { pin, submitter, reader, audit };
   }
 
-  /** For a call that begins now; the call keeps it until its end. */
+  /** The ledger for a new call. A call uses the same ledger until it finishes. */
   get #current(): Ledger {
     const { pin } = this.#ledger;
     const { next } = pin;
@@ -142,19 +142,21 @@ export class ChannelClient {
   }
 
   /**
-   * The hash of block 0 in hex, given or taken from the first reply. Null before that. An id that was
-   * not given changes after a call has ended with `CHANNEL_MISMATCH`.
+   * The hex hash of the genesis block, as configured or learned from the first reply. Null until it
+   * is known. A learned id changes after a call fails with `CHANNEL_MISMATCH`.
    */
   get channelId(): string | null {
     return this.#current.pin.channelId;
   }
 
   /**
-   * Resolves when a majority of the channel's voters has the transaction on disk. Rejects with a `CairnError`: refused,
-   * or `OUTCOME_UNKNOWN` (504), after which submitting again under the error's `refusal.id` is always safe.
+   * Submits a transaction, and resolves with its receipt once a majority of the channel's voters
+   * has it on disk. Rejects with a `CairnError` if the transaction is rejected or its outcome is
+   * unknown. After `OUTCOME_UNKNOWN` (504), it is always safe to resubmit with the error's
+   * `refusal.id`.
    *
    * @example
-   * const { block } = await payments.submit('pay 5 to alice', { id: 'order-17' });
+   * const { block } = await payments.submit('pay 5 to alice', { id: 'payment-17' });
    */
   async submit(payload: Uint8Array | string, options: SubmitOptions = {}): Promise<Receipt> {
     const { ids } = this.#options;
@@ -186,13 +188,16 @@ export class ChannelClient {
   }
 
   /**
-   * Submits all transactions and yields their outcomes in input order. Refusals are yielded, not
-   * thrown. An error of the input is thrown after the outcomes of the transactions read before it.
+   * Submits many transactions and yields their outcomes in input order. Rejections are yielded, not
+   * thrown. If the input throws, the error is rethrown after the outcomes of all earlier
+   * transactions.
    *
-   * Nothing is submitted before somebody reads the outcomes. `await` reads those of an array, and gives them as a list.
+   * Nothing is submitted until the outcomes are read. If the input is an array, you can also
+   * `await` the result to get an array of outcomes.
    *
    * @example
-   * for await (const { id, outcome } of payments.submitMany([{ id: 'order-17', payload: 'pay 5' }])) {
+   * const submissions = [{ id: 'payment-17', payload: 'pay 5' }];
+   * for await (const { id, outcome } of payments.submitMany(submissions)) {
    *   if (!isReceipt(outcome)) console.log(id, outcome.error.message);
    * }
    */
@@ -255,7 +260,8 @@ export class ChannelClient {
   }
 
   /**
-   * A verified block. `newest`, `oldest` and `config` are those of the answering orderer. The next block is waited for.
+   * Fetches and verifies a block. `newest`, `oldest` and `config` are resolved by the responding
+   * orderer. A request for the next block waits for it to be created.
    *
    * @example
    * const { transactions } = await payments.block(17);
@@ -267,17 +273,18 @@ export class ChannelClient {
   }
 
   /**
-   * The text of a `.tlog-proof` file: that the transaction with this id is in the channel, for anyone who has
-   * block 0. Waits until a majority of the voters has certified it.
+   * Returns the contents of a `.tlog-proof` file, with which anyone who has the genesis block can
+   * verify that the transaction is in the channel. Waits until a majority of the voters has
+   * certified the transaction.
    *
    * @example
-   * await writeFile('order-17.tlog-proof', await payments.prove('order-17'));
+   * await writeFile('payment-17.tlog-proof', await payments.prove('payment-17'));
    */
   prove(id: string, options: ProveOptions = {}): Promise<string> {
     return this.#reader.prove(id, options);
   }
 
-  /** This orderer's own copy, for audits. One that differs from the others does not verify. */
+  /** Fetches one orderer's copy of a block, for audits. A divergent copy fails verification. */
   blockOf(orderer: string, name: BlockName, options: BlockOptions = {}): Promise<VerifiedBlock> {
     return this.#reader.block(name, options, orderer);
   }
@@ -290,26 +297,31 @@ export class ChannelClient {
     return this.#reader.batch(orderer, from, blocksMax);
   }
 
-  /** A light client that asks the orderers over this connection: `await light.update()`. */
+  /** Creates a light client that uses this connection. Call its `update` method to synchronize. */
   light(options: LightOptions = {}): Promise<LightClient> {
     return this.#reader.certified.openLight(options);
   }
 
-  /** The newest state, for readers that begin with it; `before`: an older one. No answer is believed. */
+  /**
+   * Finds the latest state for a new reader, starting from the older state `before` if it is given.
+   * All replies are verified.
+   */
   findState(before: string | null = null): Promise<FoundState> {
     return this.#reader.certified.findState(before);
   }
 
   /**
-   * A text or tile of the tree over the blocks, as `fetch` gives it on NATS: `checkpoint`, `update 17`,
-   * `proof 17 0` or `tile/0/000`. Nothing is verified: pass it to a `LightClient` or `verifyProof`.
+   * Fetches data from the Merkle tree over the blocks, as the NATS `fetch` endpoint returns it.
+   * Example requests are `checkpoint`, `update 17`, `proof 17 0` and `tile/0/000`. The result is
+   * not verified, so pass it to a `LightClient` or to `verifyProof`.
    */
   readTree(request: string, options: BlockOptions = {}): Promise<Uint8Array> {
     return this.#reader.tree(request, options);
   }
 
   /**
-   * Blocks in order without gaps; by default from the oldest to the newest. Reads only while it is iterated over.
+   * Iterates over a range of blocks, in order and without gaps. The default range is from the
+   * oldest block to the newest. Blocks are fetched only as the iteration advances.
    *
    * @example
    * for await (const { number } of payments.blocks({ from: 5, to: 9 })) console.log(number);
@@ -326,8 +338,9 @@ export class ChannelClient {
   }
 
   /**
-   * Blocks in order without gaps, then each new one. Survives lost connections and leader changes. `next`, the default
-   * start, is the block after the newest one when the iteration begins.
+   * Iterates over blocks in order and without gaps, and then waits for new ones. Continues across
+   * reconnects and leader changes. The default start, `next`, is the block after the one that is
+   * newest when the iteration begins.
    *
    * @example
    * for await (const { transactions } of payments.follow({ from: 'oldest', until: stop.signal })) {
@@ -340,20 +353,26 @@ export class ChannelClient {
     return following(options, (range) => reader.stream(range));
   }
 
-  /** Without transactions. Checks the channel, the order and the hash chain, but no signatures. */
+  /**
+   * Like `follow`, but yields headers. Checks the channel, order and hash chain, not signatures.
+   */
   followHeaders(options: FollowOptions = {}): AsyncIterableIterator<HeaderJson> {
     checkOptions('followHeaders', options, followChecks);
     const reader = this.#reader;
     return following(options, (range) => reader.headers(range));
   }
 
-  /** Rejects with `BLOCK_NOT_FOUND`: if an application has seen the block, the channel was created anew. */
+  /**
+   * Rejects with `BLOCK_NOT_FOUND` if the block does not exist. If the application has seen that
+   * block before, the channel has been re-created.
+   */
   requireBlock(number: number, options: ReadOptions = {}): Promise<void> {
     return this.#reader.requireBlock(number, options);
   }
 
   /**
-   * Height, leader and members, as known to the answering orderer, which has every block of this client's receipts.
+   * Returns the channel's height, leader and members, as known to the responding orderer. That
+   * orderer has every block for which this client has received a receipt.
    *
    * @example
    * const { height, leader } = await payments.info();
@@ -362,17 +381,17 @@ export class ChannelClient {
     return this.#reader.info(options);
   }
 
-  /** This orderer's own information, for audits. */
+  /** Returns one specific orderer's view of the channel, for audits. */
   infoOf(orderer: string, options: ReadOptions = {}): Promise<InfoReply> {
     return this.#reader.info(options, orderer);
   }
 
-  /** The settings in force and the nodes that fill the members, from a verified block. */
+  /** Returns the current settings and the members' nodes, read from a verified config block. */
   async configuration(options: ReadOptions = {}): Promise<Configuration> {
     const info = await this.info(options);
     const { configNumber, settledBy } = info;
     const block = await this.#reader.knownBlock(configNumber, options);
-    // An orderer that lags behind, or lies, names older settings than a majority has certified.
+    // A lagging or dishonest orderer may report an older configuration than the certified one.
     const certified = this.#reader.certified.height.head?.configNumber ?? 0;
     const isOld = certified > configNumber;
     return configurationIn(
@@ -382,10 +401,10 @@ export class ChannelClient {
   }
 
   /**
-   * Asks the leader to change the settings, which needs an administrator's login. Resolves with the
-   * receipt of the config block, or with null for a dry run that would be accepted. The Raft nodes
-   * are adapted to the members afterwards. Without `approvals` the change is signed with the
-   * administrator's seed, if it lies beside that of the login (`admin.signing.nk`).
+   * Changes the channel's settings. Requires an administrator's login. Resolves with the receipt of
+   * the config block, or with null for a successful dry run. The Raft nodes are adjusted to the new
+   * members afterward. If `approvals` is omitted, the change is signed with the administrator's
+   * signing seed (`admin.signing.nk`), provided that it is next to the login seed.
    */
   configure(settings: ChannelSettings, options: ConfigureOptions): Promise<Receipt | null> {
     checkOptions('configure', options, configureChecks);
@@ -398,7 +417,7 @@ export class ChannelClient {
     );
   }
 
-  /** Those that the channel asks for and this client can give. */
+  /** Returns the approvals that the channel requires and this client can provide. */
   async #approvalsOf(settings: ChannelSettings, options: ConfigureOptions): Promise<Approval[]> {
     const { timeoutMs, signal, settledBy } = options;
     const { administrator, crypto } = this.#options;
@@ -415,22 +434,25 @@ export class ChannelClient {
   }
 
   /**
-   * Whether a transaction is committed, and where; `pending` or `unknown` otherwise.
+   * Looks up a transaction by id. Returns its position if it is committed, and otherwise the state
+   * `pending` or `unknown`.
    *
    * @example
-   * const { state, block, timestampMs } = await payments.transaction('order-17');
+   * const { state, block, timestampMs } = await payments.transaction('payment-17');
    */
   transaction(id: string, options: ReadOptions = {}): Promise<TransactionReply> {
     return this.#reader.transaction(id, options);
   }
 
-  /** Whether the author named in a transaction of this channel signed it; false for one without author. */
+  /**
+   * Verifies a transaction's author signature for this channel. Returns false if it is unsigned.
+   */
   isSignedByAuthor(transaction: Transaction): boolean {
     const { channelId } = this;
     return channelId !== null && this.#authors.isSigned(transaction, asHash(fromHex(channelId)));
   }
 
-  /** A signature covers the channel id, so an unknown id is requested first. */
+  /** The signature covers the channel id, so this fetches the id first if it is unknown. */
   async #sign(
     pin: ChannelPin,
     transaction: Transaction,

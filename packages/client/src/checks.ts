@@ -20,9 +20,9 @@ import type {
   SubmitOptions,
 } from './options.ts';
 import { isSignal } from './signals.ts';
-import { slipOf } from './slips.ts';
+import { findIntendedOption } from './typos.ts';
 
-/** Returns what the value must be, as the end of a sentence, or null if it is valid. */
+/** Returns null for a valid value, or a description of valid values that follows "must be". */
 export type Check = (value: unknown) => string | null;
 
 export type Checks<Options> = Readonly<Record<keyof Options, Check>>;
@@ -33,7 +33,7 @@ const must =
     holds(value) ? null : what;
 
 export const text = must((value) => typeof value === 'string' && value !== '', 'text');
-const truth = must((value) => typeof value === 'boolean', 'true or false');
+const boolean = must((value) => typeof value === 'boolean', 'true or false');
 const bytes = must((value) => asBytes(value) !== null, 'bytes (a Uint8Array)');
 export const duration = must(
   (value) => typeof value === 'number' && value >= 0 && value < Number.POSITIVE_INFINITY,
@@ -54,7 +54,7 @@ export const channelChecks: Checks<ChannelChoice> = {
   channelId: text,
   genesis: bytes,
   state: text,
-  verify: truth,
+  verify: boolean,
   author,
 };
 
@@ -73,7 +73,7 @@ export const submitChecks: Checks<SubmitOptions> = {
       isBytes(Reflect.get(Object(value), 'signature'), SIGNATURE_BYTES),
     '{ author, signature }: Uint8Arrays of 32 and 64 bytes',
   ),
-  certified: truth,
+  certified: boolean,
   trace: must(
     (value) => typeof Reflect.get(Object(value), 'traceparent') === 'string',
     'headers of W3C Trace Context: { traceparent, tracestate? }',
@@ -86,7 +86,7 @@ export const submitManyChecks: Checks<SubmitManyOptions> = {
     (value) => typeof value === 'number' && !Number.isNaN(value),
     'a whole number, or Infinity',
   ),
-  untilCommitted: truth,
+  untilCommitted: boolean,
 };
 
 export const readChecks: Checks<ReadOptions> = { timeoutMs: duration, signal };
@@ -96,15 +96,15 @@ export const proveChecks: Checks<ProveOptions> = { ...readChecks, state: text };
 export const blockChecks: Checks<BlockOptions> = {
   ...readChecks,
   waitMs: duration,
-  certified: truth,
+  certified: boolean,
 };
 
 export const configureChecks: Checks<ConfigureOptions> = {
   ...readChecks,
   settledBy: text,
   approvals: must(Array.isArray, 'a list of approvals'),
-  dryRun: truth,
-  force: truth,
+  dryRun: boolean,
+  force: boolean,
 };
 
 const endOf = (...names: readonly string[]): Check =>
@@ -143,7 +143,7 @@ export const followChecks: Checks<FollowOptions> = {
   onConnectionChange: must((value) => typeof value === 'function', 'a function'),
 };
 
-/** Calls that order, change something, or choose a ledger: a slip there does something else than its author meant. */
+/** Calls in which an ignored typo would silently change what is written, or to which ledger. */
 const strictCalls: ReadonlySet<string> = new Set([
   'connect',
   'channel',
@@ -152,25 +152,28 @@ const strictCalls: ReadonlySet<string> = new Set([
   'configure',
 ]);
 
-/** Programs written against the first release pass unknown options. `slips.ts` says which of them are refused. */
+/**
+ * Validates options. Unknown options only cause a warning, because applications written for the
+ * first release pass them. Likely typos (`typos.ts`) are rejected in strict calls.
+ */
 export function checkOptions<Options extends object>(
   call: string,
   options: Options,
   checks: Checks<Options>,
 ): void {
   const isStrict = strictCalls.has(call);
-  if (options === null || typeof options !== 'object' || (isStrict && isNoRecord(options))) {
+  if (options === null || typeof options !== 'object' || (isStrict && isWrongContainer(options))) {
     throw malformed(`${call} takes its options as an object, not ${kindOf(options)}.`);
   }
-  // Runs for each submission, so no list of names is made.
+  // This runs for every submission, so avoid allocating an array of names.
   for (const name in options) {
     if (Object.hasOwn(checks, name)) checkOption(call, name, options, checks);
     else if (options[name] !== undefined) unknownOption(call, name, options, checks);
   }
-  // `for in` leaves out what a class defines.
+  // `for...in` skips the getters and methods that a class defines.
   for (const name of namesOfClasses(options)) {
     if (Object.hasOwn(checks, name)) checkOption(call, name as keyof Options, options, checks);
-    else if (isStrict) refuseSlip(call, name, options, checks);
+    else if (isStrict) rejectTypo(call, name, options, checks);
   }
 }
 
@@ -187,24 +190,24 @@ function checkOption<Options extends object>(
 }
 
 function unknownOption(call: string, name: string, options: object, checks: object): void {
-  if (strictCalls.has(call)) refuseSlip(call, name, options, checks);
+  if (strictCalls.has(call)) rejectTypo(call, name, options, checks);
   warnOnce(`${call} has no option ${JSON.stringify(name)}. ${advice(name, checks)}`);
 }
 
-function refuseSlip(call: string, name: string, options: object, checks: object): void {
+function rejectTypo(call: string, name: string, options: object, checks: object): void {
   const missing = Object.keys(checks).filter((each) => Reflect.get(options, each) === undefined);
-  const meant = slipOf(name, missing);
+  const meant = findIntendedOption(name, missing);
   if (meant === null) return;
   throw malformed(`${call} has no option ${JSON.stringify(name)}. Did you mean ${meant}?`);
 }
 
-/** Also of another realm, whose `Object.prototype` is another one. */
+/** Also recognizes plain objects from another realm, which has its own `Object.prototype`. */
 function isPlain(options: object): boolean {
   const type = Object.getPrototypeOf(options);
   return type === null || Object.getPrototypeOf(type) === null;
 }
 
-/** What the prototypes define, without that of every object. */
+/** Returns the property names in the prototype chain, excluding those of `Object.prototype`. */
 function namesOfClasses(options: object): string[] {
   const type = Object.getPrototypeOf(options);
   if (isPlain(options)) return [];
@@ -214,8 +217,8 @@ function namesOfClasses(options: object): string[] {
   return [...own, ...namesOfClasses(type)];
 }
 
-/** A list, a Map, a signal or the promise of options has none of them, and would be ignored. */
-function isNoRecord(options: object): boolean {
+/** Detects an array, Map, signal or promise passed as options, which would be silently ignored. */
+function isWrongContainer(options: object): boolean {
   if (isPlain(options)) return false;
   return (
     Symbol.iterator in options ||
@@ -224,20 +227,20 @@ function isNoRecord(options: object): boolean {
   );
 }
 
-/** Enough for the options of every call, so that names made at run time do not fill the memory. */
+/** Bounds the memory used if option names are generated at run time. */
 const WARNINGS_MAX = 100;
 const warnings = new Set<string>();
 
-export function warnOnce(sentence: string): void {
-  if (warnings.has(sentence) || warnings.size >= WARNINGS_MAX) return;
-  warnings.add(sentence);
-  process.emitWarning(sentence, { code: 'UNKNOWN_OPTION' });
+export function warnOnce(message: string): void {
+  if (warnings.has(message) || warnings.size >= WARNINGS_MAX) return;
+  warnings.add(message);
+  process.emitWarning(message, { code: 'UNKNOWN_OPTION' });
 }
 
 function advice(name: string, checks: object): string {
   const known = Object.keys(checks);
   const nearest = nearestOf(name, known);
-  return nearest === null ? `It has ${known.join(', ')}.` : `Did you mean ${nearest}?`;
+  return nearest === null ? `Valid options are ${known.join(', ')}.` : `Did you mean ${nearest}?`;
 }
 
 export const malformed = (message: string): CairnError =>

@@ -1,8 +1,8 @@
 /**
- * The client: one connection and its channels.
+ * The client, which consists of one connection and its channels.
  *
- * Applications use `connect`. `createClient` takes the ports and is for tests, simulation and
- * processes that have a bus already.
+ * Applications use `connect`. `createClient` takes its dependencies as arguments, for tests, the
+ * simulator, and processes that already have a bus.
  */
 import { type Crypto, decodeGenesis, isName, LedgerError, toHex } from '@cairn/ledger';
 import { type Clock, nodeCrypto, type Random, realClock, realRandom } from '@cairn/platform';
@@ -36,23 +36,23 @@ export interface ClientPorts {
   readonly random: Random;
   readonly crypto: Crypto;
   readonly prefix?: string | undefined;
-  /** NATS user of the bus, if requests must name it. */
+  /** The NATS user of the bus, if request subjects must include it. */
   readonly user?: string | undefined;
-  /** For calls that name no other time; default 10,000. */
+  /** The timeout for calls that do not specify one. Defaults to 10,000. */
   readonly timeoutMs?: number | undefined;
-  /** Signs changes of settings for which no approvals are given. */
+  /** Signs configuration changes when the caller provides no approvals. */
   readonly administrator?: Author | undefined;
 }
 
 const optionNames = { servers: '`servers`', credentials: '`credentials`', user: '`user`' };
 
 /**
- * Without options it connects to the local cluster (`cairn up`), or to what the variables of the
- * command line name. Rejects at once with `MALFORMED_REQUEST`, `CREDENTIALS_INVALID`,
- * `NATS_NOT_TRUSTED`, `NOT_AUTHENTICATED` or `NOT_ALLOWED`, and after `connectTimeoutMs` with
- * `NO_NATS`. Once connected, the client reconnects without limit.
+ * Connects to Cairn. Without options, it uses the same environment variables as the CLI, or the
+ * local cluster (`cairn up`).
  *
- * The connection keeps the program running until `close`.
+ * Rejects immediately with `MALFORMED_REQUEST`, `CREDENTIALS_INVALID`, `NATS_NOT_TRUSTED`,
+ * `NOT_AUTHENTICATED` or `NOT_ALLOWED`, or with `NO_NATS` after `connectTimeoutMs`. Once connected,
+ * the client reconnects indefinitely, and keeps the process alive until you call `close`.
  *
  * @example
  * const client = await connect({ servers: 'nats://10.0.0.1:4222', credentials: 'keys/shop.nk' });
@@ -71,7 +71,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Client> {
   return createClient(bus, { ...ports, user: user ?? undefined, administrator });
 }
 
-/** The client closes the bus when it is closed. */
+/** Creates a client on an existing bus. Closing the client also closes the bus. */
 export function createClient(bus: Bus, ports: ClientPorts): Client {
   checkPrefix(ports.prefix);
   checkUser(ports.user);
@@ -99,8 +99,9 @@ export class Client {
   }
 
   /**
-   * Returns the same `ChannelClient` for the same choice, so that all submissions share frames. `genesis` or `channelId`
-   * pins the ledger; without either, the first reply is trusted.
+   * Returns the client for a channel. Calls with the same arguments return the same
+   * `ChannelClient`, so that their submissions are batched together. Pass `genesis` or `channelId`
+   * to pin the ledger; otherwise the first reply is trusted.
    *
    * @example
    * const payments = client.channel('payments', { genesis: await readFile('payments.genesis') });
@@ -122,7 +123,7 @@ export class Client {
     return channel;
   }
 
-  /** Of the ledger that has this name now, whatever `channel` has pinned. Keeps nothing in memory. */
+  /** Describes the ledger that currently has this name, ignoring pinned ids. Caches nothing. */
   info(name: string, options: ReadOptions = {}): Promise<InfoReply> {
     checkChannelName(name);
     return new ChannelReader(this.#channelOptions(name, null, {}), this.#channelPorts()).info(
@@ -131,8 +132,8 @@ export class Client {
   }
 
   /**
-   * Ends open submissions with their last known outcome, and streams with `CLIENT_CLOSED`. A program that has nothing else
-   * to do ends then, and not before.
+   * Closes the connection. Open submissions end with their last known outcome, and streams end with
+   * `CLIENT_CLOSED`. The process cannot exit on its own until the client is closed.
    */
   async close(): Promise<void> {
     if (this.#closed.signal.aborted) return;
@@ -167,12 +168,12 @@ export class Client {
     if (genesis === undefined) return channelId ?? null;
     const decoded = decodeGenesis(this.#ports.crypto, genesis);
     if (decoded instanceof LedgerError) {
-      const message = `The genesis block given for ${channel} is not one: ${decoded.message}.`;
+      const message = `The genesis block given for ${channel} is invalid: ${decoded.message}.`;
       throw cairnError('VERIFICATION_FAILED', { channel, message });
     }
     const found = toHex(decoded.block.hash);
     if (channelId === undefined || channelId === found) return found;
-    const message = `The genesis block given for ${channel} has the hash ${found}, not the channel id given.`;
+    const message = `The genesis block given for ${channel} has the hash ${found}, which does not match the given channel id.`;
     throw cairnError('CHANNEL_MISMATCH', { channel, message });
   }
 }
@@ -188,11 +189,11 @@ function checkPrefix(prefix: string | undefined): void {
 }
 
 function checkUser(user: string | undefined): void {
-  const rule = 'is not the name of a user: use a-z, 0-9 and -, a letter first.';
+  const rule = 'is not a valid user name: use a-z, 0-9 and -, starting with a letter.';
   mustBe(user === undefined || isName(user), user, rule);
 }
 
 function checkChannelName(name: string): void {
-  const rule = 'is not the name of a channel: use a-z, 0-9 and -, a letter first.';
+  const rule = 'is not a valid channel name: use a-z, 0-9 and -, starting with a letter.';
   mustBe(typeof name === 'string' && isName(name), name, rule);
 }

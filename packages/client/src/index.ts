@@ -1,4 +1,4 @@
-/** The library applications use: submit, fetch, follow, verify. */
+/** The client library, with which applications submit, fetch, follow and verify transactions. */
 
 import './node-version.ts';
 
@@ -13,7 +13,7 @@ export {
   type TransactionReply,
 } from '@cairn/transport';
 export type { Configuration } from './administer/settings.ts';
-// Programs have the names of administration from here, too.
+// The administration API is also available from the main entry point.
 export * from './administration.ts';
 export { ChannelClient } from './channel.ts';
 export {

@@ -1,22 +1,22 @@
-/** The fixed limits of the client. They trade latency, memory and load, never durability. */
+/** The client's fixed limits. They affect latency, memory and load, but never durability. */
 
-/** Room for subject, reply subject and headers below the server's `max_payload`. */
+/** The part of the server's `max_payload` reserved for the subject, reply subject and headers. */
 export const ENVELOPE_BYTES = 4 * 1024;
 
 export const TIMEOUT_MS_DEFAULT = 10_000;
 
 /**
- * The timeout of the first attempt to submit. Short, because a paused orderer keeps its place in
- * the queue group until the broker drops it; another attempt under the same id is always safe.
+ * The timeout of the first submission attempt. It is short because a paused orderer stays in the
+ * queue group until the NATS server drops it, and retrying with the same id is always safe.
  */
 export const ATTEMPT_TIMEOUT_MS = 1_000;
 
-/** How long an orderer without the requested block may wait for it before it answers 404 ... */
+/** How long an orderer may wait for a block that it does not have yet before it returns 404. */
 export const READ_WAIT_MS = 1_000;
-/** ... so the timeout of one attempt to read is longer. */
+/** The timeout of one read attempt. It must be longer than `READ_WAIT_MS`. */
 export const READ_ATTEMPT_TIMEOUT_MS = 2_000;
-/** The first attempt to read what an orderer has already; each further one may take twice as long. */
+/** The initial timeout for reading data that an orderer already has. It doubles on each retry. */
 export const READ_PROMPT_MS = 500;
 
-/** Replies that do not match a request before it fails. */
+/** The number of mismatched replies after which a request fails. */
 export const STRANGE_REPLIES_MAX = 3;

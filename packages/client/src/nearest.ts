@@ -1,6 +1,6 @@
-/** The known name that a mistyped one was meant to be. */
+/** Suggests the known name that is closest to a mistyped one. */
 
-/** Number of letters to insert, remove, replace or swap with their neighbour. */
+/** Returns the edit distance: insertions, deletions, substitutions and adjacent transpositions. */
 export function distance(left: string, right: string): number {
   let beforeLast: readonly number[] = [];
   let last = Array.from({ length: right.length + 1 }, (_, i) => i);
@@ -17,9 +17,9 @@ export function distance(left: string, right: string): number {
   return last[right.length]!;
 }
 
-/** Null if no name is close: one letter in three may be wrong. */
+/** Returns the closest name, or null if even that name differs in over a third of its letters. */
 export function nearestOf(word: string, names: readonly string[]): string | null {
-  // A long word is no typing error, and comparing it takes long.
+  // Input this long is not a typo, and would be slow to compare.
   if (word.length > 64) return null;
   const close = names
     .map((name) => ({ name, edits: distance(word.toLowerCase(), name.toLowerCase()) }))

@@ -1,9 +1,9 @@
 /**
- * Refuses releases of Node.js that are too old with a sentence. Imported first, before anything
- * that such a release lacks is used.
+ * Throws a clear error on unsupported versions of Node.js. This module must be imported first,
+ * before any code that uses newer features.
  */
 
-/** As `engines` in package.json. */
+/** Must match `engines` in package.json. */
 export const NODE_VERSION_MIN = '20.19';
 
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);

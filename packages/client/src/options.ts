@@ -1,59 +1,69 @@
 /**
- * The options of the library's calls. `checks.ts` and `connect/connect-checks.ts` have a check for each.
+ * The options of the library's methods. `checks.ts` and `connect/connect-checks.ts` validate them.
  */
 import type { Approval, Authorship, Crypto, Signer } from '@cairn/ledger';
 import type { CairnError, NatsTls } from '@cairn/transport';
 
 /**
- * The path of a seed file, as `cairn user add` writes it, or of a `.creds` file. For an application
- * that has no file: `nkeySeed` is the seed itself (`SU...`), `credsFile` the text of a `.creds` file.
+ * The path of a seed file, as written by `cairn user add`, or of a `.creds` file. To pass
+ * credentials without a file, use `nkeySeed` for the seed (`SU...`) or `credsFile` for the contents
+ * of a `.creds` file.
  */
 export type Credentials = string | { readonly nkeySeed: string } | { readonly credsFile: string };
 
 /**
- * Signs transactions: a user of the local cluster, the path of a file with a signing seed (`NAME.signing.nk`, as
- * `cairn user add` writes it), or an object that signs.
+ * The author that signs transactions: the name of a user of the local cluster, the path of a
+ * signing seed file (`NAME.signing.nk`, as written by `cairn user add`), or a `Signer` object.
  */
 export type Author = string | Signer;
 
 export interface ConnectOptions {
   /**
-   * Such as `nats://127.0.0.1:4222`; `tls://` insists on TLS. Default: `CAIRN_NATS_URL`, otherwise the
-   * local cluster in `CAIRN_DIR`, in `.cairn` here or in the nearest directory above.
+   * The NATS server URLs, such as `nats://127.0.0.1:4222`. Use `tls://` to require TLS. Defaults to
+   * `CAIRN_NATS_URL`, and then to the local cluster in `CAIRN_DIR` or in the nearest `.cairn` at or
+   * above the working directory.
    */
   readonly servers?: string | readonly string[] | undefined;
-  /** Default: `CAIRN_CREDS` or `CAIRN_NKEY`, otherwise the seed of the local cluster's client. */
+  /** Defaults to `CAIRN_CREDS` or `CAIRN_NKEY`, and then to the local cluster's client seed. */
   readonly credentials?: Credentials | undefined;
-  /** Name of a context of the `nats` tool, which gives all that no other option gives. */
+  /** The name of a `nats` CLI context, which supplies any setting that other options omit. */
   readonly context?: string | undefined;
   /**
-   * Name of this application's NATS user, as given to `cairn user add`. Orderers count its requests
-   * towards its own share, and replies go to its own inbox. Default: the name of the seed file.
+   * The name of this application's NATS user, as passed to `cairn user add`. Orderers count its
+   * requests toward that user's fair share, and replies go to that user's inbox. Defaults to the
+   * name of the seed file.
    */
   readonly user?: string | undefined;
-  /** Default `_INBOX.<user>`, or `_INBOX` without a user. */
+  /** Defaults to `_INBOX.<user>`, or to `_INBOX` if there is no user. */
   readonly inboxPrefix?: string | undefined;
-  /** First token of all subjects; default `cairn`. */
+  /** The first token of all subjects. Defaults to `cairn`. */
   readonly prefix?: string | undefined;
-  /** Connection name in the monitoring of the NATS server. */
+  /** The connection name that appears in NATS server monitoring. */
   readonly name?: string | undefined;
   readonly crypto?: Crypto | undefined;
-  /** Certificates, as paths of PEM files. */
+  /** TLS certificates, as paths of PEM files. */
   readonly tls?: NatsTls | undefined;
-  /** How long to retry the first connection while no server answers; default 5,000. */
+  /** How long to retry the initial connection while no server responds. Defaults to 5,000. */
   readonly connectTimeoutMs?: number | undefined;
 }
 
 export interface ChannelChoice {
-  /** Hash of block 0 in hex. Default: that of `genesis`, or else the id in the first reply is trusted. */
+  /**
+   * The hex hash of the genesis block. Defaults to the hash of `genesis`. If both are omitted, the
+   * client trusts the id in the first reply.
+   */
   readonly channelId?: string | undefined;
-  /** The bytes of block 0 (`<channel>.genesis`): pins the channel id and saves a fetch. */
+  /**
+   * The genesis block (`<channel>.genesis`). Providing it pins the channel id and saves a fetch.
+   */
   readonly genesis?: Uint8Array | undefined;
-  /** `state` of a light client. Needed only after `cairn recover`, to tell what is certified. */
+  /** A light client's trusted state. Needed only to verify certification after `cairn recover`. */
   readonly state?: string | undefined;
-  /** False: skips signatures and the hash chain; only checks that each block is consistent. */
+  /**
+   * Set to false to skip signature and hash chain checks. Blocks are still checked for consistency.
+   */
   readonly verify?: boolean | undefined;
-  /** Signs all submissions that name no author themselves. */
+  /** The default author, which signs every submission that does not specify its own. */
   readonly author?: Author | undefined;
 }
 
@@ -64,76 +74,88 @@ export interface TraceHeaders {
 }
 
 export interface SubmitOptions {
-  /** A transaction with the same id and bytes is ordered at most once. Default: a new UUIDv7. */
+  /** The idempotency key: the same id and bytes are ordered at most once. Defaults to a UUIDv7. */
   readonly id?: string | undefined;
-  /** After this time it ends with `OUTCOME_UNKNOWN` or the last refusal; default 10,000. */
+  /**
+   * How long to retry before failing with `OUTCOME_UNKNOWN` or the last rejection. Defaults to
+   * 10,000.
+   */
   readonly timeoutMs?: number | undefined;
   /** Stops waiting and rejects with the signal's reason. The transaction may still be ordered. */
   readonly signal?: AbortSignal | undefined;
-  /** Signs the transaction for this channel. Default: the author of the channel's choice, if any. */
+  /** The author that signs the transaction. Defaults to the channel's `author` option, if set. */
   readonly author?: Author | undefined;
-  /** Author and signature of a transaction signed elsewhere for this channel and id. */
+  /**
+   * The author and signature of a transaction that was signed elsewhere for this channel and id.
+   */
   readonly authorship?: Authorship | undefined;
-  /** True: waits until a majority of the voters has certified it; `receipt.proof` is a `.tlog-proof` file. */
+  /**
+   * If true, waits until a majority of the voters has certified the transaction, and returns the
+   * contents of a `.tlog-proof` file in `receipt.proof`.
+   */
   readonly certified?: boolean | undefined;
-  /** Appears in the logs of the orderers. The transaction is sent in a request of its own. */
+  /** Trace headers for the orderers' logs. A traced transaction is sent in its own request. */
   readonly trace?: TraceHeaders | undefined;
 }
 
 export interface SubmitManyOptions {
-  /** For each transaction, from when it is read; default 10,000. */
+  /** The timeout for each transaction, counted from when it is read. Defaults to 10,000. */
   readonly timeoutMs?: number | undefined;
   /**
-   * Maximum number of open transactions. By default 8,000 to 64,000: more if the orderers are far
-   * away, fewer if transactions have more than 1,000 bytes.
+   * The maximum number of transactions in flight. By default it adapts between 8,000 and 64,000: it
+   * is higher if the orderers are far away, and lower if transactions exceed 1,000 bytes.
    */
   readonly concurrency?: number | undefined;
-  /** True: submits each one again until it is committed or refused for good. `timeoutMs` has no effect. */
+  /** If true, retries until a commit or a permanent rejection, and ignores `timeoutMs`. */
   readonly untilCommitted?: boolean | undefined;
 }
 
-/** The last block that an application has processed. A `VerifiedBlock` is one, and so is its JSON. */
+/** The last block that an application has processed. A `VerifiedBlock` or its JSON can be used. */
 export interface Place {
   readonly number: number;
-  /** In hex. */
+  /** The block hash in hex. */
   readonly hash: string;
-  /** Names the old ledger in the error. */
+  /** Used in the error message to identify the old ledger if the channel was re-created. */
   readonly channelId?: string | undefined;
 }
 
 export interface BlocksOptions {
-  /** `{ number, hash }`: after this block, which the channel must contain. */
+  /** The first block. `{ number, hash }` starts after that block, which must be in the channel. */
   readonly from?: number | 'oldest' | 'newest' | Place | undefined;
-  /** Inclusive. `newest`: the newest block at the start. */
+  /** The last block, inclusive. `newest` is the latest block when the iteration starts. */
   readonly to?: number | 'newest' | undefined;
-  /** Time without a block after which reading fails; default 30,000. */
+  /** How long to wait for the next block before failing. Defaults to 30,000. */
   readonly stallTimeoutMs?: number | undefined;
-  /** `data`: without config blocks. */
+  /** Returns only blocks of this kind. Use `data` to skip config blocks. */
   readonly kind?: 'data' | 'config' | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Called while the application waits for a block. `reason` is null when there is a connection again. */
+/** Called while the application is waiting for a block. `reason` is null on reconnection. */
 export type ConnectionListener = (connected: boolean, reason: CairnError | null) => void;
 
 export interface FollowOptions {
-  /** Default `next`: the next new block. `{ number, hash }`: after this block, which the channel must contain. */
+  /**
+   * The first block. Defaults to `next`, the next new block. `{ number, hash }` starts after that
+   * block, which must be in the channel.
+   */
   readonly from?: number | 'oldest' | 'newest' | 'next' | Place | undefined;
-  /** `data`: without config blocks. */
+  /** Returns only blocks of this kind. Use `data` to skip config blocks. */
   readonly kind?: 'data' | 'config' | undefined;
-  /** Ends the iteration without an exception, as after the last block. */
+  /** Ends the iteration normally, without throwing. */
   readonly until?: AbortSignal | undefined;
-  /** Ends the iteration, which throws the signal's reason. */
+  /** Ends the iteration by throwing the signal's reason. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Called with false and the reason when no blocks can arrive, because the connection or the orderer was lost,
-   * and with true once they can again. `follow` goes on by itself, and leaves out none.
+   * Called with false and the reason when blocks cannot arrive because the connection or the
+   * orderer was lost, and with true when they can again. `follow` resumes automatically and skips
+   * no blocks.
    */
   readonly onConnectionChange?: ConnectionListener | undefined;
 }
 
 export interface ReadOptions {
-  /** Deadline for the whole request; default 10,000. */
+  /** The timeout for the entire request, including retries. Defaults to 10,000. */
   readonly timeoutMs?: number | undefined;
   /** Stops waiting and rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
@@ -141,26 +163,27 @@ export interface ReadOptions {
 
 export interface ProveOptions extends ReadOptions {
   /**
-   * The text of `cairn channel info --state` that the reader of the proof has: then the proof follows from it
-   * alone. Default: from block 0, or from the state that the channel was opened with.
+   * The trusted state (the output of `cairn channel info --state`) that the proof's recipient has.
+   * The proof can then be verified from that state alone. Defaults to the state that the channel
+   * was opened with, or to the genesis block.
    */
   readonly state?: string | undefined;
 }
 
 export interface BlockOptions extends ReadOptions {
-  /** How long an orderer waits for one of the next blocks; default 1,000. */
+  /** How long an orderer waits for a block that does not exist yet. Defaults to 1,000. */
   readonly waitMs?: number | undefined;
-  /** True: waits until a majority of the voters has certified the block. */
+  /** If true, waits until a majority of the voters has certified the block. */
   readonly certified?: boolean | undefined;
 }
 
 export interface ConfigureOptions extends ReadOptions {
-  /** `settledBy` of the `Configuration` that was changed. */
+  /** The `settledBy` value of the `Configuration` on which the change is based. */
   readonly settledBy: string;
-  /** Needed where the channel has a policy for administrators. */
+  /** The administrators' approvals. Required if the channel has an admins policy. */
   readonly approvals?: readonly Approval[] | undefined;
-  /** Only asks whether the change would be accepted. */
+  /** If true, checks whether the change would be accepted, without applying it. */
   readonly dryRun?: boolean | undefined;
-  /** Makes the change even if too few voters are up for it. */
+  /** If true, applies the change even if too few voters are up. */
   readonly force?: boolean | undefined;
 }

@@ -1,15 +1,15 @@
 /**
- * Payloads as text and as JSON. Any client may write any bytes, so both may be missing, and a follower has
- * to go on then.
+ * Decodes payloads as text or JSON. Any client can submit arbitrary bytes, so these functions
+ * return undefined instead of throwing, which lets a consumer skip the transaction and continue.
  */
 import { type Transaction, utf8Decode } from '@cairn/ledger';
 import { parseJson } from '@cairn/transport';
 
 type WithPayload = Pick<Transaction, 'payload'>;
 
-/** Undefined if the payload is not text in UTF-8. */
+/** Returns the payload as a string, or undefined if it is not valid UTF-8. */
 export const textOf = ({ payload }: WithPayload): string | undefined =>
   utf8Decode(payload) ?? undefined;
 
-/** Undefined if the payload is no JSON. What it has is for the application to check. */
+/** Returns the parsed payload, or undefined if it is not valid JSON. Does not check its shape. */
 export const jsonOf = ({ payload }: WithPayload): unknown => parseJson(utf8Decode(payload) ?? '');

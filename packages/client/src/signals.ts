@@ -1,24 +1,24 @@
-/** Waiting that ends when the application aborts its signal or closes the client. */
+/** Helpers for waits that end when the application aborts its signal or closes the client. */
 import { setMaxListeners } from 'node:events';
 import type { Cancellable } from '@cairn/platform';
 
-/** Also one of another realm or library, such as jsdom, for which `instanceof` is false. */
+/** Also recognizes signals from another realm or library, such as jsdom, unlike `instanceof`. */
 export function isSignal(value: unknown): value is AbortSignal {
   const { aborted, addEventListener } = Object(value) as Partial<AbortSignal>;
   return typeof aborted === 'boolean' && typeof addEventListener === 'function';
 }
 
-/** Signals of other libraries may lack the method. */
+/** Replaces `signal.throwIfAborted()`, which signals from other libraries may not implement. */
 export function throwIfAborted(signal: AbortSignal | undefined): void {
   if (signal?.aborted) throw signal.reason ?? new DOMException('Aborted', 'AbortError');
 }
 
-/** Node warns at the eleventh listener, but each submission and each stream adds one here. */
+/** Disables Node's warning at 11 listeners, because every submission and stream adds a listener. */
 export function withManyListeners(signal: AbortSignal): AbortSignal {
   try {
     setMaxListeners(0, signal);
   } catch {
-    // Only signals of Node.js warn, and it takes no others.
+    // `setMaxListeners` throws for non-native signals, which never emit the warning anyway.
   }
   return signal;
 }
@@ -28,7 +28,7 @@ export interface EitherSignal {
   release(): void;
 }
 
-/** `AbortSignal.any` would leak: in Node.js 20 the signal of the client keeps 60 bytes for each call. */
+/** Combines two signals. In Node.js 20, `AbortSignal.any` would leak 60 bytes per call. */
 export function eitherSignal(first: AbortSignal, second: AbortSignal | undefined): EitherSignal {
   if (second === undefined) return { signal: first, release: () => {} };
   const either = new AbortController();
@@ -46,7 +46,7 @@ export function eitherSignal(first: AbortSignal, second: AbortSignal | undefined
   };
 }
 
-/** Until `stop` is aborted, which ends the iteration without an exception. */
+/** Iterates until `stop` is aborted, which ends the iteration without throwing. */
 export async function* endingWith<T>(
   stop: AbortSignal,
   signal: AbortSignal | undefined,
@@ -62,7 +62,7 @@ export async function* endingWith<T>(
   }
 }
 
-/** Resolves when `begin` calls `done`; an abort of the signal cancels the operation. */
+/** Resolves when `begin` calls `done`. Aborting the signal cancels the operation. */
 export function untilDoneOrAborted(
   signal: AbortSignal,
   begin: (done: () => void) => Cancellable,

@@ -70,10 +70,10 @@ describe('what types cannot rule out', () => {
   });
 
   test.each<[string, unknown[], RegExp]>([
-    ['submit', [{ a: 1 }], /^MALFORMED_REQUEST: A payload is text or bytes .*, not an object/],
-    ['submit', [], /^MALFORMED_REQUEST: A payload is .*, not undefined/],
-    ['submit', ['x', { id: 17 }], /^BAD_ID: An id is text, not a number/],
-    ['submit', ['x', { id: null }], /^BAD_ID: An id is text, not null/],
+    ['submit', [{ a: 1 }], /^MALFORMED_REQUEST: A payload must be a string .*, not an object/],
+    ['submit', [], /^MALFORMED_REQUEST: A payload must be .*, not undefined/],
+    ['submit', ['x', { id: 17 }], /^BAD_ID: An id must be a string, not a number/],
+    ['submit', ['x', { id: null }], /^BAD_ID: An id must be a string, not null/],
     ['submit', ['x', 'an-id'], /^MALFORMED_REQUEST: submit takes its options as an object/],
     ['submit', ['x', { timeoutMs: Number.NaN }], /timeoutMs of submit must be a number/],
     ['submitMany', ['text'], /^MALFORMED_REQUEST: submitMany takes an iterable .*, not a string/],
@@ -82,7 +82,7 @@ describe('what types cannot rule out', () => {
     ['block', ['7'], /^BAD_NUMBER: "7" is not/],
     ['follow', [{ from: 'latest' }], /from of follow must be a block number or one of/],
     ['blocks', [{ to: 'next' }], /to of blocks must be a block number or one of newest/],
-    ['transaction', [17], /^BAD_ID: An id is text/],
+    ['transaction', [17], /^BAD_ID: An id must be a string/],
     ['info', [{ signal: 'stop' }], /signal of info must be an AbortSignal/],
   ])('%s(...%j) says at once what is wrong', async (method, values, sentence) => {
     const channel = stage().client.channel(CHANNEL) as unknown as Loose;
@@ -104,12 +104,12 @@ describe('an option that a call does not have', () => {
     ],
     [
       'submit',
-      /has no option "comment"\. It has id, timeoutMs, .*\.$/,
+      /has no option "comment"\. Valid options are id, timeoutMs, .*\.$/,
       ({ client }) => client.channel(CHANNEL).submit('x', { comment: 'a' } as object),
     ],
     [
       'A submission',
-      /has no field "orderId"\. Without an id it is ordered once more/,
+      /has no field "orderId"\. Without an id, resubmitting it creates a duplicate/,
       async ({ client }) => {
         const items = [{ payload: 'x', orderId: '17' }];
         const [item] = await client.channel(CHANNEL).submitMany(items);
@@ -118,7 +118,7 @@ describe('an option that a call does not have', () => {
     ],
     [
       'info',
-      /has no option "patience"\. It has timeoutMs, signal\.$/,
+      /has no option "patience"\. Valid options are timeoutMs, signal\.$/,
       ({ client }) => client.channel(CHANNEL).info({ patience: 1 } as object),
     ],
   ])('of %s is warned of once and ignored', async (call, sentence, run) => {

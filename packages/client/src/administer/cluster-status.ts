@@ -1,7 +1,7 @@
 /**
- * The status of a cluster, computed from what each orderer says of each channel. Pure. Everything
- * that asks who takes part, or may stop, asks here. `cairn status --json` and `GET /v1/cluster`
- * show it. Unknown numbers are null.
+ * Pure functions that compute a cluster's status from each orderer's report on each channel. This
+ * is the single source for whether an orderer is participating and whether it can safely be
+ * stopped. `cairn status --json` and `GET /v1/cluster` return the result. Unknown numbers are null.
  */
 import {
   BEHIND_MAX,
@@ -17,7 +17,7 @@ import {
 } from '@cairn/transport';
 import type { ProblemCode } from './remedies.ts';
 
-/** `lost`: the orderer runs, but its data directory does not contain the channel. */
+/** `lost` means that the orderer is running, but its data directory does not have the channel. */
 export type MemberState = RaftState | 'lost' | 'down';
 
 export interface MemberStatus {
@@ -28,7 +28,7 @@ export interface MemberStatus {
   readonly term: number | null;
   readonly height: number | null;
   readonly lag: number | null;
-  /** The first block from which on it has all on its disk; left out if it has all. */
+  /** The oldest block that is still on the orderer's disk. Omitted if nothing has been pruned. */
   readonly kept?: number;
 }
 
@@ -43,16 +43,16 @@ export interface ChannelStatus {
   readonly leader: string | null;
   readonly term: number;
   readonly height: number;
-  /** Blocks that a majority of the voters has certified; left out while no orderer knows of any. */
+  /** The number of blocks certified by a majority of voters. Omitted if none are known. */
   readonly certifiedHeight?: number;
-  /** Blocks that are in the archives of all orderers that have one; left out if none has. */
+  /** The number of blocks that all archiving orderers have archived. Omitted if none archives. */
   readonly archivedHeight?: number;
   readonly voters: number;
   readonly up: number;
-  /** Voters needed to order a transaction. */
+  /** The number of voters needed to order a transaction. */
   readonly quorum: number;
   readonly members: readonly MemberStatus[];
-  /** An administrator has frozen the channel: it serves blocks but takes no transactions. */
+  /** Present if the channel is frozen, so that it serves blocks but rejects transactions. */
   readonly frozen?: true;
   readonly problems: readonly Problem[];
 }
@@ -60,18 +60,18 @@ export interface ChannelStatus {
 export interface OrdererStatus {
   readonly name: string;
   readonly up: boolean;
-  /** It leads only what no other one can lead, until `cairn orderer undrain` or a restart. */
+  /** Present if it leads only as a last resort, until `cairn orderer undrain` or a restart. */
   readonly drained?: true;
-  /** Null if the orderer does not answer. */
+  /** Null if the orderer does not respond. */
   readonly disk: DiskStatus | null;
 }
 
 export interface DiskStatus {
   /** Free bytes above the reserve. */
   readonly roomBytes: number;
-  /** Null: not known yet. */
+  /** The growth rate, or null if it is not known yet. */
   readonly bytesPerDay: number | null;
-  /** Days until the disk has reached its reserve. Null: not known, or the data does not grow. */
+  /** Days until only the reserve is left. Null if unknown or if the data is not growing. */
   readonly daysLeft: number | null;
 }
 
@@ -94,9 +94,9 @@ export interface ChannelAnswers {
   readonly answers: readonly InfoAnswer[];
   /** The wall clock of the requesting machine, unless an orderer runs there. */
   readonly ownClockMs?: number;
-  /** Orderers that answer but have no data of the channel. */
+  /** Orderers that respond but have no data for the channel. */
   readonly without?: readonly string[];
-  /** Orderers under whose name several processes answer. */
+  /** Orderer names for which more than one process responds. */
   readonly runningTwice?: readonly string[];
 }
 
@@ -124,27 +124,31 @@ export function channelStatus(asked: ChannelAnswers): ChannelStatus {
   };
   const problems =
     newest === undefined ? unanswered(channel, without) : problemsOf(summary, voters, answers);
-  const all = [...twiceProblems(asked, summary), ...problems, ...timeProblems(asked)];
+  const all = [...duplicateProcessProblems(asked, summary), ...problems, ...timeProblems(asked)];
   return { ...summary, problems: all };
 }
 
 /**
- * Only `up` counts towards the majority. `stopped`: it says itself that it takes no part. `lost`:
- * it runs, but not with the data directory that has the vote. `apart`: the leader does not hear
- * that it follows.
+ * A voter's participation. Only `up` counts toward the quorum.
+ * - `stopped`: The orderer reports that it has stopped the channel.
+ * - `lost`: The orderer is running, but not with the data directory that holds the vote.
+ * - `apart`: The leader is not receiving its acknowledgements.
  */
-type Part = 'up' | 'apart' | 'stopped' | 'lost' | 'down';
+type Participation = 'up' | 'apart' | 'stopped' | 'lost' | 'down';
 
 interface Voter extends InfoVoter {
-  readonly part: Part;
+  readonly part: Participation;
 }
 
 function votersOf(asked: ChannelAnswers): readonly Voter[] {
   const voters = newestAnswer(asked.answers)?.info.voters ?? [];
-  return voters.map((voter) => ({ ...voter, part: partOf(voter, asked) }));
+  return voters.map((voter) => ({ ...voter, part: participationOf(voter, asked) }));
 }
 
-function partOf({ id, name }: InfoVoter, { answers, without }: ChannelAnswers): Part {
+function participationOf(
+  { id, name }: InfoVoter,
+  { answers, without }: ChannelAnswers,
+): Participation {
   const own = answers.find(({ orderer }) => orderer === name)?.info;
   if (own === undefined) return without?.includes(name) ? 'lost' : 'down';
   if (own.state === 'stopped') return 'stopped';
@@ -152,7 +156,7 @@ function partOf({ id, name }: InfoVoter, { answers, without }: ChannelAnswers): 
   const leader = leaderAmong(answers);
   const isSilent = leader?.info.members.some((member) => member.name === name && !member.active);
   if (leader === null || name === leader.orderer || !isSilent) return 'up';
-  // A leader that was just elected has not heard everybody yet.
+  // A newly elected leader has not heard from every member yet.
   const follows = own.leader === leader.orderer && own.height >= leader.info.height;
   return follows ? 'up' : 'apart';
 }
@@ -161,14 +165,14 @@ export function hasVote(asked: ChannelAnswers, orderer: string): boolean {
   return votersOf(asked).some(({ name, part }) => name === orderer && part === 'up');
 }
 
-/** Whether ordering would stop without this orderer. False if nothing is ordered anyway. */
+/** Whether ordering would stop without this orderer. False if ordering has already stopped. */
 export function isNeeded(asked: ChannelAnswers, orderer: string): boolean {
   const { up, quorum, leader } = channelStatus(asked);
   const isOrdering = leader !== null || up >= quorum;
   return isOrdering && up <= quorum && hasVote(asked, orderer);
 }
 
-/** `servers`: NATS addresses; passwords in them are removed. */
+/** Combines the channels' statuses. Passwords are removed from the `servers` URLs. */
 export function clusterStatus(
   servers: readonly string[],
   orderers: readonly string[],
@@ -179,7 +183,7 @@ export function clusterStatus(
   const names = new Set([...orderers, ...members.map(({ name }) => name)]);
   return {
     nats: servers.map(withoutSecrets).join(','),
-    // orderer2 before orderer10.
+    // Sort numerically, so that orderer2 precedes orderer10.
     orderers: [...names]
       .sort((left, right) => left.localeCompare(right, 'en', { numeric: true }))
       .map((name) => ordererStatus(name, channels)),
@@ -199,7 +203,7 @@ function ordererStatus(name: string, channels: readonly ChannelAnswers[]): Order
   };
 }
 
-/** The answer with the newest configuration names the members. */
+/** Returns the reply with the newest configuration, which determines the member list. */
 function newestAnswer(answers: readonly InfoAnswer[]): InfoAnswer | null {
   const order = (left: InfoAnswer, right: InfoAnswer): number =>
     right.info.configNumber - left.info.configNumber || right.info.height - left.info.height;
@@ -222,7 +226,7 @@ function membersOf({ answers, without }: ChannelAnswers, height: number): Member
     }
     const { term, height: held, state: ownState, kept = 0 } = own.info;
     const rest = { term, height: held, ...(kept > 0 && { kept }) };
-    // Others may have received a block since the leader answered.
+    // Report no lag for the leader, even if others have received a block since it replied.
     if (own === leader) return { name, id, role, state: 'leader', ...rest, lag: 0 };
     // A leader of an older term that has not noticed its successor counts as a follower.
     const state = ownState === 'leader' ? 'follower' : ownState;
@@ -232,7 +236,7 @@ function membersOf({ answers, without }: ChannelAnswers, height: number): Member
 
 type Summary = Omit<ChannelStatus, 'problems'>;
 
-/** Possible problems in their order: a message for each that there is, and false for the others. */
+/** Possible problems in display order. Each maps to a message if present, or to false if not. */
 type Table = { readonly [Code in ProblemCode]?: string | false | undefined };
 
 const found = (table: Table): Problem[] =>
@@ -244,7 +248,7 @@ const unanswered = (channel: string, without: readonly string[]): Problem[] =>
   found({
     NOT_FOUNDED:
       without.length > 0 &&
-      `${channel} does not exist yet: ${without.join(', ')} hold no data of it. Create it with "cairn channel create"; if it existed before, mount or restore the data directories.`,
+      `${channel} does not exist yet: ${without.join(', ')} have no data for it. Create it with "cairn channel create"; if it existed before, mount or restore the data directories.`,
     NO_ANSWER:
       without.length === 0 &&
       `No orderer answers for ${channel}: all are down, it does not exist, or this user may not read it.`,
@@ -256,7 +260,7 @@ function problemsOf(
   answers: readonly InfoAnswer[],
 ): Problem[] {
   const { channel } = summary;
-  const own = answers.flatMap(problemsOfOne);
+  const own = answers.flatMap(problemsOfOrderer);
   return [
     ...own.filter(isFork),
     ...own.filter((problem) => !isFork(problem)),
@@ -265,35 +269,40 @@ function problemsOf(
     ...apartProblems(voters, answers),
     ...certificationProblems(summary, answers),
     ...answers.flatMap(({ orderer, info }) =>
-      found({ OLD_BLOCKS_STAY: info.staying && `No old block leaves ${orderer}: ${info.staying}` }),
+      found({
+        OLD_BLOCKS_STAY: info.staying && `${orderer} cannot prune old blocks: ${info.staying}`,
+      }),
     ),
     ...found({
       CHANNEL_ID_DIFFERS:
         new Set(answers.map(({ info }) => info.channelId)).size > 1 &&
-        `Orderers serve different channels under the name ${channel}: their block 0 differs.`,
+        `Orderers serve different channels under the name ${channel}: their genesis blocks differ.`,
       CHANNEL_REMOVED:
         answers.some(({ info }) => info.removed) &&
-        `${channel} was removed and takes no transactions: repeat "cairn channel remove -c ${channel}" to delete its blocks.`,
+        `${channel} was removed and does not accept transactions: repeat "cairn channel remove -c ${channel}" to delete its blocks.`,
     }),
   ];
 }
 
-const twiceProblems = ({ runningTwice = [] }: ChannelAnswers, { members }: Summary): Problem[] =>
+const duplicateProcessProblems = (
+  { runningTwice = [] }: ChannelAnswers,
+  { members }: Summary,
+): Problem[] =>
   runningTwice.flatMap((name) =>
     found({
       RUNS_TWICE:
         members.some((member) => member.name === name) &&
-        `Several processes run as ${name}, and a request by this name reaches any of them: stop all but the one with the right data directory.`,
+        `Several processes run as ${name}, and a request for that name may reach any of them: stop all but the one with the right data directory.`,
     }),
   );
 
 export const isFork = ({ code }: Problem): boolean => code === 'CHANNEL_FORKED';
 
-function problemsOfOne({ orderer, info }: InfoAnswer): Problem[] {
+function problemsOfOrderer({ orderer, info }: InfoAnswer): Problem[] {
   if (info.problem === null) return [];
   const { code, message } = info.problem;
   const hasStopped = info.state === 'stopped';
-  const effect = hasStopped ? ', and it takes no part until then' : '';
+  const effect = hasStopped ? '. The orderer does not participate until then' : '';
   const stopped = `${orderer} has stopped ${info.channel} (${code}): ${message}`;
   return found({
     CHANNEL_FORKED:
@@ -308,14 +317,14 @@ function problemsOfOne({ orderer, info }: InfoAnswer): Problem[] {
   }).slice(0, 1);
 }
 
-/** Orderers that are down do not count as lost, because they may still have their data. */
+/** Orderers that are down are not counted as lost, because they may still have their data. */
 function majorityProblems(summary: Summary, all: readonly Voter[]): Problem[] {
   const { channel, leader, voters, up, quorum } = summary;
   const lost = all.filter(({ part }) => part === 'lost').map(({ name }) => name);
   const standing = `${up} of ${voters} voters are up`;
   if (leader === null && voters - lost.length < quorum) {
     const what = `A majority of the voters of ${channel} has lost its data (${lost.join(', ')}): it can no longer elect a leader, and nothing is ordered.`;
-    const remedy = `If their directories were only not mounted, mount them and restart these orderers. Otherwise "cairn recover -c ${channel}" lets the channel go on with what the others have.`;
+    const remedy = `If their data directories are just not mounted, mount them and restart these orderers. Otherwise, run "cairn recover -c ${channel}" to continue with the data on the remaining orderers.`;
     return [{ code: 'MAJORITY_LOST', message: `${what} ${remedy}` }];
   }
   return found({
@@ -329,7 +338,7 @@ function majorityProblems(summary: Summary, all: readonly Voter[]): Problem[] {
   });
 }
 
-/** The gravest alone, because the others follow from it. */
+/** Returns only the member's most severe problem, because the others are consequences of it. */
 function problemsOfMember(
   { id, name, role, state, lag }: MemberStatus,
   { leader }: Summary,
@@ -354,7 +363,7 @@ function problemsOfMember(
   }).slice(0, 1);
 }
 
-/** Orderers that run but take no part; their releases may be the reason. */
+/** Reports orderers that are running but not participating, possibly due to a release mismatch. */
 function apartProblems(voters: readonly Voter[], answers: readonly InfoAnswer[]): Problem[] {
   const unread = answers.flatMap(({ orderer, info }) =>
     (info.unread ?? []).map(({ name, message }) => ({ names: [orderer, name], message })),
@@ -367,13 +376,13 @@ function apartProblems(voters: readonly Voter[], answers: readonly InfoAnswer[])
         MEMBER_APART:
           part === 'apart' &&
           !isExplained(name) &&
-          `${name} runs but takes no part: the leader gets no acknowledgement of blocks from it.`,
+          `${name} is running but not participating: the leader is not receiving its acknowledgements.`,
       }),
     ),
   ];
 }
 
-/** As the leader sees it: signatures reach some orderers later than others. */
+/** Uses the leader's view, because signatures reach some orderers later than others. */
 function certificationProblems(
   { channel, leader }: Summary,
   answers: readonly InfoAnswer[],
@@ -383,14 +392,14 @@ function certificationProblems(
     ...found({ NOT_CERTIFIED: info?.uncertified?.message }),
     ...(info?.unproved ?? []).map(({ block, voters }): Problem => {
       const needed = Math.floor(voters.length / 2) + 1;
-      const what = `Block ${block} exchanged the voters of ${channel}, and no member can prove it: proofs need a state of the channel, block 0 is not enough.`;
-      const remedy = `If ${needed} of ${voters.join(', ')} still have their keys of that time, "cairn member add" them, wait until this message is gone, and remove them again.`;
+      const what = `Block ${block} changed the voters of ${channel}, and no member can prove the change. Verifying a proof therefore requires a trusted state; the genesis block is not enough.`;
+      const remedy = `If ${needed} of ${voters.join(', ')} still have the keys they used then, add them with "cairn member add", wait until this message disappears, and remove them again.`;
       return { code: 'EXCHANGE_UNPROVED', message: `${what} ${remedy}` };
     }),
   ];
 }
 
-/** The right time is the median of the clocks of all answering orderers and this machine. */
+/** Compares clocks with the median of all responding orderers' clocks and the local clock. */
 function timeProblems({ channel, answers, ownClockMs }: ChannelAnswers): Problem[] {
   const clocks = [ownClockMs, ...answers.map(({ clockMs }) => clockMs)];
   const rightMs = medianClock(clocks.filter((clockMs) => clockMs != null));

@@ -1,7 +1,9 @@
 /**
- * The next steps of founding a channel, from the answers of its members. Pure. No member begins
- * before all are prepared. So if one has begun, or block 0 was saved, a member without data has
- * lost it and must not be prepared again.
+ * Plans the next steps of bootstrapping a channel from its members' replies. These functions are
+ * pure.
+ *
+ * No member starts the channel until all are prepared. Therefore, if any member has started or the
+ * genesis block has been saved, a member without data has lost it and must not be prepared again.
  */
 import {
   type ChannelConfig,
@@ -25,7 +27,7 @@ export interface ChannelWish {
   readonly members: readonly {
     readonly name: string;
     readonly role: 'voter' | 'learner';
-    /** Public signing key. If it is left out, the orderer is asked for it. */
+    /** The public signing key. If it is omitted, it is fetched from the orderer. */
     readonly key?: string | undefined;
   }[];
   readonly batch?: Partial<ChannelConfig['batch']>;
@@ -33,12 +35,12 @@ export interface ChannelWish {
   readonly policies?: ChannelConfig['policies'];
 }
 
-/** By name; null for an orderer that does not answer. */
+/** Maps each orderer's name to its reply, or to null if it did not respond. */
 export type JoinAnswers = ReadonlyMap<string, JoinReply | null>;
 
 export interface FoundingFacts {
   readonly wish: ChannelWish;
-  /** Block 0 that an earlier founding saved, after all members were prepared. */
+  /** The genesis block that an earlier attempt saved after all members were prepared. */
   readonly saved: Genesis | null;
   readonly answers: JoinAnswers;
   readonly crypto: Crypto;
@@ -47,42 +49,42 @@ export interface FoundingFacts {
 
 export interface FoundingPlan {
   readonly genesis: Genesis;
-  /** No member has begun: all prepare first. */
+  /** True if no member has started the channel, so all members must be prepared first. */
   readonly isNew: boolean;
   readonly waiting: readonly string[];
   readonly lost: readonly string[];
   readonly silent: readonly string[];
 }
 
-/** Throws a `CairnError` with the reason and the remedy if the channel must not be founded. */
+/** Throws a `CairnError` with the reason and the remedy if the channel must not be created. */
 export function planFounding(facts: FoundingFacts): FoundingPlan {
   const { wish, answers } = facts;
-  refuseRemoved(facts);
+  rejectRemoved(facts);
   const existing = existingGenesis(facts);
-  if (existing !== null) return finishing(existing, answers);
+  if (existing !== null) return planCompletion(existing, answers);
   const silent = namesOf(wish.members).filter((name) => answers.get(name) == null);
   if (silent.length > 0) throw unanswered(wish.channel, silent);
   const genesis = preparedGenesis(facts) ?? newGenesis(facts);
   return { genesis, isNew: true, waiting: namesOf(genesis.config.members), lost: [], silent };
 }
 
-/** A channel that was removed is neither finished nor restored. */
-function refuseRemoved({ wish: { channel }, saved, answers }: FoundingFacts): void {
+/** Prevents a removed channel from being completed or restored. */
+function rejectRemoved({ wish: { channel }, saved, answers }: FoundingFacts): void {
   const known = [...answers.values()].filter((answer) => answer !== null);
   const still = known.filter(({ removed }) => removed).map(({ orderer }) => orderer);
   if (still.length > 0) {
-    const message = `The removal of ${channel} is not finished: blocks of it are left on ${still.join(', ')}. Repeat "cairn channel remove -c ${channel}".`;
+    const message = `The removal of ${channel} is not finished: some of its blocks remain on ${still.join(', ')}. Repeat "cairn channel remove -c ${channel}".`;
     throw cairnError('CHANNEL_REMOVED', { channel, message });
   }
   const savedId = saved === null ? '' : toHex(saved.block.hash);
   const isAnywhere = known.some(({ state }) => state === 'active');
   const hasAll = known.length === answers.size;
   if (!hasAll || isAnywhere || !known.some(({ left }) => left.includes(savedId))) return;
-  const message = `Channel ${channel} was removed. Delete its kept block 0 (${channel}.genesis) to create a new channel of this name.`;
+  const message = `Channel ${channel} was removed. Delete its saved genesis block (${channel}.genesis) to create a new channel with this name.`;
   throw cairnError('CHANNEL_REMOVED', { channel, message });
 }
 
-/** The block 0 in an answer. Throws if it does not have the channel id in the same answer. */
+/** Returns the genesis block in a reply. Throws if it does not match the reply's channel id. */
 export function genesisIn(
   { genesis, channelId, orderer }: JoinReply,
   crypto: Crypto,
@@ -91,7 +93,7 @@ export function genesisIn(
   const decoded = decodeGenesis(crypto, fromBase64(genesis));
   if (!(decoded instanceof LedgerError) && toHex(decoded.block.hash) === channelId) return decoded;
   throw cairnError('BAD_REPLY', {
-    message: `${orderer} answers with a block 0 that does not have the id it names.`,
+    message: `${orderer} returned a genesis block that does not match the channel id it reported.`,
   });
 }
 
@@ -110,11 +112,11 @@ function existingGenesis({ wish, saved, answers, crypto }: FoundingFacts): Genes
   if (other === undefined) return first;
   const [one, two] = [first, other].map(({ block }) => toHex(block.hash));
   throw cairnError('CHANNEL_EXISTS', {
-    message: `There are two channels named ${wish.channel}, with block 0 ${one} and ${two}.`,
+    message: `There are two channels named ${wish.channel}, with channel ids ${one} and ${two}.`,
   });
 }
 
-function finishing(genesis: Genesis, answers: JoinAnswers): FoundingPlan {
+function planCompletion(genesis: Genesis, answers: JoinAnswers): FoundingPlan {
   const channelId = toHex(genesis.block.hash);
   const { channel, members } = genesis.config;
   const holders = (state: JoinReply['state']): string[] =>
@@ -127,7 +129,7 @@ function finishing(genesis: Genesis, answers: JoinAnswers): FoundingPlan {
   const lost = namesOf(members).filter(
     (name) => ![...active, ...prepared, ...silent].includes(name),
   );
-  // All members in block 0 may have been replaced since, so every orderer counts.
+  // Count every orderer, because all the original members may have been replaced since.
   if (active.length + waiting.length > 0) return { genesis, isNew: false, waiting, lost, silent };
   if (lost.length === 0) throw unanswered(channel, silent);
   throw cairnError('DATA_LOST', {
@@ -136,7 +138,7 @@ function finishing(genesis: Genesis, answers: JoinAnswers): FoundingPlan {
   });
 }
 
-/** If several fit the wish, every administrator chooses the same. */
+/** Reuses a prepared genesis block that matches the request, choosing deterministically. */
 function preparedGenesis(facts: FoundingFacts): Genesis | null {
   const fits = ({ config }: Genesis): boolean =>
     equalBytes(encodeConfig(configOf(facts, config.createdMs)), encodeConfig(config));

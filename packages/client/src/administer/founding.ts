@@ -1,6 +1,7 @@
 /**
- * Founding a channel: every member prepares, then every member begins. It can be killed at any
- * point and repeated; an existing channel is finished, never founded again.
+ * Bootstraps a channel in two phases: every member prepares, and then every member starts. The
+ * procedure can be interrupted at any point and repeated. It completes an existing channel and
+ * never creates it twice.
  */
 import {
   type Approval,
@@ -17,36 +18,36 @@ import { type AdministrationPorts, administer } from './requests.ts';
 
 export interface FoundingPorts extends AdministrationPorts {
   readonly crypto: Crypto;
-  /** Block 0 that an earlier call has kept; null if there is none. */
+  /** The genesis block that an earlier call saved, or null if there is none. */
   readonly kept: Uint8Array | null;
-  /** Keeps block 0 durably. Called when all members are prepared, before the first begins. */
+  /** Saves the genesis block durably. Called after all members prepare and before any starts. */
   readonly keep: (genesis: Uint8Array) => void;
 }
 
 export interface FoundingReport {
   readonly genesis: Genesis;
-  /** `existed`: there was nothing to do. */
+  /** `existed` means that there was nothing to do. */
   readonly outcome: 'founded' | 'finished' | 'existed';
   readonly lost: readonly string[];
-  /** Those that are prepared begin when they receive a message from another member. */
+  /** Members that did not respond. If prepared, they start when another member contacts them. */
   readonly silent: readonly string[];
 }
 
-/** The state of a channel there. Null if the orderer does not answer. */
+/** Returns the channel's state on one orderer, or null if the orderer does not respond. */
 export const askOrderer = (
   orderer: string,
   channel: string,
   ports: AdministrationPorts,
 ): Promise<JoinReply | null> => join(orderer, { step: 'ask', channel }, ports);
 
-/** The future member joins when the leader invites it. Null if it does not answer. */
+/** Tells a future member to accept the leader's invitation. Returns null if it does not respond. */
 export const announceChannel = (
   orderer: string,
   { channel, channelId }: { readonly channel: string; readonly channelId: string },
   ports: AdministrationPorts,
 ): Promise<JoinReply | null> => join(orderer, { step: 'expect', channel, channelId }, ports);
 
-/** Rejects with a `CairnError`: nothing was founded, or a repeated call finishes the founding. */
+/** Creates a channel. After a `CairnError`, either nothing was created or a retry completes it. */
 export async function foundChannel(
   wish: ChannelWish,
   ports: FoundingPorts,
@@ -69,7 +70,7 @@ export async function foundChannel(
   return { genesis, outcome, lost, silent };
 }
 
-/** Asks the members in the wish, and those in every block 0 that an answer contains. */
+/** Queries the requested members, and the members of every genesis block found in a reply. */
 async function askAll(
   { channel, members }: ChannelWish,
   saved: Genesis | null,
@@ -116,14 +117,17 @@ async function join(
   return message && replyIn(orderer, message);
 }
 
-/** A ledger that its other members have removed, while this orderer did not notice. */
+/** A ledger that the other members removed without this orderer noticing. */
 export interface EndedLedger {
   readonly channelId: string;
-  /** As for the removal of the channel, after the settings that the orderer has. */
+  /** Approvals for removing the channel, based on the settings that this orderer has. */
   readonly approvals: readonly Approval[];
 }
 
-/** Refused by an orderer that has to keep the channel. Null if it does not answer. */
+/**
+ * Asks an orderer to leave a channel. Rejects if the orderer must keep the channel, and resolves
+ * with null if it does not respond.
+ */
 export async function leaveChannel(
   orderer: string,
   channel: string,

@@ -1,6 +1,6 @@
 /**
- * The orderers with the fewest channels, by name among equals. `held`, their numbers of channels,
- * is updated, so that repeated calls spread channels evenly.
+ * Chooses the orderers with the fewest channels, breaking ties by name. Updates their channel
+ * counts in `held`, so that repeated calls spread channels evenly.
  */
 export function placeChannel(held: Map<string, number>, replicas: number): string[] {
   const byLoad = [...held].sort(

@@ -1,31 +1,32 @@
-/** All problems that a channel can have, and what to do about each. */
+/** Every problem that a channel can have, with the recommended action. */
 export const remedies = {
   RUNS_TWICE:
-    'Look for a forgotten process, or a copied configuration: every orderer has a login of its own.',
+    'Look for a leftover process or a copied configuration. Each orderer needs its own login.',
   NO_ANSWER: 'Start its orderers ("cairn up" starts a whole local cluster), or correct the name.',
   NO_LEADER: 'Start more members; if enough are running, check their logs and NATS.',
-  NO_QUORUM: 'Start the members that are down; "cairn up" starts all of a local cluster.',
+  NO_QUORUM: 'Start the members that are down; "cairn up" starts an entire local cluster.',
   MAJORITY_LOST: 'Read docs/operations/recover.md before you change anything.',
   NO_SPARE: 'Start the others.',
-  NO_VOTE: 'Wait while the channel has a leader.',
+  NO_VOTE: 'Wait. This resolves itself as long as the channel has a leader.',
   NOT_FOUNDED: 'Create it with "cairn channel create", or mount the data directories.',
-  DATA_LOST: 'Wait while the channel has a leader; otherwise mount or restore its data directory.',
+  DATA_LOST:
+    "If the channel has a leader, wait. Otherwise, mount or restore the orderer's data directory.",
   MEMBER_DOWN: 'Read the end of its log, and start it.',
   MEMBER_APART: 'Check its disk, the NATS permissions of its user, and the end of its log.',
   RELEASES_APART: 'Read docs/operations/upgrade.md.',
   NOT_CERTIFIED: 'Read CairnNotCertified in docs/operations/alerts.md.',
   EXCHANGE_UNPROVED:
-    'If their keys are lost, give auditors a state: "cairn channel info -c CHANNEL --state".',
+    'If their keys are lost, give auditors a trusted state: "cairn channel info -c CHANNEL --state".',
   MEMBER_LAGS: 'Wait; if it does not catch up, check its disk.',
   CHANNEL_ID_DIFFERS: 'Give all members the same genesis file.',
   TIME_AHEAD:
-    'A majority of the clocks was ahead, or still is: correct them. The timestamps recover by themselves.',
+    'A majority of the clocks was ahead, or still is: correct them. The timestamps recover automatically.',
   CLOCK_OFF: 'Run a time service (chrony, systemd-timesyncd) on its machine.',
   CHANNEL_REMOVED: 'Start the members that are down, then repeat the removal.',
   CHANNEL_FORKED:
     'Keep the directory of that orderer, and read CairnChannelForked in docs/operations/alerts.md.',
   CHANNEL_STOPPED: 'Read CairnChannelFailed in docs/operations/alerts.md.',
-  DISK_FULL: 'Free some space on that disk, or enlarge it; the orderer resumes by itself.',
+  DISK_FULL: 'Free some space on that disk, or enlarge it; the orderer resumes automatically.',
   OLD_BLOCKS_STAY: 'Read "Troubleshooting" in docs/operations/archive.md.',
   DATA_DAMAGED:
     'It is repaired within seconds while other members are up; otherwise read CairnDataDamaged in docs/operations/alerts.md.',

@@ -1,4 +1,4 @@
-/** Requests of administrators to one orderer by its name: `cairn.admin.<orderer>.<verb>`. */
+/** Administrative requests to a specific orderer, on `cairn.admin.<orderer>.<verb>`. */
 import { utf8 } from '@cairn/ledger';
 import type { Clock } from '@cairn/platform';
 import {
@@ -18,11 +18,11 @@ export interface AdministrationPorts {
   readonly timeoutMs: number;
 }
 
-/** Not every NATS server may know an orderer that has just started. */
+/** Retries are needed because a new orderer's subscriptions take time to reach every server. */
 const ATTEMPTS_MAX = 5;
 const RETRY_MS = 100;
 
-/** The reply; null if the orderer does not answer. Rejects with a `CairnError` if it refuses. */
+/** Resolves with the reply, or null if there is none. Rejects with a `CairnError` on an error. */
 export async function administer(
   orderer: string,
   verb: 'join' | 'leave' | 'transfer' | 'drain' | 'undrain' | 'backup' | 'recover',

@@ -1,6 +1,7 @@
 /**
- * Reads and changes the settings of a channel. A change names the block that settled the previous
- * ones, so two administrators never undo each other's, and one that is sent twice is made once.
+ * Reads and changes a channel's settings. Each change identifies the block that set the previous
+ * settings, so concurrent administrators cannot overwrite each other and a retried change is
+ * applied only once.
  */
 import {
   type ChannelConfig,
@@ -19,21 +20,21 @@ import type { VerifiedBlock } from '../read/verified-block.ts';
 
 export interface Configuration {
   readonly block: number;
-  /** Hash in hex of the block that settled the settings in force. A change has to name it. */
+  /** The hex hash of the block that last changed the settings. Pass it with the next change. */
   readonly settledBy: string;
   readonly config: ChannelConfig;
 }
 
-/** Long enough for a commit on a slow disk. A repeated attempt finds the outcome of this one. */
+/** Allows for a commit on a slow disk. A retry returns the outcome of the earlier attempt. */
 const ATTEMPT_TIMEOUT_MS = 5_000;
 
-/** The configuration in a config block; `info` names the block that settled it. */
+/** Extracts the configuration from a config block. `settledBy` comes from the `info` reply. */
 export function configurationIn(settledBy: string, block: VerifiedBlock): Configuration {
   const { config } = orThrow(parseConfig(block.transactions[0]!.payload));
   return { block: block.number, settledBy, config };
 }
 
-/** Null for a dry run that would be accepted. Rejects with a `CairnError`. */
+/** Resolves with the receipt, or null for a successful dry run. Rejects with a `CairnError`. */
 export async function configure(
   ports: AskingPorts,
   { subjects, pin }: { readonly subjects: Subjects; readonly pin: ChannelPin },
@@ -43,7 +44,7 @@ export async function configure(
   const { approvals = [], settledBy, dryRun = false, force = false, timeoutMs } = options;
   const { channel } = pin;
   const request = { config: settingsOf(settings), approvals, settledBy, dryRun, force };
-  const message = `Channel ${channel} has no leader that takes changes; see \`cairn status\`.`;
+  const message = `Channel ${channel} has no leader to accept the change; see \`cairn status\`.`;
   const question = {
     pin,
     subject: subjects.configure(channel),
@@ -60,5 +61,5 @@ function outcomeIn(message: BusMessage, pin: ChannelPin): Receipt | null {
   const fields = fieldsIn(message, pin);
   if (fields.dryRun === true) return null;
   if (isReceipt(fields)) return fields;
-  throw badReply('the reply is no receipt');
+  throw badReply('the reply is not a receipt');
 }

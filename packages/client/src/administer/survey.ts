@@ -27,31 +27,31 @@ import { requestOnce } from './requests.ts';
 export interface SurveyPorts extends DiscoveryPorts {
   readonly subjects: Subjects;
   readonly timeoutMs: number;
-  /** True if an orderer runs on this machine: its replies already contain this clock. */
+  /** True if an orderer runs on this machine, whose replies already include the local clock. */
   readonly isOrderer?: boolean;
 }
 
-/** Channels and orderers to ask even if service discovery does not list them. */
+/** Channels and orderers to query even if service discovery does not list them. */
 export interface Known {
   readonly channels: readonly string[];
   readonly orderers: readonly string[];
 }
 
-/** NATS gives a request to one of several processes by chance: so many are unlikely to reach the same. */
-const ASKED_TWICE = 10;
+/** NATS routes each request to a random process, so this many are unlikely to all reach one. */
+const DUPLICATE_NAME_REQUESTS = 10;
 const NOTHING = new Uint8Array(0);
 
-/** One orderer's reply; null if there was none. */
-type Told = Omit<InfoAnswer, 'orderer'> | 'NOT_FOUNDED' | null;
+/** One orderer's reply, or null if it did not respond. */
+type InfoResult = Omit<InfoAnswer, 'orderer'> | 'NOT_FOUNDED' | null;
 
-/** Of several processes under one name, the one that takes part in the channel answers best. */
-function rankOf(told: Told): number {
-  if (told === null) return -3;
-  if (told === 'NOT_FOUNDED') return -2;
-  return told.info.state === 'stopped' ? -1 : told.info.height;
+/** Ranks replies from processes that share a name, preferring the one active in the channel. */
+function rankOf(result: InfoResult): number {
+  if (result === null) return -3;
+  if (result === 'NOT_FOUNDED') return -2;
+  return result.info.state === 'stopped' ? -1 : result.info.height;
 }
 
-/** The status of the whole cluster. `servers`: NATS addresses; passwords in them are removed. */
+/** Returns the status of the entire cluster. Passwords are removed from the `servers` URLs. */
 export async function surveyCluster(
   ports: SurveyPorts,
   servers: readonly string[],
@@ -69,7 +69,7 @@ export async function surveyCluster(
   return clusterStatus(servers, [...orderers], await Promise.all(answers));
 }
 
-/** Also asks `orderers` that are not members. `twice`: those that run as several processes. */
+/** Queries the channel's members and `orderers`. `twice` lists names used by several processes. */
 export async function surveyChannel(
   ports: SurveyPorts,
   channel: string,
@@ -79,9 +79,9 @@ export async function surveyChannel(
   const { clock, subjects, isOrderer = false } = ports;
   const members = (await askAnyOrderer(ports, channel))?.members ?? [];
   const names = [...new Set([...members.map(({ name }) => name), ...orderers])];
-  const told = await Promise.all(
+  const result = await Promise.all(
     names.map(async (orderer) => {
-      const times = twice.includes(orderer) ? ASKED_TWICE : 1;
+      const times = twice.includes(orderer) ? DUPLICATE_NAME_REQUESTS : 1;
       const replies = Array.from({ length: times }, () =>
         askInfo(ports, channel, subjects.infoFrom(channel, orderer)),
       );
@@ -91,10 +91,10 @@ export async function surveyChannel(
   );
   return {
     channel,
-    answers: told.flatMap((each, at) =>
+    answers: result.flatMap((each, at) =>
       each === null || each === 'NOT_FOUNDED' ? [] : [{ orderer: names[at]!, ...each }],
     ),
-    without: names.filter((_, at) => told[at] === 'NOT_FOUNDED'),
+    without: names.filter((_, at) => result[at] === 'NOT_FOUNDED'),
     ...(twice.length > 0 && { runningTwice: twice }),
     ...(!isOrderer && { ownClockMs: clock.wallMs() }),
   };
@@ -113,7 +113,7 @@ export async function discoverChannels(ports: DiscoveryPorts): Promise<readonly 
   return channelsOf((await discover(ports)).filter(isOfChannel), []);
 }
 
-/** The names of all orderers that run, also of those without a channel. */
+/** Returns the names of all running orderers, including those that serve no channel. */
 export async function discoverOrderers(ports: DiscoveryPorts): Promise<readonly string[]> {
   return [...new Set((await discover(ports)).map(({ orderer }) => orderer))].sort();
 }
@@ -122,25 +122,25 @@ function channelsOf(places: readonly Place[], known: readonly string[]): readonl
   return [...new Set([...known, ...places.map(({ channel }) => channel)])].sort();
 }
 
-/** Each process has one service without a channel. */
+/** Finds names used by several processes. Each process has one service without a channel. */
 function runningTwice(found: readonly Found[]): readonly string[] {
   const processes = found.filter((each) => !isOfChannel(each)).map(({ orderer }) => orderer);
   return [...new Set(processes.filter((name, at) => processes.indexOf(name) !== at))].sort();
 }
 
 async function askAnyOrderer(ports: SurveyPorts, channel: string): Promise<InfoReply | null> {
-  const told = await askInfo(ports, channel, ports.subjects.info(channel));
-  return told === null || told === 'NOT_FOUNDED' ? null : told.info;
+  const result = await askInfo(ports, channel, ports.subjects.info(channel));
+  return result === null || result === 'NOT_FOUNDED' ? null : result.info;
 }
 
-async function askInfo(ports: SurveyPorts, channel: string, subject: string): Promise<Told> {
+async function askInfo(ports: SurveyPorts, channel: string, subject: string): Promise<InfoResult> {
   const outcome = await requestOnce(subject, NOTHING, ports);
   if (outcome.kind !== 'reply') return null;
   const { message } = outcome;
   const refusal = refusalIn(message);
   if (refusal !== null) return refusal.error.code === 'NOT_FOUNDED' ? 'NOT_FOUNDED' : null;
   try {
-    // Orderers may serve different ledgers under one name, so no answer is pinned.
+    // Orderers may serve different ledgers under the same name, so do not pin a channel id.
     return {
       info: infoIn(message, new ChannelPin(channel, null)),
       clockMs: clockIn(message),

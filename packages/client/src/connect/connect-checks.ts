@@ -1,4 +1,4 @@
-/** Validates the options of `connect`. A secret is never repeated in a message. */
+/** Validates the options of `connect`. Error messages never include secrets. */
 import { type Check, type Checks, duration, having, text } from '../checks.ts';
 import type { ConnectOptions } from '../options.ts';
 import { loginInText } from './login.ts';
@@ -15,7 +15,7 @@ const path: Check = (value) => {
   if (typeof value !== 'string' || value === '') {
     return 'the path of a seed file or .creds file, { nkeySeed } or { credsFile }';
   }
-  // A seed is never repeated in a message.
+  // Catch a seed that was passed as a path, before a "file not found" error could print it.
   if (/^SU[A-Z2-7]{20}/.test(value.trim())) return '{ nkeySeed } for a seed itself, or its path';
   return value.includes('\n') ? '{ credsFile } for the text of a file, or its path' : null;
 };

@@ -1,4 +1,4 @@
-/** Connects to a target. An error says where the address and the login came from. */
+/** Connects to a target. Errors report where the address and the credentials came from. */
 import {
   type Bus,
   CairnError,
@@ -14,17 +14,18 @@ import type { OptionNames, Target } from './target.ts';
 export interface ConnectTargetOptions {
   readonly name: string;
   readonly optionNames: OptionNames;
-  /** How long to retry while no server answers. Default 0: one attempt at each. */
+  /** How long to retry while no server responds. The default, 0, tries each server once. */
   readonly connectTimeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The user of a cluster's own client, in the NATS configuration that `cairn init` writes. */
+/** The default client user in the NATS configuration that `cairn init` writes. */
 const CLIENT_USER = 'client';
 
 /**
- * Rejects with a `CairnError`. If no user is known, the login may be that of the cluster's client:
- * programs written against the first release have its seed and name no user.
+ * Connects, or rejects with a `CairnError`. If no user is specified, it also tries the inbox of the
+ * default client user, because applications written for the first release use that user's seed
+ * without naming the user.
  */
 export async function connectTarget(
   target: Omit<Target, 'cluster'>,
@@ -39,7 +40,7 @@ export async function connectTarget(
       const bus = await connectOnce(target, options, inboxPrefixOf(CLIENT_USER)).catch(() => null);
       if (bus !== null) return bus;
     }
-    throw explained(error, target, options.optionNames);
+    throw withContext(error, target, options.optionNames);
   }
 }
 
@@ -49,14 +50,18 @@ function connectOnce(
   inboxPrefix: string | undefined,
 ): Promise<Bus> {
   return connectNatsBus({
-    ...{ servers, credentials, name, connectTimeoutMs, requiresInbox: true },
+    servers,
+    credentials,
+    name,
+    connectTimeoutMs,
+    requiresInbox: true,
     ...(signal !== undefined && { signal }),
     ...(inboxPrefix !== undefined && { inboxPrefix }),
     ...(tls !== undefined && { tls }),
   });
 }
 
-function explained(
+function withContext(
   error: CairnError,
   target: Omit<Target, 'cluster'>,
   names: OptionNames,
@@ -65,33 +70,33 @@ function explained(
   const sentences = [error.message];
   const hasLogin = credentials.kind !== 'none' || tls !== undefined;
   if (error.code === 'NOT_AUTHENTICATED' && !hasLogin) {
-    sentences.push(`Give one with ${names.credentials}.`);
+    sentences.push(`Provide one with ${names.credentials}.`);
   }
-  if (error.code === 'NOT_ALLOWED') sentences.push(`Name its NATS user with ${names.user}.`);
+  if (error.code === 'NOT_ALLOWED') sentences.push(`Specify its NATS user with ${names.user}.`);
   if (loginFrom !== null && error.status < 500) sentences.push(`The login is from ${loginFrom}.`);
   sentences.push(
     addressFrom === null
-      ? 'The address is the default, because no local cluster was found here; CAIRN_DIR names the directory of one elsewhere.'
+      ? 'The address is the default, because no local cluster was found here. Set CAIRN_DIR to use a cluster in another directory.'
       : `The address is from ${addressFrom}.`,
   );
-  return cairnError(error.code, { message: sentences.join(' ') }, firstCauseOf(error));
+  return cairnError(error.code, { message: sentences.join(' ') }, rootCauseOf(error));
 }
 
-/** The error of the socket or the TLS layer: those around it say less than the message. */
-function firstCauseOf(error: Error): unknown {
+/** Returns the underlying socket or TLS error. The wrapping errors add nothing to the message. */
+function rootCauseOf(error: Error): unknown {
   const { cause, chainedError } = error as { cause?: unknown; chainedError?: unknown };
   const inner = chainedError ?? cause;
-  return typeof inner === 'object' && inner !== null ? firstCauseOf(inner as Error) : error;
+  return typeof inner === 'object' && inner !== null ? rootCauseOf(inner as Error) : error;
 }
 
-/** A token that permissions treat like a channel, and no channel has as its name. */
+/** A token that permissions treat as a channel name, but that no channel can have. */
 const NO_CHANNEL = 'NONE';
 const TIMEOUT_MS = 2_000;
 
 /**
- * Returns the user if the server permits its subjects, and null if it permits only those without a
- * user token. A login that is limited to some channels is permitted neither here, and keeps its
- * user.
+ * Returns `user` if the server permits that user's subjects, or null if it permits only subjects
+ * without a user token. A login that is restricted to specific channels fails both probes and keeps
+ * its user.
  */
 export async function permittedUser(
   bus: Bus,

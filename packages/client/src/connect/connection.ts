@@ -1,6 +1,6 @@
 /**
- * Waits for the bus to be connected. Requests are not sent while it is disconnected, so they are
- * certainly not ordered.
+ * Waits for the bus to be connected. Requests are held back while it is disconnected, which
+ * guarantees that they have not been ordered.
  */
 
 import type { Cancellable } from '@cairn/platform';
@@ -20,13 +20,13 @@ export class Connection {
     return this.#bus.connected;
   }
 
-  /** The sentences for a caller while there is no connection: a login that was removed is named, for example. */
+  /** The error message while disconnected. It includes the cause, such as a revoked login. */
   get whyNot(): string {
     const cause = this.#bus.problem ?? 'Check the server.';
-    return `There is no connection to NATS. ${cause} The client reconnects by itself.`;
+    return `There is no connection to NATS. ${cause} The client reconnects automatically.`;
   }
 
-  /** Calls back at once if connected, otherwise after the next reconnect. */
+  /** Calls back immediately if connected, and otherwise after the next reconnect. */
   whenConnected(callback: () => void): Cancellable {
     if (this.#bus.connected) callback();
     else this.#waiting.add(callback);

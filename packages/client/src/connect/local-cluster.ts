@@ -1,6 +1,7 @@
 /**
- * Finds the local cluster that `cairn up` keeps in a directory `.cairn`: `CAIRN_DIR`, otherwise in
- * the working directory or the nearest directory above it.
+ * Finds the cluster directory of the local cluster that `cairn up` manages. It is `CAIRN_DIR` if
+ * that is set, and otherwise the `.cairn` in the working directory or its nearest ancestor that has
+ * one.
  */
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
@@ -11,7 +12,7 @@ import { cairnError } from '@cairn/transport';
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 const FOLDER = '.cairn';
-const NEAR = `./${FOLDER}`;
+const DEFAULT_FOLDER = `./${FOLDER}`;
 const CLUSTER_FILE = 'cluster.json';
 
 export interface LocalCluster {
@@ -20,7 +21,10 @@ export interface LocalCluster {
   readonly seedFile: string;
 }
 
-/** A sentence if it belongs to another user, who could replace its keys and choose the server. */
+/**
+ * Returns an error message if the directory belongs to another user, who could replace its keys and
+ * server address. Otherwise returns null.
+ */
 export function foreignOwnerOf(folder: string): string | null {
   const owner = statSync(folder, { throwIfNoEntry: false })?.uid;
   const user = process.getuid?.();
@@ -28,7 +32,10 @@ export function foreignOwnerOf(folder: string): string | null {
   return `${folder} belongs to another user (${owner}); choose a directory of your own`;
 }
 
-/** It may not exist. A directory of another user above the working directory is passed over. */
+/**
+ * Returns the cluster directory, which may not exist. Skips other users' directories in ancestors
+ * of the working directory.
+ */
 export function localClusterDirectory(
   environment: Environment,
   workingDirectory = process.cwd(),
@@ -40,22 +47,22 @@ export function localClusterDirectory(
     const isHere = parent === workingDirectory;
     const isFound = existsSync(join(folder, CLUSTER_FILE));
     if (isFound && (isHere || foreignOwnerOf(folder) === null)) {
-      return isHere ? NEAR : relative(workingDirectory, folder);
+      return isHere ? DEFAULT_FOLDER : relative(workingDirectory, folder);
     }
-    if (parent === dirname(parent)) return NEAR;
+    if (parent === dirname(parent)) return DEFAULT_FOLDER;
   }
 }
 
-/** `author`: the path of the file with its signing seed, or a user of the local cluster. */
+/** Resolves `author`, a signing seed file or a user of the local cluster, to a file path. */
 export function authorFileOf(author: string, environment: Environment): string {
   if (!isName(author) || existsSync(author)) return author;
   const path = join(localClusterDirectory(environment), 'keys', `${author}.signing.nk`);
   if (existsSync(path)) return path;
-  const message = `There is no file ${author}, and no user of this name has a signing seed in ${dirname(path)}: "cairn user add ${author}" makes one.`;
+  const message = `There is no file ${author}, and no user with that name has a signing seed in ${dirname(path)}. Create one with "cairn user add ${author}".`;
   throw cairnError('CREDENTIALS_INVALID', { message });
 }
 
-/** Null where there is none. Throws `CREDENTIALS_INVALID` for a directory that cannot be trusted. */
+/** Returns null if there is no cluster. Throws `CREDENTIALS_INVALID` if it cannot be trusted. */
 export function readLocalCluster(path: string): LocalCluster | null {
   const folder = resolve(path);
   const file = join(folder, CLUSTER_FILE);

@@ -14,9 +14,9 @@ export const invalid = (message: string): CairnError =>
 
 export interface Login {
   readonly credentials: NatsCredentials;
-  /** `cairn user add` names a seed file after the user; null: not known. */
+  /** The user, taken from the seed file's name as `cairn user add` writes it. Null if unknown. */
   readonly user: string | null;
-  /** The path of the file; null: the login was given as text. */
+  /** The path of the file, or null if the login was passed inline. */
   readonly from: string | null;
 }
 
@@ -36,7 +36,7 @@ export function readLoginFile(path: string): string {
   }
 }
 
-/** The login in the text of a seed file or a `.creds` file: a user's JWT and seed. Null: none. */
+/** Parses a seed file or a `.creds` file (a user's JWT and seed). Returns null if it is neither. */
 export function loginInText(text: string): NatsCredentials | null {
   const credsFile = credsIn(text);
   const nkeySeed = seedIn(credsFile);
@@ -46,7 +46,10 @@ export function loginInText(text: string): NatsCredentials | null {
     : { kind: 'nkeySeed', nkeySeed };
 }
 
-/** Reads a seed or `.creds` file. Throws `CREDENTIALS_INVALID` for another, and for one that others can read. */
+/**
+ * Reads a seed or `.creds` file. Throws `CREDENTIALS_INVALID` if the file is neither, or is
+ * readable by other users.
+ */
 export function loginInFile(path: string): Login {
   const text = readLoginFile(path);
   const exposure = exposureOf(path);
@@ -54,10 +57,10 @@ export function loginInFile(path: string): Login {
   const credentials = loginInText(text);
   const [, user = null] = /(?:^|[\\/])([a-z][a-z0-9-]*)\.nk$/.exec(path) ?? [];
   if (credentials !== null) return { credentials, user, from: path };
-  throw invalid(`${path} holds neither the seed of a NATS user (SU...) nor a .creds file.`);
+  throw invalid(`${path} contains neither the seed of a NATS user (SU...) nor a .creds file.`);
 }
 
-/** `cairn` keeps the signing seed of a user, `NAME.signing.nk`, beside the login seed `NAME.nk`. */
+/** Returns the signing seed (`NAME.signing.nk`) next to a login seed (`NAME.nk`), if it exists. */
 export function signingSeedBeside(loginFile: string | null): string | undefined {
   if (loginFile === null || !loginFile.endsWith('.nk')) return undefined;
   const path = `${loginFile.slice(0, -'.nk'.length)}.signing.nk`;

@@ -1,6 +1,6 @@
 /**
- * Contexts of the `nats` tool: `~/.config/nats/context/<name>.json`, read as they are (ADR-21), so
- * that an application needs no other settings where that tool is set up.
+ * Reads contexts of the `nats` CLI (`~/.config/nats/context/<name>.json`, ADR-21), so that an
+ * application needs no further settings on a machine where that tool is configured.
  */
 
 import { spawnSync } from 'node:child_process';
@@ -18,15 +18,15 @@ import {
   readLoginFile,
 } from './login.ts';
 
-/** The fields that are read. Absent ones are often written as "". */
+/** The supported fields. Unset fields are often written as "". */
 const texts = ['url', 'token', 'user', 'password', 'inbox_prefix', 'nsc', 'user_jwt', 'user_seed'];
 const paths = ['creds', 'nkey', 'cert', 'key', 'ca'];
 
 type Fields = Readonly<Partial<Record<string, string>>>;
 
-/** Address and login are found when they are needed, because some are kept by other programs. */
+/** The address and login are resolved lazily, because that may require running another program. */
 export interface NatsContext {
-  /** Null: the context names no server. */
+  /** Returns null if the context does not specify a server. */
   servers(): string | null;
   login(): Login | null;
   readonly inboxPrefix: string | undefined;
@@ -38,7 +38,7 @@ function contextPath(name: string, environment: Environment): string {
   return join(XDG_CONFIG_HOME, 'nats', 'context', `${name}.json`);
 }
 
-/** Throws `CREDENTIALS_INVALID`, as the functions of the result do. */
+/** Reads a context. This function and the context's methods throw `CREDENTIALS_INVALID`. */
 export function readNatsContext(name: string, environment: Environment): NatsContext {
   const path = contextPath(name, environment);
   const text = readLoginFile(path);
@@ -77,7 +77,7 @@ function contextWith(
       if (fields.url !== undefined || store === undefined) return fields.url ?? null;
       const servers = profile()?.servers ?? '';
       if (servers !== '') return servers;
-      throw invalid(`${path} has no "url", and ${store} names no server.`);
+      throw invalid(`${path} has no "url", and ${store} does not specify a server.`);
     },
     login: () => loginOf(fields, profile, environment),
     inboxPrefix: fields.inbox_prefix,
@@ -106,13 +106,13 @@ function loginOf(
   return loginAsText({ kind: 'password', user, password: secret(password) });
 }
 
-/** The reference is the path of a file, or names another place. */
+/** Reads a login from a file path or a secret reference, such as `env://NAME`. */
 function loginAt(reference: string, environment: Environment): Login {
   const text = secretAt(reference, environment);
   if (text === null) return loginInFile(reference.replace(/^file:\/\//, ''));
   const credentials = loginInText(text);
   if (credentials !== null) return loginAsText(credentials);
-  throw invalid(`${reference.slice(0, 20)} holds neither a seed (SU...) nor a .creds file.`);
+  throw invalid(`${reference.slice(0, 20)} contains neither a seed (SU...) nor a .creds file.`);
 }
 
 function seedTextAt(reference: string | undefined, environment: Environment): string | null {
@@ -120,29 +120,29 @@ function seedTextAt(reference: string | undefined, environment: Environment): st
   return secretAt(reference, environment) ?? readLoginFile(reference.replace(/^file:\/\//, ''));
 }
 
-/** Without a seed, the JWT has to be that of a bearer: a user that signs nothing. */
+/** Without a seed, the JWT must be a bearer token, which requires no signature. */
 function jwtLogin(jwt: string, seedText: string | null): NatsCredentials {
   if (seedText === null) return { kind: 'jwt', jwt: jwt.trim() };
   const block = (what: string, text: string): string =>
     `-----BEGIN ${what}-----\n${text.trim()}\n------END ${what}------\n`;
   const login = loginInText(block('NATS USER JWT', jwt) + block('USER NKEY SEED', seedText));
   if (login !== null) return login;
-  throw invalid('The seed for "user_jwt" in the context is none of a NATS user (SU...).');
+  throw invalid('The seed for "user_jwt" in the context is not a NATS user seed (SU...).');
 }
 
-/** Undefined without certificates. */
+/** Returns the TLS settings, or undefined if none are set. */
 export const tlsWith = (files: NatsTls): NatsTls | undefined =>
   (files.caFile ?? files.certFile ?? files.handshakeFirst) ? files : undefined;
 
 export interface NscProfile {
-  /** Separated by commas; may be empty. */
+  /** A comma-separated list, which may be empty. */
   readonly servers: string;
   readonly credsFile: string;
 }
 
 const PROGRAM_TIMEOUT_MS = 60_000;
 
-/** What the program prints. Its output may contain secrets, so it is in no message. */
+/** Runs a program and returns its stdout, which may hold secrets and is kept out of errors. */
 function outputOf(program: string, words: readonly string[], environment: Environment): string {
   const options = { env: environment, encoding: 'utf8', timeout: PROGRAM_TIMEOUT_MS } as const;
   const { status, stdout, stderr, error } = spawnSync(program, words, options);
@@ -154,7 +154,7 @@ function outputOf(program: string, words: readonly string[], environment: Enviro
   throw invalid(`The login of this context cannot be read: ${reason}.`);
 }
 
-/** `reference`: `nsc://operator/account/user`. Throws `CREDENTIALS_INVALID`. */
+/** Resolves an `nsc://operator/account/user` reference. Throws `CREDENTIALS_INVALID`. */
 export function readNscProfile(reference: string, environment: Environment): NscProfile {
   const url = reference.startsWith('nsc://') ? reference : `nsc://${reference}`;
   const output = outputOf('nsc', ['generate', 'profile', url], environment);
@@ -164,12 +164,12 @@ export function readNscProfile(reference: string, environment: Environment): Nsc
     return { credsFile, servers: [operator?.service ?? []].flat().join(',') };
   } catch {
     throw invalid(
-      `nsc names no .creds file for ${url}: name a user, as nsc://operator/account/user.`,
+      `nsc returned no .creds file for ${url}. Specify a user, as in nsc://operator/account/user.`,
     );
   }
 }
 
-/** Null for a reference that is a path or the secret itself. Throws `CREDENTIALS_INVALID`. */
+/** Resolves a secret reference, or returns null for other input. Throws `CREDENTIALS_INVALID`. */
 export function secretAt(reference: string, environment: Environment): string | null {
   const [, scheme, rest = ''] = /^(env:\/\/|op:\/\/|data:;base64,)(.*)$/s.exec(reference) ?? [];
   if (scheme === undefined) return null;
@@ -177,5 +177,5 @@ export function secretAt(reference: string, environment: Environment): string | 
   if (scheme !== 'env://') return Buffer.from(rest, 'base64').toString('utf8');
   const text = environment[rest];
   if (text !== undefined && text !== '') return text;
-  throw invalid(`The variable ${rest}, which the context names, is not set.`);
+  throw invalid(`The variable ${rest}, which the context refers to, is not set.`);
 }

@@ -1,14 +1,16 @@
 /**
- * Finds the NATS servers and the login, for the library and the command line alike. The first place
- * that has one is used:
+ * Resolves the NATS servers and the login, for both the library and the CLI. Each setting comes
+ * from the first source that provides it:
  *
  *   context       option, CAIRN_CONTEXT, NATS_CONTEXT
  *   servers       option, CAIRN_NATS_URL, NATS_URL, context, local cluster, nats://127.0.0.1:4222
- *   credentials   option, CAIRN_CREDS, NATS_CREDS, CAIRN_NKEY, NATS_NKEY, context, the address; for
- *                 the local cluster the seed of `user`, or that of its client; for other servers
- *                 the seed of `user`, if the directory of the local cluster has one
+ *   credentials   option, CAIRN_CREDS, NATS_CREDS, CAIRN_NKEY, NATS_NKEY, context, server URL,
+ *                 cluster directory
  *   certificates  option, CAIRN_NATS_TLS_*, NATS_CA, NATS_CERT and NATS_KEY, context
  *   user          option, CAIRN_USER, the name of the seed file
+ *
+ * For the local cluster, the cluster directory provides the seed of `user` or of the default
+ * client. For other servers, it provides only the seed of `user`, if it has one.
  */
 
 import { existsSync } from 'node:fs';
@@ -34,7 +36,7 @@ import { type NatsContext, readNatsContext, tlsWith } from './nats-context.ts';
 
 export const SERVER_DEFAULT = 'nats://127.0.0.1:4222';
 
-/** The variables of each option; the first that is set is used. */
+/** The environment variables for each option, in order of precedence. */
 export const targetVariables = {
   servers: ['CAIRN_NATS_URL', 'NATS_URL'],
   creds: ['CAIRN_CREDS', 'NATS_CREDS'],
@@ -46,28 +48,28 @@ export const targetVariables = {
   keyFile: ['CAIRN_NATS_TLS_KEY_FILE', 'NATS_KEY'],
 } as const;
 
-/** `servers` as text may name several, separated by commas. */
+/** A `servers` string may contain several addresses, separated by commas. */
 export interface TargetOptions
   extends Pick<
     ConnectOptions,
     'servers' | 'credentials' | 'context' | 'user' | 'inboxPrefix' | 'tls'
   > {
-  /** State directory of the local cluster. Default: `localClusterDirectory`. */
+  /** The cluster directory of the local cluster. Defaults to `localClusterDirectory`. */
   readonly directory?: string | undefined;
 }
 
 export interface Target {
   readonly servers: readonly string[];
   readonly credentials: NatsCredentials;
-  /** The user that the subjects of requests name; null if it is not known. */
+  /** The user token for request subjects, or null if the user is unknown. */
   readonly user: string | null;
   readonly inboxPrefix: string | undefined;
   readonly tls: NatsTls | undefined;
-  /** The local cluster, if these are its servers. */
+  /** The local cluster, if `servers` refers to it. */
   readonly cluster: LocalCluster | null;
-  /** The option, variable, context or cluster that named the servers; null: the default. */
+  /** The option, variable, context or cluster that specified the servers. Null for the default. */
   readonly addressFrom: string | null;
-  /** The file or context with the login; null: it was given as text, or there is none. */
+  /** The file or context that provided the login. Null if it was passed inline or is absent. */
   readonly loginFrom: string | null;
 }
 
@@ -77,7 +79,7 @@ export interface OptionNames {
   readonly user: string;
 }
 
-/** Throws `CREDENTIALS_INVALID` for a file, and `MALFORMED_REQUEST` for an address that is none. */
+/** Throws `CREDENTIALS_INVALID` for a bad file and `MALFORMED_REQUEST` for an invalid address. */
 export function findTarget(
   options: TargetOptions,
   environment: Environment,
@@ -109,7 +111,9 @@ export function findTarget(
   const login =
     loginIn(options.credentials, find, optionNames) ??
     loginOf(context, contextFrom) ??
-    (local === null || servers.some(hasLogin) ? null : loginInHome(local, user, isLocal));
+    (local === null || servers.some(hasLogin)
+      ? null
+      : loginInClusterDirectory(local, user, isLocal));
   const name = user ?? login?.user ?? null;
   return {
     servers,
@@ -128,24 +132,24 @@ export function findTarget(
 
 interface Found {
   readonly text: string;
-  /** The variable, context or cluster that gave the text; null if the option gave it. */
+  /** The variable, context or cluster that provided the value, or null for an option. */
   readonly from: string | null;
 }
 
 const found = (text: string | null, from: string): Found | null =>
   text === null ? null : { text, from };
 
-/** The server at the default address would be that of another cluster. */
+/** Throws if CAIRN_DIR is set, because the default address would reach a different cluster. */
 function requireNoFolder(environment: Environment): void {
   const folder = variableIn(environment, 'CAIRN_DIR');
   if (folder === undefined) return;
-  const message = `There is no cluster in ${folder}, which CAIRN_DIR names: "cairn up" creates one there, CAIRN_NATS_URL or \`servers\` names another server.`;
+  const message = `There is no cluster in ${folder}, the directory set in CAIRN_DIR. Run "cairn up" to create one there, or set CAIRN_NATS_URL or \`servers\` to use another server.`;
   throw cairnError('NO_NATS', { message });
 }
 
 type Find = (option: keyof typeof targetVariables, given?: string) => Found | null;
 
-/** The command line copies variables into its options: an equal text counts as given by the variable. */
+/** The CLI copies variables into options, so an equal value is attributed to the variable. */
 function findText(
   given: string | undefined,
   variables: readonly string[],
@@ -176,15 +180,16 @@ function loginIn(
   if (path === undefined) return null;
   if (!isName(path) || existsSync(path)) return loginInFile(path);
   throw invalid(
-    `There is no file ${path}. A user of the local cluster is named with ${optionNames.user}.`,
+    `There is no file ${path}. To log in as a user of the local cluster, use ${optionNames.user}.`,
   );
 }
 
 /**
- * The seeds of all users are beside that of the cluster's client. For another server, only a user
- * that the caller names logs in, because the server could misuse a login that it does not need.
+ * Reads a login from the cluster directory, which keeps all users' seeds next to the default
+ * client's. For a non-local server, only an explicitly named user logs in, because the server could
+ * misuse a login that it does not need.
  */
-function loginInHome(
+function loginInClusterDirectory(
   { folder, seedFile }: LocalCluster,
   user: string | null,
   isLocal: boolean,
@@ -193,7 +198,7 @@ function loginInHome(
   const path = join(dirname(seedFile), `${user}.nk`);
   if (existsSync(path)) return loginInFile(path);
   if (!isLocal) return null;
-  throw invalid(`There is no user "${user}" in ${folder}; "cairn user add ${user}" adds it.`);
+  throw invalid(`There is no user "${user}" in ${folder}. Add it with "cairn user add ${user}".`);
 }
 
 const tlsIn = (find: Find): NatsTls | undefined =>
@@ -216,7 +221,7 @@ function placeOf(address: string): Place | null {
   const bare = withoutSecrets(address.trim()).replace(/^(nats|tls):\/\//i, '');
   if (/[\s/](?!$)/.test(bare)) return null;
   try {
-    // As HTTP, so that the parser also reads 127.1 and LOCALHOST.
+    // Parse as HTTP, so that forms such as 127.1 and LOCALHOST are normalized.
     const { hostname } = new URL(`http://${bare}`);
     const port = /:(\d+)\/?$/.exec(bare)?.[1] ?? DEFAULT_PORT;
     return { host: LOOPBACK.test(hostname) ? 'localhost' : hostname, port: String(Number(port)) };
@@ -226,8 +231,9 @@ function placeOf(address: string): Place | null {
 }
 
 /**
- * The address without what was copied with it: spaces, quotes or brackets around it, and the full stop behind it in a
- * sentence. That behind a name is kept, because it may belong to the name.
+ * Strips characters that are often pasted along with an address: surrounding spaces, quotes and
+ * brackets, and a sentence's final period. A period after a host name is kept, because it may be
+ * part of the name.
  */
 export function copiedAddress(text: string): string {
   const [, address = '', end = ''] = /^["'`<(]*(.*?)(["'`>),;.]*)$/s.exec(trimmed(text)) ?? [];

@@ -178,7 +178,10 @@ export class ChannelReader {
     const { channel, subjects, pin } = this.#options;
     checkOptions('transaction', options, readChecks);
     if (typeof id !== 'string') {
-      throw cairnError('BAD_ID', { channel, message: `An id is text, not ${kindOf(id)}.` });
+      throw cairnError('BAD_ID', {
+        channel,
+        message: `An id must be a string, not ${kindOf(id)}.`,
+      });
     }
     const source = { subject: subjects.transaction(channel), unserved: notServed(pin) };
     const read = this.#withRecoveryCheck((message) => transactionReplyIn(message, pin, id));

@@ -1,11 +1,12 @@
 /**
- * Splits the reply to a frame into one answer per transaction, in order, whatever the bytes are.
- * Pure.
+ * Splits the reply to a frame into one answer per transaction, in order. These functions are pure
+ * and accept arbitrary bytes.
  *
- * A reply has ranges of transactions with the same outcome, one JSON line per transaction, or one
- * refusal for all, marked as a service error. A range or line counts only if it names its (first)
- * transaction and the pinned channel. A refusal for all names no transaction, and another client can
- * direct one here. Therefore it never proves that a transaction was not ordered.
+ * A reply has one of three forms: ranges of transactions with the same outcome, one JSON line per
+ * transaction, or a single rejection of the entire frame, marked as a service error. A range or
+ * line is accepted only if it identifies its (first) transaction and the pinned channel. A
+ * rejection of the entire frame identifies no transaction, and another client could have redirected
+ * it to this inbox, so it never proves that a transaction was not ordered.
  */
 import { utf8Decode } from '@cairn/ledger';
 import {
@@ -24,7 +25,7 @@ import {
 import type { ChannelPin } from '../pin.ts';
 import { type Answer, answerOfRefusal } from './verdict.ts';
 
-/** The answers in any reply, each checked for itself. */
+/** Returns one answer per id, validating each separately. */
 export function answersIn(
   pin: ChannelPin,
   ids: readonly string[],
@@ -32,7 +33,7 @@ export function answersIn(
 ): readonly Answer[] {
   const { channel } = pin;
   const lines = linesOf(message.payload);
-  if (lines === null) return forAll(ids, nonsense(channel, 'the reply is not UTF-8'));
+  if (lines === null) return forAll(ids, invalidReply(channel, 'the reply is not UTF-8'));
   const values = lines.map(parseJson);
   if (message.header(headerNames.errorCode) !== undefined && lines.length === 1) {
     return forAll(ids, answerToAll(pin, values[0]));
@@ -40,7 +41,7 @@ export function answersIn(
   if (lines.length === 1 && isRanges(values[0])) return answersInRanges(pin, ids, values[0]);
   if (lines.length !== ids.length) {
     const found = `${lines.length} lines for ${ids.length} transactions`;
-    return forAll(ids, nonsense(channel, `the reply has ${found}`));
+    return forAll(ids, invalidReply(channel, `the reply has ${found}`));
   }
   return ids.map((id, index) => answerTo(pin, id, values[index]));
 }
@@ -58,13 +59,13 @@ function answersInRanges(
   const counts = Array.isArray(ranges) ? ranges.map((range) => range?.count) : [];
   const isComplete = counts.every(isCount) && sumOf(counts) === ids.length;
   if (!isComplete)
-    return forAll(ids, nonsense(pin.channel, 'its ranges are not those of the frame'));
+    return forAll(ids, invalidReply(pin.channel, 'its ranges do not match the frame'));
   for (const { count, ...first } of ranges) {
     const value = { status: 200, channel: named, channelId, ...first };
     const at = answers.length;
     const answer = answerTo(pin, ids[at] ?? '', value);
     for (let offset = 0; offset < count; offset++) {
-      answers.push(following(answer, offset, ids[at + offset]!));
+      answers.push(answerAtOffset(answer, offset, ids[at + offset]!));
     }
   }
   return answers;
@@ -73,8 +74,8 @@ function answersInRanges(
 const sumOf = (counts: readonly number[]): number =>
   counts.reduce((total, count) => total + count, 0);
 
-/** The answer to the transaction that comes `offset` after the first of a range. */
-function following(first: Answer, offset: number, id: string): Answer {
+/** Returns the answer for the transaction at `offset` within a range. */
+function answerAtOffset(first: Answer, offset: number, id: string): Answer {
   if (first.kind !== 'receipt') {
     return { kind: first.kind, refusal: { ...first.refusal, id } };
   }
@@ -86,7 +87,7 @@ export function forAll(transactions: readonly unknown[], answer: Answer): readon
   return transactions.map(() => answer);
 }
 
-/** The answers where no reply has come. */
+/** Returns the answers for a frame that received no reply. */
 export function silence(
   transactions: readonly unknown[],
   code: 'OUTCOME_UNKNOWN' | 'DISCONNECTED',
@@ -101,45 +102,50 @@ export const isTooLarge = (answer: Answer): boolean =>
 function answerTo(pin: ChannelPin, id: string, value: unknown): Answer {
   const { channel } = pin;
   if (isReceipt(value)) {
-    // Checked before the channel id, because the first accepted answer pins the id.
+    // Check this before the channel id, because the first accepted answer pins the channel id.
     if (!isAbout(value, { channel, channelId: null, id })) {
       const found = `${value.id} of ${value.channel}`;
-      return nonsense(channel, `received a receipt for ${found} instead of ${id}`);
+      return invalidReply(channel, `received a receipt for ${found} instead of ${id}`);
     }
     if (!pin.accepts(value.channelId)) return orderedInOtherLedger(pin, value);
     pin.hasReceipt(value.block);
     return { kind: 'receipt', receipt: value };
   }
-  if (!isRefusal(value)) return nonsense(channel, 'a line is neither receipt nor refusal');
+  if (!isRefusal(value))
+    return invalidReply(channel, 'a line is neither a receipt nor a rejection');
   if (!isAbout(value, { channel, channelId: null, id })) {
-    return nonsense(channel, `received another refusal instead of one for ${id}`);
+    return invalidReply(channel, `received a rejection that is not for ${id}`);
   }
-  const answer = believedRefusal(pin, value);
-  // Without an id it says nothing about earlier requests under the id.
+  const answer = checkRefusalChannel(pin, value);
+  // A rejection without an id says nothing about earlier submissions of that id.
   const isOfId = value.id !== undefined || answer.kind !== 'refusal' || answer.refusal !== value;
   return isOfId ? answer : { kind: 'obstacle', refusal: value };
 }
 
 function answerToAll(pin: ChannelPin, value: unknown): Answer {
   const { channel } = pin;
-  if (!isRefusal(value)) return nonsense(channel, 'a service error without a refusal');
+  if (!isRefusal(value))
+    return invalidReply(channel, 'received a service error without a rejection');
   if (!isAbout(value, { channel, channelId: null })) {
-    return nonsense(channel, `a refusal for ${value.channel}`);
+    return invalidReply(channel, `received a rejection for ${value.channel}`);
   }
-  const answer = believedRefusal(pin, value);
+  const answer = checkRefusalChannel(pin, value);
   const isBelieved = answer.kind !== 'receipt' && answer.refusal === value;
   if (!isBelieved || value.id !== undefined) return answer;
-  return { kind: mayBeOfAnother(value) ? 'silence' : 'obstacle', refusal: value };
+  return { kind: mayBeMisdirected(value) ? 'silence' : 'obstacle', refusal: value };
 }
 
-/** NOT_ALLOWED comes from this connection: the NATS server rejected the request. */
-function mayBeOfAnother({ status, error }: Refusal): boolean {
+/**
+ * Whether a rejection may have been meant for another request. `NOT_ALLOWED` cannot be, because the
+ * NATS server reports it on this connection.
+ */
+function mayBeMisdirected({ status, error }: Refusal): boolean {
   return status === 504 || (!error.retryable && error.code !== 'NOT_ALLOWED');
 }
 
-function believedRefusal(pin: ChannelPin, value: Refusal): Answer {
+function checkRefusalChannel(pin: ChannelPin, value: Refusal): Answer {
   const { status, channelId, error } = value;
-  // A refusal made before the channel was looked up has no channel id.
+  // A rejection has no channel id if it was issued before the channel was looked up.
   if (channelId === undefined || pin.accepts(channelId)) return answerOfRefusal(value);
   const { refusal } = pin.mismatch(channelId);
   const isUnclear = status === 504 && error.proposed !== false;
@@ -149,8 +155,9 @@ function believedRefusal(pin: ChannelPin, value: Refusal): Answer {
 }
 
 /**
- * Orderers compare the channel id before they order. But the first requests name none, and those of
- * the release 0.2 and before do not compare, so the transaction is in a block of the other ledger.
+ * Handles a receipt from a different ledger. Orderers check the channel id before ordering, but a
+ * client's first requests carry no id, and release 0.2 and earlier do not check it. In those cases
+ * the transaction ends up in a block of the other ledger.
  */
 function orderedInOtherLedger(pin: ChannelPin, receipt: Receipt): Answer {
   const { channelId, id, block } = receipt;
@@ -162,7 +169,7 @@ function orderedInOtherLedger(pin: ChannelPin, receipt: Receipt): Answer {
   return { kind: 'refusal', refusal: { ...refusal, error: { ...refusal.error, message } } };
 }
 
-function nonsense(channel: string, why: string): Answer {
+function invalidReply(channel: string, why: string): Answer {
   const message = `The reply for ${channel} is not from a Cairn orderer: ${why}.`;
   return { kind: 'silence', refusal: refusal('BAD_REPLY', { channel, message }) };
 }

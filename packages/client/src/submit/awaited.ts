@@ -1,11 +1,13 @@
 /**
- * What `submitMany` gives for an array. It is iterated over as the outcomes of any other input, and can be awaited:
+ * The result of `submitMany` for an array. It can be iterated like the result for any other input,
+ * and it can also be awaited:
  *
- *   for await (... of submitMany(list))   reads the array only as fast as transactions are ordered
- *   await submitMany(list)                submits all of it, and gives the list of its outcomes
+ *   for await (... of submitMany(list))   reads the array as fast as transactions are ordered
+ *   await submitMany(list)                submits everything and returns an array of outcomes
  *
- * Programs of earlier releases awaited the iterator without need, or returned it from an async function. So the list can
- * be read like the iterator, too. Another input may have no end, and is only iterated over.
+ * Applications written for earlier releases may await the iterator unnecessarily, or return it from
+ * an async function, so the resulting array also works as an async iterator. Other inputs may be
+ * infinite and can only be iterated.
  */
 import type { AskingPorts } from '../read/asking.ts';
 import {
@@ -23,13 +25,13 @@ export class AwaitableSubmissions extends OrderedSubmissions implements PromiseL
   readonly #list: readonly Submission[];
   #all: Promise<SubmittedList> | null = null;
 
-  /** `input` reads the list. */
+  /** `input` iterates over `list`. */
   constructor(list: readonly Submission[], input: Submissions, begin: Begin, hasRoom: HasRoom) {
     super(input, begin, hasRoom);
     this.#list = list;
   }
 
-  // biome-ignore lint/suspicious/noThenProperty: `await` has to submit what the caller gave.
+  // biome-ignore lint/suspicious/noThenProperty: awaiting the result must submit the array.
   then<T = SubmittedList, E = never>(
     resolve?: ((list: SubmittedList) => T | PromiseLike<T>) | null,
     reject?: ((error: unknown) => E | PromiseLike<E>) | null,
@@ -39,7 +41,7 @@ export class AwaitableSubmissions extends OrderedSubmissions implements PromiseL
   }
 
   async #takeAll(): Promise<SubmittedList> {
-    // If one is no submission, none is sent: the exception would hide the receipts of the others.
+    // Validate all items before sending any, because an exception would hide earlier receipts.
     this.onBegin();
     if (!this.hasBegun) this.#list.forEach(checkSubmission);
     const taken: Submitted[] = [];
@@ -61,17 +63,17 @@ function asIterator(taken: Submitted[]): SubmittedList {
     },
   };
   const list = Object.assign(taken, methods);
-  // So that the list is printed and compared as what it is.
+  // Hide the iterator methods, so that the result prints and compares as a plain array.
   for (const name of Reflect.ownKeys(methods)) {
     Object.defineProperty(list, name, { enumerable: false });
   }
   return list;
 }
 
-/** How long a program may take until it reads the first outcome. */
+/** How long an application may take to read the first outcome before it gets a warning. */
 const UNREAD_MS = 1_000;
 
-/** Without a reader, nothing is submitted, and no call would say so: the process is warned. */
+/** Emits a process warning if the outcomes are never read, because nothing is submitted then. */
 export function warnIfUnread(
   { clock, closed }: Pick<AskingPorts, 'clock' | 'closed'>,
   submissions: OrderedSubmissions,
@@ -82,9 +84,9 @@ export function warnIfUnread(
   };
   const warn = (): void => {
     stop();
-    const sentence =
-      'submitMany has submitted nothing, because nobody reads its outcomes: use `for await`, or `await` with an array.';
-    process.emitWarning(sentence, { code: 'NOTHING_SUBMITTED' });
+    const message =
+      'submitMany has submitted nothing, because its outcomes are not being read. Use `for await`, or `await` with an array.';
+    process.emitWarning(message, { code: 'NOTHING_SUBMITTED' });
   };
   const timer = clock.after(UNREAD_MS, warn);
   closed.addEventListener('abort', warn);

@@ -1,8 +1,9 @@
 /**
- * One timer for the deadlines of all open submissions.
- *
- * Invariant: while any submission is open, a timer runs that fires no later than the earliest deadline. A timer for each
+ * Tracks the deadlines of all open submissions with a single timer, because a timer per submission
  * would cost more than the submission itself.
+ *
+ * Invariant: While any submission is open, the timer is set to fire no later than the earliest
+ * deadline.
  */
 import type { Cancellable, Clock } from '@cairn/platform';
 import type { Pending } from './pending.ts';
@@ -28,7 +29,7 @@ export class DeadlineWatch {
     if (pending.deadlineMs < this.#firesAtMs) this.#arm(pending.deadlineMs);
   }
 
-  /** Leaves the timer running; when it fires it checks the remaining submissions. */
+  /** Leaves the timer running if other submissions remain. They are checked when it fires. */
   remove(pending: Pending): void {
     if (this.#open.delete(pending) && this.#open.size === 0) this.#disarm();
   }

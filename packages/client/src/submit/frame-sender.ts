@@ -1,32 +1,32 @@
 /**
- * Sends the frames of one channel, and sends them again until their submissions are settled.
- * `verdict.ts` decides which submissions are sent again, and `next-attempt.ts` when and where.
+ * Sends the frames of one channel, and resends them until their submissions are settled.
+ * `verdict.ts` decides which submissions are resent, and `next-attempt.ts` decides when and where.
  *
  * Invariants:
- *   I1  All attempts of a submission carry the same id and the same bytes.
- *   I2  A frame keeps its place in the window until all its submissions are settled, so a channel
- *       without a leader holds a bounded number of bytes on the way; the rest waits.
- *   I3  A submission that has an outcome is never sent again.
+ * I1 All attempts of a submission carry the same id and the same bytes.
+ * I2 A frame occupies the window until all its submissions are settled. A channel without a leader
+ *    therefore has a bounded number of bytes in flight, and the rest stays queued.
+ * I3 A submission that has an outcome is never resent.
  *
- * The states of a frame, what ends them, and where:
+ * The state machine of a frame:
  *
- *   state      | what happens                                  | next state  | function
- *   ---------- | --------------------------------------------- | ----------- | -------------------
- *   on the way | all its submissions have outcomes             | settled     | #conclude
- *   on the way | some of them have to be sent again            | pauses      | #conclude
- *   on the way | the connection is lost                        | pauses      | #heard
- *   on the way | it is refused as too large                    | split       | #sendSmaller
- *   on the way | no reply in time: who leads?                  | asks        | #heard
- *   on the way | nobody listens: does the channel exist?       | asks        | #heard
- *   on the way | another orderer has begun to lead             | pauses      | #outlived
- *   asks       | the orderers have answered, or do not         | pauses, or  | #conclude
- *              |                                               | settled     |
- *   pauses     | the time is over, or another orderer leads    | on the way  | #endPause
- *   pauses     | the same, but there is no connection          | parked      | #parkUntilConnected
- *   pauses     | the same, but the server accepts less now     | split       | #split
- *   parked     | there is a connection                         | on the way  | #attemptAgain
- *   split      | its parts are frames of their own             | on the way  | launch
- *   settled    | it gives its place in the window back         |             | #release
+ *   state     | event                                    | next state | function
+ *   --------- | ---------------------------------------- | ---------- | -------------------
+ *   in flight | all submissions have outcomes            | settled    | #conclude
+ *   in flight | some submissions must be resent          | paused     | #conclude
+ *   in flight | the connection is lost                   | paused     | #handleOutcome
+ *   in flight | rejected as too large                    | split      | #sendSmaller
+ *   in flight | timeout: look up the leader              | querying   | #handleOutcome
+ *   in flight | no responders: check the channel exists  | querying   | #handleOutcome
+ *   in flight | the leader has changed                   | paused     | #outlived
+ *   querying  | the query returns or times out           | paused or  | #conclude
+ *             |                                          | settled    |
+ *   paused    | the pause ends or the leader changes     | in flight  | #endPause
+ *   paused    | likewise, but there is no connection     | parked     | #parkUntilConnected
+ *   paused    | likewise, but the size limit has dropped | split      | #split
+ *   parked    | the connection is restored               | in flight  | #attemptAgain
+ *   split     | each part becomes a new frame            | in flight  | launch
+ *   settled   | the frame leaves the window              |            | #release
  */
 
 import type { Cancellable } from '@cairn/platform';
@@ -66,18 +66,18 @@ import { type Answer, type Verdict, verdictOf } from './verdict.ts';
 import { WaitingQueue } from './waiting-queue.ts';
 import { Window } from './window.ts';
 
-/** From then on the orderers are asked whether another one leads. */
-const LEADER_DOUBTED_MS = 150;
-/** Until they are asked again, and for the first time if the channel has no leader. */
-const LEADER_ASKED_AGAIN_MS = 50;
-const CUT_OFF = 'The connection to NATS was lost before a reply arrived.';
+/** How long an attempt waits for a reply before the client starts polling for a new leader. */
+const LEADER_POLL_DELAY_MS = 150;
+/** The same delay for a frame that is paused because the channel has no leader. */
+const LEADERLESS_POLL_DELAY_MS = 50;
+const CONNECTION_LOST = 'The connection to NATS was lost before a reply arrived.';
 
 export interface FrameSenderNeeds {
   readonly subjects: Subjects;
   readonly pin: ChannelPin;
-  /** Gives a submission its outcome. A deadline may settle it at any time, too. */
+  /** Settles a submission. The submission's deadline may also settle it at any time. */
   readonly settle: (pending: Pending, outcome: Outcome) => void;
-  /** A frame has given its place in the window back. */
+  /** Called when a frame leaves the window. */
   readonly released: () => void;
 }
 
@@ -85,20 +85,20 @@ interface Frame {
   readonly members: readonly Pending[];
   readonly bytes: number;
   attempts: number;
-  /** Successive attempts that the same orderer has left without an answer. */
+  /** The number of consecutive attempts that timed out on the same orderer. */
   timeouts: number;
 }
 
-/** One request for those submissions of a frame that had no outcome when it began. */
+/** One request, containing the frame's submissions that were unsettled when it was sent. */
 interface Attempt extends Waiting {
   readonly frame: Frame;
   readonly open: readonly Pending[];
   readonly timeoutMs: number;
-  /** Null: the request goes to the present leader, whichever orderer that is. */
+  /** The orderer addressed by name, or null if the request went to the current leader. */
   readonly orderer: string | null;
-  /** `shrunk` of the window when the attempt began. */
+  /** The window's `shrunk` count when the attempt started. */
   readonly shrunk: number;
-  /** Another attempt has begun. Of a late answer only the receipts count. */
+  /** Set once a newer attempt has started. Only the receipts in a late reply are then used. */
   isOver: boolean;
 }
 
@@ -138,7 +138,7 @@ export class FrameSender {
     };
   }
 
-  /** The caller flushes the bus, so that several frames leave together. */
+  /** Sends a new frame. The caller flushes the bus, so that several frames go out together. */
   launch(members: readonly Pending[], attempts = 0): void {
     const bytes = bytesOf(members);
     this.#window.enter(bytes);
@@ -167,7 +167,7 @@ export class FrameSender {
     }
   }
 
-  /** After a reconnect the server may accept less than the one before. */
+  /** Checks the size again, because the server's limit may be lower after a reconnect. */
   #fits(open: readonly Pending[]): boolean {
     const { payloadBytesMax } = this.#ports.bus;
     if (open.length === 1) return open[0]!.bodyBytes <= payloadBytesMax - ENVELOPE_BYTES;
@@ -201,7 +201,7 @@ export class FrameSender {
       isOver: false,
       startMs: nowMs,
       leaderThen: this.#leaders.known,
-      patienceMs: LEADER_DOUBTED_MS,
+      patienceMs: LEADER_POLL_DELAY_MS,
       outlived: (leader) => this.#outlived(attempt, leader),
     };
     bus.request(subject, payload, { timeoutMs, headers }, (outcome) =>
@@ -210,13 +210,13 @@ export class FrameSender {
     this.#leaders.add(attempt);
   }
 
-  /** An exception is a bug, which the bus reports. It says nothing about the transactions. */
+  /** An exception here is a bug, which the bus reports. It leaves the transactions in doubt. */
   #received(attempt: Attempt, outcome: RequestOutcome): void {
-    if (attempt.isOver) return this.#heardLate(attempt, outcome);
+    if (attempt.isOver) return this.#handleLateOutcome(attempt, outcome);
     if (outcome.kind === 'reply') this.#leaders.answered(attempt);
     else this.#leaders.remove(attempt);
     try {
-      this.#heard(attempt, outcome);
+      this.#handleOutcome(attempt, outcome);
     } catch (error) {
       for (const pending of attempt.open) pending.mayBeOrdered = true;
       this.#attemptLater(attempt.frame, 'jitter', null);
@@ -234,7 +234,7 @@ export class FrameSender {
     this.#ports.connection.whenConnected(() => this.#attemptAgain(frame));
   }
 
-  #heard(attempt: Attempt, outcome: RequestOutcome): void {
+  #handleOutcome(attempt: Attempt, outcome: RequestOutcome): void {
     const { frame, open, shrunk } = attempt;
     for (const pending of open) pending.inFlight = false;
     switch (outcome.kind) {
@@ -242,14 +242,14 @@ export class FrameSender {
         this.#replied(attempt, outcome.message);
         break;
       case 'timeout':
-        // Set at once, because a deadline may pass before the leader is known.
+        // Set this immediately, because a deadline may pass before the leader is known.
         for (const pending of open) pending.mayBeOrdered = true;
         this.#window.timedOut(shrunk);
         this.#leaders.ask((leader) => this.#unanswered(attempt, leader?.name ?? null));
         break;
       case 'disconnected': {
         const pause = this.#plan(frame, outcome);
-        this.#conclude(frame, open, silence(open, 'DISCONNECTED', CUT_OFF), pause);
+        this.#conclude(frame, open, silence(open, 'DISCONNECTED', CONNECTION_LOST), pause);
         break;
       }
       case 'noResponders': {
@@ -261,7 +261,7 @@ export class FrameSender {
     }
   }
 
-  /** Only here does the route change. Returns the pause before the next attempt of the frame. */
+  /** Updates the route, which no other method changes, and returns the pause before the retry. */
   #plan(frame: Frame, event: FrameEvent): PauseKind {
     const { route, timeouts, pause } = nextAttempt(event, this.#route, frame.timeouts);
     this.#route = route;
@@ -269,7 +269,10 @@ export class FrameSender {
     return pause;
   }
 
-  /** Those that serve the channel may be down, with an earlier submission of a chosen id on their disks. */
+  /**
+   * Handles a channel that no orderer serves. Its orderers may only be down, and their disks may
+   * hold an earlier submission of an application-chosen id.
+   */
   #absenceFor(open: readonly Pending[], answer: Refusal, isSure: boolean): readonly Answer[] {
     if (answer.error.code !== 'CHANNEL_NOT_FOUND') {
       return forAll(open, { kind: 'obstacle', refusal: answer });
@@ -294,9 +297,9 @@ export class FrameSender {
     this.#conclude(frame, open, answers, pause);
   }
 
-  /** The server's `max_payload` was raised after the orderers had connected. */
+  /** Splits a frame. This is needed if `max_payload` was raised after the orderers connected. */
   #sendSmaller(frame: Frame, open: readonly Pending[]): void {
-    // A refusal of the whole frame names no transaction, so it may answer another one.
+    // A rejection of an entire frame identifies no transaction, so it may be for another frame.
     for (const pending of open) pending.mayBeOrdered = true;
     this.#plan(frame, { kind: 'tooLarge', transactions: open.length });
     this.#split(frame, open);
@@ -309,8 +312,8 @@ export class FrameSender {
     this.#conclude(frame, open, silence(open, 'OUTCOME_UNKNOWN', message), pause);
   }
 
-  /** The next attempt decides about the rest. */
-  #heardLate({ open }: Attempt, outcome: RequestOutcome): void {
+  /** Takes the receipts from a late reply. The next attempt settles the other submissions. */
+  #handleLateOutcome({ open }: Attempt, outcome: RequestOutcome): void {
     if (outcome.kind !== 'reply') return;
     const ids = open.map(({ id }) => id);
     for (const [at, answer] of answersIn(this.#needs.pin, ids, outcome.message).entries()) {
@@ -320,7 +323,7 @@ export class FrameSender {
     }
   }
 
-  /** The orderer that had the request may never answer, and another one leads. */
+  /** Abandons an attempt after a leader change, because the old leader may never reply. */
   #outlived(attempt: Attempt, { name }: Leader): void {
     attempt.isOver = true;
     for (const pending of attempt.open) {
@@ -374,7 +377,7 @@ export class FrameSender {
       timer,
       startMs: clock.monotonicMs(),
       leaderThen: this.#leaders.known,
-      patienceMs: LEADER_ASKED_AGAIN_MS,
+      patienceMs: LEADERLESS_POLL_DELAY_MS,
       outlived: ({ name }) => {
         this.#plan(frame, { kind: 'newLeader', leader: name });
         this.#endPause(pause);

@@ -1,15 +1,16 @@
 /**
- * Finds the leader for those that wait in vain, and notices when another orderer has begun to lead.
+ * Detects leader changes on behalf of requests that have not received a reply.
  *
- * When the process of a leader ends, its clients hear nothing of it, and wait for an answer until the
- * attempt times out. So while they wait longer than usual, the orderers are asked who leads, and for how
- * long. What has waited since before the present leadership is sent again, which is always safe.
+ * Clients are not notified when the leader's process exits, so they would wait until their attempts
+ * time out. When a request takes longer than usual, this class asks the orderers who the leader is
+ * and how long it has been leading. Requests that predate the current leader are resent, which is
+ * always safe.
  *
- * Nothing is asked while answers come in the order of the requests: then the leader is only busy, and
- * questions of all its clients would add to that.
+ * No query is sent while replies are arriving in request order. In that case the leader is only
+ * busy, and queries from all its clients would add to the load.
  *
- * Invariant: no answer names a leader from before one that was named already. An orderer that was paused
- * knows of no change yet.
+ * Invariant: The reported leader is never older than one reported earlier, even though an orderer
+ * that was paused may return stale information.
  */
 
 import type { Cancellable, Clock } from '@cairn/platform';
@@ -23,32 +24,35 @@ import {
 import type { ChannelPin } from '../pin.ts';
 import { infoIn } from '../read/replies.ts';
 
-/** An orderer that takes longer may be paused, so another one is asked as well. */
-const ASK_ANOTHER_MS = 50;
-const QUESTIONS_MAX = 5;
-const PATIENCE_MS = 250;
-/** Each pause between two looks is longer, so that many clients do not disturb an election. */
-const GROWTH = 1.5;
-const LOOK_AGAIN_MS_MIN = 50;
-const LOOK_AGAIN_MS_MAX = 200;
+/** An orderer that takes longer than this may be paused, so the query is also sent to another. */
+const HEDGE_DELAY_MS = 50;
+const REQUESTS_MAX = 5;
+const QUERY_TIMEOUT_MS = 250;
+/** The polling interval grows by this factor, so that many clients do not disrupt an election. */
+const POLL_BACKOFF_FACTOR = 1.5;
+const POLL_INTERVAL_MS_MIN = 50;
+const POLL_INTERVAL_MS_MAX = 200;
 
 export interface Leader {
   readonly name: string;
-  /** By this client's monotonic clock, or earlier; null from orderers of an earlier release. */
+  /**
+   * When the leadership began, at the earliest, on this client's monotonic clock. Null if the
+   * orderer runs an older release.
+   */
   readonly sinceMs: number | null;
 }
 
 export interface Waiting {
   readonly startMs: number;
-  /** The leader that was known at the start, if one was. */
+  /** The leader that was known when the wait started, if any. */
   readonly leaderThen: string | null;
-  /** How long nothing is asked. */
+  /** How long to wait before polling for the leader. */
   readonly patienceMs: number;
-  /** This leader has begun later. The watch is over. */
+  /** Called when a newer leader is found, which ends the watch. */
   readonly outlived: (leader: Leader) => void;
 }
 
-/** Null: none is known. */
+/** Receives the leader, or null if no leader is known. */
 type Found = (leader: Leader | null) => void;
 
 export class LeaderWatch {
@@ -56,13 +60,13 @@ export class LeaderWatch {
   readonly #subject: string;
   readonly #pin: ChannelPin;
   readonly #open = new Set<Waiting>();
-  #look: { readonly atMs: number; readonly timer: Cancellable } | null = null;
-  /** Since the last answer of a leader. Long outages have many waiting clients. */
-  #lookAgainMs = LOOK_AGAIN_MS_MIN;
-  /** When the last answer came, and when its request began. */
+  #poll: { readonly atMs: number; readonly timer: Cancellable } | null = null;
+  /** Grows until a leader replies, because many clients are waiting during a long outage. */
+  #pollIntervalMs = POLL_INTERVAL_MS_MIN;
+  /** When the last reply arrived, and when its request was sent. */
   #answered = { atMs: 0, startMs: 0 };
-  /** Those that wait for the answer to one question, and how many orderers have not answered it. */
-  #question: { readonly asking: Found[]; silent: number } | null = null;
+  /** The callers waiting for the current query, and the number of its requests that timed out. */
+  #query: { readonly asking: Found[]; silent: number } | null = null;
   #next: Cancellable | null = null;
   /** The newest leadership that an orderer has reported. */
   #newest: (Leader & { readonly sinceMs: number }) | null = null;
@@ -83,7 +87,7 @@ export class LeaderWatch {
 
   add(each: Waiting): void {
     this.#open.add(each);
-    this.#lookWithin(Math.max(each.patienceMs, this.#lookAgainMs));
+    this.#pollWithin(Math.max(each.patienceMs, this.#pollIntervalMs));
   }
 
   remove(each: Waiting): void {
@@ -91,7 +95,7 @@ export class LeaderWatch {
   }
 
   answered(each: Waiting): void {
-    this.#lookAgainMs = LOOK_AGAIN_MS_MIN;
+    this.#pollIntervalMs = POLL_INTERVAL_MS_MIN;
     this.#answered = { atMs: this.#ports.clock.monotonicMs(), startMs: each.startMs };
     this.remove(each);
   }
@@ -99,34 +103,37 @@ export class LeaderWatch {
   close(): void {
     this.#open.clear();
     this.#stop();
-    this.#question = null;
+    this.#query = null;
     this.#next?.cancel();
   }
 
   #stop(): void {
-    this.#look?.timer.cancel();
-    this.#look = null;
+    this.#poll?.timer.cancel();
+    this.#poll = null;
   }
 
-  #lookWithin(delayMs: number): void {
+  #pollWithin(delayMs: number): void {
     const { clock } = this.#ports;
     const atMs = clock.monotonicMs() + delayMs;
-    if (this.#look !== null && this.#look.atMs <= atMs) return;
-    this.#look?.timer.cancel();
-    this.#look = { atMs, timer: clock.after(delayMs, () => this.#lookNow()) };
+    if (this.#poll !== null && this.#poll.atMs <= atMs) return;
+    this.#poll?.timer.cancel();
+    this.#poll = { atMs, timer: clock.after(delayMs, () => this.#pollNow()) };
   }
 
-  #lookNow(): void {
-    this.#look = null;
+  #pollNow(): void {
+    this.#poll = null;
     const dueMs = [...this.#open].map((each) => this.#quietSinceMs(each) + each.patienceMs);
     const leftMs = Math.min(...dueMs) - this.#ports.clock.monotonicMs();
-    if (leftMs > 0) return this.#lookWithin(leftMs);
+    if (leftMs > 0) return this.#pollWithin(leftMs);
     this.ask((leader) => this.#compare(leader));
-    this.#lookWithin(this.#lookAgainMs);
-    this.#lookAgainMs = Math.min(LOOK_AGAIN_MS_MAX, Math.round(this.#lookAgainMs * GROWTH));
+    this.#pollWithin(this.#pollIntervalMs);
+    this.#pollIntervalMs = Math.min(
+      POLL_INTERVAL_MS_MAX,
+      Math.round(this.#pollIntervalMs * POLL_BACKOFF_FACTOR),
+    );
   }
 
-  /** An answer to a later request says nothing about this one. */
+  /** Returns when a request last saw progress. Replies to later requests do not count. */
   #quietSinceMs({ startMs }: Waiting): number {
     const isInOrder = this.#answered.startMs <= startMs;
     return isInOrder ? Math.max(startMs, this.#answered.atMs) : startMs;
@@ -143,31 +150,31 @@ export class LeaderWatch {
     }
   }
 
-  /** Concurrent callers share one question. */
+  /** Looks up the leader. Concurrent callers share one query. */
   ask(done: Found): void {
-    if (this.#question !== null) return void this.#question.asking.push(done);
-    const question = { asking: [done], silent: 0 };
-    this.#question = question;
-    this.#askAnother(question, 1);
+    if (this.#query !== null) return void this.#query.asking.push(done);
+    const query = { asking: [done], silent: 0 };
+    this.#query = query;
+    this.#sendQuery(query, 1);
   }
 
-  /** The first answer counts. Later ones are awaited, because the bus reports unexpected replies. */
-  #askAnother(question: { readonly asking: Found[]; silent: number }, asked: number): void {
+  /** Uses the first reply. Other requests stay open, because the bus reports unexpected replies. */
+  #sendQuery(query: { readonly asking: Found[]; silent: number }, asked: number): void {
     const { bus, clock } = this.#ports;
     const askedAtMs = clock.monotonicMs();
-    // A hint is enough, and comes at once: nobody has to confirm the leader first.
-    const options = { timeoutMs: PATIENCE_MS, headers: { [headerNames.waitMs]: '0' } };
+    // Ask for an immediate hint, which does not require a quorum check.
+    const options = { timeoutMs: QUERY_TIMEOUT_MS, headers: { [headerNames.waitMs]: '0' } };
     bus.request(this.#subject, new Uint8Array(0), options, (outcome) => {
-      if (this.#question !== question) return;
-      if (outcome.kind === 'timeout' && ++question.silent < QUESTIONS_MAX) return;
-      this.#question = null;
+      if (this.#query !== query) return;
+      if (outcome.kind === 'timeout' && ++query.silent < REQUESTS_MAX) return;
+      this.#query = null;
       this.#next?.cancel();
       const leader = this.#leaderIn(outcome, askedAtMs);
-      for (const done of question.asking) done(leader);
+      for (const done of query.asking) done(leader);
     });
     bus.flush();
-    if (asked === QUESTIONS_MAX) return;
-    this.#next = clock.after(ASK_ANOTHER_MS, () => this.#askAnother(question, asked + 1));
+    if (asked === REQUESTS_MAX) return;
+    this.#next = clock.after(HEDGE_DELAY_MS, () => this.#sendQuery(query, asked + 1));
   }
 
   #leaderIn(outcome: RequestOutcome, askedAtMs: number): Leader | null {
@@ -179,7 +186,7 @@ export class LeaderWatch {
       if ((this.#newest?.sinceMs ?? sinceMs) <= sinceMs) this.#newest = { name, sinceMs };
       return this.#newest;
     } catch {
-      // The leader is only a hint; other requests report an invalid reply.
+      // The leader is only a hint here. Other requests will report an invalid reply.
       return null;
     }
   }

@@ -1,37 +1,37 @@
 /**
- * When and where a frame is sent again, as pure functions. `verdict.ts` says which of its
- * submissions are.
+ * Pure functions that decide when and where a frame is resent. `verdict.ts` decides which of its
+ * submissions are resent.
  *
- *   event         what has happened                     the next attempt goes to   after the pause
- *   ------------  ------------------------------------  -------------------------  ---------------
- *   reply         there is an answer to each            the same orderer           asked
- *   reply         the whole frame is refused            whichever orderer leads    asked
- *   tooLarge      it has too many transactions          the same, in halves        none
- *   unanswered    no reply came, or another one leads   the leader, by its name    none
- *   newLeader     another one leads during a pause      the leader, by its name    none
- *   disconnected  the connection was lost               the same orderer           jitter
- *   noResponders  nobody listens on the subject         whichever orderer leads    leader
+ *   event         meaning                            next attempt goes to         pause
+ *   ------------  ---------------------------------  ---------------------------  ------
+ *   reply         every transaction has an answer    the same orderer             asked
+ *   reply         the entire frame was rejected      the current leader           asked
+ *   tooLarge      too many transactions              the same orderer, in halves  none
+ *   unanswered    no reply, or the leader changed    the leader, by name          none
+ *   newLeader     the leader changed during a pause  the leader, by name          none
+ *   disconnected  the connection was lost            the same orderer             jitter
+ *   noResponders  the subject has no subscriber      the current leader           leader
  *
- * A leader is addressed by its name because the one before may only be paused, and still be in the
- * queue group.
+ * A leader is addressed by name because the previous leader may only be paused, and may still be in
+ * the queue group.
  */
 import type { Random } from '@cairn/platform';
 import { backoffMs } from '../backoff.ts';
 import { ATTEMPT_TIMEOUT_MS } from '../limits.ts';
 
-/** After an attempt without an answer the next timeout is twice as long, up to this. */
+/** The timeout doubles after each unanswered attempt, up to this limit. */
 const ATTEMPT_TIMEOUT_MS_MAX = 4_000;
-/** Share of the slowest reply's time that still counts at the next reply. */
-const REMEMBERED_PER_REPLY = 0.95;
+/** The decay factor that is applied to `slowestMs` on each reply. */
+const LATENCY_DECAY = 0.95;
 const UNLIMITED = Number.POSITIVE_INFINITY;
 
-/** What earlier attempts have shown, which holds for all frames of the channel. */
+/** Routing information learned from earlier attempts, shared by all frames of the channel. */
 export interface Route {
-  /** Null: requests go to the present leader, whichever orderer that is. */
+  /** The orderer to address by name, or null to address the current leader. */
   readonly orderer: string | null;
-  /** Set after a frame was refused as too large, until the leader or the connection is lost. */
+  /** Lowered when a frame is rejected as too large, until the leader or connection is lost. */
   readonly transactionsMax: number;
-  /** The longest time that a recent reply took; older ones count less and less. */
+  /** The highest recent reply latency, with exponential decay. */
   readonly slowestMs: number;
 }
 
@@ -40,21 +40,21 @@ export const FIRST_ROUTE: Route = { orderer: null, transactionsMax: UNLIMITED, s
 export type FrameEvent =
   | { readonly kind: 'reply'; readonly tookMs: number; readonly isRefused: boolean }
   | { readonly kind: 'tooLarge'; readonly transactions: number }
-  /** `orderer` is where the attempt went. `leader` is null if none is known. */
+  /** `orderer` is the target of the attempt. `leader` is null if no leader is known. */
   | { readonly kind: 'unanswered'; readonly orderer: string | null; readonly leader: string | null }
   | { readonly kind: 'newLeader'; readonly leader: string }
   | { readonly kind: 'disconnected' | 'noResponders' };
 
 /**
- * `jitter` grows with the number of attempts. `asked` is as long as a refusal asks for, and
- * otherwise like `jitter`. `leader` is like `jitter`, but ends as soon as the channel has a new
- * leader.
+ * `jitter` is a randomized backoff that grows with the number of attempts. `asked` uses the delay
+ * in the rejection, and falls back to `jitter`. `leader` is like `jitter`, but ends as soon as the
+ * channel has a new leader.
  */
 export type PauseKind = 'none' | 'jitter' | 'asked' | 'leader';
 
 export interface NextAttempt {
   readonly route: Route;
-  /** Successive attempts of the frame that the same orderer has left without an answer. */
+  /** The number of consecutive attempts of this frame that timed out on the same orderer. */
   readonly timeouts: number;
   readonly pause: PauseKind;
 }
@@ -63,12 +63,12 @@ export function nextAttempt(event: FrameEvent, route: Route, timeouts: number): 
   switch (event.kind) {
     case 'reply': {
       const orderer = event.isRefused ? null : route.orderer;
-      const slowestMs = Math.max(event.tookMs, route.slowestMs * REMEMBERED_PER_REPLY);
+      const slowestMs = Math.max(event.tookMs, route.slowestMs * LATENCY_DECAY);
       return { route: { ...route, orderer, slowestMs }, timeouts: 0, pause: 'asked' };
     }
     case 'tooLarge': {
       const half = Math.max(1, Math.floor(event.transactions / 2));
-      // The refusal of an earlier and larger frame may come later.
+      // The rejection of an earlier, larger frame may arrive after that of a smaller one.
       const transactionsMax = Math.min(half, route.transactionsMax);
       return { route: { ...route, transactionsMax }, timeouts, pause: 'none' };
     }
@@ -85,7 +85,7 @@ export function nextAttempt(event: FrameEvent, route: Route, timeouts: number): 
   }
 }
 
-/** `retryAfterMs` is the longest delay that a refusal has asked for, or null. */
+/** `retryAfterMs` is the longest delay that any rejection requested, or null. */
 export function pauseMs(
   random: Random,
   pause: PauseKind,
@@ -97,10 +97,10 @@ export function pauseMs(
 }
 
 /**
- * An attempt waits longer than recent replies took, because a repeated frame would only add to the
- * queue. It waits longer after each missing reply, because an orderer that is only slow would have
- * to do everything again. It waits no longer than the most patient submission (`remainingMs`),
- * because the frame keeps its place in the window until then.
+ * Returns the timeout for an attempt. It exceeds the recent latency, because resending a frame
+ * would only lengthen the queue. It grows after each timeout, because an orderer that is merely
+ * slow would have to repeat the work. It is capped by the latest deadline among the submissions
+ * (`remainingMs`), because the frame occupies the window until the attempt ends.
  */
 export function attemptTimeoutMs(route: Route, timeouts: number, remainingMs: number): number {
   const firstMs = Math.max(ATTEMPT_TIMEOUT_MS, 3 * route.slowestMs);

@@ -1,11 +1,13 @@
 /**
- * Ids of this client's submissions that ended without a receipt. An application submits them again.
+ * Remembers the ids of submissions that ended without a receipt, which the application is likely to
+ * resubmit.
  *
- * The client itself refuses some submissions before it sends them. If an earlier outcome of the id is unknown, it cannot
- * say that no block will have it. And an id belongs to the ledger for which it was submitted first: if the name
- * belongs to another one since, the application is told once for each id, before anything is ordered there.
+ * The client rejects some submissions locally. If an earlier outcome for the same id is unknown, it
+ * must not claim that the transaction is in no block. An id is also tied to the ledger that it was
+ * first submitted to. If the channel has since been re-created, the application gets an error once
+ * per id before anything is ordered in the new ledger.
  *
- * Bounded: once it has been full of unknown outcomes, every id may have one.
+ * The set is bounded. Once it overflows with unknown outcomes, every id is treated as unknown.
  */
 import type { ChannelPin } from '../pin.ts';
 import { isReceipt, type Outcome } from './pending.ts';
@@ -21,12 +23,12 @@ export class OpenIds {
   readonly #ids = new Map<string, OpenId>();
   #hasForgotten = false;
 
-  /** Whether an earlier submission under the id may be in a block. */
+  /** Whether an earlier submission with this id may be in a block. */
   mayBeOrdered(id: string): boolean {
     return this.#hasForgotten || this.#ids.get(id)?.isUnknown === true;
   }
 
-  /** The ledger for which the id was submitted before, if it is not this one. */
+  /** Returns the ledger that the id was previously submitted to, if it differs from `pin`. */
   otherLedgerOf(id: string, pin: ChannelPin): ChannelPin | null {
     const before = this.#ids.size === 0 ? undefined : this.#ids.get(id);
     return before === undefined || before.pin === pin ? null : before.pin;
@@ -38,7 +40,7 @@ export class OpenIds {
     else this.#ids.set(id, { pin, isUnknown: isUnknown || known?.isUnknown === true });
   }
 
-  /** A receipt ends what was open, and so does the news that the name belongs to another ledger. */
+  /** Records an outcome. A receipt or a `CHANNEL_MISMATCH` error removes the id from the set. */
   note(outcome: Outcome, pin: ChannelPin): void {
     const { id } = outcome;
     if (id === undefined) return;

@@ -1,13 +1,15 @@
 /**
- * How many submissions `submitMany` keeps open unless told: enough for the distance to the
- * orderers, and no queue beyond that.
+ * Adapts the default concurrency of `submitMany`, so that it covers the round trip to the orderers
+ * without building up a queue.
  *
- * The limit is doubled on trial while outcomes take about as long as before: their time is then
- * spent on the way. Once they take longer, additional submissions only wait in a queue. What the
- * orderers finish in the time of the way is the limit until the next trials, which begin with the
- * smallest limit again, because the next leader may be nearer or further away.
+ * In each trial the limit doubles, as long as latency stays about the same, which means that the
+ * time is spent in transit. Once latency rises, additional submissions are only queuing. The limit
+ * then settles at the number of transactions that the orderers complete in one round trip. Trials
+ * are repeated periodically, starting from the minimum, because a new leader may be closer or
+ * farther away.
  *
- * Bytes have a limit too, in the same proportion: large transactions fill as many frames sooner.
+ * A proportional byte limit also applies, because large transactions fill the same number of frames
+ * sooner.
  */
 
 import type { Clock } from '@cairn/platform';
@@ -16,19 +18,19 @@ import { isReceipt, type Outcome } from './pending.ts';
 
 export const OPEN_TRANSACTIONS_MIN = 4 * BATCH_TRANSACTIONS_MAX;
 export const OPEN_TRANSACTIONS_MAX = 32 * BATCH_TRANSACTIONS_MAX;
-/** Open bytes for each transaction of the limit: 16 full frames at the smallest one. */
-const BYTES_A_TRANSACTION = (16 * BATCH_BYTES_MAX) / OPEN_TRANSACTIONS_MIN;
-/** Outcomes of a trial. The quickest one counts, because a pause can lengthen the others. */
+/** The byte allowance per transaction. The minimum limit corresponds to 16 full frames. */
+const BYTES_PER_TRANSACTION = (16 * BATCH_BYTES_MAX) / OPEN_TRANSACTIONS_MIN;
+/** Samples per trial. The fastest one is used, because a pause can inflate the others. */
 const TRIAL_OUTCOMES = 3;
-/** The first submission after a change still finds the queue of the limit before. */
+/** Samples to discard after a change, because they still see the previous limit's queue. */
 const EARLIER_OUTCOMES = 1;
-/** Outcomes until the trials are repeated. */
+/** The number of samples between rounds of trials. */
 const REST_OUTCOMES = 100;
-/** The first trials are repeated soon: programs that have just started become faster meanwhile. */
+/** The second round comes sooner, because a newly started process speeds up as it warms up. */
 const FIRST_REST_OUTCOMES = 16;
-/** Outcomes that take this much longer than the quickest have waited in a queue. */
-const LONGER_MAX = 1.4;
-/** A short queue, so that the orderers always have work. */
+/** A latency this many times the minimum indicates queuing. */
+const QUEUING_RATIO = 1.4;
+/** Allows a short queue, so that the orderers always have work. */
 const QUEUE_SHARE = 1.2;
 
 export class OpenLimit {
@@ -37,8 +39,8 @@ export class OpenLimit {
   #isMeasuring = false;
   #outcomes = -EARLIER_OUTCOMES;
   #quickestMs = Number.POSITIVE_INFINITY;
-  /** The quickest outcome of all trials since the last rest. */
-  #distanceMs = Number.POSITIVE_INFINITY;
+  /** The lowest latency in the current round of trials. */
+  #roundTripMs = Number.POSITIVE_INFINITY;
   #isResting = false;
   #restOutcomes = FIRST_REST_OUTCOMES;
 
@@ -51,10 +53,13 @@ export class OpenLimit {
   }
 
   hasRoom(open: number, openBytes: number): boolean {
-    return open < this.#max && openBytes < this.#max * BYTES_A_TRANSACTION;
+    return open < this.#max && openBytes < this.#max * BYTES_PER_TRANSACTION;
   }
 
-  /** One at a time is measured. Refusals and duplicates wait for no other orderer, so they say nothing. */
+  /**
+   * Samples one submission at a time. Rejections and duplicates are ignored, because they do not
+   * wait for replication.
+   */
   measuring(settled: () => void): (outcome: Outcome) => void {
     if (this.#isMeasuring) return settled;
     this.#isMeasuring = true;
@@ -70,21 +75,21 @@ export class OpenLimit {
   #took(durationMs: number): void {
     this.#outcomes++;
     if (this.#outcomes <= 0) return;
-    // With a coarse clock an outcome can take no time, which has no ratio to another.
+    // A coarse clock can report a latency of 0, which would make the ratios undefined.
     this.#quickestMs = Math.min(Math.max(1, durationMs), this.#quickestMs);
     if (this.#outcomes < (this.#isResting ? this.#restOutcomes : TRIAL_OUTCOMES)) return;
     if (this.#isResting) {
       this.#restOutcomes = REST_OUTCOMES;
-      this.#distanceMs = Number.POSITIVE_INFINITY;
+      this.#roundTripMs = Number.POSITIVE_INFINITY;
       this.#set(OPEN_TRANSACTIONS_MIN, false);
     } else this.#endTrial(this.#quickestMs);
   }
 
   #endTrial(tookMs: number): void {
-    this.#distanceMs = Math.min(this.#distanceMs, tookMs);
-    const isQueue = tookMs > LONGER_MAX * this.#distanceMs;
+    this.#roundTripMs = Math.min(this.#roundTripMs, tookMs);
+    const isQueue = tookMs > QUEUING_RATIO * this.#roundTripMs;
     if (!isQueue && this.#max < OPEN_TRANSACTIONS_MAX) this.#set(2 * this.#max, false);
-    else this.#set((QUEUE_SHARE * this.#distanceMs * this.#max) / tookMs, true);
+    else this.#set((QUEUE_SHARE * this.#roundTripMs * this.#max) / tookMs, true);
   }
 
   #set(max: number, isResting: boolean): void {

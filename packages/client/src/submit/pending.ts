@@ -1,20 +1,21 @@
 /**
  * One submission and what is known about its outcome.
  *
- * Invariants: `done` is called exactly once, unless the caller gave up. `mayBeOrdered` never
- * returns to false: once an attempt may have reached a block, only a receipt or an id conflict
- * settles it.
+ * Invariants: `done` is called exactly once, unless the caller abandons the submission.
+ * `mayBeOrdered` is never reset: once an attempt may have reached a block, only a receipt or an id
+ * conflict can settle the submission.
  *
- * What a submission is told that ends without a receipt or a final refusal:
+ * A submission that ends without a receipt or a final rejection gets this outcome:
  *
- *   its id                     what was heard last                      | outcome
- *   -------------------------  ---------------------------------------- | ------------------------------
- *   any                        an attempt may be in a block             | OUTCOME_UNKNOWN
- *   made by this submission    anything else                            | that refusal: it is in no block
- *   chosen by the application  the leader's refusal of this id          | that refusal: it is in no block
- *   chosen by the application  anything else: no leader, no connection  | OUTCOME_UNKNOWN with its `cause`
+ *   id source    last known state                        outcome
+ *   -----------  --------------------------------------  -------------------------------
+ *   any          an attempt may be in a block            OUTCOME_UNKNOWN
+ *   generated    anything else                           that rejection (not in a block)
+ *   application  the leader rejected this id             that rejection (not in a block)
+ *   application  other, e.g. no leader or no connection  OUTCOME_UNKNOWN with a `cause`
  *
- * A chosen id may have been submitted before, by another process too, and may still be ordered.
+ * An id chosen by the application may have been submitted before, even by another process, and that
+ * submission may still be ordered.
  */
 import type { Transaction, TxId } from '@cairn/ledger';
 import { encodedTransactionBytes, TRANSACTION_PREFIX_BYTES } from '@cairn/ledger';
@@ -29,18 +30,18 @@ import {
 } from '@cairn/transport';
 import { timed } from './timed-receipt.ts';
 
-/** With the refusal `OUTCOME_UNKNOWN` the transaction may still be in a block. */
+/** A receipt or a rejection. With `OUTCOME_UNKNOWN`, the transaction may still be in a block. */
 export type Outcome = Receipt | Refusal;
 
 export interface Pending {
   readonly id: TxId;
-  /** Whether the id was made for this submission, so that no earlier one can have it. */
+  /** Whether the id was generated for this submission, so that no earlier one can share it. */
   readonly hasNewId: boolean;
   readonly transaction: Transaction;
-  /** In body form: length, 0x00 and transaction. */
+  /** The encoded size, including the length and 0x00 prefix. */
   readonly bodyBytes: number;
   readonly deadlineMs: number;
-  /** Headers of its own request; null if it may share a frame. */
+  /** Headers that require a separate request, or null if the submission may share a frame. */
   readonly headers: HeaderRecord | null;
   readonly done: (outcome: Outcome) => void;
   outcome: Outcome | null;
@@ -48,11 +49,11 @@ export interface Pending {
   inFlight: boolean;
   mayBeOrdered: boolean;
   lastRefusal: Refusal | null;
-  /** Whether that refusal is true of the id, not only of an attempt. */
+  /** Whether `lastRefusal` applies to the id itself, rather than to a single attempt. */
   isRefusalOfId: boolean;
-  /** When the first attempt was sent; null: not yet. */
+  /** When the first attempt was sent, or null if it has not been sent. */
   firstSentMs: number | null;
-  /** So many blocks were known to exist then. */
+  /** The channel height that was known when the first attempt was sent. */
   heightThen: number;
 }
 
@@ -86,7 +87,7 @@ export function pendingOf(
   };
 }
 
-/** `height`: so many blocks are known to exist. */
+/** Records that an attempt was sent. `height` is the channel height known at that time. */
 export function markSent(pending: Pending, nowMs: number, height: number): void {
   pending.inFlight = true;
   if (pending.firstSentMs !== null) return;
@@ -99,33 +100,34 @@ export function isReceipt(outcome: Outcome): outcome is Receipt {
 }
 
 /**
- * The outcome as the application gets it. `channelId` is that of the ledger for which it was
- * submitted.
+ * Returns the outcome to report to the application. `channelId` identifies the ledger that the
+ * transaction was submitted to.
  */
 export function outcomeFor(pending: Pending, outcome: Outcome, channelId: string | null): Outcome {
   if (!isReceipt(outcome)) return { ...outcome, id: pending.id };
-  // After a lost reply the leader cannot tell the first attempt from an earlier submission, but the
-  // block can.
+  // After a lost reply, the leader cannot distinguish this submission's first attempt from an
+  // earlier submission. The block number can: a block that already existed holds an earlier
+  // submission.
   const isHere = outcome.channelId === channelId;
   const isEarlier = pending.mayBeOrdered && isHere && outcome.block < pending.heightThen;
   return timed(isEarlier && !outcome.duplicate ? { ...outcome, duplicate: true } : outcome);
 }
 
 /**
- * The error for a submission without a receipt. If its outcome is unknown, `cause` is why: what the refusal names, what an
- * attempt was told last, or that none had a reply.
+ * Creates the error for a submission that has no receipt. If the outcome is unknown, `cause` gives
+ * the reason: the cause in the rejection, the last attempt's error, or the lack of any reply.
  */
 export function errorOf(refused: Refusal, { lastRefusal }: Pending): CairnError {
   const { code, cause } = refused.error;
   if (code !== 'OUTCOME_UNKNOWN' || cause !== undefined) return new CairnError(refused);
   const isReply = lastRefusal !== null && lastRefusal.error.code !== 'OUTCOME_UNKNOWN';
-  const message = lastRefusal?.error.message ?? 'No reply has arrived in time.';
+  const message = lastRefusal?.error.message ?? 'No reply arrived in time.';
   const why = isReply ? new CairnError(lastRefusal) : cairnError('NO_ANSWER', { message });
   return new CairnError(refused, { cause: why });
 }
 
-/** The outcome of a submission that ends at its deadline or because the client closes. */
-export function lastKnownTruth(channel: string, pending: Pending, otherwise: Refusal): Refusal {
+/** Returns the outcome of a submission that reached its deadline or whose client was closed. */
+export function lastKnownOutcome(channel: string, pending: Pending, otherwise: Refusal): Refusal {
   if (pending.inFlight || pending.mayBeOrdered) return outcomeUnknown(channel, pending);
   const last = pending.lastRefusal ?? otherwise;
   const { cause, message } = last.error;
@@ -136,22 +138,22 @@ export function lastKnownTruth(channel: string, pending: Pending, otherwise: Ref
 }
 
 export function outcomeUnknown(channel: string, pending: Pending): Refusal {
-  // A refusal for lack of time is true of one attempt only, and would contradict the rest.
+  // A timeout error applies to only one attempt, and would contradict the rest of the message.
   const isLate = pending.lastRefusal?.status === 504;
   const last = isLate ? undefined : pending.lastRefusal?.error.message;
   return refusal('OUTCOME_UNKNOWN', {
     channel,
     id: pending.id,
     message:
-      `Transaction ${pending.id} may or may not be in a block: an attempt has had no reply. ` +
+      `Transaction ${pending.id} may or may not be in a block: an attempt received no reply. ` +
       `Submit it again under the same id, which is always safe.${last ? ` Last error: ${last}` : ''}`,
   });
 }
 
-/** Refusals made by the client itself. */
-export type OwnRefusal = keyof typeof sentences;
+/** Rejections that the client generates itself. */
+export type OwnRefusal = keyof typeof messages;
 
-const sentences = {
+const messages = {
   CLIENT_CLOSED:
     'The client was closed before the transaction was sent. Submit it with a new client.',
   OVERLOADED:
@@ -163,5 +165,5 @@ const sentences = {
 } as const;
 
 export function ownRefusal(code: OwnRefusal, channel: string, { id }: Pending): Refusal {
-  return refusal(code, { channel, id, message: sentences[code] });
+  return refusal(code, { channel, id, message: messages[code] });
 }

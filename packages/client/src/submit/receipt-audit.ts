@@ -1,11 +1,13 @@
 /**
- * Proves one receipt in many in the background, because a receipt is the word of one orderer.
+ * Verifies a sample of receipts in the background, because a receipt is the claim of a single
+ * orderer.
  *
- * A receipt is false if a majority of the voters has certified another transaction in its place, or if
- * their newest checkpoint, signed 30 seconds later, does not reach its block. The next call then rejects
- * with `FALSE_RECEIPT`. A channel without checkpoints is not audited.
+ * A receipt is false if a majority of the voters has certified a different transaction at its
+ * position, or if a checkpoint signed 30 seconds later still does not include its block. The next
+ * call then rejects with `FALSE_RECEIPT`. A channel without checkpoints is not audited.
  *
- * Invariant: no timer. Later submissions and reads start the next step, so an idle client stays idle.
+ * Invariant: The audit uses no timers. Later submissions and reads drive it, so an idle client
+ * stays idle.
  */
 
 import type { Clock } from '@cairn/platform';
@@ -13,25 +15,25 @@ import { CairnError, cairnError, type Receipt } from '@cairn/transport';
 import type { CertifiedBlocks } from '../read/certified-blocks.ts';
 import { isReceipt, type Outcome } from './pending.ts';
 
-/** The block is certified some 50 ms after the receipt. */
+/** A block is typically certified about 50 ms after its receipt is issued. */
 const PROVE_AFTER_MS = 1_000;
-/** Between two receipts that are proved, and between two looks at a block that is not certified. */
+/** The interval between two samples, and between two checks of an uncertified block. */
 const PAUSE_MS = 5_000;
-/** How much later than the first checkpoint after the receipt the one has to be that does not reach it. */
+/** How long checkpoints may omit the block, counted from the first checkpoint that omits it. */
 const REACHED_WITHIN_MS = 30_000;
 
 interface Sample {
   readonly receipt: Receipt;
-  /** `recoveries` of the blocks at that time. */
+  /** The number of recoveries that were known when the receipt was sampled. */
   readonly recoveries: number;
-  /** When the first checkpoint was signed that did not reach the block; null before that. */
+  /** When the first checkpoint that omitted the block was signed, or null if there is none. */
   readonly missedAtMs: number | null;
 }
 
 export class ReceiptAudit {
   readonly #clock: Clock;
   readonly #blocks: CertifiedBlocks;
-  /** The receipt to prove at `#dueMs`; null: the next one after `#dueMs`. */
+  /** The receipt to verify at `#dueMs`. If null, the next receipt after `#dueMs` is sampled. */
   #sample: Sample | null = null;
   #dueMs = 0;
   #isProving = false;
@@ -43,7 +45,7 @@ export class ReceiptAudit {
     this.#blocks = blocks;
   }
 
-  /** Throws what was found since the last call. */
+  /** Throws any violation that was found since the last call. */
   report(): void {
     const finding = this.#finding;
     this.#finding = null;
@@ -51,7 +53,7 @@ export class ReceiptAudit {
     this.#proveIfDue();
   }
 
-  /** Listens to one of many outcomes at a time; `done` is called in any case. */
+  /** Wraps `done` to observe its outcome, unless another submission is already being observed. */
   listening(done: (outcome: Outcome) => void): (outcome: Outcome) => void {
     if (this.#isListening) return done;
     this.#isListening = true;
@@ -78,7 +80,7 @@ export class ReceiptAudit {
     this.#prove(sample).then(
       (next) => this.#proved(next),
       (error) => {
-        // Whatever else fails says nothing about the receipt.
+        // Other errors do not indicate that the receipt is false.
         if (error instanceof CairnError && isFinding(error)) this.#finding = error;
         this.#proved(null);
       },
@@ -91,10 +93,10 @@ export class ReceiptAudit {
     this.#dueMs = this.#clock.monotonicMs() + PAUSE_MS;
   }
 
-  /** Null if the receipt is true. */
+  /** Resolves with the sample if it must be checked again later, and otherwise with null. */
   async #prove({ receipt, recoveries, missedAtMs }: Sample): Promise<Sample | null> {
     const height = await this.#blocks.height.heightFor(receipt.block);
-    // A block that `cairn recover` has lost makes no receipt false.
+    // Losing a block through `cairn recover` does not make its receipt false.
     if (height === null || recoveries !== this.#blocks.recoveries) return null;
     if (receipt.block < height) {
       await this.#blocks.confirm(receipt);

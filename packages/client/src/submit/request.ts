@@ -1,8 +1,9 @@
 /**
- * Turns submissions into one request: a batch frame, or a `submit` request for a transaction too
- * large for any frame.
+ * Encodes submissions as one request: a batch frame, or a `submit` request for a transaction that
+ * is too large for any frame.
  *
- * Pure. The given submissions must fit: the waiting queue decides which of them share a frame.
+ * These functions are pure and assume that the submissions fit. The waiting queue decides which
+ * submissions share a frame.
  */
 import { encodeKey, type Transaction, toHex } from '@cairn/ledger';
 import {
@@ -32,7 +33,7 @@ export interface FrameLimits {
   readonly transactionsMax: number;
 }
 
-/** Both the frame and its answer have to fit `max_payload`. */
+/** Returns limits under which both the frame and its reply fit in `max_payload`. */
 export function frameLimits(payloadBytesMax: number): FrameLimits {
   const bytesMax = Math.min(BATCH_BYTES_MAX, payloadBytesMax - ENVELOPE_BYTES);
   return {
@@ -57,12 +58,12 @@ export function deadlinesOf(open: readonly Pending[]) {
 
 export interface RequestLimits {
   readonly bodyBytesMax: number;
-  /** Until the first of the submissions gives up. */
+  /** The time until the earliest deadline among the submissions. */
   readonly timeoutMs: number;
   /**
-   * Within how many milliseconds, counted back from the arrival of this request, the submissions
-   * were first sent; null if no attempt may have been ordered. With it the leader tells a duplicate
-   * from this submission's own first attempt.
+   * An upper bound on the time between first sending these submissions and the arrival of this
+   * request, or null if no earlier attempt can have been ordered. The leader uses it to distinguish
+   * a duplicate from the submission's own first attempt.
    */
   readonly sentWithinMs: number | null;
 }
@@ -78,15 +79,15 @@ export function requestLimits(
   const isInDoubt = members.some(({ mayBeOrdered }) => mayBeOrdered);
   if (!isInDoubt) return { bodyBytesMax, timeoutMs, sentWithinMs: null };
   const firstMs = Math.min(...members.map(({ firstSentMs }) => firstSentMs ?? nowMs));
-  // A reply after the timeout of the attempt does not count, so the request cannot have been on the
-  // way for longer.
+  // A reply that arrives after the attempt's timeout is ignored, so the timeout bounds the
+  // request's time in transit.
   return { bodyBytesMax, timeoutMs, sentWithinMs: Math.ceil(nowMs - firstMs + attemptTimeoutMs) };
 }
 
-/** The leader refuses the request if its channel has another id. */
+/** The target channel. The leader rejects the request if its channel has a different id. */
 type Requested = Pick<ChannelPin, 'channel' | 'channelId'>;
 
-/** `orderer` null: the leader. */
+/** Builds the request for `orderer`, or for the current leader if `orderer` is null. */
 export function requestOf(
   { subjects, pin }: { readonly subjects: Subjects; readonly pin: Requested },
   members: readonly Pending[],

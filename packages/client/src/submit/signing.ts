@@ -1,8 +1,8 @@
 /**
  * Signs transactions for one channel.
  *
- * The same key signs the same transaction with the same bytes, so a signed submission can be repeated under
- * its id as any other.
+ * Signatures are deterministic, so a signed submission can be retried with the same id like any
+ * other.
  */
 import {
   asBytes,
@@ -25,15 +25,16 @@ import { invalid, loginInText, readLoginFile, signingSeedBeside } from '../conne
 import type { Author } from '../options.ts';
 
 /**
- * Throws `CREDENTIALS_INVALID` for a file without a seed, for one that others can read, and for a login:
- * a NATS server chooses what a login key signs, so no signature of it says anything about its owner.
- * `MALFORMED_REQUEST` for a signer without the bytes of its key.
+ * Returns the signer for an author. Throws `CREDENTIALS_INVALID` if the file has no seed, is
+ * readable by other users, or holds a NATS login. A NATS server chooses the data that a login key
+ * signs, so such a signature proves nothing about the key's owner. Throws `MALFORMED_REQUEST` if a
+ * signer object has no valid public key.
  */
 export function signerOf(given: Author, crypto: Crypto): Signer {
   if (typeof given !== 'string') {
     const publicKey = asBytes(given.publicKey);
     if (publicKey === given.publicKey && isBytes(publicKey, PUBLIC_KEY_BYTES)) return given;
-    // Of another realm.
+    // The key is a Uint8Array from another realm.
     if (publicKey?.length === PUBLIC_KEY_BYTES)
       return { publicKey, sign: (message) => given.sign(message) };
     throw notAKey(given.publicKey);
@@ -42,18 +43,20 @@ export function signerOf(given: Author, crypto: Crypto): Signer {
   const text = readLoginFile(author);
   const [seed, signingSeed] = [seedIn(text), signingSeedBeside(author)];
   if (signingSeed !== undefined || loginInText(text)?.kind === 'credsFile') {
-    const advice = signingSeed ?? 'a signing seed: "cairn user add" makes one';
+    const advice = signingSeed ?? 'a signing seed, which "cairn user add" creates';
     throw invalid(
-      `${author} holds a key for the login to NATS, which signs nothing else. Sign with ${advice}.`,
+      `${author} contains a NATS login key, which must not sign anything else. Sign with ${advice}.`,
     );
   }
   const exposure = exposureOf(author);
   if (exposure !== null) throw invalid(exposure);
   if (seed !== null) return crypto.createSigner(orThrow(decodeSeed(seed)));
-  throw invalid(`${author} holds no signing seed (SU...); "cairn user add" makes one.`);
+  throw invalid(
+    `${author} does not contain a signing seed (SU...). Create one with "cairn user add".`,
+  );
 }
 
-/** `channelId` is hex. Throws `MALFORMED_REQUEST` for a signer that returns a promise, for example. */
+/** Signs for the hex `channelId`. Throws `MALFORMED_REQUEST` if `sign` returns no signature. */
 export function signed(
   crypto: Crypto,
   author: Signer,
@@ -66,23 +69,23 @@ export function signed(
   return { ...transaction, signature };
 }
 
-const found = (value: unknown): string =>
+const describeValue = (value: unknown): string =>
   kindOf(value) === 'bytes' ? `${asBytes(value)!.length} bytes` : kindOf(value);
 
 function notAKey(value: unknown): CairnError {
   const advice =
-    "Of a KeyObject they are the last 32 bytes of export({ format: 'der', type: 'spki' }).";
+    "For a KeyObject, use the last 32 bytes of export({ format: 'der', type: 'spki' }).";
   return malformed(
-    `The publicKey of an author is a Uint8Array of 32 bytes, not ${found(value)}. ${advice}`,
+    `The publicKey of an author must be a Uint8Array of 32 bytes, not ${describeValue(value)}. ${advice}`,
   );
 }
 
 function notASignature(value: unknown): CairnError {
   const isPromise = kindOf(value) === 'a promise';
   const advice = isPromise
-    ? ' Sign before you submit, and pass the signature as `authorship`; docs/reference/format.md says what is signed.'
+    ? ' Sign before you submit, and pass the signature as `authorship`; docs/reference/format.md describes the bytes to sign.'
     : '';
   return malformed(
-    `The sign function of an author returns a Uint8Array of 64 bytes, not ${isPromise ? 'a promise' : found(value)}.${advice}`,
+    `The sign function of an author must return a Uint8Array of 64 bytes, not ${isPromise ? 'a promise' : describeValue(value)}.${advice}`,
   );
 }

@@ -1,12 +1,12 @@
 /**
- * Submits many transactions and yields their outcomes in input order, with back-pressure on both
- * sides: only as many submissions are read as may be open at once, and each stays open until the
- * application has taken its outcome.
+ * Submits many transactions and yields their outcomes in input order, with backpressure on both
+ * sides. Submissions are read only up to the concurrency limit, and each counts toward that limit
+ * until the application has consumed its outcome.
  *
- * Reading and taking are independent, so a slow input does not hold back outcomes. This is the path
- * of bulk loads and benchmarks, so it is an iterator object and not a generator: a known outcome is
- * returned without a wait, and each transaction costs one promise, which `for await` requires, but
- * no timer and no copy.
+ * Reading and consuming are independent, so a slow input does not delay outcomes. Bulk loads and
+ * benchmarks use this path, so it is a hand-written iterator rather than a generator. A known
+ * outcome is returned without waiting, and each transaction costs only the one promise that `for
+ * await` requires, with no timer and no copy.
  */
 import type { Clock, Random } from '@cairn/platform';
 import { backoffMs } from '../backoff.ts';
@@ -18,27 +18,27 @@ const OPEN_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface Submitted {
   readonly id: string;
-  /** `status` 200: a receipt; otherwise a refusal, also when the outcome is unknown. */
+  /** A receipt if `status` is 200. Otherwise a rejection, which may be `OUTCOME_UNKNOWN`. */
   readonly outcome: Outcome;
 }
 
-/** An async iterable is read only as far as there is room, so a file of any size can be submitted. */
+/** The input of `submitMany`. It is read with backpressure, so it can be of any size. */
 export type Submissions = Iterable<Submission> | AsyncIterable<Submission>;
 
 export type Begun = Pick<Pending, 'outcome' | 'bodyBytes'> & { readonly id: string };
 
-/** `settled` is called when the outcome arrives, but not if it is known at once. */
+/** Starts a submission. Calls `settled` when the outcome arrives, unless it is already known. */
 export type Begin = (submission: Submission, settled: () => void) => Begun;
 
-/** Whether another submission may begin while so many, of so many bytes, are open. */
+/** Whether another submission may start, given the number and size of the open ones. */
 export type HasRoom = (open: number, openBytes: number) => boolean;
 
-/** Taken outcomes are removed from the list in groups of this size. */
+/** Consumed outcomes are removed from the list in batches of this size. */
 const TAKEN_MAX = 4_000;
 
 type Step = IteratorResult<Submitted, unknown>;
 
-/** Refuses text, too, which would be iterated over by letters. */
+/** Returns the input's iterator. Rejects strings, which would be iterated by character. */
 function iteratorOf(submissions: Submissions): Iterator<Submission> | AsyncIterator<Submission> {
   if (typeof submissions === 'object' && submissions !== null) {
     if (Symbol.asyncIterator in submissions) return submissions[Symbol.asyncIterator]();
@@ -47,7 +47,7 @@ function iteratorOf(submissions: Submissions): Iterator<Submission> | AsyncItera
   throw malformed(`submitMany takes an iterable of { payload, id? }, not ${kindOf(submissions)}.`);
 }
 
-/** The same submissions, but none is read before `ready` is fulfilled. */
+/** Wraps the submissions so that none is read until `ready` is fulfilled. */
 export function readAfter(ready: Promise<unknown>, submissions: Submissions): Submissions {
   const input = iteratorOf(submissions);
   const next = () => input.next();
@@ -70,7 +70,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   readonly #roomFor: HasRoom;
   readonly #input: Iterator<Submission> | AsyncIterator<Submission>;
   readonly #settled = () => this.#serve();
-  /** Submissions in input order; null once the outcome is taken. */
+  /** Submissions in input order. An item becomes null once its outcome is consumed. */
   #begun: (Begun | null)[] = [];
   #head = 0;
   #openBytes = 0;
@@ -80,10 +80,10 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   #ended = false;
   #failure: { readonly error: unknown } | null = null;
   #hasBegun = false;
-  /** Called once, when somebody takes the first outcome or stops. */
+  /** Called once, when the application first requests an outcome or stops iterating. */
   onBegin: () => void = () => {};
 
-  /** `hasRoom` is asked before each submission is read. */
+  /** `hasRoom` is called before each submission is read. */
   constructor(submissions: Submissions, begin: Begin, hasRoom: HasRoom) {
     this.#begin = begin;
     this.#roomFor = hasRoom;
@@ -104,7 +104,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     this.onBegin();
   }
 
-  /** Rejects once if the input failed, after the outcomes of what was read before. */
+  /** If the input fails, this rejects once, after yielding all earlier outcomes. */
   next(): Promise<Step> {
     this.#begins();
     const step =
@@ -125,7 +125,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     throw error;
   }
 
-  /** Serves waiting calls at the end, because a refusal can be known as soon as a submission is read. */
+  /** Reads input and then serves waiting calls, because a rejection can be known immediately. */
   #read(): void {
     if (this.#reading) return;
     this.#reading = true;
@@ -180,7 +180,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     return this.#roomFor(open, this.#openBytes);
   }
 
-  /** Each outcome that is taken makes room: reading does not wait for the application's next call. */
+  /** Resolves waiting calls. That frees capacity, so reading resumes without another call. */
   #serve(): void {
     let served = false;
     while (this.#takers.length > 0) {
@@ -192,7 +192,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     if (served) queueMicrotask(() => this.#read());
   }
 
-  /** The outcome of the oldest submission, or the end; null if neither is there yet. */
+  /** Returns the oldest submission's outcome or the end of iteration, or null if it must wait. */
   #step(): Promise<Step> | null {
     const head = this.#begun[this.#head];
     if (head == null) return this.#ended ? this.#end() : null;
@@ -227,19 +227,20 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     if (inputIsOpen) this.#closeInput();
   }
 
-  /** Errors while closing are ignored, because the application learns why the input was closed. */
+  /** Ignores errors while closing, because the application already knows why the input closed. */
   #closeInput(): void {
     const close = async () => this.#input.return?.();
     close().catch(() => {});
   }
 }
 
-/** Makes one attempt; `done` may be called before it returns. */
+/** Makes one attempt. `done` may be called synchronously. */
 type Attempt = (done: (outcome: Outcome) => void) => Pick<Pending, 'id' | 'bodyBytes'>;
 
 /**
- * Submits a transaction under one id until it is committed or refused for good. An attempt lasts as long as orderers
- * allow, so it is mostly the only one; after an unknown outcome the next one is always safe.
+ * Retries a transaction with the same id until it is committed or permanently rejected. Each
+ * attempt uses the longest timeout that orderers allow, so one is usually enough. Retrying after an
+ * unknown outcome is always safe.
  */
 export function untilCommitted(
   { clock, random }: { readonly clock: Clock; readonly random: Random },
@@ -248,17 +249,17 @@ export function untilCommitted(
 ): Begun {
   let outcome: Outcome | null = null;
   let attempts = 1;
-  const heard = (each: Outcome): void => {
+  const onOutcome = (each: Outcome): void => {
     if (isReceipt(each) || !each.error.retryable) {
       outcome = each;
       settled(each);
       return;
     }
     clock.after(backoffMs(random, attempts++, each.error.retryAfterMs ?? null), () =>
-      attempt(heard),
+      attempt(onOutcome),
     );
   };
-  const { id, bodyBytes } = attempt(heard);
+  const { id, bodyBytes } = attempt(onOutcome);
   return {
     id,
     bodyBytes,

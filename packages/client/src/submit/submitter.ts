@@ -1,9 +1,9 @@
 /**
- * Takes the submissions of one channel, lets them wait until the window has room for their frame,
- * and gives each its outcome. `frame-sender.ts` sends the frames.
+ * Accepts the submissions of one channel, queues them until the window has room, and delivers their
+ * outcomes. `frame-sender.ts` sends the frames.
  *
- * Invariant: every submission that is added gets exactly one outcome, at its deadline at the
- * latest, unless it is abandoned.
+ * Invariant: Every submission gets exactly one outcome, no later than its deadline, unless it is
+ * abandoned.
  */
 import { channelMismatch, type Subjects, unknownBecauseOf } from '@cairn/transport';
 import { ENVELOPE_BYTES } from '../limits.ts';
@@ -13,7 +13,7 @@ import { DeadlineWatch } from './deadlines.ts';
 import { FrameSender } from './frame-sender.ts';
 import type { OpenIds } from './open-ids.ts';
 import {
-  lastKnownTruth,
+  lastKnownOutcome,
   type Outcome,
   type OwnRefusal,
   outcomeFor,
@@ -22,15 +22,15 @@ import {
 } from './pending.ts';
 import { WaitingQueue } from './waiting-queue.ts';
 
-/** Bytes that may wait for the window before a submission is refused with 503 `OVERLOADED`. */
+/** The limit on queued bytes, beyond which submissions are rejected with 503 `OVERLOADED`. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
-/** After so long it is refused. A program that tries again at once would leave no time for receipts otherwise. */
+/** Delays that rejection, so that a tight retry loop cannot starve the processing of receipts. */
 const OVERLOADED_AFTER_MS = 10;
 
 export interface SubmitterOptions {
   readonly subjects: Subjects;
   readonly pin: ChannelPin;
-  /** Shared by the ledgers that the name has belonged to. */
+  /** Shared by all ledgers that have had this channel name. */
   readonly openIds: OpenIds;
 }
 
@@ -104,7 +104,9 @@ export class Submitter {
     this.#sender.close();
   }
 
-  /** The next frame need not wait for the end of a turn in which thousands may be signed. */
+  /**
+   * Sends a full frame immediately, because signing thousands more may prolong the current turn.
+   */
   #sendFrame(): void {
     this.#launchNext();
     this.#ports.bus.flush();
@@ -116,7 +118,7 @@ export class Submitter {
     if (members.length > 0) this.#sender.launch(members);
   }
 
-  /** Runs once in a turn, so that all submissions of the turn share frames. */
+  /** Schedules one flush per event loop turn, so that the turn's submissions share frames. */
   #flushSoon(): void {
     if (this.#flushIsDue || this.#waiting.isEmpty) return;
     this.#flushIsDue = true;
@@ -131,7 +133,7 @@ export class Submitter {
 
   #giveUp(pending: Pending, why: OwnRefusal): void {
     const otherwise = ownRefusal(why, this.#channel, pending);
-    this.#settle(pending, lastKnownTruth(this.#channel, pending, otherwise));
+    this.#settle(pending, lastKnownOutcome(this.#channel, pending, otherwise));
   }
 
   #settle(pending: Pending, outcome: Outcome): void {

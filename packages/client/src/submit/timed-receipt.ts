@@ -1,27 +1,28 @@
 /**
- * Gives a receipt the time of its block in a way that programs of earlier releases do not notice.
+ * Adds the block's timestamp to a receipt without breaking applications written for earlier
+ * releases.
  *
- * They may compare the names of its fields, or compare it with a literal, its spread or its
- * `structuredClone`. So it stays a plain object, because `deepStrictEqual` compares prototypes, and
- * `timestampMs` is not enumerable. JSON has the time all the same, because that is how the REST API
- * and `cairn submit --json` give it.
+ * Those applications may check a receipt's keys, or compare it with a literal, a spread copy or a
+ * `structuredClone`. The receipt therefore remains a plain object (`deepStrictEqual` compares
+ * prototypes), and `timestampMs` is not enumerable. Its JSON does include the timestamp, to match
+ * the REST API and `cairn submit --json`.
  */
 import type { Receipt } from '@cairn/transport';
 
-/** Takes a receipt as an orderer has sent it. Orderers of earlier releases send no time. */
+/** Converts a receipt received from an orderer. Older orderers do not send a timestamp. */
 export function timed(receipt: Receipt): Receipt {
   const { status, channel, channelId, id, block, index, blockHash, duplicate } = receipt;
   const { timestampMs } = receipt;
   if (timestampMs === undefined) return receipt;
-  // Only these are copied, so that the names stay the same whatever a later orderer adds.
+  // Copy only known fields, so that the keys stay the same if a newer orderer adds more.
   const plain = { status, channel, channelId, id, block, index, blockHash, duplicate };
   Object.defineProperty(plain, 'timestampMs', hidden(timestampMs));
   return Object.defineProperty(plain, 'toJSON', TO_JSON);
 }
 
 /**
- * It is writable, because an earlier program may assign to a field of this name, which must not
- * throw.
+ * Describes a non-enumerable property. It is writable because an existing application may assign to
+ * a field with the same name, and that must not throw.
  */
 const hidden = (value: unknown): PropertyDescriptor => ({
   value,

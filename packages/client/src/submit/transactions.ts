@@ -1,6 +1,6 @@
 /**
- * Turns a submission into a transaction, or into the refusal that an orderer would give: a
- * submission that is known to be invalid is not sent.
+ * Converts a submission to a transaction. A submission that is known to be invalid is not sent, and
+ * gets the same rejection that an orderer would return.
  */
 
 import { createHash } from 'node:crypto';
@@ -19,12 +19,12 @@ import {
 import type { Clock, Random } from '@cairn/platform';
 import { cairnError, type Refusal, refusal } from '@cairn/transport';
 import { kindOf, malformed, warnOnce } from '../checks.ts';
-import { slipOf } from '../slips.ts';
+import { findIntendedOption } from '../typos.ts';
 
 export interface Submission {
-  /** 1 to 64 printable ASCII characters without spaces, not `config-...`; a UUIDv7 if absent. */
+  /** 1 to 64 printable ASCII characters, no spaces, not `config-...`. Defaults to a UUIDv7. */
   readonly id?: string | undefined;
-  /** At least one byte; text is sent as UTF-8. Must not be changed before the outcome. */
+  /** At least one byte. Strings are sent as UTF-8. Do not modify it until the outcome is known. */
   readonly payload: Uint8Array | string;
 }
 
@@ -39,7 +39,7 @@ export function transactionOf(
   const checkedId = id === undefined ? freshId() : checkClientTxId(id);
   if (checkedId instanceof LedgerError) {
     const code = checkedId.code === 'RESERVED_ID' ? 'RESERVED_ID' : 'BAD_ID';
-    const message = `The id ${JSON.stringify(id)} cannot be used: ${checkedId.message}. \`transactionIdOf\` makes an id of any text.`;
+    const message = `The id ${JSON.stringify(id)} cannot be used: ${checkedId.message}. \`transactionIdOf\` derives a valid id from any string.`;
     return refusal(code, { channel, id, message });
   }
   const transaction = {
@@ -52,39 +52,37 @@ export function transactionOf(
   }
   const bytes = encodedTransactionBytes(transaction) + (isSigned ? AUTHORSHIP_BYTES : 0);
   if (bytes <= TRANSACTION_BYTES_MAX) return transaction;
-  const message = `The transaction has ${bytes} bytes; no channel takes more than ${TRANSACTION_BYTES_MAX}. Submit its hash instead.`;
+  const message = `The transaction has ${bytes} bytes; no channel accepts more than ${TRANSACTION_BYTES_MAX}. Submit its hash instead.`;
   return refusal('TRANSACTION_TOO_LARGE', { channel, id: checkedId, message });
 }
 
-/** Values that the types rule out, but not JavaScript: a bug in the program, so there is no refusal. */
+/** Checks types at run time. A wrong type is an application bug, so this throws. */
 export function checkSubmission(submission: Submission): void {
   const isObject = typeof submission === 'object' && submission !== null;
   if (!isObject || asBytes(submission) !== null) {
-    throw malformed(`A submission is an object { payload, id? }, not ${kindOf(submission)}.`);
+    throw malformed(`A submission must be an object { payload, id? }, not ${kindOf(submission)}.`);
   }
   const { id, payload } = submission;
-  if (id === undefined) refuseOtherId(submission);
+  if (id === undefined) rejectMisspelledId(submission);
   if (id !== undefined && typeof id !== 'string') {
-    throw cairnError('BAD_ID', { message: `An id is text, not ${kindOf(id)}.` });
+    throw cairnError('BAD_ID', { message: `An id must be a string, not ${kindOf(id)}.` });
   }
   if (typeof payload === 'string' && /\p{Surrogate}/u.test(payload)) {
-    throw malformed(
-      'The payload has half a character (a lone surrogate), which UTF-8 cannot hold.',
-    );
+    throw malformed('The payload contains a lone surrogate, which cannot be encoded as UTF-8.');
   }
   if (typeof payload === 'string' || asBytes(payload) !== null) return;
   throw malformed(
-    `A payload is text or bytes (a Uint8Array), not ${kindOf(payload)}. JSON.stringify makes text of an object.`,
+    `A payload must be a string or a Uint8Array, not ${kindOf(payload)}. Use JSON.stringify to submit an object.`,
   );
 }
 
-/** Under an id made here, it would be ordered once more whenever it is submitted again. */
-function refuseOtherId(submission: Submission): void {
+/** Detects a misspelled `id` field. With a generated id, every retry would create a duplicate. */
+function rejectMisspelledId(submission: Submission): void {
   for (const name in submission) {
     if (name === 'payload' || Reflect.get(submission, name) === undefined) continue;
     const sentence = `A submission has no field ${JSON.stringify(name)}.`;
-    if (slipOf(name, ['id']) !== null) throw malformed(`${sentence} Did you mean id?`);
-    warnOnce(`${sentence} Without an id it is ordered once more whenever it is submitted again.`);
+    if (findIntendedOption(name, ['id']) !== null) throw malformed(`${sentence} Did you mean id?`);
+    warnOnce(`${sentence} Without an id, resubmitting it creates a duplicate.`);
   }
 }
 
@@ -93,15 +91,15 @@ export function isTransaction(value: Transaction | Refusal): value is Transactio
 }
 
 /**
- * New ids for transactions without one: UUIDv7, each greater than the one before (RFC 9562 section
- * 6.2, a counter in the 12 bits behind the time). Ascending ids keep the orderers' transaction
- * index cheap, because it need not sort them. Random bytes are drawn for many ids at once, because
- * a draw for each makes a client take three times as long (`npm run bench -- peers`).
+ * Generates strictly increasing UUIDv7 ids, using a counter in the 12 bits after the timestamp (RFC
+ * 9562 section 6.2). Ascending ids keep the orderers' id index cheap, because it does not have to
+ * sort them. Random bytes are generated in bulk, because generating them per id makes a client
+ * three times slower (`npm run bench -- peers`).
  */
 
 const RANDOM_BYTES = 10;
-/** Number of ids whose random bytes are drawn at once: about 8 KiB. */
-const DRAWN_AT_ONCE = 800;
+/** The number of ids per batch of random bytes (about 8 KiB). */
+const IDS_PER_BATCH = 800;
 const COUNTER_MAX = 0xfff;
 
 export class TransactionIds {
@@ -109,7 +107,7 @@ export class TransactionIds {
   readonly #random: Random;
   #drawn: Uint8Array = new Uint8Array(0);
   #offset = 0;
-  /** Time of the last id. It never goes back, even if the clock does. */
+  /** The timestamp of the last id. It never decreases, even if the clock goes backward. */
   #timeMs = 0;
   #counter = 0;
 
@@ -120,7 +118,7 @@ export class TransactionIds {
 
   next(): TxId {
     if (this.#offset === this.#drawn.length) {
-      this.#drawn = this.#random.bytes(RANDOM_BYTES * DRAWN_AT_ONCE);
+      this.#drawn = this.#random.bytes(RANDOM_BYTES * IDS_PER_BATCH);
       this.#offset = 0;
     }
     const start = this.#offset;
@@ -129,13 +127,13 @@ export class TransactionIds {
     return txIdUuidV7(this.#timeMs, this.#drawn, start);
   }
 
-  /** Advances time and counter, and writes the counter over the first 12 random bits. */
+  /** Advances the timestamp and counter, and writes the counter over the first 12 random bits. */
   #count(nowMs: number, start: number): void {
     const drawn = this.#drawn;
     if (nowMs > this.#timeMs) {
       this.#timeMs = nowMs;
-      // In a new millisecond the counter starts at a random value of the lower half, so that it
-      // does not reveal how many ids came before.
+      // Start each millisecond at a random value in the lower half of the range, so that the
+      // counter does not reveal how many ids were generated.
       this.#counter = ((drawn[start]! & 0x07) << 8) | drawn[start + 1]!;
     } else if (this.#counter < COUNTER_MAX) {
       this.#counter += 1;
@@ -148,16 +146,16 @@ export class TransactionIds {
   }
 }
 
-/** Ids made of other texts. A text that looks like one is hashed too, so no two texts share an id. */
+/** Matches hashed ids. Input that looks like one is hashed too, so that ids never collide. */
 const HASHED = /^sha256-[\w-]{43}$/;
 
 /**
- * A transaction id for any text, such as an order number with spaces, a path or a URL. The same text
- * always gives the same id: the text itself if it is a valid id, otherwise `sha256-` and the
- * SHA-256 of its UTF-8 in base64url.
+ * Derives a transaction id from any string, such as an invoice number with spaces, a path or a URL.
+ * The same string always yields the same id: the string itself if it is a valid id, and otherwise
+ * `sha256-` followed by the base64url SHA-256 of its UTF-8 encoding.
  *
  * @example
- * await payments.submit('pay 5', { id: transactionIdOf('Order 17 / Müller') });
+ * await payments.submit('pay 5', { id: transactionIdOf('Invoice 17 / Müller') });
  */
 export function transactionIdOf(text: string): string {
   const isId = !(checkClientTxId(text) instanceof LedgerError) && !HASHED.test(text);

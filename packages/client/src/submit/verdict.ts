@@ -1,29 +1,29 @@
 /**
- * What an answer means for one submission: the whole retry policy as one pure function.
+ * The retry policy, as a pure function from an answer to a verdict for one submission.
  *
- *   answer                                 in doubt before?   verdict
- *   -------------------------------------  -----------------  -----------------------------------------
- *   receipt                                any                settled: committed (also when a duplicate)
- *   refusal ID_CONFLICT, CHANNEL_MISMATCH  any                settled: refused
- *   refusal CHANNEL_REMOVED                any                settled: refused
- *   other refusal, not retryable           no                 settled: refused
- *   other refusal, not retryable           yes                settled: OUTCOME_UNKNOWN
- *   refusal, retryable                     any                again; in doubt if it was
- *   obstacle                               any                as a refusal, but it proves nothing of the id
- *   silence, lost connection, nonsense     any                again; in doubt from now on
+ *   answer                                   in doubt?  verdict
+ *   ---------------------------------------  ---------  ---------------------------------------
+ *   receipt, including a duplicate           any        settled: committed
+ *   rejection ID_CONFLICT, CHANNEL_MISMATCH  any        settled: rejected
+ *   rejection CHANNEL_REMOVED                any        settled: rejected
+ *   other rejection, not retryable           no         settled: rejected
+ *   other rejection, not retryable           yes        settled: OUTCOME_UNKNOWN
+ *   rejection, retryable                     any        retry; "in doubt" is unchanged
+ *   obstacle                                 any        like a rejection of this attempt only
+ *   timeout, lost connection, invalid reply  any        retry; in doubt from now on
  *
- * "In doubt" means that an attempt of this submission may be in a block. What a submission is told
- * when its time is over, `pending.ts` decides.
+ * A submission is "in doubt" if one of its earlier attempts may be in a block. `pending.ts` decides
+ * the outcome of a submission whose deadline has passed.
  */
 import { isLastingCode, type LastingCode, type Receipt, type Refusal } from '@cairn/transport';
 
 export type Answer =
   | { readonly kind: 'receipt'; readonly receipt: Receipt }
-  /** The leader has looked for the id: no earlier submission under it will be ordered either. */
+  /** The leader has looked up the id, so no earlier submission with it will be ordered either. */
   | { readonly kind: 'refusal'; readonly refusal: Refusal }
-  /** This attempt orders nothing. An earlier submission under the id may still be ordered. */
+  /** This attempt was not ordered, but an earlier submission with the same id still may be. */
   | { readonly kind: 'obstacle'; readonly refusal: Refusal }
-  /** No valid reply; `refusal` says what happened instead. */
+  /** No valid reply arrived. `refusal` describes what happened instead. */
   | { readonly kind: 'silence'; readonly refusal: Refusal };
 
 export type Verdict =
@@ -43,12 +43,12 @@ export function verdictOf(answer: Answer, inDoubt: boolean): Verdict {
   if (refusal.error.retryable) {
     return { kind: 'again', refusal, inDoubt, isOfId: kind === 'refusal' };
   }
-  return inDoubt && !(isLastingCode(refusal.error.code) && endsDoubt[refusal.error.code])
+  return inDoubt && !(isLastingCode(refusal.error.code) && isConclusive[refusal.error.code])
     ? { kind: 'unknown', refusal }
     : { kind: 'settled', outcome: refusal };
 }
 
-/** What an orderer's refusal of one transaction is: the table in `outcomes.ts` of the orderer. */
+/** Classifies an orderer's rejection, following the table in the orderer's `outcomes.ts`. */
 export function answerOfRefusal(refusal: Refusal): Answer {
   const { code, cause, proposed } = refusal.error;
   if (cause !== undefined) return { kind: 'obstacle', refusal };
@@ -57,13 +57,13 @@ export function answerOfRefusal(refusal: Refusal): Answer {
 }
 
 /**
- * Whether an earlier attempt can be in no block either. A leader with other settings, or of another
- * release, may have taken what this one refuses.
+ * Whether a rejection proves that earlier attempts are not in a block either. Most do not, because
+ * a leader with different settings or a different release may have accepted the transaction.
  */
-const endsDoubt: Readonly<Record<LastingCode, boolean>> = {
+const isConclusive: Readonly<Record<LastingCode, boolean>> = {
   ID_CONFLICT: true,
   CHANNEL_MISMATCH: true,
-  /** It gets no more blocks, and its leader has looked for the id in all of them. */
+  /** The channel gets no more blocks, and its leader has searched all of them for the id. */
   CHANNEL_REMOVED: true,
   MALFORMED_REQUEST: false,
   MALFORMED_TRANSACTION: false,

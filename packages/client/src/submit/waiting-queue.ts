@@ -1,6 +1,7 @@
 /**
- * Submissions that wait for the window, first in, first out. A frame takes as many as fit its
- * limits. A single submission is never too large, because `submit` takes those that no frame can.
+ * A FIFO queue of submissions that are waiting for the window. Each frame takes as many as fit
+ * within its limits. A submission that is too large for any frame is sent alone, as a `submit`
+ * request.
  */
 
 import { BATCH_BYTES_MAX, BATCH_TRANSACTIONS_MAX } from '@cairn/transport';
@@ -12,7 +13,7 @@ export class WaitingQueue {
   #head = 0;
   #bytes = 0;
 
-  /** Bytes of all waiting submissions in body form. Settled ones count until they are skipped. */
+  /** The encoded size of the queued submissions, including settled ones not yet skipped. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -21,7 +22,7 @@ export class WaitingQueue {
     return this.#head === this.#items.length;
   }
 
-  /** Whether a frame would be full, whatever limits apply to it. */
+  /** Whether enough is queued to fill a frame of the largest possible size. */
   get isFrameFull(): boolean {
     return (
       this.#bytes >= BATCH_BYTES_MAX || this.#items.length - this.#head >= BATCH_TRANSACTIONS_MAX
@@ -33,7 +34,7 @@ export class WaitingQueue {
     this.#bytes += pending.bodyBytes;
   }
 
-  /** Removes and returns the next frame's submissions; none if all that waited are settled. */
+  /** Dequeues the next frame's submissions. The result is empty if all of them were settled. */
   takeFrame({ bodyBytesMax, transactionsMax }: FrameLimits): Pending[] {
     const taken: Pending[] = [];
     let takenBytes = 0;

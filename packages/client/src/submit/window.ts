@@ -1,11 +1,13 @@
-/** The window: frames of one channel that wait for an answer or for their next attempt. */
+/** Limits on one channel's frames that are waiting for a reply or for a retry. */
 export const FRAMES_IN_FLIGHT_MAX = 32;
 export const BYTES_IN_FLIGHT_MAX = 16 * 1024 * 1024;
 /**
- * How many frames and bytes of one channel may be without an outcome: fewer when the service cannot keep up.
+ * The congestion window, which limits the frames and bytes of one channel that have no outcome yet.
+ * It shrinks when the service cannot keep up.
  *
- * A time-out halves the frames, down to one; answered frames let it grow by one for each windowful, as TCP does
- * (RFC 5681 section 3.1). Frames under way when it shrinks keep their place: no new one begins until they are fewer.
+ * As in TCP (RFC 5681 section 3.1), a timeout halves the window, down to one frame, and each full
+ * window of replies grows it by one frame. Frames that are in flight when it shrinks keep their
+ * slots, and no new frame is sent until their number drops below the limit.
  */
 
 export class Window {
@@ -18,7 +20,7 @@ export class Window {
     return this.#frames < Math.floor(this.#framesMax) && this.#bytes < BYTES_IN_FLIGHT_MAX;
   }
 
-  /** How often the window has shrunk. Each attempt keeps the value from its beginning. */
+  /** The number of times the window has shrunk. Each attempt records this value when it starts. */
   get shrunk(): number {
     return this.#shrunk;
   }
@@ -37,7 +39,7 @@ export class Window {
     this.#framesMax = Math.min(FRAMES_IN_FLIGHT_MAX, this.#framesMax + 1 / this.#framesMax);
   }
 
-  /** One overload makes many attempts time out: one that began before the window shrank counts no more. */
+  /** Halves the window once per overload, by ignoring attempts that predate the last shrink. */
   timedOut(shrunkAtBeginning: number): void {
     if (shrunkAtBeginning !== this.#shrunk) return;
     this.#framesMax = Math.max(1, this.#framesMax / 2);

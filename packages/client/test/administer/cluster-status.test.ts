@@ -68,7 +68,7 @@ describe('the status of a channel', () => {
     expect(status.members.map(({ kept }) => kept).slice(0, 3)).toEqual([512, undefined, undefined]);
     expect(status.problems).toContainEqual({
       code: 'OLD_BLOCKS_STAY',
-      message: 'No old block leaves orderer2: It is away.',
+      message: 'orderer2 cannot prune old blocks: It is away.',
     });
   });
 

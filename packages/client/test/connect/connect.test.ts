@@ -108,13 +108,13 @@ describe('connect', () => {
       'a user that may not receive replies',
       () => ({ credentials: join(keys, 'renamed.nk') }),
       'NOT_ALLOWED',
-      /replies on _INBOX\.renamed\.>\. Name its NATS user with `user`/,
+      /replies on _INBOX\.renamed\.>\. Specify its NATS user with `user`/,
     ],
     [
       'a user that does not exist',
       () => ({ user: 'nobody' }),
       'CREDENTIALS_INVALID',
-      /"cairn user add nobody" adds it/,
+      /Add it with "cairn user add nobody"/,
     ],
     [
       'a file that does not exist',
@@ -126,7 +126,7 @@ describe('connect', () => {
       'the name of a user in the place of a file',
       () => ({ credentials: 'billing' }),
       'CREDENTIALS_INVALID',
-      /^There is no file billing\. A user .* with `user`\./,
+      /^There is no file billing\. To log in as a user .* use `user`\./,
     ],
     [
       'a file that others can read',

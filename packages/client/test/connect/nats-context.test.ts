@@ -107,6 +107,6 @@ describe('a context of the nats tool', () => {
 
 test('a directory in CAIRN_DIR without a cluster is an error, not the default address', () => {
   const find = (more: object) => () => findTarget({}, { CAIRN_DIR: tmpdir(), ...more }, names);
-  expect(find({})).toThrow(/There is no cluster in \S+, which CAIRN_DIR names/);
+  expect(find({})).toThrow(/There is no cluster in \S+, the directory set in CAIRN_DIR/);
   expect(find({ CAIRN_NATS_URL: 'nats://near \r' })().servers).toEqual(['nats://near']);
 });

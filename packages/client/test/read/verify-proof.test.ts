@@ -79,7 +79,9 @@ describe('evidence', () => {
     const fork = { cosigners, first, second, otherRoot: second.root, consistency: [] };
     const evidence = formatFork(crypto, fork);
     expect(verifyEvidence(evidence).others).toHaveLength(4);
-    expect(() => verifyEvidence(evidence, { genesis })).toThrow(/no signature of the named keys/);
+    expect(() => verifyEvidence(evidence, { genesis })).toThrow(
+      /not signed by any of the listed keys/,
+    );
   });
 
   test('about a channel of the same orderers counts for that channel alone', () => {

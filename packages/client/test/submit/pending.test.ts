@@ -27,7 +27,7 @@ test('the error of an unknown outcome has its reason as `cause`, whatever is kno
     const { code, message } = errorOf(outcome, pending).cause as CairnError;
     return [code, message];
   };
-  expect(causeAfter(null)).toEqual(['NO_ANSWER', 'No reply has arrived in time.']);
+  expect(causeAfter(null)).toEqual(['NO_ANSWER', 'No reply arrived in time.']);
   const silence = refusal('OUTCOME_UNKNOWN', { message: 'No reply arrived within 5 ms.' });
   expect(causeAfter(silence)).toEqual(['NO_ANSWER', 'No reply arrived within 5 ms.']);
   expect(causeAfter(refusal('NO_LEADER', {}))[0]).toBe('NO_LEADER');

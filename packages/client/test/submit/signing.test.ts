@@ -32,9 +32,9 @@ test('a login signs no transaction, and the message names what does', () => {
   const sign = (name: string) => signerOf(path(name), nodeCrypto);
   const signing = path('billing.signing.nk');
   expect(() => sign('billing.nk')).toThrow(
-    `login to NATS, which signs nothing else. Sign with ${signing}.`,
+    `NATS login key, which must not sign anything else. Sign with ${signing}.`,
   );
-  expect(() => sign('billing.creds')).toThrow('"cairn user add" makes one');
+  expect(() => sign('billing.creds')).toThrow('"cairn user add" creates');
   for (const [name, byte] of [
     ['billing.signing.nk', 2],
     ['own.nk', 4],
@@ -53,7 +53,7 @@ test('an author is named as on the command line: a user of the local cluster', (
   onTestFinished(() => void vi.unstubAllEnvs());
   const { publicKey } = nodeCrypto.createSigner(new Uint8Array(32).fill(2));
   expect(signerOf('billing', nodeCrypto).publicKey).toEqual(publicKey);
-  expect(() => signerOf('nobody', nodeCrypto)).toThrow('"cairn user add nobody" makes one');
+  expect(() => signerOf('nobody', nodeCrypto)).toThrow('Create one with "cairn user add nobody"');
 });
 
 describe('a signer or a signature of the wrong kind', () => {

@@ -298,7 +298,7 @@ describe('submitting many', () => {
     await expect
       .poll(() => seen.error)
       .toMatchObject({
-        message: `A submission is an object { payload, id? }, not ${kind}.`,
+        message: `A submission must be an object { payload, id? }, not ${kind}.`,
       });
   });
 

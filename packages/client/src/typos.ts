@@ -1,19 +1,21 @@
 /**
- * Tells a slip of a known option from a name that a program passes for reasons of its own, such as one for a wrapper
- * around the call. Earlier releases ignored both, so only what is surely a slip may be refused:
+ * Distinguishes a misspelled option from an unknown option that the application passes on purpose,
+ * for example for its own wrapper. Earlier releases ignored both, so only these clear typos are
+ * rejected:
+ * - The same letters: `ID`, `time_out_ms`, `until-committed`.
+ * - A duration with a missing or different unit: `timeout`, `timeoutMillis`.
+ * - One wrong letter, or two in a long name: `timoutMs`, `certifed`. This does not apply to names
+ *   of up to four letters.
+ * - A synonym for the id: `transactionId`, `message_id`, `txid`, `idempotencyKey`, `uuid`, `ids`.
  *
- *   the same letters                    `ID`, `time_out_ms`, `until-committed`
- *   a duration without its unit         `timeout`, `timeoutMillis`
- *   one letter wrong, two in long names `timoutMs`, `certifed`; never for names of up to four letters
- *   another word for the id             `transactionId`, `message_id`, `txid`, `idempotencyKey`, `uuid`, `ids`
- *
- * None of them is one if the option itself is given: then nothing that the caller meant is lost.
+ * None of these counts as a typo if the correct option is also present, because nothing is lost
+ * then.
  */
 import { distance } from './nearest.ts';
 
 const UNIT = /(?:ms|millis|milliseconds|s|secs?|seconds)$/;
 
-/** Words for the transaction itself. A `userId` or `orderId` can be a column of the caller's own data. */
+/** Synonyms for the transaction id. `userId` or `orderId` could be the caller's own data. */
 const ID =
   /^(?:(?:transaction|tx|txn|message|msg|submission|idempotency|idem|deduplication|dedup)(?:id|key)|i+d+s?|[gu]u?id|identifier)$/;
 
@@ -25,8 +27,8 @@ function isNear(letters: string, known: string): boolean {
   return !isShort && distance(letters, known) <= editsMax;
 }
 
-/** The option that the caller meant, or null. */
-export function slipOf(name: string, known: readonly string[]): string | null {
+/** Returns the option that `name` is a misspelling of, or null. */
+export function findIntendedOption(name: string, known: readonly string[]): string | null {
   const letters = lettersOf(name);
   const isMeant = (option: string): boolean => {
     const wanted = lettersOf(option);

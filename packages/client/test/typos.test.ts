@@ -2,7 +2,7 @@
 import { CairnError } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import type { SubmitOptions } from '../src/index.ts';
-import { slipOf } from '../src/slips.ts';
+import { findIntendedOption } from '../src/typos.ts';
 import { CHANNEL } from './support/sample-channel.ts';
 import { receiptOf, serveBatch, stage } from './support/scripted-orderer.ts';
 
@@ -25,18 +25,18 @@ describe('a name that a call does not know', () => {
     ['Certified', 'certified'],
     ['certifed', 'certified'],
   ])('is a slip: %s means %s', (name, meant) => {
-    expect(slipOf(name, ofSubmit)).toBe(meant);
+    expect(findIntendedOption(name, ofSubmit)).toBe(meant);
   });
 
   test.each(['until_committed', 'untilCommited'])('is one of submitMany: %s', (name) => {
-    expect(slipOf(name, ofMany)).toBe('untilCommitted');
+    expect(findIntendedOption(name, ofMany)).toBe('untilCommitted');
   });
 
   test.each([
     ...['userId', 'orderId', 'traceId', 'ip', 'comment', 'retries', 'auth', 'signed', 'meta'],
     ...['waitMs', 'connectTimeoutMs', 'stallTimeoutMs', 'untilCommitted', 'kid', 'idle'],
   ])('may be the program’s own: %s', (name) => {
-    expect(slipOf(name, ofSubmit)).toBeNull();
+    expect(findIntendedOption(name, ofSubmit)).toBeNull();
   });
 });
 
