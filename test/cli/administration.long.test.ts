@@ -114,7 +114,7 @@ describe('members', () => {
       stderr: expect.stringMatching(/does not support --dry-run/),
     });
     const refused = await here('member', 'transfer-leader', 'spare', '-c', 'mychannel');
-    expect(refused).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/Only a voter/) });
+    expect(refused).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/is not a voter/) });
   }, 30_000);
 
   test.each([
@@ -146,7 +146,7 @@ test('only certain administrators may change a channel, and one can leave again'
   const stranger = join(dir, 'keys', 'client.signing.nk');
   expect(await here('channel', 'freeze', ...channel, '--sign-with', stranger)).toMatchObject({
     exitCode: 1,
-    stderr: expect.stringMatching(/dministrators have to sign the change/),
+    stderr: expect.stringMatching(/dministrators must sign the change/),
   });
   expect(await done('admin', 'remove', publicKeyOf(spareSeed), ...channel)).toMatch(
     /needs 1 of these 1 signatures/,
@@ -217,7 +217,7 @@ describe('settings', () => {
     const stale = await here('channel', 'config', 'apply', '-f', file);
     expect(stale).toMatchObject({
       exitCode: 1,
-      stderr: expect.stringMatching(/have changed since/),
+      stderr: expect.stringMatching(/have been modified since/),
     });
   }, 60_000);
 
@@ -263,7 +263,7 @@ describe('settings', () => {
     // The other one has to prove that it can sign.
     expect(await here('channel', 'config', 'apply', '-f', file)).toMatchObject({
       exitCode: 1,
-      stderr: expect.stringContaining(`missing are those of ${publicKeyOf(others)}`),
+      stderr: expect.stringContaining(`not yet signed by ${publicKeyOf(others)}`),
     });
     await done('channel', 'config', 'sign', '-f', file, '--sign-with', others);
     await done('channel', 'config', 'apply', '-f', file);

@@ -222,7 +222,7 @@ describe('the command', () => {
 
   test('says that no majority has signed a tree of its own', async () => {
     story = lies['a tree that it alone has signed'];
-    const why = '1 of the 3 voters of block 0 signed the checkpoint, not 2';
+    const why = '1 of the 3 voters of block 0 signed the checkpoint, but 2 must sign';
     expect((await cairn('verify')).text).toContain(`- 0 of them certified by a majority`);
     expect((await cairn('channel', 'info')).text).toMatch(
       /certified +0 blocks\. .*1 of the 3 voters/,

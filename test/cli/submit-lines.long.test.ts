@@ -133,6 +133,6 @@ describe('submit --lines', () => {
     const changed = fileWith('edited.txt', ['edited2 1', 'edited2 II']);
     const conflict = await submit(changed, '--id-prefix', 'edited');
     expect(conflict.exitCode).toBe(1);
-    expect(conflict.stderr).toMatch(/^line 2: .*other bytes/m);
+    expect(conflict.stderr).toMatch(/^line 2: .*different content/m);
   });
 });

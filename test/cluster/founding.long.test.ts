@@ -170,6 +170,6 @@ describe('a founding', () => {
     const words = ['channel', 'create', '-f', file, '--dir', cluster.directory, '--nkey', nkey];
     const { exitCode, stderr } = await cairnHere([...words, '--inbox-prefix', '_INBOX.client']);
     expect(exitCode).toBe(1);
-    expect(stderr).toMatch(/takes the login of an administrator/);
+    expect(stderr).toMatch(/requires an administrator login/);
   });
 });

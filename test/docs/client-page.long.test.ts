@@ -34,7 +34,10 @@ test('the import can be repeated, and a refusal changes its exit code', async ()
   const words = 'const invoices';
   for (let times = 0; times < 2; times++) expect(await run(words)).toMatchObject({ exitCode: 0 });
   const refused = await run(words, (code) => code.replace('pay: 6', 'pay: 7'));
-  expect(refused).toMatchObject({ exitCode: 1, stdout: expect.stringMatching(/other bytes/) });
+  expect(refused).toMatchObject({
+    exitCode: 1,
+    stdout: expect.stringMatching(/different content/),
+  });
 });
 
 test('the follower starts from an empty position file, and saves a complete position', async () => {

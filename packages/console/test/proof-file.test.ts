@@ -63,7 +63,7 @@ test('a proof that one voter signed proves nothing', () => {
     1,
     [],
   );
-  const why = expect.stringMatching(/1 of the 3 voters .* signed the checkpoint, not 2/);
+  const why = expect.stringMatching(/1 of the 3 voters .* signed the checkpoint, but 2 must sign/);
   expect(judge(Buffer.from(text))).toEqual({ kind: 'false', why });
 });
 

@@ -38,8 +38,8 @@ test('a request that waits for a block keeps nothing of the message, and is answ
   cluster.world.runFor(100);
   expect(taken).toHaveLength(2);
   for (const request of taken) {
-    expect(() => request.payload).toThrow('read no more');
-    expect(() => request.header('Accept')).toThrow('read no more');
+    expect(() => request.payload).toThrow('cannot be read after it is released');
+    expect(() => request.header('Accept')).toThrow('cannot be read after it is released');
   }
   cluster.ask(subjects.submit('mychannel'), 'a transaction');
   cluster.world.runUntil(() => asJson.done && asBytes.done, 5_000);

@@ -25,7 +25,7 @@ describe('a failure', () => {
 
   test('says what to do when its message says only what the table says', () => {
     const { message } = describeFailure(cairnError('ID_CONFLICT'));
-    expect(message).toMatch(/Repeat an id only with the same bytes/);
+    expect(message).toMatch(/Reuse an id only with identical content/);
     const own = describeFailure(cairnError('ID_CONFLICT', { message: 'Choose another.' }));
     expect(own.message).toBe('Choose another.');
   });
