@@ -108,7 +108,7 @@ describe('a file', () => {
     expect(first.stdout).toMatch(/^2 transactions ordered/);
     const again = await submit('Nr;Pay\r\n901;5.5\r\n902;7\r\n903;8\r\n', '--id-column', 'Nr');
     expect(again.stdout).toMatch(/^2 transactions .*, 1 of them by an earlier attempt; 1 rejected/);
-    expect(again.stderr).toMatch(/^line 3: .*other bytes/m);
+    expect(again.stderr).toMatch(/^line 3: .*different content/m);
   });
 });
 

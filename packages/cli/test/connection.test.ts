@@ -108,13 +108,13 @@ describe('credentials', () => {
   test('that are none are refused with exit code 2', async () => {
     const dir = home();
     writeFileSync(join(dir, 'wrong.nk'), 'x', { mode: 0o600 });
-    expect(() => target({ nkey: join(dir, 'wrong.nk') })).toThrow(/holds neither the seed/);
+    expect(() => target({ nkey: join(dir, 'wrong.nk') })).toThrow(/contains neither the seed/);
     expect(() => target({ creds: join(dir, 'wrong.nk') })).toThrow(/nor a \.creds file/);
     expect(() => target({ creds: join(dir, 'missing') })).toThrow(/no such file/);
     const { exitCode } = await cairn(['status', '--dir', dir, '--nkey', join(dir, 'missing')]);
     expect(exitCode).toBe(2);
     writeFileSync(join(dir, 'mistyped.nk'), `SU${'A'.repeat(56)}`, { mode: 0o600 });
-    expect(() => target({ nkey: join(dir, 'mistyped.nk') })).toThrow(/holds neither the seed/);
+    expect(() => target({ nkey: join(dir, 'mistyped.nk') })).toThrow(/contains neither the seed/);
   });
 
   test('that expire soon are named by a command that runs until it is stopped', async () => {

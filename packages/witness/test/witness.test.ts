@@ -335,7 +335,7 @@ describe('cairn witness', () => {
     const state = readdirSync(directory).find((name) => name.endsWith('.json'))!;
     writeFileSync(join(directory, state), readFileSync(join(directory, state)).subarray(0, 99));
     const damaged = await cairn([...base, '--data', directory]);
-    expect(damaged).toMatchObject({ exitCode: 5, notes: expect.stringContaining('is cut off') });
+    expect(damaged).toMatchObject({ exitCode: 5, notes: expect.stringContaining('is truncated') });
     const unusable = join(folder, 'new');
     const named = await cairn([...base, '--data', unusable, '--name', 'cairn/orderer1']);
     expect(named).toMatchObject({ exitCode: 2, notes: expect.stringContaining('--name') });

@@ -48,7 +48,7 @@ test('a file that was given as another one is named, however it was saved', asyn
 test.each([
   ['JSON, not the raw block', () => '{"header": {"number": 0}}'],
   [
-    'a block has at least 206 bytes',
+    'a block must have at least 206 bytes',
     (genesis: Uint8Array) => Buffer.from([0x01, 0x7b, ...genesis.subarray(2, 100)]),
   ],
   ['saved as text', (genesis: Uint8Array) => Buffer.from(`\ufeff${genesis}`, 'utf16le')],

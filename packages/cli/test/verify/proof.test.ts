@@ -133,6 +133,8 @@ test('a refusal that only the state causes names the command that renews the pro
   expect((await cairn(words)).exitCode).toBe(exitCodes.done);
   const { exitCode, notes } = await cairn([...words, '--state', state]);
   expect(exitCode).toBe(exitCodes.verificationFailed);
-  expect(notes).toMatch(/^cairn: Your state does not lead to the keys that signed this\./);
+  expect(notes).toMatch(
+    /^cairn: The keys that signed this proof cannot be reached from your trusted state\./,
+  );
   expect(notes).toContain(`cairn prove tx-3-a -c mychannel --state '${state}' --out ${proof}`);
 });
