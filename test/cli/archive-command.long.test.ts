@@ -293,7 +293,7 @@ test('an archiver waits while the file system of its directory is not mounted', 
   channel.grow(300);
   await until('the new blocks are there', () => existsSync(at('tile', '0', '002')) || null);
   stop.abort();
-  expect((await ended).stderr).toContain('See whether its file system is mounted.');
+  expect((await ended).stderr).toContain('Check that the file system is mounted.');
   expect(await archive()).toMatchObject({ exitCode: 0 });
   expect(await verify()).toMatchObject({ exitCode: 0 });
 });

@@ -103,7 +103,7 @@ test('a rotation just after another orderer was killed is refused at once, and n
   expect(await cluster.run(['orderer', 'rotate-key', 'orderer1'])).toMatchObject({
     exitCode: 1,
     stderr: expect.stringMatching(
-      /three cannot spare orderer1, because orderer3 is down.*cairn member replace orderer1/,
+      /three would lose its quorum without orderer1, because orderer3 is down.*cairn member replace orderer1/,
     ),
   });
   expect(performance.now() - startMs).toBeLessThan(20_000);
@@ -169,7 +169,7 @@ test('a rotation waits for the end of a removal', async () => {
   const refused = await cluster.run(['orderer', 'rotate-key', 'orderer1']);
   expect([refused.exitCode, refused.stderr]).toEqual([
     1,
-    expect.stringContaining('repeat "cairn channel remove -c brief --dir '),
+    expect.stringContaining('Run "cairn channel remove -c brief --dir '),
   ]);
   await done('channel', 'remove', '-c', 'brief', '--yes');
   await done('orderer', 'rotate-key', 'orderer1');

@@ -567,7 +567,9 @@ describe('the story of the leader', () => {
       const refused = await cluster.run(['stop', 'orderer3']);
       expect(refused).toMatchObject({
         exitCode: 1,
-        stderr: expect.stringMatching(/Without orderer3 ordering stops in .*2 of 3 .*--force/),
+        stderr: expect.stringMatching(
+          /Stopping orderer3 would halt ordering in .*2 of 3 .*--force/,
+        ),
       });
       rmSync(join(cluster.dir, 'data', name), { recursive: true });
       expect(await json(['start', name])).toEqual({ orderer: name, state: 'started' });

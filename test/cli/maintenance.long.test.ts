@@ -214,14 +214,14 @@ test('the commands find a NATS server that was restarted by hand', async () => {
   await done('stop', 'orderer3');
   expect(await here('stop', 'orderer2')).toMatchObject({
     exitCode: 1,
-    stderr: expect.stringMatching(/Without orderer2 ordering stops in mychannel/),
+    stderr: expect.stringMatching(/Stopping orderer2 would halt ordering in mychannel/),
   });
   expect(await done('start', 'orderer3')).toMatch(/started/);
   await done('kill', 'orderer3');
   const up = await here('up', '--detach');
   expect(up).toMatchObject({
     exitCode: 0,
-    stderr: expect.stringMatching(/NATS server at .* was started by hand/),
+    stderr: expect.stringMatching(/NATS server at .* was started manually/),
   });
 }, 300_000);
 
@@ -264,7 +264,7 @@ test.runIf(process.getuid?.() === 0)(
     const failed = promisify(execFile)(process.execPath, words, { uid: 65_534, gid: 65_534 });
     await expect(failed).rejects.toMatchObject({
       code: 1,
-      stderr: expect.stringMatching(/root has started Cairn here before. "sudo chown -R 65534 /),
+      stderr: expect.stringMatching(/root previously ran Cairn here. .* "sudo chown -R 65534 /),
     });
   },
   300_000,

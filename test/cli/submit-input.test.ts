@@ -100,7 +100,7 @@ describe('a file', () => {
     expect(stdout).toMatch(
       /^4 transactions ordered .*, 3 of them by an earlier attempt; 0 rejected/,
     );
-    expect(stderr).toMatch(/3 records .* by an earlier release .* up to 3 stay as they are/);
+    expect(stderr).toMatch(/3 records .* by an earlier release .* up to 3 stay unchanged/);
   });
 
   test('has the ids of its column, and a record with other bytes under one of them is refused', async () => {

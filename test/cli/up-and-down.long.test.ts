@@ -108,7 +108,7 @@ test('"up" starts what does not run, founds nothing twice, and an orderer that h
   const third = await cairn(up);
   expect(third.exitCode, third.stderr).toBe(0);
   // Also if it has received the blocks again by now.
-  expect(third.stderr).toContain('orderer3 has lost its data of mychannel');
+  expect(third.stderr).toContain('orderer3 has lost its data for mychannel');
   expect(third.stdout).toMatch(/mychannel +led by orderer[12]/);
   const again = await submitKept(dir);
   expect(JSON.parse(again.stdout)).toMatchObject({ status: 200, block: 1, duplicate: true });
@@ -147,7 +147,7 @@ test('commands on a directory without a cluster say how to make one', async () =
   ]) {
     const { exitCode, stderr } = await cairnHere([...words, '--dir', dir]);
     expect(exitCode).toBe(4);
-    expect(stderr).toMatch(/"cairn up --dir .*" creates and starts one/);
+    expect(stderr).toMatch(/"cairn up --dir .*" to create and start one/);
   }
 });
 

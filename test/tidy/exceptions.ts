@@ -19,7 +19,7 @@ export const doubleCasts: Exceptions = {
 
 /** Sources that read files or standard input themselves, and what they read. */
 export const otherReaders: Exceptions = {
-  'packages/archiver/src/place.ts': 'a name that Cairn wrote',
+  'packages/archiver/src/archive-id.ts': 'a name that Cairn wrote',
   'packages/cli/src/commands/guard.ts': 'a pipe from the command that started it',
   'packages/cli/src/commands/logs.ts': 'a log, which may be cut off anywhere',
   'packages/cli/src/commands/submit.ts': 'a payload: its bytes are data',

@@ -1,8 +1,9 @@
 /**
- * Copies the certified blocks of a channel to files, and goes on from what is there.
+ * Copies the certified blocks of a channel to files, resuming from the files that already exist.
  *
- * Invariants: a file holds only what a majority of the voters has certified, so two archivers write the same files. The
- * checkpoint comes last: all that it covers is there, but for blocks whose file is not complete yet.
+ * Invariants: a file contains only data that a majority of the voters has certified, so two
+ * archivers write identical files. The checkpoint is written last, so everything it covers exists,
+ * except for blocks whose file is not yet complete.
  */
 import { existsSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
@@ -41,40 +42,46 @@ import {
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { until } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
+import { ChainVerifier } from './chain-verifier.ts';
 import { ArchiveWriter } from './files.ts';
 import { checkHandover, parseHandover, votersBefore } from './handover.ts';
-import { ChainJudge } from './judge.ts';
 import { type ArchiveSource, directorySource, fetchFromArchive, readSmallFile } from './source.ts';
 
 export interface ArchiverOptions {
   readonly channel: ChannelClient;
   readonly channelId: string;
   readonly light: LightClient;
-  /** That of the channel, below the directory that the user names. */
+  /** The channel's directory, inside the archive directory that the user specifies. */
   readonly directory: string;
-  /** Reads all files once, and writes those again that are lost or damaged. */
+  /** Whether to read every file once and rewrite those that are missing or damaged. */
   readonly isChecking: boolean;
-  /** How long the newest blocks may wait for their signatures, which usually takes some tens of milliseconds. */
+  /**
+   * How long to wait for the newest blocks to be certified, which usually takes tens of
+   * milliseconds.
+   */
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
 
 export interface CopyResult {
   readonly directory: string;
-  /** In the archive. */
+  /** The number of blocks in the archive. */
   readonly blocks: number;
-  /** Files that lack blocks which no orderer gives any more. */
+  /** Files that cannot be repaired, because no orderer can serve their blocks. */
   readonly lost: readonly string[];
-  /** Files that were lost or damaged, and are whole again. */
+  /** Files that were missing or damaged and have been repaired. */
   readonly repaired: readonly string[];
-  /** That of the channel, if its newest blocks were to be copied. Those above `blocks` lack signatures. */
+  /**
+   * The channel's height, if the newest blocks were requested. Any blocks beyond `blocks` are not
+   * yet certified.
+   */
   readonly height: number;
 }
 
 type Progress = (done: number, total: number) => void;
 
-/** Orderers of 0.4 know only the first code. */
-const GONE: readonly string[] = ['ARCHIVE_UNREACHABLE', 'ARCHIVE_DAMAGED'];
+/** Error codes for a block that no orderer can serve. Release 0.4 uses only the first. */
+const UNAVAILABLE_CODES: readonly string[] = ['ARCHIVE_UNREACHABLE', 'ARCHIVE_DAMAGED'];
 
 const TRIES_MAX = 8;
 const PAUSE_MS = 250;
@@ -85,17 +92,19 @@ export class Archiver {
   readonly #files: ArchiveSource;
   readonly #writer = new ArchiveWriter();
   readonly #tree: TreeSource;
-  /** What readers of the archive believe at first. */
+  /** The trust anchor from which readers of the archive start. */
   readonly #root: Root;
-  /** The tree over the complete files that were copied or judged; null before the first round. */
+  /**
+   * The Merkle tree over the complete files copied or verified so far. Null before the first round.
+   */
   #tiles: TileWriter | null = null;
   /** The next handover is at or after this block. */
   #handoverFrom = 1;
-  /** Verifies the next file, if it is there already; null: the chain has to be asked for. */
-  #judge: ChainJudge | null = null;
+  /** Verifies the next file if it already exists. Null if the chain state must be fetched first. */
+  #verifier: ChainVerifier | null = null;
   readonly #lost: string[] = [];
   readonly #repaired: string[] = [];
-  /** Whether the files that are written now have been there before. */
+  /** Whether the files being written replace files that the archive should already contain. */
   #isRepairing = false;
 
   constructor(options: ArchiverOptions) {
@@ -107,20 +116,21 @@ export class Archiver {
   }
 
   /**
-   * Copies all complete files, and with `withRest` the newest blocks, too. Rejects with `ARCHIVE_CONTRADICTS` if the
-   * archive has valid blocks that the channel does not have.
+   * Copies all complete block files. With `withRest`, also copies the newest blocks, which do not
+   * fill a file. Rejects with `ARCHIVE_CONTRADICTS` if the archive has valid blocks that the
+   * channel does not have.
    */
   async copy(withRest: boolean, progress: Progress = () => {}): Promise<CopyResult> {
     const { directory } = this.#options;
     const height = withRest ? await this.#height() : 0;
-    const checkpoint = await this.#checkpointOver(height);
+    const checkpoint = await this.#checkpointCovering(height);
     const { size } = checkpoint;
     const same = { directory, height, lost: this.#lost, repaired: this.#repaired };
     const complete = size - (size % TILE_WIDTH);
     if (!withRest && this.#tiles !== null && this.#tiles.size >= complete) {
       return { ...same, blocks: this.#tiles.size };
     }
-    const older = await this.#sizeThere(checkpoint);
+    const older = await this.#archivedSize(checkpoint);
     this.#tiles ??= await this.#tilesAt(this.#options.isChecking ? 0 : older, checkpoint);
     const tiles = this.#tiles;
     if (!withRest && tiles.size >= complete) {
@@ -137,22 +147,22 @@ export class Archiver {
     }
     this.#isRepairing = false;
     const newest = tiles.copy();
-    if (complete < size) await this.#copyRest(newest, checkpoint, withRest);
+    if (complete < size) await this.#copyPartialFile(newest, checkpoint, withRest);
     for (const tile of newest.rest()) await this.#writeTile(tile);
     if (!equalBytes(newest.root(crypto), checkpoint.root)) {
-      throw unproved(this.#options.channel.name);
+      throw treeMismatchError(this.#options.channel.name);
     }
-    await this.#answered(() => this.#certifyFiles(checkpoint));
-    // Another archiver can be ahead.
-    const there = await this.#sizeThere(checkpoint);
-    if (there < size || (there === size && !(await this.#isCertified()))) {
+    await this.#retryUntilVerified(() => this.#certifyFiles(checkpoint));
+    // Another archiver may have written a newer checkpoint.
+    const archived = await this.#archivedSize(checkpoint);
+    if (archived < size || (archived === size && !(await this.#isCertified()))) {
       await this.#write('checkpoint', utf8(formatNote(checkpoint)));
       await this.#removeReplaced(older, size);
     }
     return { ...same, blocks: withRest ? size : complete };
   }
 
-  /** That of the leader, because the orderer that answers may still receive blocks. */
+  /** Returns the leader's height, because the orderer that responds may still be catching up. */
   async #height(): Promise<number> {
     const { channel, signal } = this.#options;
     const found = await channel.info({ signal });
@@ -160,8 +170,10 @@ export class Archiver {
     return (await channel.infoOf(found.leader, { signal })).height;
   }
 
-  /** The newest checkpoint; one that covers `height` blocks, unless their signatures take too long. */
-  async #checkpointOver(height: number): Promise<SignedCheckpoint> {
+  /**
+   * Returns the latest checkpoint, after waiting up to the timeout for it to cover `height` blocks.
+   */
+  async #checkpointCovering(height: number): Promise<SignedCheckpoint> {
     const { light, timeoutMs, signal } = this.#options;
     const look = async (): Promise<true | null> => {
       await light.update({ maxAgeMs: Number.POSITIVE_INFINITY });
@@ -171,38 +183,41 @@ export class Archiver {
     return light.checkpoint!;
   }
 
-  /** Blocks that the checkpoint in the archive covers; 0 if it is none of this history. */
-  async #sizeThere(newest: SignedCheckpoint): Promise<number> {
+  /**
+   * Returns the size of the archived checkpoint, or 0 if it is missing or belongs to another
+   * history.
+   */
+  async #archivedSize(newest: SignedCheckpoint): Promise<number> {
     const note = await readSmallFile(this.#files, 'checkpoint');
-    const there = parseCheckpoint((note && utf8Decode(note)) ?? '');
-    if (there instanceof LedgerError) return 0;
-    const isAhead = there.size > newest.size;
-    const [smaller, larger] = isAhead ? [newest, there] : [there, newest];
+    const archived = parseCheckpoint((note && utf8Decode(note)) ?? '');
+    if (archived instanceof LedgerError) return 0;
+    const isAhead = archived.size > newest.size;
+    const [smaller, larger] = isAhead ? [newest, archived] : [archived, newest];
     const tree = isAhead ? new TreeSource(crypto, fetchFromArchive(this.#files)) : this.#tree;
-    const beginning = await this.#answered(() => tree.beginning(smaller.size, larger)).catch(
-      (error: unknown) => {
-        if (isAhead) return null;
-        throw error;
-      },
-    );
-    return beginning !== null && equalBytes(beginning.root, smaller.root) ? there.size : 0;
+    const beginning = await this.#retryUntilVerified(() =>
+      tree.beginning(smaller.size, larger),
+    ).catch((error: unknown) => {
+      if (isAhead) return null;
+      throw error;
+    });
+    return beginning !== null && equalBytes(beginning.root, smaller.root) ? archived.size : 0;
   }
 
-  /** Whether the signatures of the checkpoint in the archive are whole. */
+  /** Returns whether the archived checkpoint has valid signatures. */
   async #isCertified(): Promise<boolean> {
     const note = await readSmallFile(this.#files, 'checkpoint');
-    const there = parseCheckpoint((note && utf8Decode(note)) ?? '');
+    const archived = parseCheckpoint((note && utf8Decode(note)) ?? '');
     const files = new TreeSource(crypto, fetchFromArchive(this.#files));
-    if (there instanceof LedgerError) return false;
-    return !((await files.certify(this.#root, there)).found instanceof LedgerError);
+    if (archived instanceof LedgerError) return false;
+    return !((await files.certify(this.#root, archived)).found instanceof LedgerError);
   }
 
-  /** Of the complete files below `size`. */
+  /** Rebuilds the tree over the complete files within the first `size` blocks. */
   async #tilesAt(size: number, checkpoint: SignedCheckpoint): Promise<TileWriter> {
     const complete = Math.min(size, checkpoint.size);
     const start = complete - (complete % TILE_WIDTH);
     if (start === 0) return new TileWriter();
-    return await this.#answered(async () => {
+    return await this.#retryUntilVerified(async () => {
       const tiles = await this.#tree.compute(checkpoint.size, (read) => TileWriter.at(read, start));
       const beginning = await this.#tree.beginning(start, checkpoint);
       const isTrue = tiles && beginning && equalBytes(tiles.root(crypto), beginning.root);
@@ -211,50 +226,56 @@ export class Archiver {
   }
 
   #hashesOf(checkpoint: SignedCheckpoint, index: number): Promise<readonly Uint8Array[]> {
-    return this.#answered(() => this.#tree.blockHashes(checkpoint, index));
+    return this.#retryUntilVerified(() => this.#tree.blockHashes(checkpoint, index));
   }
 
-  /** Leaves a file that is whole, and writes one that is missing or damaged. */
+  /** Writes a block file unless an intact copy already exists. */
   async #copyBlocks(file: BlockFile, hashes: readonly Uint8Array[]): Promise<void> {
-    if (await this.#isThere(file, hashes)) return;
-    this.#judge = null;
+    if (await this.#hasIntactFile(file, hashes)) return;
+    this.#verifier = null;
     await this.#writeBlocks(file, hashes);
   }
 
-  /** A file whose blocks no orderer gives is noted, and the files behind it are judged all the same. */
+  /**
+   * Repairs a block file. If no orderer can serve its blocks, records the file as lost and prepares
+   * to verify the files after it.
+   */
   async #repairBlocks(file: BlockFile, hashes: readonly Uint8Array[]): Promise<void> {
-    const judge = this.#judge;
+    const verifier = this.#verifier;
     const from = file.index * TILE_WIDTH;
     try {
       await this.#copyBlocks(file, hashes);
     } catch (error) {
-      if (!(error instanceof CairnError) || !GONE.includes(error.code)) throw error;
+      if (!(error instanceof CairnError) || !UNAVAILABLE_CODES.includes(error.code)) throw error;
       this.#lost.push(this.#files.nameOf(blockFilePath(file)));
       // Every member has block 0.
-      this.#judge = judge ?? (await this.#judgeBefore(Math.max(from, 1)));
-      this.#judge.skip(from + TILE_WIDTH - 1, hashes.at(-1)!);
+      this.#verifier = verifier ?? (await this.#verifierBefore(Math.max(from, 1)));
+      this.#verifier.skip(from + TILE_WIDTH - 1, hashes.at(-1)!);
     }
   }
 
-  async #isThere(file: BlockFile, hashes: readonly Uint8Array[]): Promise<boolean> {
+  async #hasIntactFile(file: BlockFile, hashes: readonly Uint8Array[]): Promise<boolean> {
     const path = blockFilePath(file);
     if (!existsSync(this.#files.nameOf(path))) return false;
-    this.#judge ??= await this.#judgeBefore(file.index * TILE_WIDTH);
-    const verdict = await this.#judge.judge(this.#files, file, hashes);
+    this.#verifier ??= await this.#verifierBefore(file.index * TILE_WIDTH);
+    const verdict = await this.#verifier.verify(this.#files, file, hashes);
     if (verdict.kind === 'whole') return true;
-    this.#judge = null;
+    this.#verifier = null;
     if (verdict.kind !== 'other') return false;
     const { channel } = this.#options;
     const message =
-      `${this.#files.nameOf(path)} has valid blocks that ${channel.name} does not have: ${verdict.message}. ` +
-      'Nothing was changed. Move this file, the later ones in blocks/ and `checkpoint` elsewhere.';
+      `${this.#files.nameOf(path)} contains valid blocks that are not in channel ${channel.name}: ${verdict.message}. ` +
+      'Nothing was changed. Move this file, the later files in blocks/, and the checkpoint file out of the archive.';
     throw cairnError('ARCHIVE_CONTRADICTS', { channel: channel.name, message });
   }
 
-  /** With the chain before this block, from block 0 and the config blocks alone. */
-  async #judgeBefore(number: number): Promise<ChainJudge> {
+  /**
+   * Creates a verifier positioned before block `number`, using only the genesis block and the
+   * config blocks.
+   */
+  async #verifierBefore(number: number): Promise<ChainVerifier> {
     const channelId = fromHex(this.#options.channelId);
-    if (number === 0) return new ChainJudge(channelId, null);
+    if (number === 0) return new ChainVerifier(channelId, null);
     const last = await this.#block(number - 1);
     const begin = (genesis: Block): ChainState => orThrow(startChain(crypto, genesis));
     const options = { crypto, begin, known: () => undefined };
@@ -265,7 +286,7 @@ export class Archiver {
     if (!found.ok) throw new LedgerError('BAD_BLOCK_FILE', found.message);
     const state = found.states.at(-1)!;
     const isConfig = last.header.kind === 'config';
-    return new ChainJudge(channelId, isConfig ? state : stepOver(state, last));
+    return new ChainVerifier(channelId, isConfig ? state : stepOver(state, last));
   }
 
   async #block(number: number): Promise<Block> {
@@ -278,11 +299,11 @@ export class Archiver {
     const from = file.index * TILE_WIDTH;
     const to = from + file.width - 1;
     await this.#put(blockFilePath(file), async () => {
-      // At most 160 MiB. Their lengths come first in the file.
+      // The blocks are buffered (at most 160 MiB) because the file starts with their lengths.
       const blocks: Uint8Array[] = [];
       for await (const { number, hash, bytes } of this.#blocks(from, to)) {
         if (hash !== toHex(hashes[blocks.length]!)) {
-          const message = `Block ${number} of ${channel.name} is not the one that its voters certified. Compare the members with \`cairn verify\`.`;
+          const message = `Block ${number} of ${channel.name} differs from the block that the voters certified. Compare the members with \`cairn verify\`.`;
           throw cairnError('VERIFICATION_FAILED', { channel: channel.name, message });
         }
         blocks.push(bytes);
@@ -303,7 +324,7 @@ export class Archiver {
         return;
       } catch (error) {
         if (!(error instanceof CairnError && error.retryable)) throw error;
-        // A stream does not say that no orderer has the block. A request for it does.
+        // A stream only stalls if no orderer has the block, whereas a direct request reports why.
         yield await channel.block(next, { signal });
       }
     }
@@ -319,7 +340,7 @@ export class Archiver {
     return this.#write(tilePath(tile), bytes);
   }
 
-  /** An equal file stays. */
+  /** Writes a file unless it already has this content. */
   async #write(path: string, bytes: Uint8Array): Promise<void> {
     const found = await readSmallFile(this.#files, path);
     if (found !== null && equalBytes(found, bytes)) return;
@@ -331,23 +352,27 @@ export class Archiver {
     if (this.#isRepairing) this.#repaired.push(this.#files.nameOf(path));
   }
 
-  /** The newest blocks fill no file. Their hashes are written all the same: readers of the checkpoint need them. */
-  async #copyRest(
+  /**
+   * Handles the newest blocks, which do not fill a file. Their hashes are written even without
+   * `withBlocks`, because readers need them to verify the checkpoint.
+   */
+  async #copyPartialFile(
     tiles: TileWriter,
     checkpoint: SignedCheckpoint,
     withBlocks: boolean,
   ): Promise<void> {
     const index = tiles.size / TILE_WIDTH;
     const hashes = await this.#hashesOf(checkpoint, index);
-    // Another archiver can have been ahead, or a recovery can have lost these blocks.
-    const isThere = await this.#isThere({ index, width: TILE_WIDTH }, hashes);
-    this.#judge = null;
-    if (withBlocks && !isThere) await this.#copyBlocks({ index, width: hashes.length }, hashes);
-    this.#judge = null;
+    // The complete file may already exist if another archiver is ahead, or if a recovery discarded
+    // these blocks.
+    const isArchived = await this.#hasIntactFile({ index, width: TILE_WIDTH }, hashes);
+    this.#verifier = null;
+    if (withBlocks && !isArchived) await this.#copyBlocks({ index, width: hashes.length }, hashes);
+    this.#verifier = null;
     await this.#append(tiles, hashes);
   }
 
-  /** Readers have to find the way to the voters that signed the checkpoint in the files alone. */
+  /** Checks that a reader can verify the checkpoint's signers from the archived files alone. */
   async #certifyFiles(checkpoint: SignedCheckpoint): Promise<true | null> {
     await this.#copyHandovers();
     const files = new TreeSource(crypto, fetchFromArchive(this.#files));
@@ -356,22 +381,22 @@ export class Archiver {
   }
 
   /**
-   * Writes `handover/N` for each N that a light client asks for: the block after each config block. The same text answers
-   * all since the exchange before.
+   * Writes `handover/N` for every N that a light client can request, which is the number following
+   * each config block. All requests since the previous membership change get the same proof.
    */
   async #copyHandovers(): Promise<void> {
     for (;;) {
       const from = this.#handoverFrom;
-      const there = await readSmallFile(this.#files, `handover/${from}`);
-      const number = there && (await this.#numberOf(there));
+      const archived = await readSmallFile(this.#files, `handover/${from}`);
+      const number = archived && (await this.#numberOf(archived));
       if (number !== null && !this.#options.isChecking) {
         this.#handoverFrom = number + 1;
         continue;
       }
-      const text = number === null ? await this.#tree.handover(from) : there;
+      const text = number === null ? await this.#tree.handover(from) : archived;
       if (text === null) return;
       const exchange = number ?? (await this.#numberOf(text));
-      if (exchange === null || exchange < from) throw unproved(this.#options.channel.name);
+      if (exchange === null || exchange < from) throw treeMismatchError(this.#options.channel.name);
       let config = exchange;
       do {
         config = await this.#configAt(config - 1);
@@ -381,15 +406,15 @@ export class Archiver {
     }
   }
 
-  /** Signatures differ from orderer to orderer, so a valid text stays. */
+  /** Keeps an existing valid handover, because each orderer may return different signatures. */
   async #writeHandover(from: number, text: Uint8Array): Promise<void> {
-    const there = await readSmallFile(this.#files, `handover/${from}`);
-    if (there === null || (await this.#numberOf(there)) === null) {
+    const archived = await readSmallFile(this.#files, `handover/${from}`);
+    if (archived === null || (await this.#numberOf(archived)) === null) {
       await this.#write(`handover/${from}`, text);
     }
   }
 
-  /** The block in a handover; null if it is damaged. */
+  /** Returns the number of the block that a handover proves, or null if the handover is invalid. */
   async #numberOf(text: Uint8Array): Promise<number | null> {
     const proof = parseHandover(text);
     if (proof instanceof LedgerError) return null;
@@ -397,15 +422,16 @@ export class Archiver {
     return checkHandover(proof, block.hash, votersBefore(block)) === null ? proof.number : null;
   }
 
-  /** The config block in force after this block. */
+  /** Returns the number of the config block that is in effect after this block. */
   async #configAt(number: number): Promise<number> {
     const { header } = await this.#block(number);
     return header.kind === 'config' ? number : header.configNumber;
   }
 
   /**
-   * Incomplete files that are complete now, and the newest blocks of all but the last two checkpoints. Another archiver
-   * can have written more blocks than `size`, whose checkpoint comes later.
+   * Removes partial files that a complete file has replaced, and partial block files older than the
+   * previous checkpoint. Larger partial files are kept: another archiver may have written more than
+   * `size` blocks and not yet its checkpoint.
    */
   async #removeReplaced(older: number, size: number): Promise<void> {
     const { directory } = this.#options;
@@ -434,24 +460,27 @@ export class Archiver {
     }
   }
 
-  /** Asks until an answer proves what it says: each may come from another orderer, which can be behind. */
-  async #answered<T>(ask: () => Promise<T | null>): Promise<T> {
+  /**
+   * Retries until a response verifies. Each response may come from a different orderer, and some
+   * orderers may lag.
+   */
+  async #retryUntilVerified<T>(ask: () => Promise<T | null>): Promise<T> {
     const { channel, signal } = this.#options;
     for (let tries = 1; ; tries++) {
       try {
         const answer = await ask();
         if (answer !== null) return answer;
-        if (tries >= TRIES_MAX) throw unproved(channel.name);
+        if (tries >= TRIES_MAX) throw treeMismatchError(channel.name);
       } catch (error) {
-        const passes = error instanceof CairnError && error.retryable;
-        if (!passes || tries >= TRIES_MAX) throw error;
+        const isTransient = error instanceof CairnError && error.retryable;
+        if (!isTransient || tries >= TRIES_MAX) throw error;
       }
       await delay(PAUSE_MS, undefined, { signal });
     }
   }
 }
 
-function unproved(channel: string): CairnError {
-  const message = `The orderers of ${channel} show another tree than its voters certified. Compare the members with \`cairn verify\`.`;
+function treeMismatchError(channel: string): CairnError {
+  const message = `The orderers of ${channel} serve a Merkle tree that differs from the one the voters certified. Compare the members with \`cairn verify\`.`;
   return cairnError('VERIFICATION_FAILED', { channel, message });
 }

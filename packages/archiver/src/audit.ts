@@ -1,8 +1,9 @@
 /**
- * `cairn verify --archive`: the whole chain from files alone. Only block 0 is believed, or a newer state.
+ * Verifies a whole chain from archive files alone, for `cairn verify --archive`. The only trusted
+ * input is the genesis block or a newer trusted state.
  *
- * Each file of blocks is read once, and all tiles are made again from the hashes of the blocks. So what is missing or
- * damaged has a name, also where several files are.
+ * Each block file is read once, and all tiles are recomputed from the block hashes. The audit can
+ * therefore name every missing or damaged file, even if there are several.
  */
 import { parseState, TreeSource, trustIn } from '@cairn/client/verification';
 import {
@@ -28,8 +29,8 @@ import {
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { notFound, verificationFailed } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
+import { ChainVerifier } from './chain-verifier.ts';
 import { checkHandover, parseHandover } from './handover.ts';
-import { ChainJudge } from './judge.ts';
 import { type ArchiveSource, fetchFromArchive, MISSING, readSmallFile } from './source.ts';
 
 export interface GivenGenesis {
@@ -46,9 +47,9 @@ export interface ArchiveFault {
 export interface ArchiveAudit {
   readonly channel: string;
   readonly channelId: string;
-  /** Blocks that the checkpoint covers. */
+  /** The number of blocks that the checkpoint covers. */
   readonly certified: number;
-  /** Blocks that were read and are valid. */
+  /** The number of blocks that were read and found valid. */
   readonly verified: number;
   readonly faults: readonly ArchiveFault[];
 }
@@ -56,7 +57,7 @@ export interface ArchiveAudit {
 export interface AuditOptions {
   readonly source: ArchiveSource;
   readonly genesis: GivenGenesis;
-  /** The text of `cairn channel info --state`. */
+  /** A trusted state, as printed by `cairn channel info --state`. */
   readonly state: string | undefined;
   readonly signal: AbortSignal;
   readonly progress: (done: number, total: number) => void;
@@ -79,7 +80,7 @@ export async function auditArchive(options: AuditOptions): Promise<ArchiveAudit>
   return { channel, channelId, certified: checkpoint.size, verified, faults };
 }
 
-/** The checkpoint of the archive, if voters signed it to whom the files lead. */
+/** Returns the archived checkpoint after verifying its signers through the archived handovers. */
 async function certifiedCheckpoint(source: ArchiveSource, root: Root): Promise<SignedCheckpoint> {
   const name = source.nameOf('checkpoint');
   const note = await readSmallFile(source, 'checkpoint');
@@ -87,7 +88,9 @@ async function certifiedCheckpoint(source: ArchiveSource, root: Root): Promise<S
     const { channel } = root.trust.config;
     const why = source.whyMissing('checkpoint');
     if (why !== MISSING) throw cairnError('BAD_REPLY', { message: `${name}: ${why}.` });
-    throw notFound(`${name} is missing: there is no archive of ${channel}, or not yet.`);
+    throw notFound(
+      `${name} is missing. Channel ${channel} has not been archived at this location.`,
+    );
   }
   const checkpoint = parseCheckpoint(utf8Decode(note) ?? '');
   if (checkpoint instanceof LedgerError) {
@@ -101,19 +104,22 @@ async function certifiedCheckpoint(source: ArchiveSource, root: Root): Promise<S
   });
   const { found } = await tree.certify(root, checkpoint);
   if (!(found instanceof LedgerError)) {
-    await requireContinued(tree, root.checkpoint, checkpoint, name);
+    await requireExtends(tree, root.checkpoint, checkpoint, name);
     return checkpoint;
   }
   const handover = asked === '' ? '' : ` ${source.nameOf(asked.replace(' ', '/'))} was read last.`;
   const help =
     found.code === 'OTHER_HISTORY' || found.code === 'TOO_FEW_SIGNATURES'
-      ? ` If "cairn recover" was used on the channel, give --state the file that "cairn channel info -c ${root.trust.config.channel} --state" wrote.`
+      ? ` If the channel was recovered with "cairn recover", pass --state with the output of "cairn channel info -c ${root.trust.config.channel} --state".`
       : '';
-  throw verificationFailed(`${name} does not verify: ${found.message}.${handover}${help}`);
+  throw verificationFailed(`${name} failed verification: ${found.message}.${handover}${help}`);
 }
 
-/** An archive that is older than the state is compared as far as its signatures go. */
-async function requireContinued(
+/**
+ * Checks that the archive extends the trusted state. An archive that is older than the state is
+ * verified by its signatures only.
+ */
+async function requireExtends(
   tree: TreeSource,
   known: Checkpoint | null,
   checkpoint: Checkpoint,
@@ -122,7 +128,7 @@ async function requireContinued(
   if (known === null || known.size > checkpoint.size) return;
   const beginning = await tree.beginning(known.size, checkpoint).catch(nullIfDamaged);
   if (beginning === null || equalBytes(beginning.root, known.root)) return;
-  throw verificationFailed(`${name} has other blocks than the given state.`);
+  throw verificationFailed(`${name} covers different blocks than the trusted state.`);
 }
 
 function nullIfDamaged(error: unknown): null {
@@ -130,8 +136,8 @@ function nullIfDamaged(error: unknown): null {
   throw error;
 }
 
-/** A config block that exchanges voters, and the numbers for which a light client gets its proof. */
-interface Exchange {
+/** A config block that changes the voters, and each N for which `handover/N` holds its proof. */
+interface MembershipChange {
   readonly number: number;
   readonly hash: Uint8Array;
   readonly before: readonly Node[];
@@ -145,12 +151,12 @@ class FilesAudit {
   readonly #source: ArchiveSource;
   readonly #tree: TreeSource;
   readonly #checkpoint: Checkpoint;
-  readonly #chain: ChainJudge;
-  /** Null once the hashes of some blocks are in no file. */
+  readonly #chain: ChainVerifier;
+  /** Null once some block hashes cannot be found in any file. */
   #tiles: TileWriter | null = new TileWriter();
-  /** Behind each config block since the last exchange. */
+  /** The number following each config block since the last membership change. */
   #asked: number[] = [1];
-  #exchanges: Exchange[] = [];
+  #exchanges: MembershipChange[] = [];
 
   constructor(
     source: ArchiveSource,
@@ -161,10 +167,10 @@ class FilesAudit {
     this.#source = source;
     this.#tree = tree;
     this.#checkpoint = checkpoint;
-    this.#chain = new ChainJudge(channelId, null);
+    this.#chain = new ChainVerifier(channelId, null);
   }
 
-  /** The next file of blocks, and the tiles that it completes. */
+  /** Verifies the next block file and the tiles that it completes. */
   async next(onBlock: () => void): Promise<void> {
     const index = this.size / TILE_WIDTH;
     const { size } = this.#checkpoint;
@@ -178,24 +184,24 @@ class FilesAudit {
     }
   }
 
-  /** The hashes of the blocks, if all are valid. */
+  /** Returns the block hashes, or null unless all blocks in the file are valid. */
   async #blocks(
     file: BlockFile,
     certified: readonly Uint8Array[] | null,
     onBlock: () => void,
   ): Promise<readonly Uint8Array[] | null> {
     const before = this.verified;
-    const verdict = await this.#chain.judge(this.#source, file, certified, (state) => {
+    const verdict = await this.#chain.verify(this.#source, file, certified, (state) => {
       this.verified++;
-      if (state !== null) this.#note(state);
+      if (state !== null) this.#recordConfig(state);
       onBlock();
     });
-    for (const exchange of this.#exchanges) await this.#judgeHandovers(exchange);
+    for (const exchange of this.#exchanges) await this.#verifyHandovers(exchange);
     this.#exchanges = [];
     if (verdict.kind === 'whole') return verdict.hashes;
     this.verified = before;
     const isOpen = file.width < TILE_WIDTH;
-    // The newest blocks come with the rest of their file, which can already be there.
+    // The newest blocks may be missing: they are archived once their file is complete.
     if (verdict.kind === 'missing' && isOpen) return null;
     const path = blockFilePath(file);
     this.#report(
@@ -207,7 +213,7 @@ class FilesAudit {
     return null;
   }
 
-  #note({ number, hash, config }: ChainState): void {
+  #recordConfig({ number, hash, config }: ChainState): void {
     if (number === 0 || config.number !== number) return;
     const before = leavingVoters(config.config);
     if (before.length > 0) {
@@ -217,8 +223,11 @@ class FilesAudit {
     this.#asked.push(number + 1);
   }
 
-  /** One that is missing is no fault by itself: an administrator can have forced the exchange. */
-  async #judgeHandovers({ number, hash, before, asked }: Exchange): Promise<void> {
+  /**
+   * Verifies the handovers of a membership change. A missing handover is not an error in itself,
+   * because an administrator may have forced the change.
+   */
+  async #verifyHandovers({ number, hash, before, asked }: MembershipChange): Promise<void> {
     for (const from of asked) {
       const path = `handover/${from}`;
       const text = await readSmallFile(this.#source, path);
@@ -233,8 +242,7 @@ class FilesAudit {
     const path = tilePath(tile);
     const found = await fetchFromArchive(this.#source)(path);
     if (found === null) this.#report(path, this.#source.whyMissing(path));
-    else if (!equalBytes(found, bytes))
-      this.#report(path, 'its hashes are not those of the blocks');
+    else if (!equalBytes(found, bytes)) this.#report(path, 'its hashes do not match the blocks');
   }
 
   async end(): Promise<void> {
@@ -242,7 +250,7 @@ class FilesAudit {
     if (tiles === null) return;
     for (const tile of tiles.rest()) await this.#compare(tile);
     if (equalBytes(tiles.root(crypto), this.#checkpoint.root)) return;
-    this.#report('checkpoint', 'it covers other blocks than those that are there');
+    this.#report('checkpoint', 'it does not match the archived blocks');
   }
 
   #report(path: string, message: string): void {

@@ -1,8 +1,9 @@
 /**
- * Writes the files of an archive, each from its beginning to its end, because mounted buckets take nothing else.
+ * Writes archive files sequentially, because mounted object storage supports nothing else.
  *
- * Another archiver may write the same files. So each is written under a name of its own, synced, and then renamed: readers
- * never see a part of a file. Buckets that refuse to rename show a file once it is closed, and get it under its final name.
+ * Another archiver may write the same files, so each file is written under a unique name, synced
+ * and then renamed. Readers never see a partial file. Mounts that cannot rename expose a file only
+ * after it is closed, so there the file is written under its final name.
  */
 import { randomUUID } from 'node:crypto';
 import { access, type FileHandle, open, rename, rm } from 'node:fs/promises';
@@ -22,12 +23,15 @@ export class ArchiveWriter {
   readonly #rename: typeof rename;
   #canRename = true;
 
-  /** `into`: another one than that of Node.js, for tests. */
+  /** Tests can pass a replacement for `fs.rename`. */
   constructor(into = rename) {
     this.#rename = into;
   }
 
-  /** `gather`: the content, in pieces. It is asked for when the file can be written. */
+  /**
+   * Writes a file. `gather` returns the content in chunks, and is called only once the file can be
+   * written.
+   */
   async write(path: string, gather: () => Promise<Pieces>): Promise<void> {
     const folder = dirname(path);
     makeDirectory(folder);
@@ -63,7 +67,7 @@ async function replace(path: string, pieces: Pieces): Promise<void> {
       () => false,
     );
     if (!isThere) throw error;
-    const message = `${path} cannot be replaced, and files of an archive have to be: mount the bucket so that files may be overwritten, with --allow-overwrite for example.`;
+    const message = `Cannot overwrite ${path}. An archive requires files to be replaceable: mount the bucket with overwriting enabled, for example with --allow-overwrite.`;
     throw unavailable('FILE_UNWRITABLE', message);
   });
   await writeAll(path, file, async () => pieces);
@@ -77,16 +81,16 @@ async function writeAll(path: string, file: FileHandle, gather: () => Promise<Pi
     } finally {
       await file.close();
     }
-    // The archiver of the owner has to go on after root has mended the archive.
+    // If root repairs the archive, the owner's archiver must still be able to continue.
     giveTo(dirname(path), path);
   } catch (error) {
-    // Errors of an open file do not name it.
+    // Errors from a file handle do not include the path.
     if (error instanceof Error && 'syscall' in error) throw Object.assign(error, { path });
     throw error;
   }
 }
 
-/** Mounted buckets have no folders that could be synced. */
+/** Ignores errors, because directories on mounted object storage cannot be synced. */
 async function syncFolder(path: string): Promise<void> {
   const folder = await open(path, 'r').catch(() => null);
   await folder?.sync().catch(() => {});

@@ -1,4 +1,7 @@
-/** What a file `handover/N` has to contain: the proof of a config block, signed by the voters before it. */
+/**
+ * Validates `handover/N` files. Each holds the proof of a config block, signed by the previous
+ * voters.
+ */
 import {
   type Block,
   configBlockIn,
@@ -20,11 +23,14 @@ import { nodeCrypto as crypto } from '@cairn/platform';
 export const parseHandover = (text: Uint8Array): ParsedProof | LedgerError =>
   parseProof(crypto, utf8Decode(text) ?? '');
 
-/** Of the configuration in a block, without what an early release left out. */
+/** Returns the outgoing voters of a config block, ignoring any that an early release omitted. */
 export const votersBefore = (block: Block): readonly Node[] =>
   leavingVoters(orThrow(configOf(block)));
 
-/** `hash`: of the config block that the chain has there. */
+/**
+ * Returns why the handover is invalid, or null if it is valid. `hash` is the hash of the config
+ * block in the chain.
+ */
 export function checkHandover(
   proof: ParsedProof | LedgerError,
   hash: Uint8Array,
@@ -34,9 +40,9 @@ export function checkHandover(
   if (proof instanceof LedgerError || block instanceof LedgerError) {
     return (block as LedgerError).message;
   }
-  if (!equalBytes(block.hash, hash)) return 'it contains another block';
+  if (!equalBytes(block.hash, hash)) return 'it contains a different block';
   const signed = cosignaturesOf(crypto, proof.checkpoint, cosignersAmong(crypto, before));
   if (signed instanceof LedgerError) return signed.message;
   if (before.length === 0 || signed.length >= majorityOf(before.length)) return null;
-  return `${signed.length} of the ${before.length} voters before it have signed`;
+  return `only ${signed.length} of the ${before.length} previous voters signed it`;
 }

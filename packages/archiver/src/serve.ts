@@ -1,9 +1,9 @@
-/** `cairn archive --serve`: a small web server for the directory. */
+/** Serves an archive directory over HTTP, for `cairn archive --serve`. */
 import { statSync } from 'node:fs';
 import type { RunningServer } from '@cairn/gateway';
 import { usageError } from '@cairn/toolkit';
 
-/** `at`: address and port, such as `0.0.0.0:8000`. */
+/** Starts the server. `at` is the address and port, such as `0.0.0.0:8000`. */
 export async function serveArchive(
   directory: string,
   at: string,
@@ -11,10 +11,10 @@ export async function serveArchive(
 ): Promise<RunningServer> {
   if (!statSync(directory, { throwIfNoEntry: false })?.isDirectory()) {
     throw usageError(
-      `There is no directory ${directory} yet: "cairn archive -c CHANNEL --to ${directory}" makes it.`,
+      `The directory ${directory} does not exist. Create the archive with "cairn archive -c CHANNEL --to ${directory}".`,
     );
   }
-  // Loaded only here: a copy needs no HTTP server.
+  // Imported lazily, because copying blocks does not need an HTTP server.
   const { AllowedHosts, archiveFiles, startServer } = await import('@cairn/gateway');
   const colon = at.lastIndexOf(':');
   const host = at.slice(0, colon).replace(/^\[(.*)\]$/, '$1');

@@ -1,4 +1,4 @@
-/** Reads the files of one channel in an archive: below a directory, or from any web server. */
+/** Reads the archived files of one channel from a directory or a web server. */
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LightFetch } from '@cairn/client/verification';
@@ -16,16 +16,16 @@ import { readError } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 
 export interface ArchiveSource {
-  /** How people find the file. */
+  /** Returns the full path or URL of a file, for messages. */
   nameOf(path: string): string;
-  /** The bytes of a file in pieces; null if it is not there. */
+  /** Returns the content of a file in chunks, or null if the file does not exist. */
   open(path: string): Promise<AsyncIterable<Uint8Array> | null>;
-  /** Why there is no such file, as far as anyone can know: a clause. */
+  /** Returns a clause that explains, as far as is known, why `open` returned null. */
   whyMissing(path: string): string;
 }
 
 export const MISSING = 'it is missing';
-export const UNREADABLE = 'it may not be read, or is missing';
+export const UNREADABLE = 'it is missing or not readable';
 
 const PIECE_BYTES = 256 * 1024;
 
@@ -49,7 +49,10 @@ export function directorySource(directory: string): ArchiveSource {
 
 export function httpSource(address: string, signal: AbortSignal): ArchiveSource {
   const nameOf = (path: string): string => `${address.replace(/\/+$/, '')}/${path}`;
-  /** Buckets answer so for a file that is not there, if they may not be listed, and for all that may not be read. */
+  /**
+   * Object stores deny access both to unreadable files and, if listing is not allowed, to files
+   * that do not exist.
+   */
   const notAllowed = new Map<string, string>();
   return {
     nameOf,
@@ -82,13 +85,16 @@ export function httpSource(address: string, signal: AbortSignal): ArchiveSource 
 const badReply = (url: string, { text }: Trouble): Error =>
   cairnError('BAD_REPLY', { message: `${url} cannot be read: ${text}.` });
 
-/** Throws for a web page in place of the file, which would otherwise be called damaged. */
+/**
+ * Throws if the server returned an HTML page instead of the file, which would otherwise be reported
+ * as damaged.
+ */
 async function* filePieces(url: string, headers: Headers, pieces: AsyncIterable<Uint8Array>) {
   let type = headers.get('content-type');
   for await (const piece of pieces) {
     const page = troubleOfBody(type, piece);
     if (page !== null) throw badReply(url, page);
-    // Later pieces can begin with a page that somebody has submitted.
+    // Check only the first chunk: a later chunk may start with a payload that contains HTML.
     type = null;
     yield piece;
   }
@@ -105,10 +111,10 @@ async function* piecesOf(
   }
 }
 
-/** More than the proof of the largest config block has. */
+/** Exceeds the size of the proof of the largest config block. */
 const SMALL_BYTES_MAX = 1024 * 1024;
 
-/** A whole file that is no file of blocks; null if it is not there, or too large. */
+/** Reads a whole file other than a block file. Returns null if it is missing or too large. */
 export async function readSmallFile(
   source: ArchiveSource,
   path: string,
@@ -126,8 +132,8 @@ export async function readSmallFile(
 }
 
 /**
- * Tiles and handovers as orderers answer them. A tile that was incomplete can have been replaced by the complete
- * one, which begins with the same hashes.
+ * Serves tiles and handovers from the archive as an orderer would. A partial tile may have been
+ * replaced by the complete tile, which starts with the same hashes.
  */
 export function fetchFromArchive(source: ArchiveSource): LightFetch {
   return async (request) => {
@@ -140,7 +146,7 @@ export function fetchFromArchive(source: ArchiveSource): LightFetch {
   };
 }
 
-/** Takes pieces of any length apart again. */
+/** Reads exact byte counts from a stream of chunks. */
 class ByteReader {
   readonly #pieces: AsyncIterator<Uint8Array>;
   #rest: Uint8Array = new Uint8Array(0);
@@ -149,7 +155,7 @@ class ByteReader {
     this.#pieces = pieces[Symbol.asyncIterator]();
   }
 
-  /** Fewer at the end. */
+  /** Returns the next `count` bytes, or fewer at the end of the stream. */
   async take(count: number): Promise<Uint8Array> {
     const taken: Uint8Array[] = [];
     let missing = count;
@@ -172,8 +178,8 @@ class ByteReader {
   }
 }
 
-/** The blocks of a file, one after the other. Throws a `LedgerError` where the file is damaged. */
-export async function* blocksIn(
+/** Yields the blocks of a block file. Throws a `LedgerError` if the file is damaged. */
+export async function* readBlockFile(
   pieces: AsyncIterable<Uint8Array>,
   width: number,
 ): AsyncGenerator<Uint8Array> {

@@ -11,8 +11,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
+import { pinArchiveDirectory } from '../src/archive-id.ts';
 import { ArchiveWriter } from '../src/files.ts';
-import { pinArchiveDirectory } from '../src/place.ts';
 
 let folder: string;
 beforeEach(() => {

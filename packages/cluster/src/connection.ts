@@ -22,18 +22,21 @@ import { type ClusterFile, requireClusterFile } from './directory/cluster-file.t
 import { type administratorName, type ClusterDirectory, clientName } from './directory/paths.ts';
 
 export interface ConnectionTarget extends Pick<ServerTarget, 'servers'> {
-  /** Subjects that include the name of the user, if it is known. */
+  /** The subjects, which include the user name if it is known. */
   readonly subjects: Subjects;
   /** The local cluster if the command connects to it, otherwise null. */
   readonly cluster: ClusterFile | null;
 }
 
-/** An open connection, and what requests need. `timeoutMs` is for a question to all orderers, of which some may be down. */
+/**
+ * An open connection. Its `timeoutMs` is short, because it applies to requests to all orderers,
+ * some of which may be down.
+ */
 export interface Connection extends ConnectionTarget, AdministrationPorts, SurveyPorts {
   readonly bus: Bus;
   readonly client: Client;
   readonly clusterDir: ClusterDirectory;
-  /** For a request to one orderer that has to answer: `timeoutMs` is what the user allows. */
+  /** Ports with the user's full timeout, for requests that a specific orderer must answer. */
   readonly patient: AdministrationPorts;
 }
 
@@ -49,7 +52,12 @@ export function createConnection(
   const { prefix, user } = subjects;
   const ports = { clock: realClock, random: realRandom, crypto: nodeCrypto, timeoutMs };
   return {
-    ...{ bus, clusterDir, servers, subjects, cluster, clock: realClock },
+    bus,
+    clusterDir,
+    servers,
+    subjects,
+    cluster,
+    clock: realClock,
     client: createClient(bus, { ...ports, prefix, user: user ?? undefined }),
     timeoutMs: Math.min(timeoutMs, ASK_TIMEOUT_MS),
     patient: { bus, subjects, clock: realClock, timeoutMs },
@@ -66,7 +74,10 @@ export async function runAndClose<T>(connection: Connection, work: Work<T>): Pro
   }
 }
 
-/** The same as a user that every local cluster has, whatever options and variables say. */
+/**
+ * Runs `work` connected as a built-in user of the local cluster, ignoring options and environment
+ * variables.
+ */
 export async function withClusterUser<T>(
   clusterDir: ClusterDirectory,
   user: typeof clientName | typeof administratorName,
@@ -77,7 +88,9 @@ export async function withClusterUser<T>(
   const nkeySeed = readSeedFile(isClient ? cluster.creds : clusterDir.loginSeed(user));
   const servers = [cluster.nats];
   const bus = await connectNatsBus({
-    ...{ servers, name: 'cairn', inboxPrefix: inboxPrefixOf(user) },
+    servers,
+    name: 'cairn',
+    inboxPrefix: inboxPrefixOf(user),
     credentials: { kind: 'nkeySeed', nkeySeed },
   });
   const subjects = subjectsOf(defaultSubjectPrefix, isClient ? user : undefined);

@@ -1,9 +1,9 @@
 /**
- * The cells of a record, and what makes two records the same one.
+ * Splits records into cells and defines when two records are equivalent.
  *
- * Programs that save a table again change its separators, quotes, spaces and the last zeros of numbers. None of that
- * makes another order, so records are compared by `sameAs`, which leaves these differences out. It depends on
- * nothing but the record itself: whatever else changes in a file, a record stays the same one.
+ * Saving a table again can change its separators, quotes, whitespace and trailing zeros. None of
+ * that makes a record a new transaction, so records are compared through `normalizeRecord`, which removes
+ * these differences. The result depends only on the record itself, never on the rest of the file.
  */
 
 export type Separator = '\t' | ';' | ',';
@@ -18,7 +18,7 @@ const cellIn = Object.fromEntries(
   ]),
 ) as Record<Separator, RegExp>;
 
-/** How often the separator divides most of the rows, and which part of the rows that is. */
+/** Returns the most common cell count under this separator, and how many rows have that count. */
 function fitOf(separator: Separator, rows: readonly string[]) {
   const times = new Map<number, number>();
   for (const row of rows) {
@@ -29,11 +29,11 @@ function fitOf(separator: Separator, rows: readonly string[]) {
   return { separator, cells, count };
 }
 
-/** A comma between digits may belong to an amount, where semicolons stand between the cells. */
+/** Ignores commas between digits, which may be decimal commas in a semicolon-separated file. */
 const hasOtherCommas = (rows: readonly string[]): boolean =>
   rows.some((row) => /(?<!\d),|,(?!\d)/.test(row));
 
-/** What stands between the cells of these rows; null: nothing, or they are no table. */
+/** Detects the cell separator. Returns null if the rows do not form a table. */
 export function separatorIn(rows: readonly string[]): Separator | null {
   const bare = rows.filter((row) => row.trim() !== '').map((row) => row.replace(QUOTED, '""'));
   const fits = SEPARATORS.map((separator) => fitOf(separator, bare)).filter(
@@ -45,7 +45,7 @@ export function separatorIn(rows: readonly string[]): Separator | null {
   return second.cells > first.cells && hasOtherCommas(bare) ? ',' : ';';
 }
 
-/** Without quotes and outer spaces. */
+/** Splits a record into cells, removing quotes and surrounding whitespace. */
 export function cellsOf(record: string, separator: Separator | null): string[] {
   const cells =
     separator === null
@@ -60,18 +60,27 @@ export function cellsOf(record: string, separator: Separator | null): string[] {
 }
 
 const INVISIBLE = /[\u00ad\u200b-\u200f\u2060-\u2064\ufeff]/g;
-/** More digits would be lost. */
+/** Matches scientific notation with up to 15 digits. Longer numbers would lose precision. */
 const EXPONENT = /^[+-]?\d(?:[.,]\d{1,14})?[eE][+-]?\d{1,2}$/;
 
-/** 01067 and +49301234. Fewer digits may stand behind a decimal comma, where 12,05 is not 12,5. */
+/**
+ * Matches numbers such as 01067 and +49301234. Shorter ones may be the fraction after a decimal
+ * comma, where 12,05 differs from 12,5.
+ */
 const WITH_LEADING_SIGNS = /^(?:\+\d{5,15}|0\d{4,14})$/;
 
-/** 1,300.00, 1.300,00 and 1 300,00. Without decimals, the mark may be a decimal one itself. */
+/**
+ * Matches 1,300.00, 1.300,00 and 1 300,00. A fraction is required, because otherwise the thousands
+ * separator could be a decimal mark.
+ */
 const GROUPED = /^[+-]?\d{1,3}(?:(?:,\d{3})+\.|(?:\.\d{3})+,|(?: \d{3})+[.,])\d+$/;
 
-/** 12.50 and 1.25E+01 are 12.5. Three digits may be thousands, so 1.000 is not 1. */
-function plainNumber(text: string): string {
-  if (GROUPED.test(text)) return plainNumber(text.replace(/[ .,](?=.*[.,])/g, ''));
+/**
+ * Normalizes a number: 12.50 and 1.25E+01 become 12.5. 1.000 is unchanged, because its last three
+ * digits may be thousands.
+ */
+function normalizeNumber(text: string): string {
+  if (GROUPED.test(text)) return normalizeNumber(text.replace(/[ .,](?=.*[.,])/g, ''));
   if (EXPONENT.test(text)) {
     const number = String(Number(text.replace(',', '.')));
     return text.includes(',') ? number.replace('.', ',') : number;
@@ -83,10 +92,10 @@ function plainNumber(text: string): string {
 const DATE = /^(\d{1,4})([./-])(\d\d?)\2(\d{1,4})(?: (\d\d?)(:\d\d)(?::00|(:\d\d))?)?$/;
 
 /**
- * 2026-12-03, which is 12/3/2026 once Excel has saved it in the US, 03.12.2026 in Germany and 2026/12/3 in Japan. Of
- * 09:30:00 behind it, Excel keeps 9:30.
+ * Normalizes a date to the form 2026-12-03. Excel saves that date as 12/3/2026 in the US,
+ * 03.12.2026 in Germany and 2026/12/3 in Japan. It also shortens a time of 09:30:00 to 9:30.
  */
-function plainDate(text: string): string {
+function normalizeDate(text: string): string {
   const [, first = '', mark, second = '', third = '', hour, minute, seconds = ''] =
     DATE.exec(text) ?? [];
   const isYearFirst = first.length === 4;
@@ -101,29 +110,31 @@ function plainDate(text: string): string {
 
 export const SLASHED_DATE = /(?<![\d/])(\d\d?)\/(\d\d?)\/(\d{4})(?![\d/])/g;
 
-/** With points between the parts of its dates, so that `sameAs` takes the day first. */
+/** Replaces the slashes in dates with periods, so that `normalizeRecord` reads the day first. */
 export const withDayFirst = (record: Uint8Array): Buffer =>
   Buffer.from(Buffer.from(record).toString('utf8').replace(SLASHED_DATE, '$1.$2.$3'));
 
-/** Wide letters, digits and signs, as input methods of East Asia write them. */
+/** Matches full-width letters, digits and punctuation, as produced by East Asian input methods. */
 const WIDE = /[\uff01-\uff5e]/g;
 const narrow = (sign: string): string => String.fromCharCode(sign.charCodeAt(0) - 0xfee0);
 
-/** What people see of a text. */
-const seen = (text: string): string =>
+/** Removes differences that a reader cannot see. */
+const normalizeVisible = (text: string): string =>
   text.normalize('NFC').replace(INVISIBLE, '').replace(WIDE, narrow).replace(/\s+/g, ' ').trim();
 
-/** Excel writes TRUE for true. */
-function plain(text: string): string {
-  const value = seen(text).replace(/^\u2212(?=\d)/, '-');
-  return /^(?:true|false)$/i.test(value) ? value.toLowerCase() : plainNumber(plainDate(value));
+/** Normalizes a cell. Booleans are lowercased because Excel writes TRUE for true. */
+function normalizeCell(text: string): string {
+  const value = normalizeVisible(text).replace(/^\u2212(?=\d)/, '-');
+  return /^(?:true|false)$/i.test(value)
+    ? value.toLowerCase()
+    : normalizeNumber(normalizeDate(value));
 }
 
 const JSON_TOKENS = /"(?:[^"\\]|\\.)*"|[[\]{}:,]|[^\s"[\]{}:,]+/g;
-/** A deeper value is compared as it stands. */
+/** A value nested more deeply than this is not normalized as JSON. */
 const DEPTH_MAX = 100;
 
-/** One value of JSON from its tokens. Programs change the order of properties, and put numbers in quotes. */
+/** Normalizes a tokenized JSON value. Applications reorder properties and put numbers in quotes. */
 class JsonValue {
   readonly #tokens: readonly string[];
   #at = 0;
@@ -132,11 +143,12 @@ class JsonValue {
     this.#tokens = tokens;
   }
 
-  /** Null: the tokens are no value. */
+  /** Returns the normalized value, or null if the tokens do not form a value. */
   read(depth = 0): string | null {
     const token = this.#tokens[this.#at++];
     if (token === undefined || depth > DEPTH_MAX) return null;
-    if (token !== '{' && token !== '[') return /^[\]}:,]$/.test(token) ? null : plainToken(token);
+    if (token !== '{' && token !== '[')
+      return /^[\]}:,]$/.test(token) ? null : normalizeToken(token);
     const end = token === '{' ? '}' : ']';
     const items: string[] = [];
     while (this.#tokens[this.#at] !== end) {
@@ -160,13 +172,13 @@ class JsonValue {
   }
 }
 
-/** Programs write the same character as itself or with a backslash. */
-function plainToken(token: string): string {
-  if (!token.startsWith('"')) return plain(token);
+/** Normalizes a token. The same character can be written literally or as an escape sequence. */
+function normalizeToken(token: string): string {
+  if (!token.startsWith('"')) return normalizeCell(token);
   const inner = token.slice(1, -1);
-  if (/^[+-]?\d/.test(inner) && !token.includes('\\')) return plain(inner);
+  if (/^[+-]?\d/.test(inner) && !token.includes('\\')) return normalizeCell(inner);
   try {
-    return JSON.stringify(seen(JSON.parse(token)));
+    return JSON.stringify(normalizeVisible(JSON.parse(token)));
   } catch {
     return token;
   }
@@ -177,8 +189,9 @@ const isJson = (text: string): boolean => /^\s*[[{]/.test(text);
 const WHOLE_AMOUNT = /^"?[+-]?\d+([.,])(?!0{3}"?$)0+"?$/;
 
 /**
- * The decimal marks of whole amounts, such as the comma of 1300,00. `sameAs` leaves them out, because programs save such an
- * amount as 1300. But none exchanges the marks, so 1300.00 is another record.
+ * Returns the decimal marks used in whole amounts, such as the comma in 1300,00. `normalizeRecord` drops
+ * them, because applications save such an amount as 1300. No application swaps one mark for the
+ * other, though, so 1300.00 is a different record.
  */
 export function marksOf(record: Uint8Array): string {
   const text = Buffer.from(record).toString('utf8');
@@ -190,20 +203,20 @@ export function marksOf(record: Uint8Array): string {
   return [...marks].sort().join('');
 }
 
-/** Whether two records that are the same by `sameAs` have different marks. */
+/** Returns whether two otherwise equivalent records use different decimal marks. */
 export const haveOtherMarks = (marks: string, others: string): boolean =>
   marks.length === 1 && others.length === 1 && marks !== others;
 
-/** The same text for each way to write the same record. */
-export function sameAs(record: Uint8Array): string {
+/** Returns a canonical form that is identical for all spellings of the same record. */
+export function normalizeRecord(record: Uint8Array): string {
   const text = Buffer.from(record).toString('utf8');
   if (isJson(text)) {
     const value = new JsonValue(text.match(JSON_TOKENS) ?? []);
     const same = value.read();
     if (same !== null && value.isRead) return same;
   }
-  const cells = cellsOf(text, separatorIn([text])).map(plain);
-  // Spreadsheets fill up short rows.
+  const cells = cellsOf(text, separatorIn([text])).map(normalizeCell);
+  // Spreadsheets pad short rows with empty cells.
   while (cells.at(-1) === '') cells.pop();
   return cells.join('\u001f');
 }

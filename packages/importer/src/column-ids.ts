@@ -1,30 +1,30 @@
 /**
- * Ids from a column of a table, or from a property of JSON objects: what its author calls the number of an order.
+ * Takes transaction ids from a table column or a JSON property, such as a payment number.
  *
- * Two records with the same id would be one order or a refusal in the middle of the import, so all of them are read before
- * the first is sent.
+ * Two records with the same id would be merged into one transaction or rejected midway through the
+ * import, so all ids are checked before the first record is sent.
  */
 import { type ChannelClient, transactionIdOf } from '@cairn/client';
 import { trimmed } from '@cairn/platform';
 import { formatCount, type Line, usageError } from '@cairn/toolkit';
 import { cellsOf, type Separator, separatorIn } from './cells.ts';
-import { knownOf } from './earlier-imports.ts';
+import { filterKnown } from './earlier-imports.ts';
 import type { ImportIds } from './import-ids.ts';
 import type { LineInput } from './line-input.ts';
-import { isTitle } from './records.ts';
+import { matchesColumnName } from './records.ts';
 
-/** A position is a number from 1; everything else is a title. */
+/** Matches a column number, starting at 1. Any other value is a column name. */
 const POSITION = /^[1-9]\d{0,3}$/;
 
 export const headerNameIn = (column: string | undefined): string | undefined =>
   column === undefined || POSITION.test(column) ? undefined : column;
 
-/** The text of a column in a record; null: the record has none. */
+/** Returns a record's value in the id column, or null if it has none. */
 type Reader = (record: string) => string | null;
 
 function propertyOf(record: string, name: string): string | null {
   const value: unknown = Reflect.get(Object(JSON.parse(record)), name);
-  // A larger number has lost its last digits.
+  // An unsafe integer has already lost its last digits in parsing.
   const isText = typeof value === 'string' || Number.isSafeInteger(value);
   return isText ? String(value) : null;
 }
@@ -39,33 +39,41 @@ function readerFor(column: string, { name, reader }: LineInput): Reader {
   const separator = separatorIn(beginning);
   if (POSITION.test(column)) return cellReader(Number(column) - 1, separator);
   if (/^\s*[[{]/.test(beginning[0] ?? '')) return (record) => propertyOf(record, column);
-  // Units may stand below the titles.
+  // A row of units may follow the column names.
   const rows = beginning.slice(0, titles).map((row) => cellsOf(row, separator));
-  const titled = rows.findLast((row) => row.some((cell) => isTitle(cell, column)));
+  const titled = rows.findLast((row) => row.some((cell) => matchesColumnName(cell, column)));
   const cells = titled ?? rows.at(-1) ?? [];
-  const position = cells.findIndex((cell) => isTitle(cell, column));
+  const position = cells.findIndex((cell) => matchesColumnName(cell, column));
   if (position >= 0) return cellReader(position, separator);
   const known =
-    titles === 0 ? 'no row of titles' : `only ${cells.map((cell) => `"${cell}"`).join(', ')}`;
+    titles === 0
+      ? 'it has no header row'
+      : `its columns are ${cells.map((cell) => `"${cell}"`).join(', ')}`;
   throw usageError(
-    `${name} has no column "${column}", ${known}. Nothing was submitted. --id-column takes a title or the number of a column.`,
+    `${name} has no column "${column}"; ${known}. Nothing was submitted. Pass a column name or number to --id-column.`,
   );
 }
 
-/** What Excel saves of a number with more than 11 digits. */
+/** Matches the rounded form in which Excel saves a number with more than 11 digits. */
 const ROUNDED = /^\d(?:[.,]\d+)?E\+\d+$/;
 
-/** The digits of a whole number, also as 1001.0 or 1,001; null: the text is none. */
+/**
+ * Returns the digits of an integer, even if written as 1001.0 or 1,001. Returns null for other
+ * text.
+ */
 const digitsOf = (text: string): string | null =>
   /^(\d{1,3}(?:[\s.,]\d{3})+|\d+)(?:[.,]00?)?$/.exec(text)?.[1]?.replace(/\D/g, '') ?? null;
 
-/** Spreadsheets keep so many digits of a number. */
+/** The number of significant digits that spreadsheets preserve. */
 const DIGITS_MAX = 15;
 
 export class ColumnIds implements ImportIds {
   readonly #read: Reader;
   readonly #idPrefix: string;
-  /** The lowest number is the first to lose zeros, and the most likely to be ordered already. */
+  /**
+   * The lowest numeric id. It is the most likely to have lost leading zeros and to be in the ledger
+   * already.
+   */
   #lowest: { readonly text: string; readonly value: number; readonly line: number } | null = null;
 
   private constructor(read: Reader, idPrefix: string | null) {
@@ -73,7 +81,10 @@ export class ColumnIds implements ImportIds {
     this.#idPrefix = idPrefix === null ? '' : `${idPrefix}-`;
   }
 
-  /** Throws a usage error that names the lines if a record has no id, or the one of another. */
+  /**
+   * Reads all ids. Throws a usage error that lists the lines with a missing, rounded or duplicate
+   * id.
+   */
   static async of(column: string, input: LineInput): Promise<ColumnIds> {
     const ids = new ColumnIds(readerFor(column, input), input.idPrefix);
     const lineOf = new Map<string, number>();
@@ -83,7 +94,8 @@ export class ColumnIds implements ImportIds {
       const id = text && ids.#idFor(text);
       const other = lineOf.get(id);
       if (id === '') faults.push(`line ${record.number} has none`);
-      else if (ROUNDED.test(text)) faults.push(`line ${record.number} has the rounded "${text}"`);
+      else if (ROUNDED.test(text))
+        faults.push(`line ${record.number} has the rounded number "${text}"`);
       else if (other === undefined) lineOf.set(id, record.number);
       else faults.push(`lines ${other} and ${record.number} both have "${text}"`);
       const value = Number(digitsOf(text) ?? Number.NaN);
@@ -94,14 +106,17 @@ export class ColumnIds implements ImportIds {
     if (faults.length === 0) return ids;
     const more =
       faults.length > SHOWN_MAX
-        ? `, and ${formatCount(faults.length - SHOWN_MAX, 'more fault')}`
+        ? `, and ${formatCount(faults.length - SHOWN_MAX, 'more error')}`
         : '';
     throw usageError(
-      `Nothing was submitted, because each record needs an id of its own in column "${column}": ${faults.slice(0, SHOWN_MAX).join('; ')}${more}.`,
+      `Nothing was submitted, because each record needs a unique id in column "${column}": ${faults.slice(0, SHOWN_MAX).join('; ')}${more}.`,
     );
   }
 
-  /** Throws a usage error if the channel has the numbers in another spelling: Excel saves 00123 as 123. */
+  /**
+   * Throws a usage error if the channel has the ids in a different spelling. For example, Excel
+   * saves 00123 as 123.
+   */
   async refuseRewritten(
     channel: Pick<ChannelClient, 'transaction'>,
     options: { readonly signal: AbortSignal },
@@ -113,10 +128,10 @@ export class ColumnIds implements ImportIds {
       id: this.#idFor(each),
       text: each,
     }));
-    for await (const known of knownOf(channel, spellings, options)) {
+    for await (const known of filterKnown(channel, spellings, options)) {
       if (known.text === text) return;
       throw usageError(
-        `Nothing was submitted: line ${line} has the id "${text}", and the ledger has "${known.text}". If a spreadsheet has rewritten the column, restore its ids and save it as text. If these are other orders, add a new --id-prefix.`,
+        `Nothing was submitted: line ${line} has the id "${text}", but the ledger has "${known.text}". If a spreadsheet reformatted the column, restore the ids and save the column as text. If these are different transactions, add a new --id-prefix.`,
       );
     }
   }

@@ -1,7 +1,10 @@
-/** Counts keys, in at most 48 bytes a key, because a text may have a hundred million records. */
+/**
+ * A hash table that counts keys in at most 48 bytes each, because an input can have 100 million
+ * records.
+ */
 
 const FIRST_SLOTS = 1024;
-/** Two halves of the key, and how often it came. */
+/** Each slot holds the two halves of the key and its count. */
 const SLOT_WORDS = 3;
 
 export class Counter {
@@ -9,7 +12,10 @@ export class Counter {
   #table = new Uint32Array(FIRST_SLOTS * SLOT_WORDS);
   #used = 0;
 
-  /** `key` is random, so its first 8 bytes tell it from all others. Returns how often it has come, this time included. */
+  /**
+   * Increments the key's count and returns the new count. Keys must be random, because only their
+   * first 8 bytes are compared.
+   */
   add(key: Buffer): number {
     if (2 * this.#used >= this.#slots) this.#grow();
     const at = this.#placeOf(key.readUInt32LE(0), key.readUInt32LE(4));
@@ -21,7 +27,7 @@ export class Counter {
     return this.#table[this.#placeOf(key.readUInt32LE(0), key.readUInt32LE(4)) + 2]!;
   }
 
-  /** That of a new key is free, and gets the key. */
+  /** Returns the offset of the key's slot. A new key is written to a free slot. */
   #placeOf(low: number, high: number): number {
     const table = this.#table;
     for (let slot = low % this.#slots; ; slot = (slot + 1) % this.#slots) {

@@ -1,37 +1,38 @@
-/**
- * The records of a CSV text: one cell may have several lines.
- */
+/** Splits CSV text into records. A quoted cell can span several lines. */
 import { TRANSACTION_BYTES_MAX } from '@cairn/ledger';
 import { CommandError, type Line } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 
-/** In quotes, where two quotes stand for one, or without any at its beginning. */
+/**
+ * Matches a quoted cell, in which quotes are doubled, or a cell that does not start with a quote.
+ */
 const CELL = '(?:"[^"]*(?:""[^"]*)*"|(?!")[^,;\\t]*)';
 const WHOLE = new RegExp(`^${CELL}(?:[,;\\t]${CELL})*$`);
 const OPEN = new RegExp(`^(?:${CELL}[,;\\t])*"[^"]*(?:""[^"]*)*$`);
 
-/** Where a reader of CSV is behind a line; `broken`: text follows a closing quote. */
+/** The parser state at the end of a line. `broken` means that text follows a closing quote. */
 type LineEnd = 'whole' | 'open' | 'broken';
 
-/** `isOpen`: the line begins within a quoted cell. */
+/** `isOpen` is true if the line starts inside a quoted cell. */
 function endOf(line: Uint8Array, isOpen: boolean): LineEnd {
-  // No transaction is so long, and the expressions would fail on some: the line is refused by itself.
+  // The regular expressions can fail on very long lines. Such a line exceeds the transaction size
+  // limit and is rejected later anyway.
   if (line.length > TRANSACTION_BYTES_MAX) return 'whole';
   const text = `${isOpen ? '"' : ''}${Buffer.from(line).toString('latin1')}`;
   if (!text.includes('"') || WHOLE.test(text)) return 'whole';
   return OPEN.test(text) ? 'open' : 'broken';
 }
 
-/** No cell has so many lines: a quote that is still open after them means something else. */
+/** A quote that is still open after this many lines is assumed not to start a cell. */
 const CELL_LINES_MAX = 1_000;
 
-/** Notices records of several lines in a text that nobody has called CSV. */
-export class RecordWatch {
-  /** The line with which the first one begins; null: there was none. */
+/** Detects multi-line records in input that was not declared as CSV. */
+export class MultilineDetector {
+  /** The line on which the first multi-line record starts, or null if there is none. */
   found: number | null = null;
   #openedAt: number | null = null;
 
-  /** Whether the last line may go on in the next one. */
+  /** Whether the last line may continue on the next line. */
   get isOpen(): boolean {
     return this.#openedAt !== null;
   }
@@ -50,7 +51,10 @@ export class RecordWatch {
 
 const LINE_END = Buffer.from('\n');
 
-/** The records of a CSV text. Line ends within a cell become line feeds. `source` names the text. */
+/**
+ * Yields the records of a CSV text. Line endings within a cell become line feeds. `source` names
+ * the input in errors.
+ */
 export async function* recordsOf(
   lines: AsyncIterable<Line>,
   source: string,
@@ -59,7 +63,7 @@ export async function* recordsOf(
   let size = 0;
   let number = 1;
   const noCsv = (why: string) => {
-    const message = `${source} is not CSV: the record that begins in line ${number} ${why}. Correct it, or submit each line by itself with --records lines.`;
+    const message = `${source} is not valid CSV: the record that starts on line ${number} ${why}. Fix it, or use --records lines to submit each line separately.`;
     return new CommandError('FILE_UNREADABLE', exitCodes.refused, message);
   };
   for await (const line of lines) {

@@ -1,21 +1,24 @@
 /**
- * Finds the records of a file that were ordered before a spreadsheet wrote their dates with the day first.
+ * Finds records that were submitted before a spreadsheet rewrote their dates in day-first format.
  *
- * 03/11/2026 is in March in the US, and in November in Britain, France and Brazil. The id of a record may depend on
- * nothing but the record, so it takes the month first. The channel is asked for the other reading, too, because Excel
- * turns 2026-11-03 into such a date without being told to.
+ * 03/11/2026 is in March in the US, but in November in Britain, France and Brazil. An id may depend
+ * only on its record, so ids assume that the month comes first. The channel is also queried for the
+ * day-first reading, because Excel converts 2026-11-03 to that format unasked.
  */
 import type { ChannelClient } from '@cairn/client';
 import type { Line } from '@cairn/toolkit';
 import { SLASHED_DATE, withDayFirst } from './cells.ts';
-import { knownOf } from './earlier-imports.ts';
+import { filterKnown } from './earlier-imports.ts';
 import { ContentIds, type ImportIds } from './import-ids.ts';
 import { OrderedRecords } from './ordered-records.ts';
 import type { Rows, Texts } from './records.ts';
 
 const MONTHS = 12;
 
-/** What the dates of a text begin with, as a day above 12 shows; null: it has no date with slashes. */
+/**
+ * Infers the date order from any component above 12. Returns null if the text has no dates with
+ * slashes.
+ */
 async function firstOfDatesIn(texts: Texts): Promise<'day' | 'month' | 'either' | null> {
   let found: 'either' | null = null;
   for await (const text of texts) {
@@ -30,7 +33,9 @@ async function firstOfDatesIn(texts: Texts): Promise<'day' | 'month' | 'either' 
 
 const dayFirst = ({ number, bytes }: Line): Line => ({ number, bytes: withDayFirst(bytes) });
 
-/** The ids under which the channel has records of the text, if their dates begin with the day. */
+/**
+ * Returns the ids under which the channel has records of this input, when dates are read day first.
+ */
 export async function dayFirstIdsIn(
   channel: ChannelClient,
   { texts, records }: { readonly texts: () => Texts; readonly records: () => Rows },
@@ -47,16 +52,20 @@ export async function dayFirstIdsIn(
     }
   }
   const ordered = new OrderedRecords(channel, options);
-  for await (const { id } of knownOf(channel, questions(), options)) {
+  for await (const { id } of filterKnown(channel, questions(), options)) {
     const known = await ordered.find(id);
-    // A record that was ordered with slashes has the id of its own spelling, so it is one of another day.
+    // A record that was submitted with slashes has the id of its month-first reading, so it is a
+    // record for a different day.
     if (known !== null && withDayFirst(known.payload).equals(known.payload)) found.add(id);
   }
-  // Where the month may come first, an id belongs to the record that has it in that reading.
+  // If the dates may be month first, an id belongs to the record that has it under that reading.
   return first === 'day' ? found : new Set([...found].filter((id) => !usual.has(id)));
 }
 
-/** Records that were found keep their ids. A record whose usual id is one of these takes its other id. */
+/**
+ * Gives records found under their day-first id that id. A record whose usual id is taken that way
+ * also uses its day-first id.
+ */
 export class DayFirstIds implements ImportIds {
   readonly #usual: ImportIds;
   readonly #others = new ContentIds();

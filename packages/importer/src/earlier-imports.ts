@@ -1,9 +1,10 @@
 /**
- * Finds what releases before 0.5 have imported of a text, so that none of it is ordered again.
+ * Finds the lines that releases before 0.5 imported, so that they are not submitted again.
  *
- * Their ids were a hash of the whole text and the number of the line. The text may have grown since, so the channel is
- * asked for the first record under the hash of each beginning of the text: one question a line, shared by many. An
- * import that was changed within its lines since, or that 0.1 made under random ids, cannot be found by ids.
+ * Those releases built ids from a hash of the whole file and the line number. The file may have
+ * grown since, so the channel is queried for the first record under the hash of each prefix of the
+ * file. That takes one lookup per line, and lookups are batched. An import cannot be found if its
+ * lines have since been edited, or if release 0.1 submitted it under random ids.
  */
 import { createHash, type Hash } from 'node:crypto';
 import type { ChannelClient } from '@cairn/client';
@@ -11,7 +12,7 @@ import { type Line, linesOf } from '@cairn/toolkit';
 import { ContentIds, type ImportIds, lineId } from './import-ids.ts';
 import { isBlank, type Rows, type Texts } from './records.ts';
 
-/** 80 bits. */
+/** 20 hex digits are 80 bits. */
 const PREFIX_DIGITS = 20;
 
 /** An import of the lines up to `lastLine`. */
@@ -24,7 +25,7 @@ const prefixOf = (hash: Hash): string => hash.copy().digest('hex').slice(0, PREF
 
 const endsWithSpace = (bytes: Buffer): boolean => [0x20, 0x09, 0x0d].includes(bytes.at(-1) ?? 0);
 
-/** A text that ends each line in one way, as 0.2 and 0.3 hashed it. */
+/** Hashes the text with one kind of line ending, as releases 0.2 and 0.3 did. */
 class SavedText {
   readonly #hash = createHash('sha256');
   readonly #lineEnd: string;
@@ -41,7 +42,7 @@ class SavedText {
     this.#hash.update(bytes);
   }
 
-  /** If the text ends with the last line, and with a line end. */
+  /** Returns the id prefix for a file that ends here, with a final line ending. */
   ended(): string {
     return prefixOf(this.#hash.copy().update(this.#lineEnd));
   }
@@ -51,7 +52,7 @@ class SavedText {
   }
 }
 
-/** The lines as 0.4 hashed them: without spaces at their ends. */
+/** Hashes the lines without trailing whitespace, as release 0.4 did. */
 class PlainLines {
   readonly #hash = createHash('sha256');
   #lastLine = 1;
@@ -66,8 +67,9 @@ class PlainLines {
 }
 
 /**
- * An interrupted import has some of its frames in the channel, not always the first. Earlier releases had 16 MiB
- * under way at a time, in frames of at least 64 KiB or 2,000 lines, so these samples meet each frame.
+ * An interrupted import may have committed only some of its frames, not necessarily the first.
+ * Earlier releases kept 16 MiB in flight, in frames of at least 64 KiB or 2,000 lines, so this
+ * sampling hits every frame.
  */
 const SAMPLE_BYTES = 32 * 1024;
 const SAMPLE_LINE_BYTES = 33;
@@ -86,16 +88,18 @@ class Samples {
   }
 }
 
-/** The import that ends with `lastLine` has this id if it has anything. */
-interface Question extends EarlierImport {
+/** An id to look up. If it exists, the channel has an import that ends at `lastLine`. */
+interface Lookup extends EarlierImport {
   readonly id: string;
 }
 
-/** The questions that find an earlier import of the text; `firstLine` has the first record. */
-async function* questionsFor(
+/**
+ * Yields the lookups that detect an earlier import. `firstLine` is the line of the first record.
+ */
+async function* lookupsFor(
   texts: Texts,
   firstLine: number,
-): AsyncGenerator<Question, void, undefined> {
+): AsyncGenerator<Lookup, void, undefined> {
   const plain = new PlainLines();
   const lineFeeds = new SavedText('', '\n');
   const returns = new SavedText('', '\r\n');
@@ -130,12 +134,12 @@ async function* questionsFor(
       yield { idPrefix: each, lastLine, id: lineId(each, firstLine) };
 }
 
-const QUESTIONS_AT_ONCE = 1_000;
+const CONCURRENT_LOOKUPS = 1_000;
 
 type Transactions = Pick<ChannelClient, 'transaction'>;
 
-/** Passes on the questions whose id the channel has. */
-export async function* knownOf<Each extends { readonly id: string }>(
+/** Yields the items whose id the channel knows. */
+export async function* filterKnown<Each extends { readonly id: string }>(
   channel: Transactions,
   questions: AsyncIterable<Each> | Iterable<Each>,
   options: { readonly signal: AbortSignal },
@@ -148,16 +152,16 @@ export async function* knownOf<Each extends { readonly id: string }>(
     return asked.filter((_, at) => replies[at]!.state !== 'unknown');
   };
   for await (const question of questions) {
-    if (open.push(question) === QUESTIONS_AT_ONCE) yield* await answered();
+    if (open.push(question) === CONCURRENT_LOOKUPS) yield* await answered();
   }
   yield* await answered();
 }
 
-/** What earlier releases have ordered of a text: which lines keep the ids that they have. */
+/** Tracks which lines earlier releases submitted. These lines keep their existing ids. */
 export class EarlierLines {
-  /** The longest import first. */
+  /** Sorted with the longest import first. */
   readonly #imports: readonly EarlierImport[];
-  /** For each line the number of its import, from 1; 0: the channel does not have it from an earlier release. */
+  /** For each line, the 1-based index of its import, or 0 if no earlier release submitted it. */
   readonly #importOf: Uint16Array;
   count = 0;
 
@@ -166,7 +170,7 @@ export class EarlierLines {
     this.#importOf = new Uint16Array(this.lastLine + 1);
   }
 
-  /** They are recognised as long as no line up to this one changes. */
+  /** The imports are recognized only as long as no line up to this one changes. */
   get lastLine(): number {
     return this.#imports[0]?.lastLine ?? 0;
   }
@@ -176,7 +180,10 @@ export class EarlierLines {
     return at === 0 ? null : lineId(this.#imports[at - 1]!.idPrefix, line);
   }
 
-  /** Asks for each record, because an import may have been interrupted, or the text imported again after it grew. */
+  /**
+   * Looks up every record, because an import may have been interrupted, or the file may have been
+   * imported again after it grew.
+   */
   async find(
     channel: Transactions,
     records: () => Rows,
@@ -193,7 +200,7 @@ export class EarlierLines {
           yield { id: lineId(idPrefix, number), number };
         }
       }
-      for await (const { number } of knownOf(channel, questions(), options)) {
+      for await (const { number } of filterKnown(channel, questions(), options)) {
         importOf[number] = at + 1;
         this.count++;
         missing--;
@@ -203,10 +210,13 @@ export class EarlierLines {
   }
 }
 
-/** So many records are not the same in two files by chance. */
+/** Two files are assumed not to share this many leading records by chance. */
 const BEGINNING_RECORDS = 20;
 
-/** Whether this release has ordered the beginning of a text. It would have found an earlier import then. */
+/**
+ * Returns whether the first records are in the channel under content ids. If so, the run that
+ * submitted them has already checked for earlier imports.
+ */
 async function isOfThisRelease(
   channel: Transactions,
   records: () => Rows,
@@ -218,11 +228,11 @@ async function isOfThisRelease(
     if (beginning.push({ id: ids.idOf(record) }) === BEGINNING_RECORDS) break;
   }
   let known = 0;
-  for await (const _ of knownOf(channel, beginning, options)) known++;
+  for await (const _ of filterKnown(channel, beginning, options)) known++;
   return known === beginning.length;
 }
 
-/** `records` are those that will be submitted. */
+/** Finds the earlier imports of an input. `records` yields the records to be submitted. */
 export async function earlierLinesOf(
   channel: Transactions,
   { texts, records }: { readonly texts: () => Texts; readonly records: () => Rows },
@@ -231,8 +241,9 @@ export async function earlierLinesOf(
   if (await isOfThisRelease(channel, records, options)) return new EarlierLines([]);
   const found = new Map<string, EarlierImport>();
   for await (const { number } of records()) {
-    const questions = questionsFor(texts(), number);
-    for await (const each of knownOf(channel, questions, options)) found.set(each.idPrefix, each);
+    const questions = lookupsFor(texts(), number);
+    for await (const each of filterKnown(channel, questions, options))
+      found.set(each.idPrefix, each);
     break;
   }
   const longestFirst = [...found.values()].sort((a, b) => b.lastLine - a.lastLine);
@@ -241,7 +252,7 @@ export async function earlierLinesOf(
   return lines;
 }
 
-/** What earlier releases have ordered keeps its ids; the rest gets those of this release. */
+/** Keeps the ids of lines that earlier releases submitted, and assigns content ids to the rest. */
 export class ContinuedIds implements ImportIds {
   readonly #earlier: EarlierLines;
   readonly #contents = new ContentIds();
@@ -251,7 +262,7 @@ export class ContinuedIds implements ImportIds {
   }
 
   idOf(record: Line): string {
-    // Asked for each record, because it counts them.
+    // Call this for every record, because it counts repeated records.
     const id = this.#contents.idOf(record);
     return this.#earlier.idOf(record.number) ?? id;
   }

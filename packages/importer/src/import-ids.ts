@@ -1,20 +1,21 @@
 /**
- * The ids of an import: what makes a second run complete the first one.
+ * Derives transaction ids for an import, so that a second run completes the first without creating
+ * duplicates.
  *
- * The id of a record comes from its content, and from how often the text had the same record before. So a text that
- * grew, was mended, sorted or saved again gives new ids only to its new records. Other ids can be chosen: those of a
- * column, or a prefix and the number of the line.
+ * By default, a record's id comes from its content and from how many equivalent records precede it.
+ * If a file is extended, edited, sorted or saved again, only its new records get new ids.
+ * Alternatively, ids can come from a column, or from a prefix and the line number.
  */
 import { createHash } from 'node:crypto';
 import type { Line } from '@cairn/toolkit';
-import { sameAs } from './cells.ts';
+import { normalizeRecord } from './cells.ts';
 import { Counter } from './counter.ts';
 
-/** Line numbers have leading zeros, so that ids ascend with the lines and are quick to index. */
+/** Pads the line number with zeros, so that ids sort in line order and are fast to index. */
 export const lineId = (idPrefix: string, line: number): string =>
   `${idPrefix}-${String(line).padStart(9, '0')}`;
 
-/** Gives each record of one reading its id, in order. */
+/** Assigns ids during one pass over the input. Call `idOf` once for each record, in order. */
 export interface ImportIds {
   idOf(record: Line): string;
 }
@@ -31,13 +32,13 @@ export class PrefixIds implements ImportIds {
   }
 }
 
-/** 128 bits, so that nobody finds two records with the same one. */
+/** 128 bits, which makes it infeasible to find two records with the same key. */
 const KEY_BYTES = 16;
 const CONTENT_ID = /^line-([\w-]{22})([.,]?)-(\d+)$/;
 
 /**
- * The id of a record whose first id belongs to one with another decimal mark; null: there is no other id, because the user
- * has chosen the first.
+ * Returns the alternative id for a record whose content id is taken by a record with a different
+ * decimal mark. Returns null if there is no alternative, as for ids that the user chose.
  */
 export function idWithMark(id: string, mark: string): string | null {
   const [, key, marked, times] = CONTENT_ID.exec(id) ?? [];
@@ -48,11 +49,11 @@ export class ContentIds implements ImportIds {
   readonly #times = new Counter();
 
   idOf({ bytes }: Line): string {
-    const key = createHash('sha256').update(sameAs(bytes)).digest().subarray(0, KEY_BYTES);
+    const key = createHash('sha256').update(normalizeRecord(bytes)).digest().subarray(0, KEY_BYTES);
     return `line-${key.toString('base64url')}-${this.#times.add(key)}`;
   }
 
-  /** Whether a record got this id; null: it is none of an import. */
+  /** Returns whether this id was assigned to a record, or null if it is not a content id. */
   has(id: string): boolean | null {
     const [, key, , times] = CONTENT_ID.exec(id) ?? [];
     if (key === undefined) return null;

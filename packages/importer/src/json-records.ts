@@ -1,9 +1,9 @@
 /**
- * The records of a JSON text: its values, or those of an array around them.
+ * Splits JSON text into records: its top-level values, or the elements of a top-level array.
  *
- * People keep JSON as one value a line, over several lines, and in an array, with commas between the values, comments
- * above them and a comma behind the last item. Each record is given in one line without all that and without spaces, so
- * that the same value is the same transaction in each form.
+ * Values may be on one line each, span several lines, or be in an array. Commas between values,
+ * comments and trailing commas are accepted. Each record is emitted as compact JSON on one line, so
+ * that a value yields the same transaction in every layout.
  */
 import { TRANSACTION_BYTES_MAX } from '@cairn/ledger';
 import { trimmed } from '@cairn/platform';
@@ -14,7 +14,7 @@ const TOKEN =
   /"(?:[^"\\]|\\.)*"|“[^“”"\\]*”|\/\/.*|#.*|\/\*.*?(?:\*\/|$)|[[\]{}:,]|[^\s"[\]{}:,]+|"/g;
 const SCALAR = /^(?:"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null|[[\]{}:,])$/;
 
-/** Without comments, and with the quotes that a word processor has replaced. */
+/** Tokenizes a line, dropping comments and straightening curly quotes from word processors. */
 const tokensOf = (text: string): string[] =>
   (text.match(TOKEN) ?? [])
     .filter((token) => !/^(?:\/\/|#|\/\*)/.test(token))
@@ -32,8 +32,8 @@ const isArrayOfRecords = (value: unknown): boolean =>
   Array.isArray(value) && value.every((each) => typeof each === 'object' && each !== null);
 
 /**
- * What a line shows of the JSON text that it stands in. `whole`: it is a value, or no JSON. `array`: it is an array of
- * records. `part`: it is a bracket, a property, or a value with a comma behind it.
+ * Classifies a line. `whole` is a complete value or not JSON at all. `array` is an array of
+ * records. `part` is a bracket, a property, or a value followed by a comma.
  */
 export function jsonIn(line: Uint8Array): 'whole' | 'array' | 'part' {
   if (line.length > TRANSACTION_BYTES_MAX) return 'whole';
@@ -49,7 +49,7 @@ class JsonReader {
   #tokens: string[] = [];
   #bytes = 0;
   #depth = 0;
-  /** Whether the values stand in an array of the text itself. */
+  /** Whether the reader is inside a top-level array of records. */
   #isListed = false;
   #begunAt = 1;
   #isInComment = false;
@@ -61,7 +61,7 @@ class JsonReader {
   *recordsIn({ number, bytes }: Line): Generator<Line, void, undefined> {
     const text = this.#withoutComment(trimmed(bytes.toString('utf8')));
     const isAtRest = this.#depth === 0 && !this.#isListed;
-    // A line that is an array of numbers or words is a record, as in `["alice",5]`.
+    // A line with an array of scalars, such as `["alice",5]`, is a single record.
     const isTuple = isAtRest && text.startsWith('[') && !isArrayOfRecords(parsed(text) ?? [{}]);
     for (const token of tokensOf(text)) {
       if (this.#depth === 0) {
@@ -81,7 +81,7 @@ class JsonReader {
     }
   }
 
-  /** What stands behind a comment that an earlier line has begun. */
+  /** Removes the rest of a block comment that started on an earlier line. */
   #withoutComment(text: string): string {
     const end = text.indexOf('*/');
     if (this.#isInComment && end < 0) return '';
@@ -105,21 +105,24 @@ class JsonReader {
     if (isEnd) this.#depth--;
     if (this.#depth > 0 && this.#bytes <= TRANSACTION_BYTES_MAX) return null;
     const text = this.#tokens.join('');
-    // Two numbers side by side must not become one.
+    // Join with spaces, so that two adjacent numbers do not parse as one.
     const isValue = parsed(this.#tokens.join(' ')) !== undefined;
     this.#tokens = [];
     this.#bytes = 0;
-    if (!isValue) throw this.#noJson(this.#begunAt, 'is no value');
+    if (!isValue) throw this.#noJson(this.#begunAt, 'is malformed');
     return { number: this.#begunAt, bytes: Buffer.from(text) };
   }
 
   #noJson(line: number, why: string): CommandError {
-    const message = `${this.#source} is not JSON: what begins in line ${line} ${why}. Correct it, or submit each line by itself with --records lines.`;
+    const message = `${this.#source} is not valid JSON: the value that starts on line ${line} ${why}. Fix it, or use --records lines to submit each line separately.`;
     return new CommandError('FILE_UNREADABLE', exitCodes.refused, message);
   }
 }
 
-/** The records of a JSON text, with the numbers of their first lines. `source` names the text. */
+/**
+ * Yields the records of a JSON text, each with the number of its first line. `source` names the
+ * input in errors.
+ */
 export async function* jsonRecordsOf(
   lines: AsyncIterable<Line>,
   source: string,

@@ -1,14 +1,14 @@
-/** Names some of the lines of a text for a message: `line 1, lines 4 to 9`. */
+/** Summarizes a set of lines for a message, such as `line 1, lines 4 to 9`. */
 import { formatRange } from '@cairn/toolkit';
 
 const GROUPS_SHOWN = 5;
 
 export class LineGroups {
-  /** At most one more than are shown. */
+  /** Holds at most one more group than is shown. */
   readonly #groups: { readonly first: number; last: number }[] = [];
   #isInGroup = false;
 
-  /** For each record in order. */
+  /** Call this for every record, in order. */
   see(line: number, isMember: boolean): void {
     const isFirst = isMember && !this.#isInGroup;
     this.#isInGroup = isMember;

@@ -1,8 +1,8 @@
 /**
- * The text whose records are submitted: a file, or a pipe.
+ * Opens the input of an import, which is a file or a pipe.
  *
- * A file is read several times, so that nothing is submitted of one that cannot be read or understood. A pipe can be
- * read only once and may never end.
+ * A file is read several times, so that nothing is submitted if any part is unreadable or invalid.
+ * A pipe can be read only once and may never end.
  */
 import { randomBytes } from 'node:crypto';
 import { createReadStream, fstatSync, openSync, read } from 'node:fs';
@@ -13,50 +13,52 @@ import { CommandError, readError, usageError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
 import { marksOf, separatorIn } from './cells.ts';
 import {
-  Doubt,
+  AmbiguousInput,
+  explainAmbiguity,
   type Reading,
   RecordReader,
   type Rows,
-  refusalOf,
   type Source,
   type Texts,
 } from './records.ts';
-import { TotalWatch } from './totals.ts';
+import { TotalsDetector } from './totals.ts';
 
 export interface LineOptions extends Reading {
   readonly idPrefix?: string | undefined;
-  /** The title of a column that the table must have. */
+  /** The name of a column that the table must have. */
   readonly titled?: string | undefined;
 }
 
 export interface LineInput {
   readonly name: string;
-  /** Given, or made for a pipe; null: the ids of a file come from its records. */
+  /**
+   * The prefix that the user gave, or a random one for a pipe. Null if ids come from the records.
+   */
   readonly idPrefix: string | null;
-  /** Null if the number of lines is known only at the end. */
+  /** Null for a pipe, whose length is unknown in advance. */
   readonly lineCount: number | null;
-  /** 0 if it is known only at the end. */
+  /** 0 for a pipe, whose length is unknown in advance. */
   readonly recordCount: number;
   /**
-   * The decimal marks that tell a record from those of other texts. None if this one has both, because its records could
-   * not be told from each other once they are sorted.
+   * Returns the decimal marks that distinguish a record from records of other files. Returns none
+   * if this file uses both marks, because its records could not be told apart after sorting.
    */
   marksOf(record: Uint8Array): string;
-  /** The whole text in UTF-8, as often as it is needed; null: a pipe, which is read only once. */
+  /** Reads the whole input as UTF-8, any number of times. Null for a pipe. */
   readonly texts: (() => Texts) | null;
-  /** The records to submit. Of a pipe they can be read only once. */
+  /** Yields the records to submit. For a pipe, call this only once. */
   records(): Rows;
-  /** What the last reading of the records has shown. */
+  /** Returns the reader of the most recent pass over the records. */
   reader(): RecordReader;
 }
 
 const STANDARD_INPUT = 0;
-/** 80 bits. */
+/** 10 bytes are 80 bits. */
 const PREFIX_BYTES = 10;
 
 const isTableName = (path: string): boolean => /^\.[ct]sv$/i.test(extname(path));
 
-/** In UTF-8, whatever its encoding. */
+/** Converts the input to UTF-8. */
 async function* textOf(chunks: AsyncIterable<Buffer>, name: string) {
   try {
     yield* textParts(chunks, name);
@@ -65,8 +67,10 @@ async function* textOf(chunks: AsyncIterable<Buffer>, name: string) {
   }
 }
 
-/** A pipe cannot be read before its records are submitted, so an error says how far that went. */
-async function* sayingHowFar(rows: Rows, idPrefix: string): Rows {
+/**
+ * Adds to an error how much was already submitted, because a pipe cannot be validated in advance.
+ */
+async function* withProgressInErrors(rows: Rows, idPrefix: string): Rows {
   let last = 0;
   try {
     for await (const row of rows) {
@@ -75,7 +79,7 @@ async function* sayingHowFar(rows: Rows, idPrefix: string): Rows {
     }
   } catch (error) {
     if (!(error instanceof CommandError) || last === 0) throw error;
-    const advice = `The lines up to ${last} may be in a block: correct the others, and submit the whole input again with --id-prefix ${idPrefix}.`;
+    const advice = `Lines up to ${last} may already be in a block. Fix the later lines, then submit the whole input again with --id-prefix ${idPrefix}.`;
     throw new CommandError(
       'FILE_UNREADABLE',
       error.exitCode,
@@ -93,7 +97,7 @@ function openOrFail(path: string): number {
   }
 }
 
-/** Reads records, and turns a doubt into a refusal with advice that was tried. */
+/** Reads records, and turns an ambiguity into an error that suggests options it has tested. */
 class Input {
   readonly #source: Source;
   readonly #options: LineOptions;
@@ -117,18 +121,24 @@ class Input {
     try {
       yield* this.reader.records(kept());
     } catch (error) {
-      if (!(error instanceof Doubt)) throw error;
+      if (!(error instanceof AmbiguousInput)) throw error;
       const known = async function* () {
         if (beginning !== null) yield beginning;
       };
-      throw await refusalOf(error, again ?? known, again !== null, this.#source, this.#options);
+      throw await explainAmbiguity(
+        error,
+        again ?? known,
+        again !== null,
+        this.#source,
+        this.#options,
+      );
     }
   }
 }
 
 /**
- * Opens the input only once, even if it has a name, because a path such as `<(...)` cannot be opened again. Throws
- * before it returns if a file cannot be read, or may mean something else than its lines.
+ * Opens the input exactly once, because a path such as `<(...)` cannot be reopened. For a file,
+ * throws if it is unreadable or if it is ambiguous whether each line is a record.
  */
 export async function openLines(path: string, options: LineOptions): Promise<LineInput> {
   const fd = openOrFail(path);
@@ -141,7 +151,7 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
   if (!stat.isFile()) {
     const prefix = idPrefix ?? randomBytes(PREFIX_BYTES).toString('hex');
     const chunks = path === '-' ? process.stdin : stream();
-    const records = () => sayingHowFar(input.records(textOf(chunks, name), null), prefix);
+    const records = () => withProgressInErrors(input.records(textOf(chunks, name), null), prefix);
     return {
       name,
       idPrefix: prefix,
@@ -160,18 +170,18 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
   let lineCount = 0;
   let recordCount = 0;
   const marks = new Set<string>();
-  let totals: TotalWatch | null = null;
+  let totals: TotalsDetector | null = null;
   for await (const { number, bytes } of records()) {
     lineCount = number;
     recordCount++;
     for (const mark of marksOf(bytes)) marks.add(mark);
     if (!input.reader.hasCells) continue;
-    totals ??= new TotalWatch(separatorIn(input.reader.beginning));
+    totals ??= new TotalsDetector(separatorIn(input.reader.beginning));
     totals.see(bytes.toString('utf8'));
   }
   if (totals?.isTotal) {
     throw usageError(
-      `${name} ends with a row of totals (line ${lineCount}), which is no transaction. Nothing was submitted. Delete the row, or submit each line as it stands with --records lines.`,
+      `${name} ends with a row of totals (line ${lineCount}), which is not a transaction. Nothing was submitted. Delete the row, or use --records lines to submit each line as is.`,
     );
   }
   return {
@@ -188,7 +198,7 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
 
 const CHUNK_BYTES = 64 * 1024;
 
-/** Not with a stream, which closes the file when its reader stops early. */
+/** Avoids a stream, which would close the file when its consumer stops early. */
 async function* chunksOf(
   fd: number,
   start: number,
@@ -209,13 +219,17 @@ async function* chunksOf(
   }
 }
 
-/** The shell may have read the beginning of standard input, so the start follows from the length of the rest. */
+/**
+ * Returns the current offset of standard input. The shell may have consumed part of the file, so
+ * the offset is computed from the length of the rest.
+ */
 async function unreadFrom(
   unread: ReturnType<typeof createReadStream>,
   size: number,
 ): Promise<number> {
   for await (const _ of unread);
   if (fstatSync(STANDARD_INPUT).size === size) return size - unread.bytesRead;
-  const message = 'Standard input is a growing file: pass its name with --lines.';
+  const message =
+    'Standard input is a file that is still growing. Pass its name to --lines instead.';
   throw new CommandError('FILE_UNREADABLE', exitCodes.refused, message);
 }

@@ -1,13 +1,14 @@
 /**
- * Submits lines until each has an outcome, or until no outcome has come for `patienceMs`.
+ * Submits lines until each has an outcome, or until no outcome has arrived for `patienceMs`.
  *
- * The client retries each line under its id, so a run survives an election or a lost connection. A
- * line without an outcome at the end may still be in a block, so it does not count as refused.
+ * The client retries each line under the same id, so a run survives an election or a lost
+ * connection. A line that ends without an outcome may still be in a block, so it is not counted as
+ * rejected.
  */
 import { type ChannelClient, isReceipt, type Outcome, type Submission } from '@cairn/client';
 import type { Line } from '@cairn/toolkit';
 import { CairnError, exitCodeOf, exitCodes, refusal } from '@cairn/transport';
-import { haveOtherMarks, marksOf, sameAs, withDayFirst } from './cells.ts';
+import { haveOtherMarks, marksOf, normalizeRecord, withDayFirst } from './cells.ts';
 import { type ImportIds, idWithMark } from './import-ids.ts';
 import { LineGroups } from './line-groups.ts';
 import type { LineInput } from './line-input.ts';
@@ -18,32 +19,31 @@ interface OpenLine extends Line {
 }
 
 /**
- * The longest timeout that orderers accept, and longer than any line waits while others are being
- * ordered.
+ * The longest timeout that orderers accept. No line waits this long while others are being ordered.
  */
 const LINE_TIMEOUT_MS = 600_000;
-const LOOK_EVERY_MS = 100;
+const POLL_INTERVAL_MS = 100;
 
-/** The lines of one input, and how far their submission has got. */
+/** Submits the lines of one input and tracks their progress. */
 export class LineRun {
   readonly #input: LineInput;
   readonly #ids: ImportIds;
   ordered = 0;
-  /** Ordered lines that an earlier run had already ordered. */
+  /** The number of ordered lines that an earlier run had already submitted. */
   duplicates = 0;
   readonly duplicateLines = new LineGroups();
   refused = 0;
-  /** Lines that ended without an outcome. */
+  /** The number of lines that ended without an outcome. */
   unknown = 0;
   firstBlock = Number.POSITIVE_INFINITY;
   lastBlock = 0;
-  /** That of the first refusal. */
+  /** The exit code of the first rejection. */
   exitCode: number = exitCodes.done;
-  /** Lines that have no outcome yet, the oldest first; empty once the run has ended. */
+  /** The lines that have no outcome yet, oldest first. Empty once the run has ended. */
   readonly open: OpenLine[] = [];
-  /** Number of the last line that was read. */
+  /** The number of the last line that was read. */
   lastRead = 0;
-  /** Whether all of the input was read. */
+  /** Whether the whole input has been read. */
   isRead = false;
 
   constructor(input: LineInput, ids: ImportIds) {
@@ -52,8 +52,8 @@ export class LineRun {
   }
 
   /**
-   * Ends after `patienceMs` without any outcome. Waiting for slow input does not count. Throws errors that concern all
-   * lines.
+   * Yields each line's outcome. Gives up after `patienceMs` without an outcome, not counting time
+   * spent waiting for input. Throws an error that applies to all lines.
    */
   async *outcomes(
     channel: ChannelClient,
@@ -65,7 +65,7 @@ export class LineRun {
     const timer = setInterval(() => {
       if (this.open.length === 0) quietSinceMs = performance.now();
       else if (performance.now() - quietSinceMs >= patienceMs) void outcomes.return?.();
-    }, LOOK_EVERY_MS);
+    }, POLL_INTERVAL_MS);
     try {
       for await (const { outcome: given } of outcomes) {
         quietSinceMs = performance.now();
@@ -110,8 +110,9 @@ export class LineRun {
 }
 
 /**
- * Programs that save a text again change spaces, quotes and separators. Such a record has its old id and other bytes: it is
- * refused, although the channel has it.
+ * Resolves id conflicts caused by reformatting. Saving a file again can change whitespace, quotes
+ * and separators. Such a record keeps its id but has different bytes, so it is rejected even though
+ * the channel already has it.
  */
 class KnownRecords {
   readonly #channel: ChannelClient;
@@ -127,15 +128,16 @@ class KnownRecords {
   }
 
   /**
-   * The receipt of a record that the channel has in another form, otherwise the given outcome. With another decimal mark
-   * it is another record, which is submitted under an id of its own.
+   * Returns the existing receipt if the channel has the record in another spelling, and otherwise
+   * the given outcome. A record with a different decimal mark is a different record, and is
+   * submitted under its own id.
    */
   async outcomeOf(line: OpenLine, given: Outcome): Promise<Outcome> {
     if (isReceipt(given) || given.error.code !== 'ID_CONFLICT') return given;
     const { bytes: payload } = line;
     const known = await this.#ordered.find(line.id);
-    const readings = [payload, withDayFirst(payload)].map(sameAs);
-    if (known === null || !readings.includes(sameAs(known.payload))) return given;
+    const readings = [payload, withDayFirst(payload)].map(normalizeRecord);
+    if (known === null || !readings.includes(normalizeRecord(known.payload))) return given;
     const mark = this.#input.marksOf(payload);
     if (!haveOtherMarks(mark, marksOf(known.payload))) return known.receipt;
     const id = idWithMark(line.id, mark);
@@ -147,7 +149,7 @@ class KnownRecords {
   }
 }
 
-/** Throws a refusal that every other line would get, too. */
+/** Throws a rejection that every other line would also get. */
 function throwIfForAll(outcome: Outcome): void {
   if (isReceipt(outcome)) return;
   const { status, error } = outcome;

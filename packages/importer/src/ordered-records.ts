@@ -1,4 +1,4 @@
-/** Reads what the channel has under the id of a record. */
+/** Looks up the transaction that the channel has under a record's id. */
 import type { ChannelClient, Receipt, VerifiedBlock } from '@cairn/client';
 
 export interface OrderedRecord {
@@ -9,7 +9,7 @@ export interface OrderedRecord {
 export class OrderedRecords {
   readonly #channel: ChannelClient;
   readonly #options: { readonly signal?: AbortSignal };
-  /** The last one that was read: records of one import stand in the same blocks. */
+  /** Caches the last block, because the records of an import are in consecutive blocks. */
   #block: VerifiedBlock | null = null;
 
   constructor(channel: ChannelClient, options: { readonly signal?: AbortSignal } = {}) {
@@ -17,7 +17,7 @@ export class OrderedRecords {
     this.#options = options;
   }
 
-  /** Null: the channel does not have the id in a block. */
+  /** Returns null if no block contains the id. */
   async find(id: string): Promise<OrderedRecord | null> {
     const { block, index, blockHash, channelId } = await this.#channel.transaction(
       id,

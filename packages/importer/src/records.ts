@@ -1,38 +1,42 @@
 /**
- * What a record of a text is: the one place that decides it.
+ * Decides how an input is split into records.
  *
- * Whatever is submitted stays in the ledger, so a text that may mean something else than its lines raises a `Doubt`
- * before its first record. The doubt has the options that answer it, and `readingFor` tries them with the code that will
- * read the text when the user gives them.
+ * Submitted data stays in the ledger permanently, so an input whose lines may not be its records
+ * raises a `AmbiguousInput` before the first record. The error carries the options that resolve the
+ * ambiguity. `explainAmbiguity` tests them with the same code that reads the input when the user passes
+ * them.
  */
 import { trimmed } from '@cairn/platform';
 import { CommandError, formatCount, type Line, linesOf, usageError } from '@cairn/toolkit';
 import { cellsOf, separatorIn } from './cells.ts';
-import { RecordWatch, recordsOf } from './csv-records.ts';
+import { MultilineDetector, recordsOf } from './csv-records.ts';
+import { countHeaderRows, isUnitRow } from './header-rows.ts';
 import { jsonIn, jsonRecordsOf } from './json-records.ts';
-import { isUnitRow, titleRowsIn } from './titles.ts';
 
 export type Rows = AsyncGenerator<Line, void, undefined>;
 export type Texts = AsyncIterable<Buffer>;
 
-/** What one transaction is, and how many rows at the beginning are none. Undefined: what looks otherwise is refused. */
+/**
+ * The record format and the number of header rows. If an option is undefined, input that appears to
+ * need it is rejected.
+ */
 export interface Reading {
   readonly records?: 'lines' | 'csv' | 'json' | undefined;
   readonly titles?: number | undefined;
 }
 
 export interface Source {
-  /** For messages. */
+  /** The name to use in messages. */
   readonly name: string;
-  /** Whether the name of the file says that it has a table. */
+  /** Whether the file extension indicates a table. */
   readonly isTable: boolean;
-  /** A column with this title is needed, so the row that has it is the last one of titles. */
+  /** The name of a required column. The row that contains it is the last header row. */
   readonly titled?: string | undefined;
 }
 
-/** A text may mean something else than its lines. */
-export class Doubt extends Error {
-  /** What the text seems to have, as the end of a sentence. */
+/** Thrown if the lines of an input may not be its records. */
+export class AmbiguousInput extends Error {
+  /** Describes the input, as the predicate of a sentence. */
   readonly what: string;
   readonly answer: Reading;
 
@@ -43,24 +47,27 @@ export class Doubt extends Error {
   }
 }
 
-/** Space, tab, and what `copy a+b c` of Windows writes behind the last line. */
+/** Space, tab, and the end-of-file character that `copy a+b c` appends on Windows. */
 const BLANKS: readonly number[] = [0x20, 0x09, 0x1a];
 
-/** A line of spaces is as blank as an empty one. */
+/** Returns whether a line is empty or contains only whitespace. */
 export const isBlank = ({ bytes }: Line): boolean => bytes.every((byte) => BLANKS.includes(byte));
 
-/** A row of empty cells, as spreadsheets write for rows that somebody has cleared or formatted: `,,,` or `"";" "`. */
+/**
+ * Matches a row of empty cells, such as `,,,` or `"";" "`. Spreadsheets write these for rows that
+ * were cleared or formatted.
+ */
 const NO_CELL = /^[\s,;]*(?:"\s*"(?=[\s,;]|$)[\s,;]*)*$/;
 
-/** So much of a text shows whether it begins with titles. */
-const JUDGED_BYTES = 64 * 1024;
-const JUDGED_ROWS = 50;
+/** Header detection examines this much of the input. */
+const SAMPLE_BYTES = 64 * 1024;
+const SAMPLE_ROWS = 50;
 
-/** How a block of code begins and ends on a page, in a chat or a README. */
+/** Matches a Markdown code fence, as copied from a web page, a chat or a README. */
 const FENCE = /^\s*```\w*\s*$/;
 const DATA_FENCE = /^\s*```(?:csv|tsv|jsonl?|ndjson)\s*$/i;
 
-/** Without the marks of the block of code that the records were copied with. */
+/** Removes a code fence that surrounds the records. */
 async function* unfenced(lines: AsyncIterable<Line>, fence: RegExp): Rows {
   let isFenced: boolean | null = null;
   const held: Line[] = [];
@@ -77,15 +84,15 @@ async function* unfenced(lines: AsyncIterable<Line>, fence: RegExp): Rows {
   yield* end < 0 ? held : held.slice(0, end);
 }
 
-/** Notices what is no record by itself in a text that nobody has described. */
-class LineWatch {
-  readonly #csv = new RecordWatch();
+/** Detects lines that are not complete records, when the user has not specified a format. */
+class FormatDetector {
+  readonly #csv = new MultilineDetector();
   #filled = 0;
   #isFirstJson = false;
-  /** A line that is an array of records is doubtful if there is no other. */
+  /** A line with an array of records is ambiguous if it is the only line. */
   #array: number | null = null;
 
-  /** Whether the last line may go on in the next one. */
+  /** Whether the last line may continue on the next line. */
   get isOpen(): boolean {
     return this.#csv.isOpen || this.#array !== null;
   }
@@ -94,32 +101,35 @@ class LineWatch {
     if (isBlank(line)) return this.#csv.see(line);
     this.#filled++;
     const json = jsonIn(line.bytes);
-    // A comment or a mark above the values.
+    // The first line was a comment or a marker above the JSON values.
     const isBelowOther = this.#filled === 2 && !this.#isFirstJson && isJson(line);
     if (this.#filled === 1) this.#isFirstJson = isJson(line);
     if (json === 'part' || isBelowOther) {
-      throw new Doubt(`is JSON whose values are not one a line, as line ${line.number} shows`, {
-        records: 'json',
-      });
+      throw new AmbiguousInput(
+        `is JSON that does not have one value per line (see line ${line.number})`,
+        {
+          records: 'json',
+        },
+      );
     }
     this.#array = json === 'array' && this.#filled === 1 ? line.number : null;
     this.#csv.see(line);
     if (this.#csv.found === null) return;
-    const what = `has a record of several lines, which begins in line ${this.#csv.found}`;
-    throw new Doubt(what, { records: 'csv' });
+    const what = `has a multi-line record that starts on line ${this.#csv.found}`;
+    throw new AmbiguousInput(what, { records: 'csv' });
   }
 
   end(): void {
-    if (this.#array !== null) throw new Doubt('is one JSON array', { records: 'json' });
+    if (this.#array !== null) throw new AmbiguousInput('is one JSON array', { records: 'json' });
   }
 }
 
-/** The beginning of an object, or of an array of records. */
+/** Returns whether the line starts an object or an array of records. */
 const isJson = ({ bytes }: Line): boolean =>
   /^\s*(?:\{\s*"|\[\s*[{[])/.test(bytes.toString('latin1', 0, 100));
 
 async function* watched(lines: AsyncIterable<Line>): Rows {
-  const watch = new LineWatch();
+  const watch = new FormatDetector();
   const held: Line[] = [];
   for await (const line of lines) {
     held.push(line);
@@ -136,7 +146,7 @@ const lineReaders = {
   json: jsonRecordsOf,
 };
 
-/** The first rows, as far as the beginning of a text has them whole. */
+/** Returns the first complete rows in a prefix of the input. */
 async function firstRows(
   lines: AsyncIterable<Line>,
   records: Reading['records'],
@@ -145,30 +155,30 @@ async function firstRows(
   const rows: string[] = [];
   try {
     for await (const { bytes } of lineReaders[records ?? 'lines'](lines, name)) {
-      if (rows.push(bytes.toString('utf8')) === JUDGED_ROWS) break;
+      if (rows.push(bytes.toString('utf8')) === SAMPLE_ROWS) break;
     }
   } catch (error) {
-    // The last record is cut off, or the text is not what it should be: whoever reads all of it says so.
+    // The last record is truncated, or the input is invalid. The full pass reports any real error.
     if (!(error instanceof CommandError)) throw error;
   }
   return rows;
 }
 
-/** Titles are compared as people copy them. */
-export const isTitle = (cell: string, title: string): boolean =>
+/** Compares column names, ignoring case, surrounding whitespace and Unicode variants. */
+export const matchesColumnName = (cell: string, title: string): boolean =>
   cell.normalize('NFKC').toLowerCase() === trimmed(title).normalize('NFKC').toLowerCase();
 
 const hasCell = (row: string, title: string): boolean =>
-  cellsOf(row, separatorIn([row])).some((cell) => isTitle(cell, title));
+  cellsOf(row, separatorIn([row])).some((cell) => matchesColumnName(cell, title));
 
 export class RecordReader {
   readonly #source: Source;
   readonly #reading: Reading;
-  /** Number of rows that were left out because all their cells are empty. */
+  /** The number of rows that were skipped because all their cells are empty. */
   emptyRows = 0;
-  /** The first rows, titles included. */
+  /** The first rows, including header rows. */
   beginning: readonly string[] = [];
-  /** Number of rows that were taken for titles. */
+  /** The number of rows that were treated as header rows. */
   titles = 0;
 
   constructor(source: Source, reading: Reading) {
@@ -177,11 +187,11 @@ export class RecordReader {
   }
 
   /**
-   * The records that are not blank, after the titles. Throws a `Doubt` before the first one that may mean something
-   * else than the user thinks.
+   * Yields the non-blank records after the header rows. Throws a `AmbiguousInput` before the first ambiguous
+   * record.
    */
   async *records(texts: Texts): Rows {
-    const rows = this.#rowsOf(this.#linesOf(this.#judged(texts)));
+    const rows = this.#rowsOf(this.#linesOf(this.#inspected(texts)));
     let left: number | null = null;
     for await (const row of rows) {
       left ??= this.titles;
@@ -193,11 +203,14 @@ export class RecordReader {
     left ??= this.titles;
     if (left === 0) return;
     throw usageError(
-      `${this.#source.name} has ${formatCount(this.titles - left, 'row')}, fewer than --titles ${this.titles} leaves out, so nothing was submitted.`,
+      `${this.#source.name} has ${formatCount(this.titles - left, 'row')}, fewer than --header-rows ${this.titles} skips, so nothing was submitted.`,
     );
   }
 
-  /** With --records lines each line is submitted, whatever it has. */
+  /**
+   * Whether the input is a table. With --records lines, every line is submitted regardless of its
+   * content.
+   */
   get hasCells(): boolean {
     const { records } = this.#reading;
     return records === undefined ? this.titles > 0 || this.#source.isTable : records === 'csv';
@@ -215,35 +228,35 @@ export class RecordReader {
     return records === undefined ? watched(lines) : lineReaders[records](lines, this.#source.name);
   }
 
-  async *#judged(texts: Texts): AsyncGenerator<Buffer, void, undefined> {
+  async *#inspected(texts: Texts): AsyncGenerator<Buffer, void, undefined> {
     let isFirst = true;
     this.titles = this.#reading.titles ?? 0;
     for await (const text of texts) {
-      if (isFirst) await this.#judge(text);
+      if (isFirst) await this.#inspectStart(text);
       isFirst = false;
       yield text;
     }
   }
 
-  /** Throws for a first row with marks that are no part of any record. */
+  /** Throws if the first row contains a code fence or mixed line endings. */
   #refuseMarks(first: string): void {
     const isTable = this.#source.isTable || this.#reading.records === 'csv';
     const found = first.startsWith('```')
-      ? 'begins with the mark of a block of code (```): delete it, and the one at the end'
+      ? 'starts with a code fence (```): delete the opening and closing fences'
       : isTable && /\r(?!\n)/.test(first)
-        ? 'ends its lines in two ways, with carriage returns and with line feeds: save it again with one'
+        ? 'mixes carriage returns and line feeds as line endings: save it with only one kind'
         : null;
     if (found === null) return;
     throw usageError(
-      `${this.#source.name} ${found}. Nothing was submitted. To submit each line as it stands, add --records lines.`,
+      `${this.#source.name} ${found}. Nothing was submitted. To submit each line as is, add --records lines.`,
     );
   }
 
-  async #judge(text: Buffer): Promise<void> {
+  async #inspectStart(text: Buffer): Promise<void> {
     const { records, titles } = this.#reading;
     const { isTable, titled } = this.#source;
     const beginning = (async function* () {
-      yield text.subarray(0, JUDGED_BYTES);
+      yield text.subarray(0, SAMPLE_BYTES);
     })();
     this.beginning = await firstRows(this.#linesOf(beginning), records, this.#source.name);
     if (records !== 'lines') this.#refuseMarks(this.beginning[0] ?? '');
@@ -253,18 +266,20 @@ export class RecordReader {
     this.titles = named + 1;
     const below = cellsOf(this.beginning[this.titles] ?? '', separatorIn(this.beginning));
     if (named >= 0 && isUnitRow(below)) {
-      throw new Doubt('seems to have units below its titles', { titles: this.titles + 1 });
+      throw new AmbiguousInput('appears to have a row of units below its header row', {
+        titles: this.titles + 1,
+      });
     }
     if (named >= 0 || /^\s*[[{]/.test(this.beginning[0] ?? '')) return;
-    const count = titleRowsIn(this.beginning, isTable);
+    const count = countHeaderRows(this.beginning, isTable);
     if (count > 0)
-      throw new Doubt('seems to begin with titles, which are no transaction', { titles: count });
+      throw new AmbiguousInput('appears to start with a header row', { titles: count });
   }
 }
 
 const SHOWN_MAX = 60;
 
-/** In one line, because it is only to be recognised. */
+/** Shortens a record to one line, which is enough for the user to recognize it. */
 const shown = (record: string): string => {
   const text = record.replace(/[\s\p{Cc}]+/gu, ' ');
   return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}...` : text;
@@ -273,28 +288,29 @@ const shown = (record: string): string => {
 const flagsOf = ({ records, titles }: Reading): string =>
   [
     ...(records === undefined ? [] : [`--records ${records}`]),
-    ...(titles === undefined ? [] : [`--titles ${titles}`]),
+    ...(titles === undefined ? [] : [`--header-rows ${titles}`]),
   ].join(' ');
 
 /**
- * The refusal of a doubtful text, with the options to add. They were tried: the text is read with them as it will be
- * when the user adds them. `isWhole`: the texts are not only a beginning.
+ * Builds the error for an ambiguous input, including the options to add. The suggestion is tested
+ * by reading the input with those options. `isWhole` is false if `open` returns only the start of
+ * the input.
  */
-export async function refusalOf(
-  doubt: Doubt,
+export async function explainAmbiguity(
+  ambiguity: AmbiguousInput,
   open: () => Texts,
   isWhole: boolean,
   source: Source,
   given: Reading,
 ): Promise<CommandError> {
   const found = new Set<string>();
-  let next: unknown = doubt;
+  let next: unknown = ambiguity;
   let answer: Reading = {};
   let count = 0;
   let first = '';
-  while (next instanceof Doubt) {
+  while (next instanceof AmbiguousInput) {
     found.add(next.what);
-    // What a row is decides how many rows have titles.
+    // A change of record format invalidates the number of header rows.
     answer = next.answer.records === undefined ? { ...answer, ...next.answer } : next.answer;
     [next, count, first] = [null, 0, ''];
     try {
@@ -311,10 +327,10 @@ export async function refusalOf(
   if (next !== null && !(next instanceof CommandError)) throw next;
   const others = {
     ...(answer.records && { records: 'lines' as const }),
-    // The row that names the column of ids is a title in any case.
+    // The row that names the id column is always a header row.
     ...(answer.titles && { titles: source.titled === undefined ? 0 : answer.titles - 1 }),
   };
-  const advice = `Add ${flagsOf(answer)} to submit ${isWhole ? formatCount(count, 'transaction') : 'its records'}, or ${flagsOf(others)} to submit each line as it stands.`;
+  const advice = `Add ${flagsOf(answer)} to submit ${isWhole ? formatCount(count, 'transaction') : 'its records'}, or ${flagsOf(others)} to submit each line as is.`;
   const example = first === '' ? '' : ` The first transaction would be: ${shown(first)}`;
   return usageError(
     `${source.name} ${[...found].join(', and ')}. Nothing was submitted. ${advice}${example}`,

@@ -1,13 +1,19 @@
-/** Notices a row of totals below a table: it is no order, but would be one in the ledger. */
+/**
+ * Detects a row of totals at the end of a table, which would otherwise be submitted as a
+ * transaction.
+ */
 import { cellsOf, type Separator } from './cells.ts';
 
-/** In the languages of those who use Cairn: English, German, French, Spanish, Portuguese, Italian, Polish. */
+/** Matches "total" in English, German, French, Spanish, Portuguese, Italian and Polish. */
 const TITLE =
   /^(?:grand |sub-?)?(?:totals?|totaux|total général|sum|summe|gesamt(?:summe)?|somme|sumas?|soma|totale|somma|razem|ogółem|łącznie)\b/iu;
 
 const HUNDREDTH = 0.01;
 
-/** Null: no amount. A sign before one or two last digits divides whole and part, any other thousands. */
+/**
+ * Parses an amount, or returns null. A separator before the last one or two digits is a decimal
+ * mark. Any other is a thousands separator.
+ */
 function amountIn(cell: string): number | null {
   const text = cell.replace(/[\s\p{Sc}']|\b[A-Z]{3}\b|R\$|zł/gu, '');
   if (!/^[+-]?\d[\d.,]*$/.test(text)) return null;
@@ -15,11 +21,11 @@ function amountIn(cell: string): number | null {
   return Number(`${whole.replace(/[.,]/g, '')}.${part}`);
 }
 
-export class TotalWatch {
+export class TotalsDetector {
   readonly #separator: Separator | null;
   readonly #sums: number[] = [];
   #rows = 0;
-  /** Whether the last row has the sum of a column above it, and says so. */
+  /** Whether the last row is labeled as a total and contains the sum of a column. */
   isTotal = false;
 
   constructor(separator: Separator | null) {

@@ -60,7 +60,7 @@ test('units below the titles are no record, and the advice leaves them out', asy
   const path = join(temporaryFolder(), 'orders.csv');
   writeFileSync(path, 'Nr,Amount\n-,EUR\n17,12.50\n');
   await expect(openLines(path, { titled: 'Nr' })).rejects.toThrow(
-    /units below its titles.* --titles 2 to submit 1 transaction, or --titles 1 /,
+    /units below its header row.* --header-rows 2 to submit 1 transaction, or --header-rows 1 /,
   );
   const ids = await ColumnIds.of('Nr', await openLines(path, { titled: 'Nr', titles: 2 }));
   expect(ids.idOf({ number: 3, bytes: Buffer.from('17,12.50') })).toBe('17');

@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import { linesOf } from '@cairn/toolkit';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { RecordWatch, recordsOf } from '../src/csv-records.ts';
+import { MultilineDetector, recordsOf } from '../src/csv-records.ts';
 
 const rowsIn = (text: string) => linesOf(Readable.from([Buffer.from(text)]));
 
@@ -16,7 +16,7 @@ async function recordsIn(text: string): Promise<string[]> {
 
 /** The line with which a record of several lines begins. */
 async function severalLinesIn(text: string): Promise<number | null> {
-  const watch = new RecordWatch();
+  const watch = new MultilineDetector();
   for await (const row of rowsIn(text)) watch.see(row);
   return watch.found;
 }
@@ -73,7 +73,7 @@ describe('a record of several lines', () => {
     await expect(recordsIn(text)).rejects.toMatchObject({
       code: 'FILE_UNREADABLE',
       message: expect.stringContaining(
-        `orders.csv is not CSV: the record that begins in line ${line} `,
+        `orders.csv is not valid CSV: the record that starts on line ${line} `,
       ),
     });
   });

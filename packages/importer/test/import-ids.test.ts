@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import { textParts } from '@cairn/platform';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { sameAs } from '../src/cells.ts';
+import { normalizeRecord } from '../src/cells.ts';
 import { ContentIds, lineId } from '../src/import-ids.ts';
 import { RecordReader } from '../src/records.ts';
 
@@ -41,7 +41,7 @@ async function idsIn(file: Buffer): Promise<Map<string, string>> {
   const ids = new ContentIds();
   const found = new Map<string, string>();
   for await (const record of reader.records(textParts(Readable.from([file]), 'x'))) {
-    found.set(ids.idOf(record), sameAs(record.bytes));
+    found.set(ids.idOf(record), normalizeRecord(record.bytes));
   }
   return found;
 }
@@ -123,7 +123,7 @@ describe('a record is the same one', () => {
     ['{"to":"the gate"}', '{"to":" the\u00a0gate "}'],
     ['{"a":1.50,"b":"\\u00fc"}', '{ "b": "ü", "a": 1.5 }'],
   ])('%j and %j', (one, other) => {
-    expect(sameAs(Buffer.from(one))).toBe(sameAs(Buffer.from(other)));
+    expect(normalizeRecord(Buffer.from(one))).toBe(normalizeRecord(Buffer.from(other)));
   });
 
   test.each([
@@ -141,12 +141,12 @@ describe('a record is the same one', () => {
     ['{"a":12345678901234567890}', '{"a":12345678901234567891}'],
     ['{"a":{"b":1},"c":2}', '{"a":{"b":1,"c":2}}'],
   ])('%j is not %j', (one, other) => {
-    expect(sameAs(Buffer.from(one))).not.toBe(sameAs(Buffer.from(other)));
+    expect(normalizeRecord(Buffer.from(one))).not.toBe(normalizeRecord(Buffer.from(other)));
   });
 
   test('however deep JSON is', () => {
     const deep = Buffer.from('['.repeat(100_000));
-    expect(sameAs(deep)).toHaveLength(100_000);
+    expect(normalizeRecord(deep)).toHaveLength(100_000);
   });
 });
 

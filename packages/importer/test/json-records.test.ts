@@ -45,11 +45,11 @@ test('lines that are arrays of words and numbers are records, and records know t
 });
 
 test.each([
-  ['{"a":1}\n{"a":2,,}\n', /line 2 is no value/],
+  ['{"a":1}\n{"a":2,,}\n', /line 2 is malformed/],
   ['{"a":1} /* orders\n[\n{"b": x}]\n*/ y', /line 4 has y/],
   ['[\n{"a":1}\n', /never closed/],
   ['{"a":NaN}', /line 1 has NaN/],
-  ['{"a" 1}', /line 1 is no value/],
+  ['{"a" 1}', /line 1 is malformed/],
 ])('%j is refused with the cause', async (text, cause) => {
   await expect(recordsIn(text)).rejects.toThrow(cause);
 });

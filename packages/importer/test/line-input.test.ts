@@ -123,11 +123,11 @@ describe('a table, of which nobody has said what a transaction is', () => {
     const path = fileWith(table);
     await expect(open(path)).rejects.toMatchObject({
       code: 'USAGE',
-      message: expect.stringMatching(/--titles 1\b/),
+      message: expect.stringMatching(/--header-rows 1\b/),
     });
     await expect(open(path, { titles: 1 })).rejects.toMatchObject({
       code: 'USAGE',
-      message: expect.stringMatching(/begins in line 2\. .*--records csv.*--records lines/),
+      message: expect.stringMatching(/starts on line 2\. .*--records csv.*--records lines/),
     });
   });
 
@@ -162,14 +162,14 @@ describe('a table, of which nobody has said what a transaction is', () => {
     for (const records of [undefined, 'lines', 'csv'] as const) {
       await expect(open(fileWith(text), { titles, records })).rejects.toMatchObject({
         code: 'USAGE',
-        message: expect.stringMatching(`has ${rows} rows, fewer than --titles ${titles}`),
+        message: expect.stringMatching(`has ${rows} rows, fewer than --header-rows ${titles}`),
       });
     }
   });
 
   test('that is no CSV is refused before a line is read', async () => {
     const path = fileWith(`${'1,a\n'.repeat(30_000)}2,"b" c\n`);
-    await expect(open(path, { records: 'csv' })).rejects.toThrow(/in line 30001 .*closing quote/);
+    await expect(open(path, { records: 'csv' })).rejects.toThrow(/on line 30001 .*closing quote/);
   });
 
   test('in a pipe is refused at the first such record, and what came before is named', async () => {
@@ -187,7 +187,7 @@ describe('a table, of which nobody has said what a transaction is', () => {
     };
     expect(await read(pipeWith('"open\nbut no record\n'))).toEqual(['"open', 'but no record']);
     await expect(read(pipeWith('1\n2,"a\nb"\n'))).rejects.toThrow(
-      /--records csv.* lines up to 1 may be in a block.*--id-prefix/,
+      /--records csv.* Lines up to 1 may already be in a block.*--id-prefix/,
     );
   });
 });

@@ -5,11 +5,11 @@ import { refusal } from '@cairn/transport';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { temporaryFolder } from '../../../test/support/folder.ts';
-import { sameAs } from '../src/cells.ts';
+import { normalizeRecord } from '../src/cells.ts';
+import { chooseIds } from '../src/choose-ids.ts';
 import { ContentIds } from '../src/import-ids.ts';
 import { openLines } from '../src/line-input.ts';
 import { LineRun } from '../src/line-run.ts';
-import { chooseIds } from '../src/named-ids.ts';
 
 /** Each transaction is a block of its own. */
 class Ledger {
@@ -68,7 +68,7 @@ async function newIn(
       if (++count === outcomesMax) break;
     }
   }
-  return ledger.payloads.slice(before).map(sameAs);
+  return ledger.payloads.slice(before).map(normalizeRecord);
 }
 
 function countsOf(records: readonly string[]): Map<string, number> {
@@ -105,7 +105,9 @@ test.each([
         const rows = customers.map((customer) => `${customer}${separator}${amount}`);
         ordered[country]!.push(...(await newIn(ledger, path, rows.join('\n'), outcomesMax)));
         const own = countsOf(ordered[country]!);
-        for (const [record, count] of countsOf(rows.map((row) => sameAs(Buffer.from(row))))) {
+        for (const [record, count] of countsOf(
+          rows.map((row) => normalizeRecord(Buffer.from(row))),
+        )) {
           most[country]!.set(record, Math.max(count, most[country]!.get(record) ?? 0));
           if (keepZeros && outcomesMax > 5) expect(own.get(record)).toBeGreaterThanOrEqual(count);
         }
@@ -165,9 +167,9 @@ test.each([
 
 describe('a column of ids', () => {
   test.each([
-    ['00124 00123', '124 123 125', /line 2 has the id "123", and the ledger has "00123"/],
-    ['1001 1002', '1001.0 1002.0', /line 1 has the id "1001.0", and the ledger has "1001"/],
-    ['1001 1002', '"1,001" "1,002"', /line 1 has the id "1,001", and the ledger has "1001"/],
+    ['00124 00123', '124 123 125', /line 2 has the id "123", but the ledger has "00123"/],
+    ['1001 1002', '1001.0 1002.0', /line 1 has the id "1001.0", but the ledger has "1001"/],
+    ['1001 1002', '"1,001" "1,002"', /line 1 has the id "1,001", but the ledger has "1001"/],
     ['400638133393', '4.00638E+11', /line 1 has the rounded "4.00638E\+11"/],
   ])('that a spreadsheet has turned from %s into %s is refused', async (first, saved, sentence) => {
     await expect(addedBy([first, saved], '1')).rejects.toThrow(sentence);

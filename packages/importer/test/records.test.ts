@@ -3,13 +3,13 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { temporaryFolder } from '../../../test/support/folder.ts';
-import { sameAs } from '../src/cells.ts';
+import { normalizeRecord } from '../src/cells.ts';
 import { type LineOptions, openLines } from '../src/line-input.ts';
 
 const recordsOf = async (path: string, options: LineOptions): Promise<string[]> => {
   const found: string[] = [];
   const input = await openLines(path, options);
-  for await (const { bytes } of input.records()) found.push(sameAs(bytes));
+  for await (const { bytes } of input.records()) found.push(normalizeRecord(bytes));
   return found;
 };
 
@@ -126,7 +126,9 @@ describe.each(Object.entries(countries))('a table from a spreadsheet of %s', (_,
         const path = join(folder, name === 'Unicode text' ? 'orders.txt' : 'orders.csv');
         writeFileSync(path, encode(rows.map((cells) => `${line(cells, separator)}\n`).join('')));
         const { records, message } = await asAdvised(path);
-        const expected = orders.map((cells) => sameAs(Buffer.from(line(cells, separator))));
+        const expected = orders.map((cells) =>
+          normalizeRecord(Buffer.from(line(cells, separator))),
+        );
         expect(records, `${shape}, ${name}: ${message}`).toEqual(expected);
       }
     },
@@ -135,7 +137,7 @@ describe.each(Object.entries(countries))('a table from a spreadsheet of %s', (_,
 
 describe('JSON', () => {
   const orders = [1, 2, 3].map((order) => ({ order, pay: 5 * order, to: 'alice' }));
-  const whole = orders.map((order) => sameAs(Buffer.from(JSON.stringify(order))));
+  const whole = orders.map((order) => normalizeRecord(Buffer.from(JSON.stringify(order))));
   const lines = orders.map((order) => JSON.stringify(order));
 
   test.each([
@@ -158,8 +160,8 @@ describe('JSON', () => {
 
   test.each([
     ['orders of May\n{"order":1}\n{"order":2}\n', /not JSON: .* line 1 has orders/],
-    ['```\n{"order":1}\n```\n', /mark of a block of code/],
-    ['{\n"order":1 2\n}\n', /is no value/],
+    ['```\n{"order":1}\n```\n', /starts with a code fence/],
+    ['{\n"order":1 2\n}\n', /is malformed/],
   ])('%j is refused with the cause', async (text, cause) => {
     const path = join(temporaryFolder(), 'orders.json');
     writeFileSync(path, text);

@@ -1,4 +1,7 @@
-/** Time and randomness as ports: tests and the simulator pass their own and decide every order. */
+/**
+ * Ports for time and randomness. Tests and the simulator inject their own to control the order of
+ * events.
+ */
 import { randomBytes, randomInt } from 'node:crypto';
 
 export interface Cancellable {
@@ -6,13 +9,16 @@ export interface Cancellable {
 }
 
 export interface Clock {
-  /** Milliseconds since the Unix epoch; may jump. Only for timestamps, never for deadlines. */
+  /**
+   * Returns milliseconds since the Unix epoch. The value can jump, so use it for timestamps but
+   * never for deadlines.
+   */
   wallMs(): number;
-  /** Milliseconds that never run backwards; every deadline is counted in these. */
+  /** Returns milliseconds on a clock that never runs backwards. Use it for all deadlines. */
   monotonicMs(): number;
-  /** A delay of more than 24 days can end early. */
+  /** Schedules a callback. A delay of more than 24 days can fire early. */
   after(delayMs: number, callback: () => void): Cancellable;
-  /** Runs the callback when the messages that have already arrived have been handled. */
+  /** Runs the callback after the messages that have already arrived are handled. */
   soon(callback: () => void): void;
 }
 
@@ -21,7 +27,7 @@ export interface Random {
   bytes(count: number): Uint8Array;
 }
 
-/** Node.js fires a longer timer at once. */
+/** Node.js fires a timer with a longer delay immediately. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export const realClock: Clock = {

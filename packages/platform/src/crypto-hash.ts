@@ -1,4 +1,7 @@
-/** Old releases of Node.js lack it, and would end with a syntax error for a named import. */
+/**
+ * Re-exports `crypto.hash`. Old Node.js versions lack it, and a named import would fail there with
+ * a syntax error.
+ */
 import * as crypto from 'node:crypto';
 
 export const { hash } = crypto;

@@ -1,21 +1,25 @@
 /**
- * Keeps freed memory in the process, because frames and blocks are large and live for a moment.
+ * Makes the allocator retain freed memory, because frames and blocks are large and short-lived.
  *
- * The allocator of glibc takes each large buffer from the system and returns it when it is freed, as
- * it does with more than 128 KiB at the end of its heap. The system then clears every page again:
- * under full load that took a fifth of all processor time (`npm run bench -- peers`).
- * Both limits rise when a larger buffer is freed, and never fall (`M_MMAP_THRESHOLD` in mallopt(3)).
+ * glibc maps each large buffer separately and returns it to the kernel when it is freed. It also
+ * returns free space above 128 KiB at the top of the heap. The kernel then has to zero every page
+ * again, which costs a fifth of all CPU time under full load (`npm run bench -- peers`). Both
+ * thresholds rise when a larger buffer is freed, and never fall. See `M_MMAP_THRESHOLD` in
+ * mallopt(3).
  */
 
-/** The largest that raises the limits, less what the allocator adds to it. */
+/** The largest allocation that raises the thresholds, minus the allocator's overhead. */
 const BYTES = 32 * 1024 * 1024 - 64 * 1024;
 
 let isKept = false;
 
-/** Up to 64 MiB then stay in the process. The buffer itself costs none: it is never written. */
+/**
+ * Lets the process retain up to 64 MiB. The buffer itself uses no memory, because it is never
+ * written.
+ */
 export function keepFreedMemory(): void {
   if (isKept) return;
   isKept = true;
-  // A bundler would remove `new ArrayBuffer` as an expression without effect.
+  // A bundler would remove `new ArrayBuffer` as an expression without side effects.
   Buffer.allocUnsafeSlow(BYTES);
 }

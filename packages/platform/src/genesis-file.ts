@@ -1,11 +1,14 @@
-/** Block 0 as a file. It is binary, but people also keep it as text, as the REST API sends blocks. */
+/**
+ * Reads genesis block files. The format is binary, but users also save the text form that the REST
+ * API returns.
+ */
 import { fromBase64, fromHex, LedgerError } from '@cairn/ledger';
 import { decodeText, TextError, withoutSpaces } from './text.ts';
 
-/** Every block begins with it (`HEADER_VERSION` in the ledger), and no text does. */
+/** Every block starts with this byte (`HEADER_VERSION` in the ledger), and no text does. */
 const FIRST_BYTE = 0x01;
 
-/** Block 0 from the bytes of its file, or from their base64 or hex. Other content is not changed. */
+/** Decodes a genesis file that is in base64 or hex. Returns any other content unchanged. */
 export function genesisIn(content: Uint8Array): Uint8Array {
   if (content[0] === FIRST_BYTE) return content;
   try {

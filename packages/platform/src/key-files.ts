@@ -1,7 +1,10 @@
-/** What the files of NATS logins contain: a seed, or a JWT and a seed (`.creds`). */
+/** Parses NATS credential files, which contain either a seed or a JWT and a seed (`.creds`). */
 import { trimmed, withoutSpaces } from './text.ts';
 
-/** The line that is a seed (`SU...`), as the `nats` tool reads it. Null: none, or several. */
+/**
+ * Finds the seed line (`SU...`), as the `nats` tool does. Returns null unless there is exactly one
+ * distinct seed.
+ */
 export function seedIn(text: string): string | null {
   const seeds = text
     .split('\n')
@@ -10,7 +13,10 @@ export function seedIn(text: string): string | null {
   return new Set(seeds).size === 1 ? seeds[0]! : null;
 }
 
-/** As the NATS library needs `.creds`: no blank lines, no spaces around the others. */
+/**
+ * Normalizes a `.creds` file for the NATS library by removing blank lines and surrounding
+ * whitespace.
+ */
 export const credsIn = (text: string): string =>
   text
     .split(/[\r\n]+/)
@@ -21,6 +27,6 @@ export const credsIn = (text: string): string =>
 
 const SEED_LIKE = /^S[A-Z][A-Z2-7]{30,}$/;
 
-/** The path for a message. A seed that was given instead of the path of its file is not repeated. */
+/** Returns the path for use in a message, redacting a seed that was passed in place of a path. */
 export const shownPath = (path: string): string =>
   SEED_LIKE.test(path.trim()) ? 'the file (a seed was given instead of its path)' : path;

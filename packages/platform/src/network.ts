@@ -1,11 +1,16 @@
 /**
- * Why something outside this process does not give what it is asked for: an archive, a NATS server, a witness, a download.
+ * Classifies failed requests to external servers, such as an archive, a NATS server, a witness or a
+ * download site.
  *
- * Only this file tells the causes apart. Log, status, doctor, alerts and errors repeat its words, so none of them says that
- * a server is silent which refuses, or that a file is lost which nobody may read. It runs in browsers, too.
+ * This is the only place that distinguishes the causes. Logs, status, doctor, alerts and errors all
+ * reuse its wording, so none of them reports a refused connection as a timeout, or an unreadable
+ * file as lost. This module also runs in browsers.
  */
 
-/** Clauses for "... cannot be read: " and the like. They have few values, so a label of a metric may have them. */
+/**
+ * Clauses that complete a message such as "... cannot be read: ". There are few enough to use as
+ * metric label values.
+ */
 const causes = {
   notListening: 'no process listens there',
   hostUnknown: 'the host name is unknown',
@@ -32,17 +37,17 @@ export type Cause = keyof typeof causes;
 
 export interface Trouble {
   readonly cause: Cause;
-  /** The clause for the cause, with what the server or the system has said. */
+  /** The clause for the cause, followed by any details from the server or the operating system. */
   readonly text: string;
 }
 
-/** `detail` follows the clause, with its own punctuation. */
+/** Creates a failure. `detail` is appended to the clause and must include its own punctuation. */
 export const trouble = (cause: Cause, detail = ''): Trouble => ({
   cause,
   text: `${causes[cause]}${detail}`,
 });
 
-/** Without details, which can name addresses. */
+/** Returns the clause without details, which could reveal addresses. */
 export const clauseOf = (cause: Cause): string => causes[cause];
 
 const byCode: Readonly<Record<string, Cause>> = {
@@ -61,7 +66,7 @@ const byCode: Readonly<Record<string, Cause>> = {
   UND_ERR_BODY_TIMEOUT: 'slow',
 };
 
-/** Codes of Node.js and OpenSSL for a certificate that cannot be verified. */
+/** Matches the Node.js and OpenSSL error codes for a certificate that cannot be verified. */
 export const CERTIFICATE_CODES = /CERT|^UNABLE_TO_|^ERR_TLS_/;
 const NO_TLS_CODES = /^ERR_SSL_(WRONG_VERSION|PACKET_LENGTH|HTTP_REQUEST)|^EPROTO$/;
 
@@ -72,7 +77,9 @@ interface Failure {
   readonly cause?: unknown;
 }
 
-/** Of a socket, of TLS, or of `fetch`, whose own message says only that it failed. */
+/**
+ * Classifies an error from a socket, TLS or `fetch`. A `fetch` error has its details in `cause`.
+ */
 export function troubleOf(error: unknown): Trouble {
   const { name, code, message, cause } = Object(error) as Failure;
   if (name === 'TimeoutError') return trouble('silent');
@@ -86,7 +93,7 @@ export function troubleOf(error: unknown): Trouble {
   return trouble('other', `: ${text}`);
 }
 
-/** Of an answer whose status is neither 200 nor 206. `location`: where a redirect leads. */
+/** Classifies an HTTP status other than 200 and 206. `location` is the target of a redirect. */
 export function troubleOfStatus(status: number, location?: string | null): Trouble {
   const said = ` (status ${status})`;
   if (status >= 300 && status < 400) {
@@ -101,8 +108,9 @@ const PAGE = /^\s*<(!doctype|!--|\?xml|html|head|body|meta|script|title)/i;
 const PAGE_BEGINNING_BYTES = 256;
 
 /**
- * Of an answer with the status 200; null if it may be the file. Portals, firewalls and hosts of web applications answer so
- * in place of a file. Its beginning is looked at, too, because some servers give the type of a page to every file.
+ * Detects an HTML page in a 200 response, which captive portals, firewalls and web application
+ * hosts return instead of the file. Returns null if the body may be the file. The body is checked
+ * as well as the content type, because some servers label every file as HTML.
  */
 export function troubleOfBody(type: string | null | undefined, body: Uint8Array): Trouble | null {
   if (!/html/i.test(type ?? '')) return null;

@@ -1,9 +1,10 @@
 /**
- * `Crypto` of the ledger on node:crypto, for the hot path: the same bytes and the same verdicts as
- * noble's, 14 to 16 times faster for Ed25519 and up to 10 for SHA-256.
+ * Implements the ledger's `Crypto` with node:crypto, for the hot path. It produces the same bytes
+ * and verification results as noble, but is 14 to 16 times faster for Ed25519 and up to 10 times
+ * faster for SHA-256.
  *
- * Keys and signatures on which OpenSSL and noble could disagree are refused first by the ledger's
- * own rules: keys by `checkPublicKey`, signatures by `isCanonicalSignature`.
+ * Keys and signatures on which OpenSSL and noble could disagree are rejected first by the ledger's
+ * own rules: `checkPublicKey` for keys and `isCanonicalSignature` for signatures.
  */
 import {
   createHash,
@@ -28,10 +29,10 @@ import { hash } from './crypto-hash.ts';
 
 const HASH_BYTES = 32;
 
-// RFC 8410: the bytes before the 32 bytes of a PKCS#8 seed and of an SPKI public key.
+// The DER prefixes of a 32-byte PKCS#8 seed and a 32-byte SPKI public key (RFC 8410).
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex');
 const SPKI_PREFIX = Buffer.from('302a300506032b6570032100', 'hex');
-// The same for X25519.
+// The corresponding prefixes for X25519.
 const AGREEMENT_PKCS8_PREFIX = Buffer.from('302e020100300506032b656e04220420', 'hex');
 const AGREEMENT_SPKI_PREFIX = Buffer.from('302a300506032b656e032100', 'hex');
 
@@ -43,7 +44,10 @@ function sha256(data: Uint8Array): Uint8Array {
   return target;
 }
 
-/** A `Buffer` as result would cost 1.4 us a transaction (`npm run bench -- peers`). */
+/**
+ * Hashes to a string, because a `Buffer` result costs 1.4 us more per transaction (`npm run bench
+ * -- peers`).
+ */
 function sha256Into(data: Uint8Array, target: Uint8Array, offset: number): void {
   const text = hash('sha256', data, 'binary');
   for (let i = 0; i < HASH_BYTES; i++) target[offset + i] = text.charCodeAt(i);
@@ -74,7 +78,10 @@ function privateKeyOf(prefix: Buffer, secret: Uint8Array): KeyObject {
   return key;
 }
 
-/** For `verify` of node:crypto, also in another thread. Throws `BAD_KEY` as `createVerifier`. */
+/**
+ * Returns a key for `crypto.verify`, which can run on another thread. Throws `BAD_KEY` like
+ * `createVerifier`.
+ */
 export function keyObjectOf(publicKey: Uint8Array): KeyObject {
   const refusal = checkPublicKey(publicKey);
   if (refusal !== null) throw refusal;
@@ -96,7 +103,7 @@ function publicBytes(key: KeyObject): Uint8Array {
   return Uint8Array.from(der.subarray(SPKI_PREFIX.length));
 }
 
-/** The same bytes as a plain `Uint8Array`, so that callers never depend on Buffer. */
+/** Returns a plain `Uint8Array` view, so that callers never depend on `Buffer`. */
 function plain(buffer: Buffer): Uint8Array {
   return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length);
 }

@@ -1,4 +1,4 @@
-/** What the system says of files with secrets: who else can read them, and whether they were replaced. */
+/** Checks whether a secret file is readable by other users or has been replaced. */
 import { statSync } from 'node:fs';
 
 interface Stats {
@@ -7,22 +7,25 @@ interface Stats {
 }
 
 /**
- * As in OpenSSH, the group of a file counts only if the file is this user's own: a seed that root
- * provides (a Kubernetes secret, a systemd credential) is readable by a group, or by an access list
- * that looks like one, because this process could not read it otherwise.
+ * As in OpenSSH, group permissions count only if this user owns the file. A seed that root
+ * provides, such as a Kubernetes secret or a systemd credential, must be readable through a group
+ * (or an ACL that looks like one), or this process could not read it.
  */
 function isExposed({ mode, uid }: Stats): boolean {
   const isOwn = uid === process.getuid?.();
   return process.platform !== 'win32' && (mode & (isOwn ? 0o077 : 0o027)) !== 0;
 }
 
-/** Null if only its owner can read the file; otherwise a sentence with the remedy. */
+/** Returns a warning with the fix if other users can read the file, and null otherwise. */
 export function exposureOf(path: string, stats: Stats = statSync(path)): string | null {
   if (!isExposed(stats)) return null;
   const mode = (stats.mode & 0o777).toString(8);
   return `The key file ${path} can be read by other users (mode ${mode}); run: chmod 600 ${path}`;
 }
 
-/** A container that has only this file mounted keeps it when it is replaced outside. */
+/**
+ * Detects a file that was replaced on the host. A container that mounts only that file keeps seeing
+ * the old, unlinked one.
+ */
 export const wasReplaced = (path: string): boolean =>
   statSync(path, { throwIfNoEntry: false })?.nlink === 0;

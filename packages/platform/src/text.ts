@@ -1,15 +1,15 @@
 /**
- * Text that people give: settings, keys, lists, lines. Every place that reads such text uses this
- * file, and a test rejects another way (`test/tidy/text-readers.ts`).
+ * Decodes text that users provide: settings, keys, lists and lines. All such text must be read
+ * through this module, which `test/tidy/text-readers.ts` enforces.
  *
- * UTF-8 and UTF-16 are read, with or without a byte order mark, as editors, spreadsheets and
- * Windows PowerShell save them. Any other encoding is refused with the line and the byte, because a
- * wrong guess would change the text without a word.
+ * UTF-8 and UTF-16 are accepted, with or without a byte order mark, as saved by editors,
+ * spreadsheets and Windows PowerShell. Any other encoding is rejected with the line and byte
+ * position, because a wrong guess would silently change the text.
  */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 
-/** The message is one sentence, or two, for the author of the text. */
+/** An encoding error. The message is addressed to the author of the text. */
 export class TextError extends Error {
   override readonly name = 'TextError';
   readonly code = 'TEXT_INVALID';
@@ -18,7 +18,7 @@ export class TextError extends Error {
 
 type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be';
 
-/** `markBytes`: length of the byte order mark. */
+/** An encoding and the length of its byte order mark. */
 interface Marked {
   readonly encoding: Encoding;
   readonly markBytes: number;
@@ -28,7 +28,10 @@ const LINE_FEED = 0x0a;
 /** DOS commands such as `copy a+b c` end a text with this character. */
 const DOS_END = '\u001a';
 
-/** Without byte order mark, each line ending with a line feed. `source` is for `TextError`. */
+/**
+ * Decodes text, removing the byte order mark and converting line endings to line feeds. `source`
+ * names the text in a `TextError`.
+ */
 export function decodeText(bytes: Uint8Array, source: string): string {
   const marked = encodingOf(bytes, source);
   const content = viewFrom(bytes, marked.markBytes);
@@ -47,7 +50,10 @@ export function decodeText(bytes: Uint8Array, source: string): string {
   throw new TextError(`${source} is not text: line ${line} contains a zero byte.`);
 }
 
-/** The block of code that a text was copied with, as pages and chats mark it. Its lines keep their numbers. */
+/**
+ * Matches a Markdown code fence that was copied along with the text. Removing it preserves line
+ * numbers.
+ */
 const FENCED = /^(\s*)(`{3,}|~{3,})[^\n`]*(\n(?:.*\n)*)\2\s*$/;
 
 const withoutFence = (text: string): string => text.replace(FENCED, '$1$3');
@@ -58,13 +64,19 @@ const INVISIBLE = String.raw`[\s\u0000-\u001f\u00ad\u180e\u200b-\u200f\u202a-\u2
 const atEnds = new RegExp(`^${INVISIBLE}+|${INVISIBLE}+$`, 'g');
 const anywhere = new RegExp(INVISIBLE, 'g');
 
-/** Without spaces at both ends, also those that `trim` leaves, such as a zero-width space. */
+/** Trims whitespace, including characters that `trim` keeps, such as a zero-width space. */
 export const trimmed = (text: string): string => text.replace(atEnds, '');
 
-/** A key or hash as it was copied from a page, a mail or a table: without spaces of any kind. */
+/**
+ * Removes all whitespace and invisible characters from a key or hash that was copied from a web
+ * page, an email or a table.
+ */
 export const withoutSpaces = (text: string): string => text.replace(anywhere, '');
 
-/** Undefined if nothing is left. `docker --env-file` leaves the ends of Windows lines. */
+/**
+ * Returns a trimmed environment variable, or undefined if it is empty. Trimming is needed because
+ * `docker --env-file` keeps Windows line endings.
+ */
 export function variableIn(
   environment: Readonly<Record<string, string | undefined>>,
   name: string,
@@ -74,9 +86,9 @@ export function variableIn(
 }
 
 /**
- * A stream as UTF-8, whole lines at a time, without byte order marks at the beginning of lines:
- * files that were joined have several. All other bytes that are UTF-8 already are passed on
- * unchanged. Carriage returns become line feeds only where the whole text has no line feed.
+ * Converts a stream to UTF-8 chunks that contain whole lines. Removes byte order marks at the start
+ * of any line, because concatenated files have several. All other valid UTF-8 passes through
+ * unchanged. Carriage returns become line feeds only if the whole text has no line feed.
  */
 export async function* textParts(
   chunks: AsyncIterable<Buffer>,
@@ -102,7 +114,7 @@ export async function* textParts(
   else if (last.length > 0) yield withoutInnerMarks(last, firstLine);
 }
 
-/** The mark of the first line was removed when its encoding was found. */
+/** The first line's byte order mark was already removed during encoding detection. */
 function withoutInnerMarks(lines: Buffer, firstLine: number): Buffer {
   const isFound = lines.includes('\n\ufeff') || (firstLine > 1 && lines.indexOf('\ufeff') === 0);
   return isFound ? Buffer.from(`${lines}`.replace(/^\ufeff/gm, '')) : lines;
@@ -111,7 +123,7 @@ function withoutInnerMarks(lines: Buffer, firstLine: number): Buffer {
 const joined = (parts: readonly Buffer[]): Buffer =>
   parts.length === 1 ? parts[0]! : Buffer.concat(parts);
 
-/** The same text in UTF-8; bytes that are not UTF-16 are passed on as they are. */
+/** Converts UTF-16 to UTF-8. Passes any other input through unchanged. */
 async function* inUtf8(
   chunks: AsyncIterable<Buffer>,
   source: string,
@@ -122,7 +134,7 @@ async function* inUtf8(
   for await (const chunk of chunks) {
     const bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
     rest = Buffer.alloc(0);
-    // A mark or a signature may arrive in pieces.
+    // A byte order mark or file signature may be split across chunks.
     if (marked === null && bytes.length < 4 && !bytes.includes(LINE_FEED)) {
       rest = bytes;
       continue;
@@ -147,11 +159,11 @@ async function* inUtf8(
   yield encoding === 'utf-8' ? content : Buffer.from(fromUtf16(content, encoding));
 }
 
-/** Where the last whole character of the bytes ends. */
+/** Returns the offset at which the last complete UTF-16 character ends. */
 function wholeUnits(bytes: Buffer, encoding: Encoding): number {
   const even = bytes.length - (bytes.length % 2);
   const last = even === 0 ? 0 : bytes[encoding === 'utf-16le' ? even - 1 : even - 2]!;
-  // The first half of a pair of surrogates.
+  // Exclude a trailing high surrogate.
   return (last & 0xfc) === 0xd8 ? even - 2 : even;
 }
 
@@ -161,7 +173,7 @@ function fromUtf16(bytes: Buffer, encoding: Encoding): string {
   return littleEndian.toString('utf16le') + (even.length < bytes.length ? '\ud800' : '');
 }
 
-/** Half a character at the end becomes a lone surrogate, too. */
+/** Throws on a lone surrogate, which is also how `fromUtf16` marks a truncated last character. */
 function wellFormed(text: string, source: string, firstLine: number): string {
   const lone = /[\ud800-\udbff](?![\udc00-\udfff])|(?<![\ud800-\udbff])[\udc00-\udfff]/.exec(text);
   if (lone === null) return text;
@@ -169,12 +181,12 @@ function wellFormed(text: string, source: string, firstLine: number): string {
 }
 
 const cutOff = (source: string, line: number): TextError =>
-  new TextError(`${source} is damaged UTF-16 text: line ${line} contains half a character.`);
+  new TextError(`${source} is not valid UTF-16: line ${line} contains an incomplete character.`);
 
 const viewFrom = ({ buffer, byteOffset, length }: Uint8Array, start: number): Buffer =>
   Buffer.from(buffer, byteOffset + start, length - start);
 
-/** How other contents begin, as Latin-1. */
+/** The signatures of unsupported file types, as Latin-1. */
 const foreignContents: readonly (readonly [begins: string, is: string])[] = [
   ['PK\x03\x04', 'a ZIP archive, or a document such as .xlsx'],
   ['\x1f\x8b', 'gzip data'],
@@ -206,14 +218,17 @@ function encodingOf(bytes: Uint8Array, source: string): Marked {
   return { encoding: unmarkedUtf16(bytes) ?? 'utf-8', markBytes: 0 };
 }
 
-/** Enough to tell encodings apart. */
+/** A sample of this size is enough to distinguish encodings. */
 const SAMPLE_BYTES = 4096;
-/** No text has these, so a wrong reading shows: controls and code points without a character. */
+/**
+ * Control characters and unassigned code points do not occur in text, so they reveal a wrong guess.
+ */
 const impossible = /(?![\t\n\f\r])[\p{Cc}\p{Cn}\p{Co}\p{Cs}]/u;
 
 /**
- * UTF-16 without a mark is unmistakable if the zero bytes of its ASCII characters make sense in one
- * order only. UTF-8 may contain zero bytes too, so there most characters must have one.
+ * Detects UTF-16 without a byte order mark, which is unambiguous if the zero bytes of its ASCII
+ * characters make sense in only one byte order. UTF-8 can also contain zero bytes, so if the sample
+ * is valid UTF-8, most characters must have one.
  */
 function unmarkedUtf16(bytes: Uint8Array): Encoding | null {
   const sample = viewFrom(bytes, 0).subarray(0, SAMPLE_BYTES);
@@ -228,7 +243,10 @@ function unmarkedUtf16(bytes: Uint8Array): Encoding | null {
   return null;
 }
 
-/** The bytes may end within a character of UTF-8, because a stream and a sample are cut anywhere. */
+/**
+ * Drops an incomplete UTF-8 character at the end, because chunks and samples are cut at arbitrary
+ * offsets.
+ */
 function withoutCutCharacter(bytes: Buffer): Buffer {
   for (let count = 1; count < 4 && count <= bytes.length; count++) {
     const byte = bytes[bytes.length - count]!;
@@ -253,12 +271,15 @@ function requireUtf8(bytes: Buffer, source: string, firstLine: number): void {
   const value = bytes[at]!.toString(16).toUpperCase().padStart(2, '0');
   const where = `line ${line}, byte ${at - start + 1} (0x${value})`;
   if (bytes.length - at < 4 && isBeginningOfCharacter(bytes.subarray(at))) {
-    throw new TextError(`${source} ends in the middle of a character: ${where}. It was cut off.`);
+    throw new TextError(`${source} ends in the middle of a character: ${where}. It was truncated.`);
   }
   throw new TextError(`${source} is not UTF-8 text: ${where}. Save it as UTF-8.`);
 }
 
-/** Length of the character that begins with this byte; 0 if none does. */
+/**
+ * Returns the length of the UTF-8 character that starts with this byte, or 0 if the byte cannot
+ * start one.
+ */
 function characterBytes(first: number): number {
   if (first < 0x80) return 1;
   if (first < 0xc2 || first > 0xf4) return 0;

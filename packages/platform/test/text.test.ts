@@ -103,7 +103,7 @@ describe('other content is refused by name, with line and byte', () => {
     [
       'UTF-16 that was cut off',
       utf16le('\ufeffa\nb😀').subarray(0, 10),
-      /line 2 contains half a character/,
+      /line 2 contains an incomplete character/,
     ],
   ];
 

@@ -1,6 +1,6 @@
 /**
- * The failure of a command: one sentence, a stable code, an exit code. An error without a code is a bug and
- * is reported as one, without a stack trace.
+ * Describes why a command failed: a message, a stable error code and an exit code. An error without
+ * a code is a bug, and is reported as an internal error without a stack trace.
  */
 import type { StoreErrorCode } from '@cairn/store';
 import { adviceFor, CairnError, exitCodeOfError, exitCodes } from '@cairn/transport';
@@ -50,7 +50,7 @@ export const refused = (message: string): CommandError =>
 export const notFound = (message: string): CommandError =>
   new CommandError('NOT_FOUND', exitCodes.notFound, message);
 
-/** The directory of a local cluster is not as the command needs it. */
+/** Reports that the cluster directory is not in the state that the command requires. */
 export const clusterMismatch = (message: string): CommandError =>
   new CommandError('CLUSTER_MISMATCH', exitCodes.refused, message);
 
@@ -88,7 +88,7 @@ function withFullStop(text: string): string {
   return /[.!?]$/.test(text) ? text : `${text}.`;
 }
 
-/** Capitalises a leading article: the ledger words its messages as parts of sentences. */
+/** Capitalizes a leading article, because ledger messages are sentence fragments. */
 const capitalised = (text: string): string => text.replace(/^an? /, (word) => `A${word.slice(1)}`);
 
 const systemReasons: Readonly<Record<string, string>> = {
@@ -112,7 +112,7 @@ function sentenceOf({ refusal: { error } }: CairnError): string {
   return `${withFullStop(capitalised(error.message))}${known}${adviceFor(error)}`;
 }
 
-/** Errors of this command, of other packages, of the store and of the system. */
+/** The fields of errors from commands, other packages, the store and the operating system. */
 interface Thrown extends Partial<Failure> {
   readonly name?: string;
   readonly syscall?: string;
@@ -126,7 +126,7 @@ export function describeFailure(error: unknown): Failure {
   const thrown = Object(error) as Thrown;
   const { name, code, exitCode, syscall, path, message = String(error) } = thrown;
   if (code !== undefined && exitCode !== undefined) return { code, exitCode, message };
-  // By its name, because importing the class would load the database and make every command slow.
+  // Match by name, because importing the class would load LMDB and slow down every command.
   if (code !== undefined && name === 'StoreError') {
     return { code, exitCode: storeExitCodes[code as StoreErrorCode], message };
   }

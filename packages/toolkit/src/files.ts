@@ -1,4 +1,7 @@
-/** Writes files atomically, and secrets so that only their owner can read them. */
+/**
+ * Reads and writes files with user-friendly errors. Writes are atomic, and secrets are readable
+ * only by their owner.
+ */
 import {
   accessSync,
   closeSync,
@@ -23,7 +26,7 @@ import { giveTo, writeWhole } from '@cairn/store/whole-file';
 import { exitCodes } from '@cairn/transport';
 import { CommandError, systemReason } from './errors.ts';
 
-/** A sentence with exit code 3 (not there), 1 (not readable) or 2 (not text). */
+/** Creates an error with exit code 3 (missing file), 1 (unreadable file) or 2 (invalid text). */
 export function readError(path: string, error: unknown): CommandError {
   if (error instanceof TextError) {
     return new CommandError('FILE_UNREADABLE', exitCodes.usage, error.message);
@@ -42,7 +45,7 @@ export function readFileOrFail(path: string): Buffer {
   }
 }
 
-/** The text of a file that people write. Throws `FILE_UNREADABLE`, also for other encodings. */
+/** Reads a user-edited text file. Throws `FILE_UNREADABLE` if it cannot be read or decoded. */
 export function readTextOrFail(path: string): string {
   const bytes = readFileOrFail(path);
   try {
@@ -52,7 +55,10 @@ export function readTextOrFail(path: string): string {
   }
 }
 
-/** Without the ending. Hidden files belong to editors and systems, as for `*.yaml` in a shell. */
+/**
+ * Returns the sorted names of the files with this extension, without the extension. Like a shell
+ * glob, skips hidden files, which belong to editors and the operating system.
+ */
 export function listFileStems(folder: string, ending: string): string[] {
   if (!existsSync(folder) || !statSync(folder).isDirectory()) return [];
   return readdirSync(folder)
@@ -61,7 +67,10 @@ export function listFileStems(folder: string, ending: string): string[] {
     .sort();
 }
 
-/** Not with `recursive`: Node.js never returns where the system refuses them, as in /proc. */
+/**
+ * Creates a directory and its parents. Avoids the `recursive` option, with which Node.js hangs
+ * where directories cannot be created, as in /proc.
+ */
 export function makeDirectory(path: string, mode = 0o777): void {
   if (existsSync(path)) return;
   makeDirectory(dirname(path));
@@ -75,30 +84,36 @@ export function makeDirectory(path: string, mode = 0o777): void {
   }
 }
 
-/** Replaces the file in one step: readers see the old content or the new. */
+/** Replaces the file atomically: readers see either the old content or the new. */
 export function writeFileAtomically(
   path: string,
   content: string | Uint8Array,
   mode = 0o644,
 ): void {
-  writing(path, () => {
+  withWriteErrors(path, () => {
     makeDirectory(dirname(path));
     writeWhole(path, content, { mode });
   });
 }
 
-/** What file systems answer that cannot rename. Others say with these codes that they do not allow it. */
+/** The error codes of file systems that do not support or do not allow renaming. */
 const CANNOT_RENAME: readonly (string | undefined)[] = ['ENOSYS', 'ENOTSUP', 'EPERM', 'EINVAL'];
 
-/** Mounted buckets refuse to rename. They show a file only once it is closed, so it can be written under its name. */
+/**
+ * Detects mounted object storage, which cannot rename. A file appears there only once it is closed,
+ * so it is safe to write under its final name.
+ */
 export function isRenameUnsupported(error: unknown): boolean {
   const { code, syscall } = error as NodeJS.ErrnoException;
   return syscall === 'rename' && CANNOT_RENAME.includes(code);
 }
 
-/** A file is replaced in one step, also behind a link; a pipe or device is written to. */
+/**
+ * Replaces a regular file atomically, following symbolic links. Writes directly to a pipe or
+ * device.
+ */
 export function writeOutputFile(path: string, content: Uint8Array): void {
-  writing(path, () => {
+  withWriteErrors(path, () => {
     const present = statSync(path, { throwIfNoEntry: false });
     if (present !== undefined && !present.isFile()) return writeFileSync(path, content);
     try {
@@ -110,16 +125,18 @@ export function writeOutputFile(path: string, content: Uint8Array): void {
   });
 }
 
-/** As `writeFileAtomically`, and on disk when it returns: a power cut leaves the file whole. */
+/**
+ * Like `writeFileAtomically`, but also syncs to disk, so that the file survives a power failure.
+ */
 export function writeDurably(path: string, content: string | Uint8Array, mode = 0o644): void {
-  writing(path, () => {
+  withWriteErrors(path, () => {
     makeDirectory(dirname(path));
     writeWhole(path, content, { mode, flush: true });
     syncFile(dirname(path));
   });
 }
 
-/** Also for a directory, which knows the names of its files. */
+/** Syncs a file, or the entries of a directory. */
 export function syncFile(path: string): void {
   const file = openSync(path, 'r');
   fsyncSync(file);
@@ -127,20 +144,22 @@ export function syncFile(path: string): void {
 }
 
 /**
- * Changes the file itself, because a container that was given only this file keeps the old one when
- * it is replaced. Readers find the old text or the new one: one write makes the change, and spaces
- * fill up what is longer now. After a power cut `readInPlaceFile` finds the new text beside the file, and
- * `finishInPlaceWrite` puts it in place.
+ * Overwrites the file without replacing its inode, because a container that mounts only this file
+ * would keep seeing the old one. Readers see either the old text or the new, because a single write
+ * makes the change and pads shorter text with spaces.
+ *
+ * The new text is first saved next to the file. After a power failure, `readInPlaceFile` reads that
+ * copy and `finishInPlaceWrite` completes the write.
  */
 export function writeInPlace(path: string, text: string): void {
   const next = nextOf(path);
-  // It is missing, or another user has made it in a directory of this one.
+  // The file is missing, or another user created it in this user's directory.
   if (!isAccessible(path, constants.W_OK)) {
     rmSync(next, { force: true });
     return writeFileAtomically(path, text);
   }
   writeDurably(next, text);
-  writing(path, () => {
+  withWriteErrors(path, () => {
     const file = openSync(path, 'r+');
     try {
       const bytes = Buffer.from(text);
@@ -166,18 +185,18 @@ export function isAccessible(path: string, mode: number): boolean {
 
 const nextOf = (path: string): string => `${path}.next`;
 
-/** For the next process that may write the file, if the one before was killed. */
+/** Completes a `writeInPlace` call whose process was killed. */
 export function finishInPlaceWrite(path: string): void {
   if (existsSync(nextOf(path))) writeInPlace(path, readTextOrFail(nextOf(path)));
 }
 
-/** The text of a file that `writeInPlace` writes. Null: there is none. */
+/** Reads a file written by `writeInPlace`. Returns null if it does not exist. */
 export function readInPlaceFile(path: string): string | null {
   const present = [nextOf(path), path].find((each) => existsSync(each));
   return present === undefined ? null : readTextOrFail(present);
 }
 
-function writing(path: string, write: () => void): void {
+function withWriteErrors(path: string, write: () => void): void {
   try {
     write();
   } catch (error) {
@@ -187,7 +206,7 @@ function writing(path: string, write: () => void): void {
   }
 }
 
-/** Writes what would be lost otherwise to a temporary file, and returns its path. */
+/** Saves content that would otherwise be lost to a temporary file, and returns the path. */
 export function saveToTempFile(name: string, content: string | Uint8Array): string {
   const path = join(mkdtempSync(join(tmpdir(), 'cairn-typed-')), name);
   writeFileSync(path, content, { mode: 0o600 });

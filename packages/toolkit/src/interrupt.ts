@@ -1,8 +1,8 @@
-/** Ctrl-C as a promise, for work that cannot look at a signal itself. */
+/** Handles Ctrl-C for work that does not accept an abort signal. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { interrupted } from './errors.ts';
 
-/** The work's result, or a rejection with exit code 130 at once when the signal is aborted. */
+/** Returns the result of `work`, or rejects with exit code 130 as soon as the signal is aborted. */
 export async function unlessInterrupted<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
   if (signal.aborted) {
     work.catch(() => {});

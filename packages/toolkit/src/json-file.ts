@@ -1,9 +1,12 @@
-/** JSON files that people may have edited, or that a program has saved anew. */
+/** Parses JSON files that a user may have edited or an application may have reformatted. */
 import { parseEditedJson } from '@cairn/ledger';
 import { describeIssues, linesOfValues, parseAsMeant } from '@cairn/orderer/settings';
 import type { z } from 'zod';
 
-/** The value in the text of a file. `refuse` makes the error of a sentence that names the file and what is wrong. */
+/**
+ * Parses and validates the text. On failure, passes `refuse` a message that names the file and the
+ * problem, and throws the result.
+ */
 export function parseJsonFile<Schema extends z.ZodType>(
   path: string,
   text: string,

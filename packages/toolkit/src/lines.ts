@@ -1,12 +1,12 @@
-/** A stream of bytes as its lines, without decoding them: what is submitted is exactly what stands in the file. */
+/** Splits a byte stream into lines without decoding it, so that each line keeps its exact bytes. */
 
 const LINE_FEED = 0x0a;
 const CARRIAGE_RETURN = 0x0d;
 
 export interface Line {
-  /** From 1, as editors count. */
+  /** The line number, starting at 1. */
   readonly number: number;
-  /** Without the line end. */
+  /** The content, without the line ending. */
   readonly bytes: Buffer;
 }
 

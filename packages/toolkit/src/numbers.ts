@@ -2,18 +2,18 @@
 
 const wholeNumber = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 });
 
-/** 1234567 as 1,234,567. */
+/** Formats 1234567 as `1,234,567`. */
 export const formatNumber = (value: number): string => wholeNumber.format(value);
 
-/** `1 block`, `2 blocks`. */
+/** Formats a count with its noun: `1 block`, `2 blocks`. */
 export const formatCount = (count: number, noun: string): string =>
   `${formatNumber(count)} ${noun}${count === 1 ? '' : 's'}`;
 
-/** `block 7`, `blocks 7 to 9`. */
+/** Formats a range with its noun: `block 7`, `blocks 7 to 9`. */
 export const formatRange = (noun: string, first: number, last: number): string =>
   first === last ? `${noun} ${first}` : `${noun}s ${first} to ${last}`;
 
-/** 1073741824 as `1.0 GiB`. */
+/** Formats 1073741824 as `1.0 GiB`. */
 export function formatBytes(bytes: number): string {
   const units = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
   const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));

@@ -1,17 +1,17 @@
-/** The one way in which commands wait for others: they look again. */
+/** Polling and retry helpers, which commands use for all waiting. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CairnError, type ErrorCode } from '@cairn/transport';
 
-export interface Looking {
+export interface PollOptions {
   readonly everyMs?: number;
   readonly signal?: AbortSignal;
 }
 
-/** Returns the first result that is not null; null if there is none within `timeoutMs`. */
+/** Polls until `look` returns a non-null result. Returns null after `timeoutMs`. */
 export async function until<Result>(
   timeoutMs: number,
   look: () => Promise<Result | null>,
-  { everyMs = 100, signal }: Looking = {},
+  { everyMs = 100, signal }: PollOptions = {},
 ): Promise<Result | null> {
   const deadlineMs = performance.now() + timeoutMs;
   for (;;) {
@@ -21,12 +21,14 @@ export async function until<Result>(
   }
 }
 
-/** Repeats a request that is refused with this code. The last refusal is thrown after `timeoutMs`. */
+/**
+ * Retries a request while it fails with this error code. Throws the last error after `timeoutMs`.
+ */
 export async function retryOnCode<Result>(
   code: ErrorCode,
   timeoutMs: number,
   request: () => Promise<Result>,
-  { everyMs = 100, signal }: Looking = {},
+  { everyMs = 100, signal }: PollOptions = {},
 ): Promise<Result> {
   const deadlineMs = performance.now() + timeoutMs;
   for (;;) {

@@ -1,8 +1,8 @@
-/** Reads the log of a channel over HTTP, with bounded answers. */
+/** Reads a channel's transparency log over HTTP, with limits on response size and time. */
 import type { LightFetch } from '@cairn/client/verification';
 import { cairnError } from '@cairn/transport';
 
-/** Each `update` begins with the next server, and one that does not answer is passed over. */
+/** Starts each `update` with the next server in turn, and skips servers that fail. */
 export function fetchFromAny(logs: readonly LightFetch[]): LightFetch {
   let first = -1;
   return async (request) => {
@@ -19,10 +19,10 @@ export function fetchFromAny(logs: readonly LightFetch[]): LightFetch {
   };
 }
 
-/** More than the proof of the largest config block has. */
+/** Exceeds the size of the proof of the largest config block. */
 const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
 
-/** The whole answer, of a size and within a time that no server decides. */
+/** Fetches a whole response, with size and time limits that the server cannot influence. */
 export async function boundedGet(
   url: string,
   timeoutMs: number,
@@ -36,10 +36,10 @@ export async function boundedGet(
   for await (const chunk of body ?? []) {
     size += chunk.length;
     if (size > ANSWER_BYTES_MAX) {
-      throw cairnError('BAD_REPLY', { message: `${url} answers with over 16 MiB.` });
+      throw cairnError('BAD_REPLY', { message: `The response from ${url} exceeds 16 MiB.` });
     }
     chunks.push(chunk);
   }
-  // A response with the status 204 or 304 cannot be made with a body, even an empty one.
+  // A `Response` with status 204 or 304 cannot have a body, not even an empty one.
   return new Response(body && new Uint8Array(Buffer.concat(chunks)), { status, headers: given });
 }

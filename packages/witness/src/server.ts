@@ -1,6 +1,6 @@
 /**
- * What a witness serves: `/<hash of the origin>/checkpoint` (C2SP `tlog-witness`), and `/healthz`. Anyone
- * may read it, pages of other origins included.
+ * The HTTP server of a witness. It serves `/<hash of the origin>/checkpoint` (C2SP `tlog-witness`)
+ * and `/healthz`. Both are public and allow cross-origin requests.
  */
 import { createServer, type Server } from 'node:http';
 import { toHex, utf8 } from '@cairn/ledger';
@@ -17,7 +17,7 @@ export interface Answer {
 const CONNECTIONS_MAX = 1_000;
 const limits = { maxHeaderSize: 8_192, headersTimeout: 5_000, requestTimeout: 10_000 };
 
-/** Where the newest signed checkpoint of a log is. */
+/** Returns the URL path of the latest cosigned checkpoint of a log. */
 export const checkpointPath = (origin: string): string =>
   `/${toHex(nodeCrypto.sha256(utf8(origin)))}/checkpoint`;
 
@@ -33,7 +33,7 @@ export const jsonAnswer = (status: number, value: unknown): Answer => ({
   body: `${JSON.stringify(value)}\n`,
 });
 
-/** `answer` returns null for paths that do not exist. */
+/** Starts the server. `answer` returns null for an unknown path. */
 export async function serveWitness(
   { host, port }: { readonly host: string; readonly port: number },
   answer: (path: string) => Answer | null,
@@ -56,7 +56,7 @@ export async function serveWitness(
   server.maxConnections = CONNECTIONS_MAX;
   await new Promise<void>((resolve, reject) => {
     server.once('error', (error) => {
-      const sentence = `Nothing can listen on ${host}:${port} (${systemReason(error)}): correct --host and --port.`;
+      const sentence = `Cannot listen on ${host}:${port} (${systemReason(error)}). Check --host and --port.`;
       reject(unavailable('PORT_IN_USE', sentence));
     });
     server.listen(port, host, resolve);

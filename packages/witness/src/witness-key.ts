@@ -1,6 +1,6 @@
 /**
- * The key of a witness: made at its first start, with a name that never changes, because the key id in
- * each signature contains it.
+ * Manages a witness's key, which is generated on first start. The key's name never changes, because
+ * the key id in every signature is derived from it.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -23,24 +23,27 @@ import { makeDirectory, readTextOrFail, usageError, writeDurably } from '@cairn/
 export interface WitnessKey {
   readonly name: string;
   readonly signer: Signer;
-  /** The public key as clients take it: `name+id+base64`. */
+  /** The public key in the form that clients accept: `name+id+base64`. */
   readonly vkey: string;
-  /** Made now, so that clients do not know it yet. */
+  /** Whether the key was just generated, so that clients do not know it yet. */
   readonly isNew: boolean;
 }
 
 const SEED_BYTES = 32;
-/** Names of voters and logs begin so. The proofs of a ledger have a check over all their lines. */
+/**
+ * The name prefix reserved for voters and logs. Proof verification checks every signature line with
+ * this prefix.
+ */
 export const VOTERS = 'cairn/';
 
-export function openWitnessKey(directory: string, wished: string | undefined): WitnessKey {
+export function openWitnessKey(directory: string, requested: string | undefined): WitnessKey {
   const seedFile = join(directory, 'witness.nk');
   const publicFile = join(directory, 'witness.vkey');
   const known = existsSync(publicFile) ? withoutSpaces(readTextOrFail(publicFile)) : null;
-  const name = known === null ? (wished ?? hostname()) : known.split('+')[0]!;
-  if (wished !== undefined && wished !== name) {
+  const name = known === null ? (requested ?? hostname()) : known.split('+')[0]!;
+  if (requested !== undefined && requested !== name) {
     throw usageError(
-      `The witness in ${directory} is called ${name}. Another name needs a new key: use another --data.`,
+      `The witness in ${directory} is called ${name}. A different name requires a new key, so use a different --data directory.`,
     );
   }
   const isNew = !existsSync(seedFile);
@@ -53,7 +56,7 @@ export function openWitnessKey(directory: string, wished: string | undefined): W
   const vkey = vkeyOf(name, signer);
   if (known === null) writeDurably(publicFile, `${vkey}\n`);
   else if (known !== vkey) {
-    throw usageError(`${publicFile} does not belong to the key in ${seedFile}.`);
+    throw usageError(`${publicFile} does not match the key in ${seedFile}.`);
   }
   return { name, signer, vkey, isNew };
 }
@@ -66,6 +69,6 @@ function requireName(name: string): void {
   const isUsable = !(parseNoteKey(nodeCrypto, vkey) instanceof LedgerError);
   if (isUsable && !name.startsWith(VOTERS)) return;
   throw usageError(
-    `--name: a witness cannot be called ${JSON.stringify(name)}. Take an address such as witness.example/ledger, without spaces and "+", that does not begin with "${VOTERS}".`,
+    `--name ${JSON.stringify(name)} is not a valid witness name. Use an address such as witness.example/ledger. It must not contain spaces or "+", or start with "${VOTERS}".`,
   );
 }

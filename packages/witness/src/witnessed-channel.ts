@@ -1,11 +1,11 @@
 /**
- * One channel of a witness: a light client that signs what it has verified.
+ * Witnesses one channel: a light client that cosigns the checkpoints it has verified.
  *
- *   <channel>-<channel id>.json       state of the light client, and the newest checkpoint that was signed
- *   <channel>-<channel id>.evidence   of a fork; while it exists, nothing is signed
+ *   <channel>-<channel id>.json       light client state and the latest cosigned checkpoint
+ *   <channel>-<channel id>.evidence   evidence of a fork; nothing is signed while it exists
  *
- * Invariants: a signature leaves only after it is on disk. A later signature never has a smaller size, an
- * earlier time, or another history.
+ * Invariants: a signature is served only after it is on disk. A later signature never has a smaller
+ * size, an earlier time or a different history.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -48,11 +48,14 @@ export interface WitnessedChannelOptions {
   readonly channelId: string;
   readonly directory: string;
   readonly key: WitnessKey;
-  /** No state was given for the first start. */
+  /** Whether no trusted state was given for the first start. */
   readonly beginsAtGenesis: boolean;
-  /** Goes on from the state of an earlier one; null: from what was given, or from block 0. */
+  /**
+   * Opens a light client from saved state. With null, starts from the given trusted state or from
+   * the genesis block.
+   */
   readonly openLight: (state: string | null) => LightClient | Promise<LightClient>;
-  /** Unix time in milliseconds. */
+  /** Returns the Unix time in milliseconds. */
   readonly now: () => number;
 }
 
@@ -72,13 +75,15 @@ export class WitnessedChannel {
   readonly #light: LightClient;
   readonly #stateFile: string;
   readonly #evidenceFile: string;
-  /** Null until a checkpoint was signed with this key. */
+  /** Null until a checkpoint has been signed with this key. */
   #signed: Signed | null = null;
-  /** The checkpoint as it was verified; it is signed once. */
+  /** The last verified checkpoint, kept so that each checkpoint is signed only once. */
   #source = '';
-  /** Keys of the voters in block 0, where this witness begins; null if it begins later. */
+  /**
+   * The keys of the genesis voters, if this witness starts from the genesis block. Otherwise null.
+   */
   #firstKeys: string | null = null;
-  /** What this process read or wrote last. */
+  /** The content of the state file when this process last read or wrote it. */
   #stateText: string | null = null;
 
   private constructor(options: WitnessedChannelOptions, light: LightClient, files: string) {
@@ -105,29 +110,31 @@ export class WitnessedChannel {
     const opened = new WitnessedChannel(options, await openLight(state.light), files);
     opened.#stateText = text;
     const verifier = nodeCrypto.createVerifier(key.signer.publicKey);
-    // Null after the loss of the key.
+    // The result is null if the key was lost and regenerated.
     const own = cosignatureOf({ name: key.name, verifier }, checkpoint);
     if (own !== null) opened.#signed = { checkpoint, own };
     return opened;
   }
 
-  /** The newest checkpoint with the signature of this witness, which is on disk. */
+  /** The latest checkpoint that this witness has signed and saved to disk. */
   get signed(): SignedCheckpoint | null {
     return this.#signed?.checkpoint ?? null;
   }
 
-  /** Verifies and signs the newest checkpoint. Rejects as `LightClient.update` does. */
+  /**
+   * Verifies and signs the latest checkpoint. Rejects with the same errors as `LightClient.update`.
+   */
   async update(): Promise<CertifiedHead> {
     const { channel } = this.#options;
     if (existsSync(this.#evidenceFile)) {
-      throw cairnError('FORKED', { channel, message: this.#forkedSentence() });
+      throw cairnError('FORKED', { channel, message: this.#forkMessage() });
     }
     const head = await this.#light.update().catch((error: unknown) => {
       if (!(error instanceof ForkError)) throw error;
       writeDurably(this.#evidenceFile, error.evidence);
-      throw cairnError('FORKED', { channel, message: this.#forkedSentence() }, error);
+      throw cairnError('FORKED', { channel, message: this.#forkMessage() }, error);
     });
-    if (this.#firstKeys !== null) this.#requireFirst(this.#firstKeys);
+    if (this.#firstKeys !== null) this.#requireGenesisVoters(this.#firstKeys);
     const checkpoint = this.#light.checkpoint!;
     const source = formatNote(checkpoint);
     if (source !== this.#source) this.#sign(checkpoint);
@@ -135,26 +142,29 @@ export class WitnessedChannel {
     return head;
   }
 
-  /** Keys that were replaced could lead a new witness from block 0 to another history. */
-  #requireFirst(keys: string): void {
+  /**
+   * Requires a trusted state once the voters have changed. Retired keys could otherwise lead a new
+   * witness from the genesis block onto a forged history.
+   */
+  #requireGenesisVoters(keys: string): void {
     const { channel } = this.#options;
     if (this.#signed !== null || keysOf(this.#light) === keys) return;
-    const message = `${channel} has exchanged voters since block 0, so a new witness begins with --state FILE: an administrator's \`cairn channel info -c ${channel} --state\` writes it.`;
+    const message = `The voters of ${channel} have changed since the genesis block, so a new witness needs --state FILE. An administrator can create the file with \`cairn channel info -c ${channel} --state\`.`;
     throw cairnError('PIN_NEEDED', { channel, message });
   }
 
-  #forkedSentence(): string {
-    return `${this.#options.channel}: a majority of its voters signed two histories. Nothing more is signed while ${this.#evidenceFile} exists, which proves it.`;
+  #forkMessage(): string {
+    return `${this.#options.channel}: a majority of the voters signed two histories that conflict. The evidence is in ${this.#evidenceFile}. The witness will not sign while that file exists.`;
   }
 
   #sign(checkpoint: SignedCheckpoint): void {
     const { key, now } = this.#options;
     const before = this.#signed;
     if (before !== null) requireLater(before.checkpoint, checkpoint);
-    // A clock that was set back must not make this statement older than the last one.
+    // If the clock was set back, the new signature must still not be older than the last one.
     const timeS = Math.max(Math.floor(now() / 1000), before?.own.timeS ?? 0);
     const own = cosign(key.signer, key.name, checkpoint, timeS);
-    // While voters are exchanged, some clients know the previous ones, and some the next.
+    // During a membership change, some clients know the old voters and others know the new ones.
     const { certifiedTrust, trust } = this.#light;
     const cosigners = [...certifiedTrust.cosigners, ...trust.cosigners];
     const note = formatCheckpoint(checkpoint, [
@@ -162,18 +172,20 @@ export class WitnessedChannel {
       noteSignatureOf(nodeCrypto, own),
     ]);
     const text = `${JSON.stringify({ version: 1, light: this.#light.state, checkpoint: note })}\n`;
-    this.#requireAlone();
+    this.#requireSoleWriter();
     writeDurably(this.#stateFile, text);
     this.#stateText = text;
     this.#signed = { checkpoint: orThrow(parseCheckpoint(note)), own };
   }
 
-  /** Two processes with one key could sign different sizes at one time. */
-  #requireAlone(): void {
+  /**
+   * Detects a second process with the same key, which could sign a different size at the same time.
+   */
+  #requireSoleWriter(): void {
     const present = existsSync(this.#stateFile) ? readTextOrFail(this.#stateFile) : null;
     if (present === this.#stateText) return;
     throw refused(
-      `${this.#stateFile} was changed by another process, so nothing is signed. End the other witness, and start this one again.`,
+      `Another process changed ${this.#stateFile}, so nothing was signed. Stop the other witness and restart this one.`,
     );
   }
 }
@@ -191,7 +203,10 @@ function requireLater(before: SignedCheckpoint, next: SignedCheckpoint): void {
   assert(isSame, 'a witness signs one root for each size');
 }
 
-/** The valid signatures of the log and of voters. Servers can add any other lines, which stay here. */
+/**
+ * Returns the valid signatures of the log and the voters. Drops any other lines, which a server
+ * could have added.
+ */
 function verifiedLines(
   cosigners: readonly Cosigner[],
   checkpoint: SignedCheckpoint,
@@ -213,7 +228,7 @@ function verifiedLines(
   return [...log.slice(0, 1), ...voters.values()];
 }
 
-/** Null if this one has not signed, or not this checkpoint. */
+/** Returns the cosigner's valid signature of this checkpoint, or null. */
 function cosignatureOf(cosigner: Cosigner, checkpoint: SignedCheckpoint): Cosignature | null {
   const found = cosignaturesOf(nodeCrypto, checkpoint, [cosigner]);
   return found instanceof LedgerError ? null : (found[0] ?? null);
@@ -221,5 +236,5 @@ function cosignatureOf(cosigner: Cosigner, checkpoint: SignedCheckpoint): Cosign
 
 const damaged = (fault: string): CommandError =>
   verificationFailed(
-    `${fault} So this witness does not know what it has signed. Restore the file, or begin anew with another --data, which gets a new key.`,
+    `${fault} The witness cannot tell what it has already signed. Restore the file, or start over with a different --data directory, which generates a new key.`,
   );

@@ -10,7 +10,7 @@ test.each(['writer', 'admin'])('cairn %s add does not repeat a seed', async (com
   const words = [command, 'add', seed, '-c', 'mychannel', '--dir', temporaryFolder()];
   const { exitCode, out, notes } = await cairn(words);
   expect(exitCode).toBe(exitCodes.usage);
-  expect(notes).toContain('name the public key');
+  expect(notes).toContain('Pass the corresponding public key');
   expect(out + notes).not.toContain(seed);
 });
 

@@ -68,6 +68,6 @@ test('who holds the orderers is said, and what else can be done', async () => {
   const again = () =>
     withProcessLock(clusterDir, async () => {}, { patienceMs: 0, otherwise: ', or add --force' });
   await expect(withProcessLock(clusterDir, again)).rejects.toThrow(
-    new RegExp(`Process ${process.pid} is .*changing the orderers.* ended, or add --force\\.`),
+    new RegExp(`Process ${process.pid} is .*changing the orderers.* finished, or add --force\\.`),
   );
 });

@@ -201,7 +201,7 @@ describe('the files of an orderer', () => {
     pinGenesis();
     writeFileSync(clusterDir.genesis('mychannel'), 'nonsense');
     expect(found(await one(), 'genesis')).toMatchObject([{ state: 'problem' }]);
-    expect(found(await one(), 'genesis')[0]?.message).toContain('is not the block 0');
+    expect(found(await one(), 'genesis')[0]?.message).toContain('is not a valid genesis block');
   });
 
   test('that cannot be read as a configuration are one problem', async () => {

@@ -114,7 +114,7 @@ test('hashes, roots and handovers that do not are named', async () => {
   expect(findings).toEqual([
     '17: its hash in the Merkle tree is wrong',
     'null: the stored root of blocks 0 to 255 is wrong',
-    `null: the handover of block ${exchange} is wrong: it contains another block`,
+    `null: the handover of block ${exchange} is wrong: it contains a different block`,
     'null: the handover of block 200 is wrong: that block does not change the voters',
   ]);
 });

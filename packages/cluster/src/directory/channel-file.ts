@@ -1,6 +1,7 @@
 /**
- * `channels/*.yaml`: the definition of one channel, from which its block 0 is made, once. The
- * schema is the only description of the format; what may be combined is checked by the ledger.
+ * Reads channel definitions (`channels/*.yaml`). A definition is used once, to create the channel's
+ * genesis block. The schema is the only description of the format. The ledger checks which
+ * combinations of settings are valid.
  */
 import { existsSync } from 'node:fs';
 import { basename, extname, join } from 'node:path';
@@ -30,30 +31,35 @@ const memberSchema = z.union([
       .describe('A learner receives the log but has no vote.'),
     key: keySchema
       .optional()
-      .describe('Public signing key; not needed for orderers of this "cairn init" directory.'),
+      .describe('Public signing key. Not needed for orderers created in this cluster directory.'),
   }),
 ]);
 
 export const channelFileSchema = z.strictObject({
-  channel: nameSchema.describe('Name of the channel; the file has the same name.'),
-  description: z.string().optional().describe('A comment; not part of block 0.'),
+  channel: nameSchema.describe('Name of the channel. It must match the file name.'),
+  description: z
+    .string()
+    .optional()
+    .describe('A free-form comment. It is not stored in the genesis block.'),
   members: z
     .union([z.literal('all'), z.array(memberSchema).min(1)], {
       error: ({ input }) =>
         Array.isArray(input) ? undefined : 'must be all, or a list such as [orderer1, orderer2]',
     })
     .default('all')
-    .describe('"all" orderers of the cluster, or a list of names, or of {name, role, key}.'),
+    .describe(
+      'Either "all" for every orderer of the cluster, or a list of names or {name, role, key} objects.',
+    ),
   batch: z
     .strictObject({
       maxTransactions: positive(defaultBatch.maxTransactions).describe(
-        'A block is cut with this many transactions; at most 5000.',
+        'Maximum number of transactions in a block, up to 5000.',
       ),
       preferredBytes: positive(defaultBatch.preferredBytes).describe(
         'A block is cut before its transactions exceed this size.',
       ),
       maxTransactionBytes: positive(defaultBatch.maxTransactionBytes).describe(
-        'A larger encoded transaction is refused.',
+        'Maximum size of an encoded transaction. Larger transactions are rejected.',
       ),
       timeoutMs: positive(defaultBatch.timeoutMs).describe(
         'Longest time that a transaction waits while other blocks are in flight.',
@@ -64,13 +70,13 @@ export const channelFileSchema = z.strictObject({
   raft: z
     .strictObject({
       tickMs: positive(defaultRaft.tickMs).describe(
-        'Length of a tick, the unit of the next two settings; 10 to 5000.',
+        'Duration of a tick, from 10 to 5000. The next two settings are measured in ticks.',
       ),
       electionTicks: positive(defaultRaft.electionTicks).describe(
-        'Ticks without a message from the leader before an election starts; together 100 ms to 60 s.',
+        'Ticks without a message from the leader before an election starts. The total must be between 100 ms and 60 s.',
       ),
       heartbeatTicks: positive(defaultRaft.heartbeatTicks).describe(
-        'Ticks between two heartbeats of the leader.',
+        'Ticks between heartbeats from the leader.',
       ),
     })
     .prefault({})
@@ -80,16 +86,16 @@ export const channelFileSchema = z.strictObject({
       admins: z
         .strictObject({
           keys: z.array(keySchema).min(1).describe('Public signing keys of administrators.'),
-          required: positive(1).describe('Number of them that have to sign a change.'),
+          required: positive(1).describe('Number of administrators who must sign a change.'),
         })
         .optional()
-        .describe('Only changes that these administrators sign are accepted.'),
+        .describe('Accept only configuration changes signed by these administrators.'),
       writers: z
         .strictObject({
           keys: z.array(keySchema).min(1).describe('Public signing keys of authors.'),
         })
         .optional()
-        .describe('Only transactions that these authors sign are ordered.'),
+        .describe('Accept only transactions signed by these authors.'),
     })
     .prefault({})
     .describe('Who may change the channel, and who may write to it.'),
@@ -97,7 +103,10 @@ export const channelFileSchema = z.strictObject({
 
 export type ChannelFile = z.output<typeof channelFileSchema>;
 
-/** For editors: `# yaml-language-server: $schema=./channel.schema.json`. */
+/**
+ * Returns the JSON Schema that editors load with `# yaml-language-server:
+ * $schema=./channel.schema.json`.
+ */
 export function channelJsonSchema(): object {
   return z.toJSONSchema(channelFileSchema, { io: 'input' });
 }
@@ -113,7 +122,7 @@ export function parseChannelFile(path: string, text: string): ChannelFile {
   const stem = basename(path, extname(path));
   if (parsed.data.channel !== stem) {
     throw invalidFile(
-      `${path} defines the channel "${parsed.data.channel}"; its file must have the same name.`,
+      `${path} defines the channel "${parsed.data.channel}". The file name must match the channel name.`,
     );
   }
   return parsed.data;
@@ -128,14 +137,14 @@ const definitionsIn = (directory: string): string[] =>
     listFileStems(directory, ending).map((name) => join(directory, `${name}${ending}`)),
   );
 
-export const holdsChannelFiles = (directory: string): boolean =>
-  definitionsIn(directory).length > 0;
+export const hasChannelFiles = (directory: string): boolean => definitionsIn(directory).length > 0;
 
 export function channelFilesIn(directory: string): string[] {
   if (!existsSync(directory))
-    throw invalidFile(`The directory of channel definitions ${directory} does not exist.`);
+    throw invalidFile(`The channel definitions directory ${directory} does not exist.`);
   const paths = definitionsIn(directory).sort();
-  if (paths.length === 0) throw invalidFile(`${directory} holds no channel definition (*.yaml).`);
+  if (paths.length === 0)
+    throw invalidFile(`${directory} contains no channel definitions (*.yaml).`);
   return paths;
 }
 

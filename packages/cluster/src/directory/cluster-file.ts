@@ -1,6 +1,6 @@
 /**
- * `cluster.json`: the processes and addresses of a local cluster. It is complete, every `pid`
- * included, once `up` reports the cluster as ready.
+ * Reads and writes `cluster.json`, which lists the processes and addresses of a local cluster. The
+ * file is complete, including every `pid`, once `cairn up` reports that the cluster is ready.
  */
 import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
@@ -28,19 +28,25 @@ const ordererEntrySchema = z.object({
 
 const clusterFileSchema = z.object({
   nats: z.string(),
-  /** URL of the web console; null in a directory that an older version made. */
+  /** The URL of the web console. Null in a directory created by an older release. */
   console: z.string().nullable().default(null),
   creds: z.string(),
   orderers: z.array(ordererEntrySchema),
   channels: z.array(z.string()),
-  /** Absolute path of their definitions; missing in a directory that an older version made. */
+  /**
+   * The absolute path of the channel definitions. Absent in a directory created by an older
+   * release.
+   */
   channelsDirectory: z.string().optional(),
 });
 
 export type ClusterFile = z.output<typeof clusterFileSchema>;
 export type OrdererEntry = z.output<typeof ordererEntrySchema>;
 
-/** Refuses a directory of another user, who could replace its keys and choose the server. */
+/**
+ * Returns null if there is no cluster. Rejects a directory owned by another user, who could replace
+ * the keys and redirect the connection.
+ */
 export function readClusterFile(clusterDir: ClusterDirectory): ClusterFile | null {
   const foreign = foreignOwnerOf(clusterDir.directory);
   if (foreign !== null) {
@@ -52,7 +58,7 @@ export function readClusterFile(clusterDir: ClusterDirectory): ClusterFile | nul
     readTextOrFail(clusterDir.clusterFile),
     clusterFileSchema,
     (fault) =>
-      clusterMismatch(`${fault} Correct it, or remove it and run "cairn init" to create it again.`),
+      clusterMismatch(`${fault} Fix the file, or delete it and run "cairn init" to recreate it.`),
   );
 }
 
@@ -61,7 +67,7 @@ export function requireClusterFile(clusterDir: ClusterDirectory): ClusterFile {
   if (cluster !== null) return cluster;
   throw unavailable(
     'NOT_INITIALISED',
-    `There is no cluster in ${clusterDir.directory}; "cairn up" creates and starts one, --dir chooses another directory.`,
+    `There is no cluster in ${clusterDir.directory}. Run "cairn up" to create and start one, or use --dir to select another directory.`,
   );
 }
 
@@ -70,7 +76,7 @@ export function requireOrderer(clusterDir: ClusterDirectory, name: string): Orde
   const entry = orderers.find((orderer) => orderer.name === name);
   if (entry !== undefined) return entry;
   const names = orderers.map((orderer) => orderer.name).join(', ');
-  throw notFound(`There is no orderer "${name}" in this cluster; it has ${names}.`);
+  throw notFound(`There is no orderer "${name}" in this cluster. Its orderers are ${names}.`);
 }
 
 export function writeClusterFile(clusterDir: ClusterDirectory, cluster: ClusterFile): void {
@@ -86,7 +92,7 @@ export async function changeClusterFile(
     const changed = cluster === null ? null : change(cluster);
     return isDeepStrictEqual(cluster, changed) ? null : changed;
   };
-  // Most commands find nothing to change, also where they may not write.
+  // Check before locking: most commands change nothing and may lack write access.
   if (next() === null) return;
   await withFileLock(clusterDir, () => {
     const changed = next();

@@ -1,6 +1,7 @@
 /**
- * Block 0 of a channel: made once, kept as `<channel>.genesis`, never derived again. A definition
- * that was edited afterwards changes nothing: the difference is reported.
+ * Manages genesis blocks. Each is created once, stored as `<channel>.genesis` and never
+ * regenerated. Editing the definition afterwards has no effect, other than a warning about the
+ * difference.
  */
 import { existsSync, renameSync } from 'node:fs';
 import type { ChannelWish } from '@cairn/client';
@@ -27,10 +28,13 @@ import { withFormerDefaults } from './first-release.ts';
 import { signingKeyOf } from './keys.ts';
 import type { ClusterDirectory } from './paths.ts';
 
-export const unusableDefinition = (channel: string, sentence: string): CommandError =>
-  invalidFile(`The definition of channel ${channel} cannot be used: ${sentence}.`);
+export const invalidDefinition = (channel: string, sentence: string): CommandError =>
+  invalidFile(`The definition of channel ${channel} is invalid: ${sentence}.`);
 
-/** Signing keys that the definition does not give are those of `keyOf` or of this home. */
+/**
+ * Resolves a definition's members. Signing keys that the definition omits come from `keyOf`, or
+ * else from the cluster directory.
+ */
 export function resolveDefinition(
   clusterDir: ClusterDirectory,
   { channel, members, batch, raft, policies: written }: ChannelFile,
@@ -59,26 +63,26 @@ function settingsIn(wish: ChannelWish, createdMs: number): ChannelSettings {
       createdMs,
       members: wish.members.map(({ name, role, key }) => {
         if (key !== undefined) return { name: parseOrdererName(name), role, key };
-        const why = `"${name}" is not an orderer of this cluster, so its public key is needed`;
-        throw unusableDefinition(channel, why);
+        const why = `"${name}" is not an orderer of this cluster, so its public key must be specified`;
+        throw invalidDefinition(channel, why);
       }),
     });
   } catch (error) {
-    throw error instanceof LedgerError ? unusableDefinition(channel, error.message) : error;
+    throw error instanceof LedgerError ? invalidDefinition(channel, error.message) : error;
   }
 }
 
 export function readGenesisConfig(path: string): ChannelConfig {
   const genesis = decodeGenesis(nobleCrypto, readFileOrFail(path));
   if (!(genesis instanceof LedgerError)) return genesis.config;
-  throw verificationFailed(`${path} is not the block 0 of a channel: ${genesis.message}.`);
+  throw verificationFailed(`${path} is not a valid genesis block: ${genesis.message}.`);
 }
 
 export function knownChannels(clusterDir: ClusterDirectory): string[] {
   return listFileStems(clusterDir.channelsDirectory, '.genesis');
 }
 
-/** Then its definition alone does not found it. */
+/** Returns whether the channel was removed. Its leftover definition must not recreate it. */
 export function isRemovedHere(clusterDir: ClusterDirectory, channel: string): boolean {
   return existsSync(clusterDir.removedGenesis(channel)) && !existsSync(clusterDir.genesis(channel));
 }
@@ -89,14 +93,17 @@ export function removedId(clusterDir: ClusterDirectory, channel: string): string
   return genesis === null || genesis instanceof LedgerError ? null : toHex(genesis.block.hash);
 }
 
-/** After this, commands no longer take the channel as existing. */
+/** Renames the genesis file, so that commands treat the channel as removed. */
 export function markChannelRemoved(clusterDir: ClusterDirectory, channel: string): void {
   if (existsSync(clusterDir.genesis(channel))) {
     renameSync(clusterDir.genesis(channel), clusterDir.removedGenesis(channel));
   }
 }
 
-/** Whether it differs from block 0. Throws if the definition cannot be used. */
+/**
+ * Returns whether the definition differs from the genesis block. Throws if the definition is
+ * invalid.
+ */
 export function isEdited(
   clusterDir: ClusterDirectory,
   file: ChannelFile,
@@ -104,11 +111,12 @@ export function isEdited(
 ): boolean {
   const path = clusterDir.genesis(file.channel);
   const kept = existsSync(path) ? readGenesisConfig(path) : null;
-  // "all" means the members that the channel was created with, and an orderer may have got another key since.
+  // Compare with the original members and keys: "all" refers to the time of creation, and keys may
+  // have been rotated since.
   const all = kept?.members.map(({ name }) => `${name}`) ?? orderers;
   const keyOf = (name: string) => kept?.members.find((member) => member.name === name)?.key;
   const wish = resolveDefinition(clusterDir, file, all, keyOf);
-  // A definition without administrators got those of the home.
+  // A definition without administrators was given those of the cluster directory.
   const policies = { ...kept?.policies, ...wish.policies };
   const defined = settingsIn({ ...wish, policies }, kept?.createdMs ?? 0);
   if (kept === null || sameSettings(defined, kept)) return false;

@@ -1,6 +1,7 @@
 /**
- * Keys of a local cluster: a login key for NATS and a signing key each, because the broker may ask
- * a login key to sign a nonce of its choosing. A seed that exists is never replaced.
+ * Manages the keys of a local cluster. Each identity has separate login and signing keys, because
+ * the NATS server can make a login key sign a nonce of the server's choosing. An existing seed is
+ * never overwritten.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -33,21 +34,24 @@ export const publicKeyOf = (seedFile: string): string => publicKeyOfSeed(readSee
 export const publicKeyOfSeed = (seed: string): string =>
   encodeKey(nobleCrypto.createSigner(orThrow(decodeSeed(seed))).publicKey);
 
-/** Null if this home does not know it. */
+/** Returns the public signing key for a name, or null if the cluster directory does not have it. */
 export function signingKeyOf(clusterDir: ClusterDirectory, name: string): string | null {
   if (existsSync(clusterDir.signingSeed(name))) return publicKeyOf(clusterDir.signingSeed(name));
   const known = clusterDir.signingKey(name);
   return existsSync(known) ? withoutSpaces(readTextOrFail(known)) : null;
 }
 
-/** False if there is a seed already. */
-export function makeSeed(path: string): boolean {
+/** Generates a seed file. Returns false if the file already exists. */
+export function generateSeed(path: string): boolean {
   if (existsSync(path)) return false;
   writeSecret(path, `${encodeSeed(randomBytes(SEED_BYTES))}\n`);
   return true;
 }
 
-/** Makes the missing seeds and returns their number. A signing key that was made elsewhere is not missing. */
+/**
+ * Generates the missing seeds and returns how many it generated. Skips signing keys whose seed is
+ * held on another machine.
+ */
 export function generateMissingKeys(
   clusterDir: ClusterDirectory,
   names: readonly string[],
@@ -57,10 +61,13 @@ export function generateMissingKeys(
       clusterDir.loginSeed(name),
       ...(existsSync(clusterDir.signingKey(name)) ? [] : [clusterDir.signingSeed(name)]),
     ])
-    .filter((path) => makeSeed(path)).length;
+    .filter((path) => generateSeed(path)).length;
 }
 
-/** Users of this home can be named, too. Refuses a seed: messages repeat what is unknown. */
+/**
+ * Resolves public keys and local user names to public keys. Rejects a seed explicitly, because the
+ * error for an unknown name would echo it.
+ */
 export function resolveSigningKeys(
   clusterDir: ClusterDirectory,
   names: readonly string[],
@@ -69,7 +76,7 @@ export function resolveSigningKeys(
   return names.map((name) => {
     if (seedIn(name) !== null) {
       throw usageError(
-        'A seed (SU...) has to stay secret: name the public key (U...) that belongs to it.',
+        'A seed (SU...) must stay secret. Pass the corresponding public key (U...) instead.',
       );
     }
     if (!(decodeKey(name) instanceof LedgerError)) return name;
@@ -79,22 +86,25 @@ export function resolveSigningKeys(
   });
 }
 
-/** `author` is its path, or the name of a user of this home. */
+/** Returns the author's seed file. `author` is a path or the name of a local user. */
 export const authorFile = (clusterDir: ClusterDirectory, author: string): string =>
   isName(author) && existsSync(clusterDir.signingSeed(author))
     ? clusterDir.signingSeed(author)
     : author;
 
-/** Makes the key of a second administrator, to be kept elsewhere; returns the path of its seed. */
-export function makeSpareAdministrator(clusterDir: ClusterDirectory): string {
+/** Generates a spare administrator key, to be stored elsewhere. Returns the path of its seed. */
+export function generateSpareAdministrator(clusterDir: ClusterDirectory): string {
   const seed = clusterDir.signingSeed(spareAdministratorName);
   if (existsSync(clusterDir.spareAdministrator)) return seed;
-  makeSeed(seed);
+  generateSeed(seed);
   writeFileAtomically(clusterDir.spareAdministrator, `${publicKeyOf(seed)}\n`);
   return seed;
 }
 
-/** With a second one, a lost file blocks nothing. Undefined in a home made without one. */
+/**
+ * Returns the default admins policy. It includes the spare key, so that losing one seed does not
+ * lock out the administrator. Returns undefined if the directory was created without a spare.
+ */
 export function administratorsOf(clusterDir: ClusterDirectory): AdminPolicy | undefined {
   const own = clusterDir.signingSeed(administratorName);
   const { administrators: listed, spareAdministrator: spare } = clusterDir;
@@ -108,8 +118,8 @@ export function administratorsOf(clusterDir: ClusterDirectory): AdminPolicy | un
   return keys.length === 0 ? undefined : { keys: keys.sort(), required: 1 };
 }
 
-/** Writes them down for machines that have no seed of an administrator. */
-export function listAdministrators(clusterDir: ClusterDirectory): void {
+/** Records the administrators' public keys, for machines that have no administrator seed. */
+export function recordAdministrators(clusterDir: ClusterDirectory): void {
   const keys = administratorsOf(clusterDir)?.keys ?? [];
   writeIfDifferent(clusterDir.administrators, keys.map((key) => `${key}\n`).join(''));
 }

@@ -1,6 +1,6 @@
 /**
- * One command at a time changes the files of a home. Starting processes can take a minute, so that
- * has a lock of its own.
+ * Locks that let only one command at a time modify a cluster directory. Starting processes can take
+ * a minute, so it uses a separate lock.
  */
 import { hostname } from 'node:os';
 import { join } from 'node:path';
@@ -8,21 +8,21 @@ import { finishInPlaceWrite, makeDirectory, unavailable } from '@cairn/toolkit';
 import { requireAccess } from './access.ts';
 import type { ClusterDirectory } from './paths.ts';
 
-/** Longer than a queue of a hundred commands needs. */
-const PATIENCE_MS = 60_000;
+/** Long enough for a queue of 100 commands. */
+const LOCK_TIMEOUT_MS = 60_000;
 
 /**
- * Runs `change` while no other command changes files of the home. It must not call itself. What a killed command has
- * begun to write is finished first, because orderers and NATS read only the files themselves.
+ * Runs `change` while holding the file lock, which is not reentrant. First completes any write that
+ * a killed command left unfinished, because orderers and NATS do not read the pending copies.
  */
 export const withFileLock = <Result>(
   clusterDir: ClusterDirectory,
   change: () => Result | Promise<Result>,
 ): Promise<Result> =>
-  alone(
+  withLock(
     clusterDir,
     clusterDir.directory,
-    { what: 'is changing the files', patienceMs: PATIENCE_MS },
+    { what: 'is modifying the files', patienceMs: LOCK_TIMEOUT_MS },
     () => {
       for (const path of [clusterDir.httpUsers, clusterDir.natsUsers]) finishInPlaceWrite(path);
       return change();
@@ -36,17 +36,17 @@ export const withProcessLock = <Result>(
   waiting: Omit<Waiting, 'what'> = { patienceMs: 0 },
 ): Promise<Result> => {
   const what = 'is starting, stopping or changing the orderers';
-  return alone(clusterDir, clusterDir.runDirectory, { what, ...waiting }, work);
+  return withLock(clusterDir, clusterDir.runDirectory, { what, ...waiting }, work);
 };
 
 interface Waiting {
   readonly what: string;
   readonly patienceMs: number;
-  /** What else the user can do, as the end of a sentence. */
+  /** An alternative for the user, appended to the error message. */
   readonly otherwise?: string;
 }
 
-async function alone<Result>(
+async function withLock<Result>(
   { directory: top }: ClusterDirectory,
   directory: string,
   { what, patienceMs, otherwise = '' }: Waiting,
@@ -56,12 +56,12 @@ async function alone<Result>(
   requireAccess(directory, top);
   const folder = join(directory, 'lock');
   makeDirectory(folder, 0o700);
-  // Loaded only here: most commands change nothing.
+  // Imported lazily, because most commands do not take a lock.
   const { lockFolder } = await import('@cairn/store');
   const lock = await lockFolder(folder, patienceMs);
   if ('pid' in lock) {
     const where = hostname().startsWith(lock.host) ? '' : ` on ${lock.host}`;
-    const message = `Process ${lock.pid}${where} ${what} in ${top}: repeat this command when it has ended${otherwise}.`;
+    const message = `Process ${lock.pid}${where} ${what} in ${top}. Run this command again when it has finished${otherwise}.`;
     throw unavailable('IN_USE', message);
   }
   try {

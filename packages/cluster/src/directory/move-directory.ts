@@ -1,10 +1,13 @@
-/** Moves a directory of files, also to another disk: it is there whole under its name or not at all, and is gone here only then. */
+/**
+ * Moves a directory of files, even across file systems. The target appears complete or not at all,
+ * and the source is removed only afterwards.
+ */
 import { mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { isRenameUnsupported, PARTIAL_SUFFIX, removeStalePartials, syncFile } from '@cairn/toolkit';
 
-/** Gives the new path, below `folder`. */
+/** Moves `from` into `folder` and returns the new path. */
 export async function moveDirectory(from: string, folder: string): Promise<string> {
   mkdirSync(folder, { recursive: true });
   await removeStalePartials(folder);

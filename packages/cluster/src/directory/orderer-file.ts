@@ -1,4 +1,7 @@
-/** The YAML file of one orderer. Later only what the cluster decides is changed: edits stay. */
+/**
+ * Writes an orderer's YAML configuration. Later runs update only the settings that the cluster
+ * controls, and preserve the operator's edits.
+ */
 import { existsSync } from 'node:fs';
 import { dirname, relative, resolve } from 'node:path';
 import { parseYaml, yamlDocumentIn } from '@cairn/orderer/settings';
@@ -14,7 +17,10 @@ const HEADING = ` One orderer of a local cluster. Paths are relative to this fil
  Every setting can be given as a variable too: http.port is CAIRN_HTTP_PORT.
  The ports and the NATS address are set by "cairn up"; you can edit everything else.`;
 
-/** The log has at most two files of this size: a day under light load, an hour under heavy load. */
+/**
+ * The log is limited to two files of this size: about a day under light load, or an hour under
+ * heavy load.
+ */
 const LOG_BYTES_MAX = 100_000_000;
 
 function emptyDocument(): Document {
@@ -41,7 +47,10 @@ function setValue(document: Document, path: Path, value: unknown): void {
   document.setIn(path, document.createNode(value));
 }
 
-/** Where the orderer keeps its data: the operator may have moved it to another disk. */
+/**
+ * Returns the orderer's configured data directory, which the operator may have moved to another
+ * disk.
+ */
 export function dataDirectoryOf(clusterDir: ClusterDirectory, name: string): string {
   const path = clusterDir.ordererFile(name);
   const directory = existsSync(path) ? readDocument(path).get('directory') : undefined;
@@ -61,7 +70,10 @@ export const entryOf = (
   log: clusterDir.log(name),
 });
 
-/** Those of an older orderer: without `archive`, a new one could not read the blocks that are only there. */
+/**
+ * Copies the archive settings of an existing orderer. Without `archive`, a new orderer could not
+ * read pruned blocks.
+ */
 function oldBlocksSettings(
   clusterDir: ClusterDirectory,
   orderers: ClusterFile['orderers'],
@@ -98,7 +110,7 @@ export function writeOrdererFile(
   set(['nats', 'servers'], [nats]);
   set(['http', 'port'], portOf(http));
   set(['operations', 'port'], portOf(operations));
-  // An earlier version listed the channels here; now the data directory has them.
+  // Older releases listed the channels here. They are recorded in the data directory instead.
   document.delete('channels');
   writeIfDifferent(path, document.toString());
 }

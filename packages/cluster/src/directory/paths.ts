@@ -1,10 +1,10 @@
-/** The paths in the state directory of a local cluster (`--dir`, CAIRN_DIR, default `./.cairn`). */
+/** The layout of a cluster directory (`--dir` or CAIRN_DIR, by default `./.cairn`). */
 import { join, resolve } from 'node:path';
 
-/** Names of processes and users in a home that are not orderers. */
+/** The names of the built-in users and of the processes other than orderers. */
 export const clientName = 'client';
 export const administratorName = 'admin';
-/** With a dot, which no user's name has. */
+/** Contains a dot, so it cannot collide with a user name. */
 export const spareAdministratorName = 'admin.spare';
 export const natsServerName = 'nats-server';
 export const consoleName = 'console';
@@ -17,7 +17,7 @@ export function clusterDirectoryAt(path: string) {
   const key = (file: string): string => inside('keys', file);
   return {
     directory,
-    /** What runs where, for people and programs. */
+    /** Lists the cluster's processes and addresses, for users and applications. */
     clusterFile: inside('cluster.json'),
     keysDirectory: inside('keys'),
     channelsDirectory: inside('channels'),
@@ -25,23 +25,31 @@ export function clusterDirectoryAt(path: string) {
     runDirectory: inside('run'),
     natsConfiguration: inside('nats', 'nats-server.conf'),
     natsProgram: inside('nats', 'nats-server'),
-    /** Only the users, for inclusion in the configuration of another NATS server. */
+    /** Contains only the users, so that another NATS server's configuration can include it. */
     natsUsers: inside('nats', 'users.conf'),
-    /** The applications' NATS users by name and public key. */
+    /** Lists the names and public keys of the applications' NATS users. */
     users: inside('users.json'),
-    /** The users of the REST API, with the hashes of their tokens. */
+    /** Lists the users of the REST API and the hashes of their tokens. */
     httpUsers: inside('http-users.json'),
     loginSeed: (name: string) => key(`${name}.nk`),
     signingSeed: (name: string) => key(`${name}.signing.nk`),
-    /** The public key of an orderer that got its signing seed on another machine. */
+    /** The public key of an orderer whose signing seed was generated on another machine. */
     signingKey: (name: string) => key(`${name}.signing.pub`),
-    /** Of a user that was removed, by its public key: a channel may still name it as a writer. */
+    /**
+     * The seed of a removed user. It is kept because a channel may still list the key as a writer.
+     */
     removedSigningSeed: (publicKey: string) => key(`${publicKey}.removed.nk`),
-    /** Its seed is kept elsewhere. Clusters made without one name no administrators. */
+    /**
+     * The public key of the spare administrator, whose seed is stored elsewhere. Clusters created
+     * without a spare set no admins policy.
+     */
     spareAdministrator: key(`${spareAdministratorName}.pub`),
-    /** Of new channels, a line each, for machines without an administrator's seed. */
+    /**
+     * The administrators of new channels, one key per line, for machines without an administrator
+     * seed.
+     */
     administrators: key('administrators.pub'),
-    /** The next signing seed of an orderer, and what is left to do, while its key is being replaced. */
+    /** These two files hold the next signing seed and the remaining work during a key rotation. */
     nextSigningSeed: (name: string) => key(`${name}.next.nk`),
     rotation: (name: string) => key(`${name}.rotation.json`),
     token: (name: string) => key(`${name}.token`),
@@ -49,7 +57,7 @@ export function clusterDirectoryAt(path: string) {
     definition: (channel: string) => inside('channels', `${channel}.yaml`),
     genesis: (channel: string) => inside('channels', `${channel}.genesis`),
     removedGenesis: (channel: string) => inside('channels', `${channel}.removed`),
-    /** The newest state of a channel that was shown: the next one continues it. */
+    /** The latest trusted state shown for a channel. The next state must extend it. */
     state: (channel: string) => inside('channels', `${channel}.state`),
     ordererFile: (orderer: string) => inside('orderers', `${orderer}.yaml`),
     data: (orderer: string) => inside('data', orderer),

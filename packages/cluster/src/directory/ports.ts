@@ -1,11 +1,11 @@
-/** The ports of a local cluster, checked before anything is started. */
+/** Chooses the ports of a local cluster and checks them before anything is started. */
 import { type AddressInfo, createServer } from 'node:net';
 import { unavailable, usageError } from '@cairn/toolkit';
 import type { ClusterFile } from './cluster-file.ts';
 
 export interface PortBases {
   readonly natsPort?: number | undefined;
-  /** Orderer i listens on base + i; 0 = any free port. */
+  /** Orderer i listens on base + i. A base of 0 selects any free port. */
   readonly httpPort?: number | undefined;
   readonly operationsPort?: number | undefined;
 }
@@ -17,7 +17,7 @@ export interface OrdererPorts {
 
 export interface ClusterPorts {
   readonly nats: number;
-  /** Port of the console: the base of the orderers' HTTP ports. */
+  /** The console's port, which is the base of the orderers' HTTP ports. */
   readonly console: number;
   readonly orderers: readonly OrdererPorts[];
 }
@@ -29,7 +29,7 @@ const PORT_MAX = 65_535;
 
 export const portOf = (url: string): number => Number(new URL(url).port);
 
-/** Browsers open no connection to these: https://fetch.spec.whatwg.org/#port-blocking. */
+/** Browsers block these ports: https://fetch.spec.whatwg.org/#port-blocking. */
 const blockedPorts: ReadonlySet<number> = new Set([
   0, 1, 7, 9, 11, 13, 15, 17, 19, 20, 21, 22, 23, 25, 37, 42, 43, 53, 69, 77, 79, 87, 95, 101, 102,
   103, 104, 109, 110, 111, 113, 115, 117, 119, 123, 135, 137, 139, 143, 161, 179, 389, 427, 465,
@@ -38,7 +38,7 @@ const blockedPorts: ReadonlySet<number> = new Set([
   6669, 6679, 6697, 10_080,
 ]);
 
-/** Binds a port for a moment. Returns the bound port, or why that is not possible. */
+/** Binds a port and releases it. Returns the port that was bound, or the error. */
 export function tryBind(port: number, host = HOST): Promise<number | NodeJS.ErrnoException> {
   return new Promise((resolve) => {
     const server = createServer();
@@ -59,7 +59,9 @@ async function freePort(taken: ReadonlySet<number>): Promise<number> {
   }
 }
 
-/** Without a given base the recorded port is kept, so that a second `up` has the same addresses. */
+/**
+ * Keeps the recorded ports unless a base is given, so that addresses stay stable across restarts.
+ */
 export async function choosePorts(
   given: PortBases,
   ordererCount: number,
@@ -88,19 +90,21 @@ export async function choosePorts(
     orderers.push({ http, operations: await choose('operationsPort', i, known?.operations) });
   }
   const console = await choose('httpPort', 0, recorded?.console);
-  // Its port must not keep the cluster from starting.
+  // A busy console port must not prevent the cluster from starting.
   return { nats, console: (await isFree(console)) ? console : await freePort(taken), orderers };
 }
 
 function blocked(option: 'httpPort' | 'operationsPort', base: number, port: number): Error {
   const flag = option === 'httpPort' ? '--http-port' : '--operations-port';
   return usageError(
-    `${flag} ${base} leads to port ${port}, on which browsers open no HTTP connection: choose another base (0 = any free).`,
+    `${flag} ${base} would use port ${port}, which browsers block. Choose another base, or 0 for any free port.`,
   );
 }
 
-/** Ports for one more orderer: the next ones if they are free, otherwise any. */
-export async function portsBeside({ orderers }: ClusterFile): Promise<OrdererPorts> {
+/**
+ * Chooses ports for an additional orderer: the next in sequence if they are free, otherwise any.
+ */
+export async function chooseNextPorts({ orderers }: ClusterFile): Promise<OrdererPorts> {
   const taken = new Set(orderers.flatMap(({ http, operations }) => [http, operations]).map(portOf));
   const choose = async (kind: keyof OrdererPorts): Promise<number> => {
     const next = Math.max(...orderers.map((orderer) => portOf(orderer[kind]))) + 1;
@@ -112,7 +116,7 @@ export async function portsBeside({ orderers }: ClusterFile): Promise<OrdererPor
   return { http: await choose('http'), operations: await choose('operations') };
 }
 
-/** Throws with exit code 4 and the port's number if another process uses one. */
+/** Throws `PORT_IN_USE` (exit code 4) if another process is using one of the ports. */
 export async function requireFreePorts({ nats, orderers }: ClusterPorts): Promise<void> {
   const wanted: [port: number, purpose: string][] = [
     [nats, 'NATS (--nats-port)'],
@@ -125,7 +129,7 @@ export async function requireFreePorts({ nats, orderers }: ClusterPorts): Promis
     if (await isFree(port)) continue;
     throw unavailable(
       'PORT_IN_USE',
-      `Port ${port} on ${HOST}, wanted for ${purpose}, is in use; stop the process that uses it or choose another base (0 = any free).`,
+      `Port ${port} on ${HOST} is in use, but is needed for ${purpose}. Stop the process that is using it, or choose another port (0 for any free port).`,
     );
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Processes that outlive the command, recorded in `run/<name>.json`. One is identified by its id
- * and its start time, because later the same id can belong to another process. If the command that
- * starts it is killed, the process records itself.
+ * Tracks processes that outlive the command, in `run/<name>.json`. A process is identified by its
+ * pid and start time, because pids are reused. A new process also records itself, in case the
+ * command that starts it is killed.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync } from 'node:fs';
@@ -11,17 +11,17 @@ import type { ClusterDirectory } from './paths.ts';
 
 export interface ProcessIdentity {
   readonly pid: number;
-  /** Opaque text that differs between two processes that have the same id one after the other. */
+  /** An opaque value that distinguishes successive processes with the same pid. */
   readonly startTime: string;
 }
 
 interface Status {
-  /** Begins with Z for a process that has ended and is not reaped, and with T for a paused one. */
+  /** Starts with Z for a zombie process and with T for a paused process. */
   readonly state: string;
   readonly startTime: string;
 }
 
-/** The start time of a process that runs but whose start time cannot be read. */
+/** Stands in for the start time of a running process when it cannot be read. */
 const UNKNOWN = 'unknown';
 
 function exists(pid: number): boolean {
@@ -32,14 +32,17 @@ function exists(pid: number): boolean {
   }
 }
 
-/** Fields of /proc/<pid>/stat after the command, which may itself contain spaces and brackets: proc(5). */
+/**
+ * Parses the fields of /proc/<pid>/stat that follow the command name, which may itself contain
+ * spaces and parentheses. See proc(5).
+ */
 function statusFromProc(pid: number): Status {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return { state: fields[0]!, startTime: fields[19] ?? UNKNOWN };
 }
 
-/** Uses a fixed language and time zone, because the text is compared with that of other calls. */
+/** Uses a fixed locale and time zone, because the start time is compared across calls. */
 export function statusFromPs(pid: number): Status {
   const text = execFileSync('ps', ['-o', 'stat=,lstart=', '-p', `${pid}`], {
     encoding: 'utf8',
@@ -50,7 +53,7 @@ export function statusFromPs(pid: number): Status {
   return { state: state || 'Z', startTime: start.join(' ') };
 }
 
-/** Null if no such process runs. */
+/** Returns null if no such process is running. */
 export function statusOf(pid: number): Status | null {
   if (pid <= 0 || !exists(pid)) return null;
   try {
@@ -61,11 +64,13 @@ export function statusOf(pid: number): Status | null {
   }
 }
 
-/** Whether the process waits for SIGCONT. */
+/** Returns whether the process is waiting for SIGCONT. */
 export const isPaused = ({ pid }: ProcessIdentity): boolean =>
   statusOf(pid)?.state.startsWith('T') === true;
 
-/** In doubt a process counts as running, because a forgotten process would never be ended. */
+/**
+ * Treats an uncertain case as running, because a process that is forgotten would never be stopped.
+ */
 export function isRunning({ pid, startTime }: ProcessIdentity): boolean {
   const found = statusOf(pid)?.startTime;
   return found !== undefined && (found === startTime || [found, startTime].includes(UNKNOWN));
@@ -81,7 +86,10 @@ function readIdentity(path: string): ProcessIdentity | null {
   }
 }
 
-/** The running process of this name in this home; forgets one that has ended. */
+/**
+ * Returns the running process with this name, or null. Deletes the record of a process that has
+ * exited.
+ */
 export function runningProcess(clusterDir: ClusterDirectory, name: string): ProcessIdentity | null {
   const identity = readIdentity(clusterDir.run(name));
   if (identity !== null && isRunning(identity)) return identity;
@@ -89,7 +97,7 @@ export function runningProcess(clusterDir: ClusterDirectory, name: string): Proc
   return null;
 }
 
-/** The names of all running processes of this home. */
+/** Returns the names of the cluster's running processes. */
 export const runningNames = (clusterDir: ClusterDirectory): string[] =>
   listFileStems(clusterDir.runDirectory, '.json').filter(
     (name) => runningProcess(clusterDir, name) !== null,
@@ -103,17 +111,20 @@ export interface Launch {
 }
 
 export interface StartedProcess extends ProcessIdentity {
-  /** To its exit code, or to null for a signal. Missing if another command started the process. */
+  /**
+   * Resolves to the exit code, or to null if a signal killed the process. Absent if another command
+   * started the process.
+   */
   readonly ended?: Promise<number | null>;
 }
 
-/** The exit code of a shell that cannot start a program. */
+/** The exit code of a shell that cannot find the executable. */
 const NOT_FOUND = 127;
 
-/** The shell that runs this becomes the program, and keeps its process id. */
+/** Records the shell's pid. `exec` then replaces the shell with the program under the same pid. */
 const RECORD_AND_START = `[ -e "$0" ] || printf '{"pid":%s}' $$ > "$0"; exec "$@"`;
 
-/** Starts a process in a session of its own, with its output appended to `logs/<name>.log`. */
+/** Starts a process in its own session and appends its output to `logs/<name>.log`. */
 export function launch(
   clusterDir: ClusterDirectory,
   { name, command, parameters, environment }: Launch,
@@ -155,7 +166,7 @@ export type StopResult = 'stopped' | 'killed' | 'notRunning';
 const STOP_TIMEOUT_MS = 20_000;
 const KILL_TIMEOUT_MS = 10_000;
 
-/** With SIGTERM, and with SIGKILL if it still runs after 20 s. Returns when it has ended. */
+/** Sends SIGTERM, then SIGKILL if the process is still running after 20 s. Waits for it to exit. */
 export async function stopProcess(
   clusterDir: ClusterDirectory,
   name: string,
@@ -172,7 +183,7 @@ export async function stopProcess(
   return isKilled ? 'killed' : 'stopped';
 }
 
-/** Continues a paused process; a running one is not affected. */
+/** Resumes a paused process. Has no effect on a running process. */
 export function resumeProcess(clusterDir: ClusterDirectory, name: string): void {
   const identity = runningProcess(clusterDir, name);
   if (identity !== null) signal(identity, 'SIGCONT');

@@ -1,10 +1,13 @@
-/** How `cairn` starts itself again as another process. */
+/** Locates the `cairn` executable, which runs the orderers and the console as child processes. */
 import { fileURLToPath } from 'node:url';
 
-/** The start script, which has the same relative path from `src/home` and `dist/home`. */
+/** The relative path is the same from `src/directory` and `dist/directory`. */
 export const cairnExecutable = fileURLToPath(new URL('../../../cli/bin/cairn.js', import.meta.url));
 
-/** Variables such as CAIRN_HTTP_PORT are for the command that starts the orderers, not for them. */
+/**
+ * Removes the CAIRN_* variables. Settings such as CAIRN_HTTP_PORT apply to the command that starts
+ * the orderers, not to each orderer.
+ */
 export function environmentWithoutSettings(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const kept = Object.entries(environment).filter(([name]) => !name.startsWith('CAIRN_'));
   return Object.fromEntries(kept);

@@ -1,4 +1,4 @@
-/** The buttons of the console: they do what `cairn orderer start`, `stop` and `kill` do. */
+/** Implements the console's buttons, which act like `cairn orderer start`, `stop` and `kill`. */
 import type { Client } from '@cairn/client';
 import type { Load, LocalControls, LocalOrdererProcess, ProcessAction } from '@cairn/gateway';
 import { requireClusterFile } from '../directory/cluster-file.ts';
@@ -9,7 +9,10 @@ import { launchOrderer } from './start.ts';
 import { stopOrderer } from './stop.ts';
 
 const LOAD_EVERY_MS = 50;
-/** Load stops after this time without a request from the console, which polls every two seconds. */
+/**
+ * The demo load stops after this long without a request from the console, which polls every two
+ * seconds.
+ */
 const UNWATCHED_MS = 15_000;
 const SUBMIT_TIMEOUT_MS = 10_000;
 
@@ -19,9 +22,9 @@ export class ClusterControls implements LocalControls {
   readonly #home: ClusterDirectory;
   readonly #client: Client;
   #sending: NodeJS.Timeout | undefined;
-  #lookedAtMs = 0;
+  #polledAtMs = 0;
   #sent = 0;
-  /** Transactions that are due at the chosen rate but not sent yet; can be a fraction. */
+  /** The number of transactions that are due but not yet sent. May be fractional. */
   #due = 0;
 
   constructor(clusterDir: ClusterDirectory, client: Client) {
@@ -31,7 +34,7 @@ export class ClusterControls implements LocalControls {
   }
 
   orderers(): readonly LocalOrdererProcess[] {
-    this.#lookedAtMs = performance.now();
+    this.#polledAtMs = performance.now();
     return requireClusterFile(this.#home).orderers.map(({ name }) => {
       const process = runningProcess(this.#home, name);
       if (process === null) return { name, state: 'stopped' };
@@ -57,13 +60,13 @@ export class ClusterControls implements LocalControls {
   }
 
   #send({ channel, perSecond }: Load): void {
-    if (performance.now() - this.#lookedAtMs > UNWATCHED_MS) return this.setLoad(null);
+    if (performance.now() - this.#polledAtMs > UNWATCHED_MS) return this.setLoad(null);
     this.#due += (perSecond * LOAD_EVERY_MS) / 1000;
     for (; this.#due >= 1; this.#due--) {
       const payload = JSON.stringify({ from: 'alice', to: 'bob', amount: ++this.#sent });
       const options = { timeoutMs: SUBMIT_TIMEOUT_MS };
-      // Failures are ignored: without a leader there are no receipts, and the console is meant to
-      // show that.
+      // Ignore failures: there are no receipts without a leader, and the console is meant to show
+      // that.
       this.#client
         .channel(channel)
         .submit(payload, options)

@@ -1,6 +1,6 @@
 /**
- * Creates the channels of a local cluster. The orderers decide what exists: a channel that one of
- * them has is never created anew, whatever files are here.
+ * Creates the channels of a local cluster. The orderers are the source of truth: a channel that
+ * exists on any orderer is never recreated, regardless of the local files.
  */
 import { existsSync } from 'node:fs';
 import {
@@ -17,16 +17,19 @@ import { type Connection, withClusterUser } from '../connection.ts';
 import { readChannelFiles } from '../directory/channel-file.ts';
 import { type ClusterFile, setChannelListed } from '../directory/cluster-file.ts';
 import {
+  invalidDefinition,
   isRemovedHere,
   knownChannels,
   readGenesisConfig,
   resolveDefinition,
-  unusableDefinition,
 } from '../directory/genesis.ts';
 import { administratorsOf } from '../directory/keys.ts';
 import { administratorName, type ClusterDirectory } from '../directory/paths.ts';
 
-/** A definition that names no administrators gets those of the home. */
+/**
+ * Creates a channel. If the definition lists no administrators, uses those of the cluster
+ * directory.
+ */
 export async function createChannel(
   wish: ChannelWish,
   connection: Connection,
@@ -46,12 +49,12 @@ export async function createChannel(
       },
     );
   } catch (error) {
-    throw error instanceof LedgerError ? unusableDefinition(wish.channel, error.message) : error;
+    throw error instanceof LedgerError ? invalidDefinition(wish.channel, error.message) : error;
   }
 }
 
-/** Also those whose definition is gone, as their block 0 describes them. */
-function wishesOf(
+/** Returns the channels to create, including those that have a genesis block but no definition. */
+function channelsToCreate(
   clusterDir: ClusterDirectory,
   cluster: ClusterFile,
   directory: string,
@@ -66,7 +69,10 @@ function wishesOf(
   return [...defined, ...undefinedHere];
 }
 
-/** `empty`: orderers started without data. Throws if the first creation of a channel fails. */
+/**
+ * Creates all channels. `empty` lists the orderers that started without data. Throws only if a new
+ * channel cannot be created.
+ */
 export async function createChannels(
   clusterDir: ClusterDirectory,
   cluster: ClusterFile,
@@ -74,11 +80,11 @@ export async function createChannels(
   empty: readonly string[],
   progress: (step: string) => void,
 ) {
-  // Those that can have a leader.
+  // The channels that have a quorum and can elect a leader.
   const able: string[] = [];
   const problems: string[] = [];
   await withClusterUser(clusterDir, administratorName, async (connection) => {
-    for (const wish of wishesOf(clusterDir, cluster, directory)) {
+    for (const wish of channelsToCreate(clusterDir, cluster, directory)) {
       const isKnown = existsSync(clusterDir.genesis(wish.channel));
       try {
         const report = await createChannel(wish, connection);
@@ -101,14 +107,17 @@ export async function createChannels(
 export function describeCreation({ genesis, outcome }: FoundingReport): string {
   const { channel } = genesis.config;
   const steps = {
-    founded: `created ${channel}: block 0 is on every member`,
-    finished: `finished the creation of ${channel}`,
+    founded: `created ${channel}: every member has the genesis block`,
+    finished: `finished creating ${channel}`,
     existed: `${channel} exists`,
   };
   return steps[outcome];
 }
 
-/** `losses`: a sentence for each present member that has lost its data. */
+/**
+ * Returns whether the channel has a quorum, and a message for each current member that has lost its
+ * data.
+ */
 export async function assessChannel(
   { genesis, outcome, lost }: FoundingReport,
   connection: Connection,
@@ -118,12 +127,12 @@ export async function assessChannel(
   const { members, up, quorum } = channelStatus(await surveyChannel(connection, channel, []));
   const isAble = up >= quorum;
   const remedy = isAble
-    ? 'it receives the blocks from the other members.'
-    : 'mount or restore its data directory, because no majority of the voters has its data.';
+    ? 'it will fetch the blocks from the other members.'
+    : 'mount or restore its data directory, because too few voters have their data to form a quorum.';
   const isMember = (name: string) =>
     members.length === 0 || members.some((member) => member.name === name);
   const losses = lost
     .filter(isMember)
-    .map((name) => `${name} has lost its data of ${channel}: ${remedy}`);
+    .map((name) => `${name} has lost its data for ${channel}: ${remedy}`);
   return { isAble, losses };
 }

@@ -1,6 +1,7 @@
 /**
- * `cairn init`: everything a local cluster needs before it runs. Keys and the operator's changes to
- * orderer files are kept; only what the options decide is updated.
+ * Creates everything that a local cluster needs before it runs, for `cairn init`. Keys and the
+ * operator's edits to orderer files are preserved. Only settings that the options control are
+ * updated.
  */
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -15,7 +16,7 @@ import { defaultSubjectPrefix, exitCodes } from '@cairn/transport';
 import { requireAccess } from '../directory/access.ts';
 import {
   channelFilesIn,
-  holdsChannelFiles,
+  hasChannelFiles,
   readChannelFile,
   readChannelFiles,
 } from '../directory/channel-file.ts';
@@ -24,8 +25,8 @@ import { definitionText } from '../directory/first-release.ts';
 import { isEdited, isRemovedHere, knownChannels, readGenesisConfig } from '../directory/genesis.ts';
 import {
   generateMissingKeys,
-  listAdministrators,
-  makeSpareAdministrator,
+  generateSpareAdministrator,
+  recordAdministrators,
 } from '../directory/keys.ts';
 import { withFileLock } from '../directory/lock.ts';
 import { entryOf, writeOrdererFile } from '../directory/orderer-file.ts';
@@ -38,8 +39,8 @@ import {
 } from '../directory/ports.ts';
 import { ensureHttpUsers, writeNatsConfiguration } from '../directory/user-lists.ts';
 
-/** What the command line says of a cluster. Without a value, what its directory has is kept. */
-export interface ClusterWish extends PortBases {
+/** The requested cluster layout. An omitted option keeps the directory's current value. */
+export interface ClusterSpec extends PortBases {
   readonly orderers?: number | undefined;
   readonly channelsDir?: string | undefined;
 }
@@ -48,16 +49,22 @@ export interface InitReport {
   readonly cluster: ClusterFile;
   readonly keysMade: number;
   readonly channelsEdited: readonly string[];
-  /** The seed of a second administrator, which belongs elsewhere; null if the cluster existed. */
+  /**
+   * The path of the spare administrator seed, to be moved to a safe place. Null if the cluster
+   * already existed.
+   */
   readonly spareAdministrator: string | null;
 }
 
 const ORDERERS_DEFAULT = 5;
 
-/** `mustBeFree`: throws before a taken port is recorded, which the next `up` would want again. */
+/**
+ * Creates or updates the cluster directory. With `mustBeFree`, throws before recording a busy port,
+ * which the next `cairn up` would otherwise try again.
+ */
 export const prepareCluster = (
   clusterDir: ClusterDirectory,
-  wish: ClusterWish,
+  wish: ClusterSpec,
   { mustBeFree }: { readonly mustBeFree: boolean },
 ): Promise<InitReport> =>
   withFileLock(clusterDir, async () => {
@@ -72,16 +79,17 @@ export const prepareCluster = (
   });
 
 /**
- * For a new cluster `./channels` if it holds definitions, otherwise the directory in the home.
- * Later the same directory, wherever the command is run.
+ * Returns the directory of channel definitions. A new cluster uses `./channels` if that contains
+ * definitions, and otherwise its own directory. An existing cluster keeps its choice regardless of
+ * the working directory.
  */
 export function channelsDirectory(
   clusterDir: ClusterDirectory,
-  { channelsDir }: ClusterWish,
+  { channelsDir }: ClusterSpec,
 ): string {
   if (channelsDir !== undefined) return resolve(channelsDir);
   const usual = readClusterFile(clusterDir)?.channelsDirectory ?? resolve('channels');
-  return holdsChannelFiles(usual) ? usual : clusterDir.channelsDirectory;
+  return hasChannelFiles(usual) ? usual : clusterDir.channelsDirectory;
 }
 
 export interface InitOptions {
@@ -98,7 +106,7 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
     throw new CommandError(
       'CLUSTER_MISMATCH',
       exitCodes.usage,
-      `${clusterDir.directory} was made for ${present.orderers.length} orderers, not ${count}; leave --orderers out or choose another --dir.`,
+      `${clusterDir.directory} was created with ${present.orderers.length} orderers, not ${count}. Omit --orderers or choose another --dir.`,
     );
   }
   const names =
@@ -109,9 +117,9 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
   );
   requireKeysOfMembers(clusterDir, names);
   const isNew = present === null && knownChannels(clusterDir).length === 0;
-  const spareAdministrator = isNew ? makeSpareAdministrator(clusterDir) : null;
+  const spareAdministrator = isNew ? generateSpareAdministrator(clusterDir) : null;
   const keysMade = generateMissingKeys(clusterDir, [...names, clientName, administratorName]);
-  listAdministrators(clusterDir);
+  recordAdministrators(clusterDir);
   const edited = files.filter((file) => isEdited(clusterDir, file, names));
   copyDefinitions(clusterDir, channelsDirectory);
   const channels = new Set([...knownChannels(clusterDir), ...files.map(({ channel }) => channel)]);
@@ -121,7 +129,8 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
     creds: clusterDir.loginSeed(clientName),
     orderers: names.map((name, i) => entryOf(clusterDir, name, ports.orderers[i]!)),
     channels: [...channels].sort(),
-    // A cluster that began without definitions gets later ones from `./channels` of the directory where it was made.
+    // A cluster created without definitions looks for later ones in `./channels`, relative to the
+    // working directory at the time of creation.
     channelsDirectory:
       channelsDirectory === clusterDir.channelsDirectory
         ? (present?.channelsDirectory ?? resolve('channels'))
@@ -136,8 +145,9 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
 }
 
 /**
- * A new key cannot replace the one that data belongs to. Other members run on machines of their
- * own, which have their seeds: their public keys are noted, so that none is made here.
+ * Throws if an orderer has data but no signing key, because a new key cannot be used with that
+ * data. Other members without a seed run on their own machines. Their public keys are recorded so
+ * that no seed is generated for them here.
  */
 function requireKeysOfMembers(clusterDir: ClusterDirectory, names: readonly string[]): void {
   const keyless = names.filter(
@@ -146,7 +156,7 @@ function requireKeysOfMembers(clusterDir: ClusterDirectory, names: readonly stri
   const lost = keyless.find((name) => existsSync(join(clusterDir.data(name), 'data.mdb')));
   if (lost !== undefined) {
     throw clusterMismatch(
-      `${clusterDir.signingSeed(lost)} is missing, and ${clusterDir.data(lost)} belongs to that key; restore it, or choose another --dir for a new cluster.`,
+      `${clusterDir.signingSeed(lost)} is missing, but the data in ${clusterDir.data(lost)} belongs to that key. Restore the key, or choose another --dir for a new cluster.`,
     );
   }
   for (const channel of keyless.length === 0 ? [] : knownChannels(clusterDir)) {
@@ -157,7 +167,10 @@ function requireKeysOfMembers(clusterDir: ClusterDirectory, names: readonly stri
   }
 }
 
-/** Completes the directory, so that the channels can be created from a copy on another machine. */
+/**
+ * Copies the definitions into the cluster directory, so that a copy of it on another machine can
+ * create the channels.
+ */
 function copyDefinitions(clusterDir: ClusterDirectory, directory: string): void {
   for (const path of channelFilesIn(directory)) {
     const { channel } = readChannelFile(path);
@@ -168,7 +181,7 @@ function copyDefinitions(clusterDir: ClusterDirectory, directory: string): void 
 const firstChannel = 'mychannel';
 
 function defineFirstChannel(clusterDir: ClusterDirectory): void {
-  if (holdsChannelFiles(clusterDir.channelsDirectory)) return;
+  if (hasChannelFiles(clusterDir.channelsDirectory)) return;
   const known = knownChannels(clusterDir);
   for (const channel of known) {
     const text = definitionText(readGenesisConfig(clusterDir.genesis(channel)));

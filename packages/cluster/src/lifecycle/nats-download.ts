@@ -1,6 +1,7 @@
 /**
- * The official release of nats-server. The archive is bounded while it arrives and unpacks, nothing
- * in it is read before its SHA-256 is the expected one, and only the program is taken out of it.
+ * Downloads the official nats-server release. The archive's size is limited during both download
+ * and decompression. It is not opened until its SHA-256 matches, and only the executable is
+ * extracted.
  */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -9,7 +10,7 @@ import { gunzipSync } from 'node:zlib';
 import { clauseOf, troubleOf, troubleOfStatus } from '@cairn/platform';
 import { CommandError, unavailable, writeFileAtomically } from '@cairn/toolkit';
 
-/** Replacement for the pinned release: a mirror, another version, another platform. */
+/** Overrides the pinned release, for a mirror, another version or another platform. */
 export interface NatsDownload {
   readonly url?: string | undefined;
   readonly sha256?: string | undefined;
@@ -33,7 +34,7 @@ interface Archive {
   readonly sha256: string;
 }
 
-/** Null where no checksum is known: then nothing is downloaded. */
+/** Returns the archive to download, or null if no URL or checksum is known for the platform. */
 export function archiveFor(
   { url, sha256 }: NatsDownload,
   platform = `${process.platform}-${process.arch}`,
@@ -50,7 +51,7 @@ export function archiveFor(
 
 const ARCHIVE_BYTES_MAX = 32 * 1024 * 1024;
 const UNPACKED_BYTES_MAX = 256 * 1024 * 1024;
-/** The download is given up after this time without a byte. */
+/** The download is aborted after this long without data. */
 const SILENCE_TIMEOUT_MS = 20_000;
 const PROGRESS_EVERY_MS = 1_000;
 
@@ -66,7 +67,7 @@ async function receive(url: string, progress: (step: string) => void): Promise<B
     const response = await fetch(url, { signal: silence.signal });
     if (!response.ok || response.body === null) {
       const { cause } = troubleOfStatus(response.status);
-      throw new Error(`the server answered ${response.status}: ${clauseOf(cause)}`);
+      throw new Error(`the server returned ${response.status}: ${clauseOf(cause)}`);
     }
     const total = Number(response.headers.get('content-length') ?? 0);
     const of = total > 0 ? ` of ${megabytes(total)}` : '';
@@ -108,13 +109,13 @@ function programIn(tar: Buffer): Buffer | null {
   return null;
 }
 
-/** The cause of a failed `fetch`, whose own message says only that it failed. */
+/** Unwraps the cause of a `fetch` error, whose own message is only "fetch failed". */
 function reasonOf(error: unknown): string {
   const { message, cause } = error as Error;
   return cause === undefined ? message : troubleOf(cause).text;
 }
 
-/** Writes the program to `path`. Throws `NATS_SERVER_MISSING`, and then there is no file. */
+/** Writes the executable to `path`. On failure, throws `NATS_SERVER_MISSING` and leaves no file. */
 export async function downloadNatsServer(
   path: string,
   { url, sha256 }: Archive,
@@ -125,17 +126,17 @@ export async function downloadNatsServer(
     const archive = await receive(url, progress);
     const found = createHash('sha256').update(archive).digest('hex');
     if (found !== sha256) {
-      throw new Error(`the archive has the SHA-256 ${found}, and ${sha256} is expected`);
+      throw new Error(`the archive's SHA-256 is ${found}, expected ${sha256}`);
     }
     const program = programIn(gunzipSync(archive, { maxOutputLength: UNPACKED_BYTES_MAX }));
-    if (program === null) throw new Error('there is no file nats-server in it');
+    if (program === null) throw new Error('the archive does not contain nats-server');
     writeFileAtomically(path, program, 0o755);
     if (spawnSync(path, ['--version'], { stdio: 'ignore' }).status === 0) return;
     rmSync(path, { force: true });
-    throw new Error('the program in it does not run on this machine');
+    throw new Error('the executable does not run on this machine');
   } catch (error) {
     if (error instanceof CommandError) throw error;
-    const message = `nats-server cannot be downloaded from ${url}: ${reasonOf(error)}.`;
+    const message = `Cannot download nats-server from ${url}: ${reasonOf(error)}.`;
     throw unavailable('NATS_SERVER_MISSING', message);
   }
 }

@@ -1,4 +1,4 @@
-/** Finding nats-server, or getting it: with the package manager, or the official release. */
+/** Finds nats-server, or installs it with a package manager or from the official release. */
 import { spawnSync } from 'node:child_process';
 import { constants, existsSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -14,12 +14,15 @@ type Environment = Readonly<Record<string, string | undefined>>;
 const usualDirectories = ['/usr/sbin', '/usr/local/sbin', '/usr/local/bin', '/opt/homebrew/bin'];
 
 const HOW_TO_GET_IT =
-  'Install nats-server ("apt install nats-server", "brew install nats-server" or https://github.com/nats-io/nats-server/releases) or set NATS_SERVER_BIN to where it is.';
+  'Install nats-server ("apt install nats-server", "brew install nats-server" or https://github.com/nats-io/nats-server/releases), or set NATS_SERVER_BIN to its path.';
 
 const isProgram = (path: string): boolean =>
   isAccessible(path, constants.X_OK) && statSync(path).isFile();
 
-/** The path of nats-server, or null. A NATS_SERVER_BIN that is no program is an error, not a reason to look elsewhere. */
+/**
+ * Returns the path of nats-server, or null. Throws instead of searching further if NATS_SERVER_BIN
+ * is set but not executable.
+ */
 export function findNatsServer(
   environment: Environment,
   clusterDir: ClusterDirectory | null = null,
@@ -29,7 +32,7 @@ export function findNatsServer(
     if (isProgram(named)) return named;
     throw unavailable(
       'NATS_SERVER_MISSING',
-      `NATS_SERVER_BIN is ${named}, which is not an executable program.`,
+      `NATS_SERVER_BIN is set to ${named}, which is not an executable file.`,
     );
   }
   const directories = [...(environment.PATH ?? '').split(delimiter), ...usualDirectories];
@@ -39,14 +42,15 @@ export function findNatsServer(
 }
 
 /**
- * GOGC: a server that only forwards messages has almost no live heap, and would collect all the
- * time (docs/internals/design-decisions.md). A value set by the user wins.
+ * The default for GOGC. A server that only forwards messages has almost no live heap, so it would
+ * otherwise collect garbage constantly (docs/internals/design-decisions.md). The user's value takes
+ * precedence.
  */
 const GARBAGE_PERCENT = '1000';
 
 /**
- * GOMAXPROCS: beside orderers and clients, more threads mostly wake one another (docs/bench.md). A
- * value set by the user wins.
+ * Determines the default for GOMAXPROCS. On a machine shared with orderers and clients, additional
+ * threads mostly wake each other (docs/bench.md). The user's value takes precedence.
  */
 const CORES_PER_THREAD = 4;
 
@@ -58,7 +62,7 @@ export function natsServerEnvironment(
   return { GOGC: GARBAGE_PERCENT, GOMAXPROCS: String(threads), ...environment };
 }
 
-/** Its output goes to standard error, so that the user sees progress. */
+/** Runs a command with its output on standard error, so that the user sees progress. */
 function run(command: string): boolean {
   const [program = '', ...words] = command.split(' ');
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
@@ -67,7 +71,10 @@ function run(command: string): boolean {
 
 const APT_INSTALL = 'apt-get install -y -q --no-install-recommends nats-server';
 
-/** The commands of each way are run in order; `update` only if a plain install fails. */
+/**
+ * Returns alternative command sequences to try in order. `apt-get update` runs only if a plain
+ * install fails.
+ */
 function waysToInstall({ PATH = '' }: Environment): string[][] {
   const exists = (program: string): boolean =>
     PATH.split(delimiter).some((path) => isProgram(join(path, program)));
@@ -77,13 +84,13 @@ function waysToInstall({ PATH = '' }: Environment): string[][] {
   return exists('brew') ? [['brew install --quiet nats-server']] : [];
 }
 
-/** Null if no package manager has nats-server, or none may be used. */
+/** Returns the installed path, or null if no usable package manager provides nats-server. */
 function installNatsServer(environment: Environment, note: (line: string) => void): string | null {
   for (const commands of waysToInstall(environment)) {
     note(`Installing nats-server: ${commands.join(' && ')}`);
     const installed = commands.every(run) ? findNatsServer(environment) : null;
     if (installed === null) continue;
-    // Under systemd, Debian's package starts a server of its own on the port that this cluster needs.
+    // Under systemd, the Debian package starts its own server on the port that this cluster needs.
     if (existsSync('/run/systemd/system')) {
       spawnSync('systemctl', ['disable', '--now', 'nats-server'], { stdio: 'ignore' });
     }
@@ -92,7 +99,7 @@ function installNatsServer(environment: Environment, note: (line: string) => voi
   return null;
 }
 
-/** Installs or downloads it if it is missing. */
+/** Returns the path of nats-server, installing or downloading it if necessary. */
 export async function ensureNatsServer(
   clusterDir: ClusterDirectory,
   environment: Environment,
@@ -103,7 +110,7 @@ export async function ensureNatsServer(
   if (found !== null) return found;
   const archive = archiveFor(download);
   if (archive === null) {
-    const message = `There is no nats-server on this machine. ${HOW_TO_GET_IT}`;
+    const message = `nats-server is not installed on this machine. ${HOW_TO_GET_IT}`;
     throw unavailable('NATS_SERVER_MISSING', message);
   }
   await downloadNatsServer(clusterDir.natsProgram, archive, note).catch((error: Error) => {

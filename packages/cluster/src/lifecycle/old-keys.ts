@@ -1,6 +1,6 @@
 /**
- * Destroys old signing seeds: whoever finds one could sign for a voter of the past. A seed is kept
- * while no member can prove an exchange of voters that it can still certify.
+ * Destroys old signing seeds, because anyone who obtains one could sign as a former voter. A seed
+ * is kept as long as it is needed to certify a membership change that no member can prove yet.
  */
 import { randomBytes } from 'node:crypto';
 import {
@@ -31,13 +31,16 @@ export function destroyFile(path: string): void {
   syncFile(dirname(path));
 }
 
-/** Destroys every copy of the seed in this home. Returns why it is kept, if it is. */
+/**
+ * Destroys every copy of the seed in the cluster directory. Returns null, or the reason why the
+ * seed must be kept.
+ */
 export async function destroyOldKey(key: string, connection: Connection): Promise<string | null> {
   const asked = (await describeAllChannels(connection)).map(({ channel }) =>
     unprovedIn(channel, key, connection),
   );
   const needing = (await Promise.all(asked)).flat();
-  if (needing.length > 0) return `it can still certify ${needing.join(', ')}`;
+  if (needing.length > 0) return `it is still needed to certify ${needing.join(', ')}`;
   const { directory } = connection.clusterDir;
   const seeds = readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && /\.nk(\.|$)/.test(entry.name))
@@ -49,7 +52,7 @@ export async function destroyOldKey(key: string, connection: Connection): Promis
   return null;
 }
 
-/** The exchanges in a channel that this key can certify, as the leader knows them. */
+/** Lists the unproved membership changes that this key can certify, according to the leader. */
 async function unprovedIn(name: string, key: string, { client }: Connection) {
   const channel = client.channel(name);
   const { leader } = await channel.info();
@@ -63,7 +66,7 @@ async function unprovedIn(name: string, key: string, { client }: Connection) {
   return (await Promise.all(judged)).flat();
 }
 
-export function noteKept(observer: Observer, path: string, why: string): void {
-  const remedy = `"cairn status" says how. Destroy it afterwards: "shred -u ${path}".`;
-  observer.onWarning(`${path} is kept, because ${why}: ${remedy}`);
+export function warnKeyKept(observer: Observer, path: string, why: string): void {
+  const remedy = `Run "cairn status" for instructions. Afterwards, destroy the key with "shred -u ${path}".`;
+  observer.onWarning(`${path} was kept because ${why}. ${remedy}`);
 }

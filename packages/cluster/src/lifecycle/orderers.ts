@@ -1,4 +1,4 @@
-/** Adds an orderer to the cluster of this home, or removes one. Both can be repeated. */
+/** Adds an orderer to the local cluster or removes one. Both operations are idempotent. */
 
 import {
   existsSync,
@@ -25,15 +25,18 @@ import {
   clientName,
   natsServerName,
 } from '../directory/paths.ts';
-import { portsBeside } from '../directory/ports.ts';
+import { chooseNextPorts } from '../directory/ports.ts';
 import { runningProcess, stopProcess } from '../directory/processes.ts';
 import { listUsers, writeNatsConfiguration } from '../directory/user-lists.ts';
 import type { Observer } from '../observer.ts';
-import { destroyOldKey, noteKept } from './old-keys.ts';
+import { destroyOldKey, warnKeyKept } from './old-keys.ts';
 import { startOrderer } from './start.ts';
-import { nameRule, reloadUsers, tellServer } from './users.ts';
+import { nameRule, reloadUsers, signalNatsReload } from './users.ts';
 
-/** Starts it if the cluster runs. It has no channel until it is made a member of one. */
+/**
+ * Adds an orderer and starts it if the cluster is running. The orderer serves no channel until it
+ * is added as a member.
+ */
 export async function addOrderer(
   clusterDir: ClusterDirectory,
   { name, prefix }: { readonly name: string; readonly prefix: string },
@@ -43,14 +46,14 @@ export async function addOrderer(
     requireOrdererName(clusterDir, name);
     generateMissingKeys(clusterDir, [name]);
     const present = before.orderers.find((each) => each.name === name);
-    const entry = present ?? entryOf(clusterDir, name, await portsBeside(before));
+    const entry = present ?? entryOf(clusterDir, name, await chooseNextPorts(before));
     const orderers = [...before.orderers, ...(present === undefined ? [entry] : [])];
     const cluster = { ...before, orderers };
     writeOrdererFile(clusterDir, cluster, entry, prefix);
     writeNatsConfiguration(clusterDir, cluster, prefix);
     writeClusterFile(clusterDir, cluster);
   });
-  // Without the NATS server of this home, the orderer is not started.
+  // Start the orderer only if the cluster's own NATS server is running.
   const isRunning = runningProcess(clusterDir, natsServerName) !== null;
   if (isRunning) {
     await reloadUsers(clusterDir, { name, seedFile: clusterDir.loginSeed(name) });
@@ -68,46 +71,51 @@ export async function addOrderer(
 
 function requireOrdererName(clusterDir: ClusterDirectory, name: string): void {
   if (!isName(name)) {
-    throw usageError(`${JSON.stringify(name)} is not a valid name of an orderer: ${nameRule}.`);
+    throw usageError(`${JSON.stringify(name)} is not a valid orderer name: ${nameRule}.`);
   }
   const others = [administratorName, clientName, ...listUsers(clusterDir).map((user) => user.name)];
   if (others.includes(name))
-    throw usageError(`The name ${name} belongs to a user: choose another.`);
+    throw usageError(`The name ${name} belongs to a user. Choose another name.`);
 }
 
-/** The data is moved first, because only that can fail, and `cluster.json` is changed last. */
+/**
+ * Removes an orderer. Moves the data first, because only that step can fail, and updates
+ * `cluster.json` last.
+ */
 export async function removeOrderer(name: string, connection: Connection, observer: Observer) {
   const { clusterDir, client, subjects } = connection;
   for (const { channel } of await describeAllChannels(connection)) {
     const { config } = await client.channel(channel).configuration();
     if (![...config.members, ...config.nodes].some((each) => each.name === name)) continue;
-    const remedy = `"cairn member remove ${name} -c ${channel}" removes it there`;
-    throw refused(`${name} is a member of ${channel}: ${remedy}. Then repeat this command.`);
+    const remedy = `Remove it from the channel with "cairn member remove ${name} -c ${channel}"`;
+    throw refused(`${name} is a member of ${channel}. ${remedy}, then run this command again.`);
   }
   const running = await discoverOrderers(connection);
   if (runningProcess(clusterDir, name) === null && running.includes(name)) {
-    throw refused(`${name} still runs, though not as a process of this cluster: stop it first.`);
+    throw refused(
+      `${name} is still running, but was not started from this cluster directory. Stop it first.`,
+    );
   }
   await stopProcess(clusterDir, name);
   const seed = clusterDir.signingSeed(name);
-  // An interrupted removal has destroyed it, or set it aside.
+  // An interrupted removal may already have destroyed or moved the seed.
   const why = existsSync(seed) ? await destroyOldKey(publicKeyOf(seed), connection) : null;
   const kept = await withFileLock(clusterDir, () => {
     const present = requireClusterFile(clusterDir);
-    const kept = setFilesAside(clusterDir, name);
+    const kept = moveToRemoved(clusterDir, name);
     rmSync(clusterDir.signingKey(name), { force: true });
     const orderers = present.orderers.filter((each) => each.name !== name);
     writeNatsConfiguration(clusterDir, { ...present, orderers }, subjects.prefix);
-    tellServer(clusterDir);
+    signalNatsReload(clusterDir);
     writeClusterFile(clusterDir, { ...present, orderers });
     return kept;
   });
-  if (why !== null) noteKept(observer, join(kept, basename(seed)), why);
+  if (why !== null) warnKeyKept(observer, join(kept, basename(seed)), why);
   return { name, kept };
 }
 
-/** The first directory of this name, or with a number behind it, that has none of these files. */
-function placeFor(directory: string, files: readonly string[]): string {
+/** Returns the first of `directory`, `directory-2`, and so on that contains none of the files. */
+function findFreeDirectory(directory: string, files: readonly string[]): string {
   for (let count = 1; ; count++) {
     const place = count === 1 ? directory : `${directory}-${count}`;
     if (files.some((file) => existsSync(join(place, file)))) continue;
@@ -116,7 +124,7 @@ function placeFor(directory: string, files: readonly string[]): string {
   }
 }
 
-function setFilesAside(clusterDir: ClusterDirectory, name: string): string {
+function moveToRemoved(clusterDir: ClusterDirectory, name: string): string {
   const data = dataDirectoryOf(clusterDir, name);
   const files = [
     clusterDir.loginSeed(name),
@@ -126,29 +134,35 @@ function setFilesAside(clusterDir: ClusterDirectory, name: string): string {
   ].filter((path) => existsSync(path));
   const hasData = existsSync(data);
   const names = [...files.map((path) => basename(path)), ...(hasData ? ['data'] : [])];
-  const directory = placeFor(clusterDir.removedOrderer(name), names);
+  const directory = findFreeDirectory(clusterDir.removedOrderer(name), names);
   if (hasData) moveData(data, join(directory, 'data'));
   for (const path of files) renameSync(path, join(directory, basename(path)));
   return directory;
 }
 
-/** Not moved with the data: they belong to the file system, or to an earlier orderer. */
-const staying = /^(?:lost\+found|removed(?:-\d+)?)$/;
+/**
+ * Entries that are not moved with the data, because they belong to the file system or to an earlier
+ * orderer.
+ */
+const UNMOVED_ENTRIES = /^(?:lost\+found|removed(?:-\d+)?)$/;
 
 /**
- * A data directory on a disk of its own stays there: its files move to `removed` inside it, and
- * `place` leads to them. So the next orderer of this name finds an empty directory.
+ * Moves the data directory to `place`. If the directory is on its own disk, its files move into a
+ * `removed` subdirectory instead, and `place` becomes a link to that. Either way, the next orderer
+ * with this name starts without data.
  */
 function moveData(data: string, place: string): void {
-  if (lstatSync(data).isDirectory() && isMoved(data, place)) return;
-  const files = readdirSync(data).filter((file) => !staying.test(file));
-  const inside = placeFor(join(data, 'removed'), files);
+  if (lstatSync(data).isDirectory() && tryRename(data, place)) return;
+  const files = readdirSync(data).filter((file) => !UNMOVED_ENTRIES.test(file));
+  const inside = findFreeDirectory(join(data, 'removed'), files);
   for (const file of files) renameSync(join(data, file), join(inside, file));
   symlinkSync(inside, place);
 }
 
-/** False if the directory is a mount, or lies on another disk than `place`. */
-function isMoved(data: string, place: string): boolean {
+/**
+ * Renames the directory. Returns false if it is a mount point or on a different disk than `place`.
+ */
+function tryRename(data: string, place: string): boolean {
   try {
     renameSync(data, place);
     return true;

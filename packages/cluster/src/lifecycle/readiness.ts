@@ -1,4 +1,4 @@
-/** What an orderer of this machine says of itself: `/readyz`. */
+/** Queries the `/readyz` endpoint of a local orderer. */
 import { z } from 'zod';
 
 const REQUEST_TIMEOUT_MS = 2_000;
@@ -20,7 +20,7 @@ export interface Readiness extends z.output<typeof readinessSchema> {
   readonly ready: boolean;
 }
 
-/** Null if nothing answers at this address of operations. */
+/** Returns null if the operations listener at this URL does not respond. */
 export async function fetchReadiness(operations: string): Promise<Readiness | null> {
   try {
     const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
@@ -32,11 +32,11 @@ export async function fetchReadiness(operations: string): Promise<Readiness | nu
   }
 }
 
-/** Whether its channels are open, so that it answers administrators. */
+/** Returns whether the orderer has opened its channels and can answer administrative requests. */
 export const isOpen = ({ code, channels }: Readiness): boolean =>
   [code, ...channels.map((channel) => channel.code)].every((each) => each !== 'NOT_OPEN');
 
-/** The first problem, as a sentence. */
+/** Returns the first reported problem, or null. */
 export function firstProblem({ problem, channels }: Readiness): string | null {
   const first = channels.find((each) => each.problem !== null);
   return first === undefined ? (problem ?? null) : `${first.channel}: ${first.problem}`;

@@ -1,6 +1,6 @@
 /**
- * Gives an orderer that does not run and has left its channels another signing key. It becomes a
- * new node with its blocks. It has a seed after every step, and each step can be repeated.
+ * Replaces the signing key of a stopped orderer that has left its channels. The orderer becomes a
+ * new Raft node but keeps its blocks. Every step is idempotent and leaves a seed in place.
  */
 import { randomBytes } from 'node:crypto';
 import { chownSync, existsSync, linkSync, renameSync, rmSync, statSync } from 'node:fs';
@@ -10,14 +10,14 @@ import type { OrdererConfig } from '@cairn/orderer/settings';
 import { nodeCrypto } from '@cairn/platform';
 import { drawDirectory, renumberData } from '@cairn/store';
 import { refused, syncFile } from '@cairn/toolkit';
-import { makeSeed, publicKeyOf } from '../directory/keys.ts';
+import { generateSeed, publicKeyOf } from '../directory/keys.ts';
 import { readStore } from '../directory/stored-data.ts';
 import { destroyFile } from './old-keys.ts';
 
 export interface SeedFiles {
   readonly seed: string;
   readonly next: string;
-  /** Where the old seed is until it is destroyed. */
+  /** The path of the old seed until it is destroyed. */
   readonly old: string;
 }
 
@@ -26,7 +26,7 @@ export async function replaceSeed(directory: string, { seed, next, old }: SeedFi
   const { uid, gid } = statSync(seed);
   chownSync(next, uid, gid);
   syncFile(next);
-  // An interrupted attempt has left the same link.
+  // An interrupted attempt may have left this link behind.
   rmSync(old, { force: true });
   linkSync(seed, old);
   renameSync(next, seed);
@@ -35,7 +35,10 @@ export async function replaceSeed(directory: string, { seed, next, old }: SeedFi
 
 type Orderer = Pick<OrdererConfig, 'name' | 'directory'>;
 
-/** The part of a rotation that happens on the orderer's own machine. Returns the new public key. */
+/**
+ * Performs the part of a key rotation that runs on the orderer's own machine. Returns the new
+ * public key.
+ */
 export async function replaceKeyHere(
   orderer: Orderer & Pick<OrdererConfig, 'keys'>,
 ): Promise<string> {
@@ -44,14 +47,14 @@ export async function replaceKeyHere(
   const isReplaced = existsSync(files.old) && !existsSync(files.next);
   if (!isReplaced) {
     await requireNoMember(orderer);
-    makeSeed(files.next);
+    generateSeed(files.next);
     await replaceSeed(orderer.directory, files);
   }
   destroyFile(files.old);
   return publicKeyOf(seed);
 }
 
-/** A member that came back with another key would be refused by its own channels. */
+/** Throws if the orderer is still a member of a channel, which would reject it with a new key. */
 async function requireNoMember({ name, directory }: Orderer): Promise<void> {
   const channels = await readStore(directory, (store) =>
     store.channels().filter(({ channelId }) => {
@@ -61,15 +64,15 @@ async function requireNoMember({ name, directory }: Orderer): Promise<void> {
       return removed !== true && members.some((member) => member.name === name);
     }),
   );
-  // An orderer that has ever run has data, so without any the command was given another directory.
+  // Any orderer that has run has data, so an empty directory must be the wrong one.
   if (channels === null) {
     throw refused(
-      `${directory} has no data of ${name}, so nothing was changed. Give this command the variables with which the orderer runs, such as CAIRN_DIRECTORY.`,
+      `${directory} contains no data for ${name}, so nothing was changed. Run this command with the same environment variables as the orderer, such as CAIRN_DIRECTORY.`,
     );
   }
   const [first] = channels;
   if (first === undefined) return;
   throw refused(
-    `${name} is a member of ${first.name} by its own data, so nothing was changed. Start it, and repeat this after "cairn member remove ${name} -c ${first.name}". If it was removed while it was down, "cairn member leave ${name} -c ${first.name}" deletes its old blocks.`,
+    `According to its data, ${name} is still a member of ${first.name}, so nothing was changed. Start it, run "cairn member remove ${name} -c ${first.name}", and try again. If it was removed while it was down, delete its old blocks with "cairn member leave ${name} -c ${first.name}".`,
   );
 }

@@ -1,7 +1,9 @@
 /**
- * After a theft: another key for every orderer, because a thief who collects keys of different
- * times would have a majority of some earlier voters. `keys/rotations.json` names the orderers that
- * are left. Only for a day: given later, the same command answers another theft.
+ * Rotates the key of every orderer after a key theft. Otherwise an attacker who collects keys over
+ * time could obtain a majority of some earlier set of voters.
+ *
+ * `keys/rotations.json` lists the remaining orderers. It is honored for only a day, because a later
+ * run of the same command is probably a response to a new theft.
  */
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +14,10 @@ import { readClusterFile, requireClusterFile } from '../directory/cluster-file.t
 import type { ClusterDirectory } from '../directory/paths.ts';
 
 const roundSchema = z.object({
-  /** The orderer whose key was stolen. Null: nobody knows which one it was, so each key is replaced twice. */
+  /**
+   * The orderer whose key was stolen. Null if that is unknown, in which case every key is rotated
+   * twice.
+   */
   first: z.string().nullable(),
   left: z.array(z.string()),
   savedAtMs: z.number().default(0),
@@ -20,14 +25,17 @@ const roundSchema = z.object({
 
 type Round = z.output<typeof roundSchema>;
 
-/** As long as a step may take that has to be done on another machine. */
+/** Leaves enough time for a step that must be performed on another machine. */
 const RECENT_MS = 24 * 60 * 60 * 1000;
 
 const pathOf = (clusterDir: ClusterDirectory): string =>
   join(clusterDir.keysDirectory, 'rotations.json');
 
-/** Null if nothing is left, and for a file that cannot be read: a new round replaces more keys, never fewer. */
-function keptRound(clusterDir: ClusterDirectory, names: readonly string[]): Round | null {
+/**
+ * Returns the saved round, or null if it is finished or unreadable. Ignoring the file is safe,
+ * because a new round never rotates fewer keys.
+ */
+function readSavedRound(clusterDir: ClusterDirectory, names: readonly string[]): Round | null {
   if (!existsSync(pathOf(clusterDir))) return null;
   try {
     const round = roundSchema.parse(parseEditedJson(readTextOrFail(pathOf(clusterDir))));
@@ -44,12 +52,12 @@ const isHalfDone = (clusterDir: ClusterDirectory, name: string): boolean =>
 export function unfinishedRotations(clusterDir: ClusterDirectory) {
   const names = readClusterFile(clusterDir)?.orderers.map(({ name }) => name) ?? [];
   const halfDone = names.filter((name) => isHalfDone(clusterDir, name));
-  const round = keptRound(clusterDir, names);
+  const round = readSavedRound(clusterDir, names);
   const command = 'cairn orderer rotate-key';
   if (round === null)
     return halfDone.map((name) => ({ names: [name], command: `${command} ${name}` }));
   const { first, left } = round;
-  // An orderer that was removed since cannot be named: another one begins a new round.
+  // If the first orderer has since been removed, suggest a new round that starts with another.
   const named = first === null || names.includes(first) ? first : left[0]!;
   return [
     {
@@ -60,14 +68,14 @@ export function unfinishedRotations(clusterDir: ClusterDirectory) {
 }
 
 export interface RoundSteps {
-  /** Throws if an orderer cannot be spared now. */
+  /** Throws if the orderer cannot leave its channels at the moment. */
   ask(name: string): Promise<unknown>;
-  /** Returns false if the command has to be repeated later. */
+  /** Rotates one key. Returns false if the command must be run again later. */
   rotate(name: string, left: number): Promise<boolean>;
   note(sentence: string): void;
 }
 
-/** `first`: as in the saved round. */
+/** Runs or resumes a round. `first` is the orderer whose key was stolen, or null if unknown. */
 export async function rotateAll(
   clusterDir: ClusterDirectory,
   first: string | null,
@@ -75,23 +83,25 @@ export async function rotateAll(
 ): Promise<void> {
   const names = requireClusterFile(clusterDir).orderers.map(({ name }) => name);
   const halfDone = names.filter((name) => isHalfDone(clusterDir, name));
-  const kept = keptRound(clusterDir, names);
+  const kept = readSavedRound(clusterDir, names);
   let left: readonly string[];
   if (kept?.first === first && Math.abs(Date.now() - kept.savedAtMs) < RECENT_MS) {
     note(
-      'This goes on with the round that is not finished. If a key was stolen after that had begun, give the same command again when all keys are replaced.',
+      'Resuming the unfinished rotation. If a key was stolen after it began, run this command again once all keys are rotated.',
     );
     left = [...halfDone.filter((name) => name !== kept.left[0]), ...kept.left];
   } else {
     if (kept !== null) {
       note(
-        'The unfinished round is over a day old or began with another orderer: a new one replaces all keys.',
+        'The unfinished rotation is more than a day old or began with a different orderer. Starting a new rotation of all keys.',
       );
     }
-    // While one is outside its channels, they can spare no other: each is asked again before its turn.
+    // Skip the up-front check if a rotation is half done, because the channels cannot spare a
+    // second orderer. Each orderer is checked again before its turn.
     if (halfDone.length === 0) for (const name of names) await ask(name);
     const others = names.filter((name) => name !== first);
-    // The next key of a half-done rotation is as old as that, so it is finished, and then replaced with the others.
+    // The next key of a half-done rotation may predate the theft, so finish that rotation and then
+    // rotate the key again with the others.
     left = [...halfDone, ...(first === null ? [...names, ...names] : [first, ...others])];
   }
   for (const [at, name] of left.entries()) {

@@ -1,19 +1,21 @@
 /**
- * Gives an orderer another signing key, while its channels order.
+ * Rotates an orderer's signing key while its channels keep ordering.
  *
- * A member never changes its key. So the orderer leaves its channels while it still runs and signs, and joins them again
- * as a new node with the blocks that it has. `keys/NAME.rotation.json` names the channels until the end.
+ * A member's key never changes. The orderer therefore leaves its channels while it is still running
+ * and signing, and rejoins them as a new node with its existing blocks. `keys/NAME.rotation.json`
+ * lists the channels until the rotation is complete.
  *
- *   step                                              is repeated without effect, because
- *   ------------------------------------------------  -------------------------------------------
- *   1 ask all channels, write the list of them        the list exists
- *   2 leave them                                      no member has the old key
- *   3 stop, renumber the data, put the seed in place  the next seed is gone
- *   4 start, join them                                there is a member with the new key
- *   5 destroy the old seed                            it is gone
+ *   Step                                           Skipped on a rerun if
+ *   ---------------------------------------------  -------------------------
+ *   1. Check all channels and save their list      the list exists
+ *   2. Leave the channels                          no member has the old key
+ *   3. Stop, renumber the data, install the seed   the next seed is gone
+ *   4. Start and rejoin the channels               a member has the new key
+ *   5. Destroy the old seed                        the old seed is gone
  *
- * So the same command finishes a rotation that was interrupted anywhere. An orderer of another machine gets its new key
- * there (`replace-key.ts`): this command ends after step 2, and goes on when it is repeated.
+ * Rerunning the command therefore completes a rotation that was interrupted at any point. An
+ * orderer on another machine generates its new key there (`replace-key.ts`). In that case the
+ * command exits after step 2 and continues when it is run again.
  */
 import { existsSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -34,12 +36,12 @@ import { sendChange, waitForMembership } from '../channels/change.ts';
 import { resolveMember, sortedMembers } from '../channels/members.ts';
 import { deleteCopy } from '../channels/stale-copies.ts';
 import type { Connection } from '../connection.ts';
-import { makeSeed, publicKeyOf } from '../directory/keys.ts';
+import { generateSeed, publicKeyOf } from '../directory/keys.ts';
 import { dataDirectoryOf } from '../directory/orderer-file.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { runningProcess, stopProcess } from '../directory/processes.ts';
 import type { Observer } from '../observer.ts';
-import { destroyOldKey, noteKept } from './old-keys.ts';
+import { destroyOldKey, warnKeyKept } from './old-keys.ts';
 import { replaceSeed } from './replace-key.ts';
 import { unfinishedRotations } from './rotate-all.ts';
 import { startOrderer } from './start.ts';
@@ -50,25 +52,32 @@ const rotationSchema = z.object({
 });
 
 type Rotation = z.output<typeof rotationSchema>;
-type Place = Rotation['channels'][number];
+type Membership = Rotation['channels'][number];
 
-/** One orderer, and how its channels are asked and changed. */
-export interface Rotating {
+/** The orderer whose key is rotated, and the means to query and change its channels. */
+export interface RotationContext {
   readonly name: string;
   readonly connection: Connection;
   readonly input: { readonly signWith?: string | undefined };
   readonly observer: Observer;
 }
 
-/** The new key is null if the orderer has left its channels, and has to get one on its machine. */
-export async function rotateKey(rotating: Rotating) {
-  const { name, connection, input, observer } = rotating;
+/**
+ * Rotates the key. The returned key is null if the orderer has left its channels and must generate
+ * the new key on its own machine.
+ */
+export async function rotateKey(context: RotationContext) {
+  const { name, connection, input, observer } = context;
   const { clusterDir } = connection;
-  const { key: oldKey, channels, ended } = (await resumed(rotating)) ?? (await begun(rotating));
+  const {
+    key: oldKey,
+    channels,
+    ended,
+  } = (await resumeRotation(context)) ?? (await beginRotation(context));
   const names = channels.map(({ channel }) => channel);
   const isHere = hasData(clusterDir, name);
-  const keyNow = () => (isHere ? publicKeyOf(clusterDir.signingSeed(name)) : keyOf(rotating));
-  if ((await keyNow()) === oldKey) await leaveAll(rotating, oldKey, channels);
+  const keyNow = () => (isHere ? publicKeyOf(clusterDir.signingSeed(name)) : keyOf(context));
+  if ((await keyNow()) === oldKey) await leaveAll(context, oldKey, channels);
   if (isHere) await restartWithNextKey(clusterDir, name, oldKey);
   for (const { channel } of ended) {
     const holder = await askOrderer(name, channel, connection);
@@ -76,13 +85,14 @@ export async function rotateKey(rotating: Rotating) {
   }
   const key = await keyNow();
   if (key === oldKey) return { name, key: null, channels: names };
-  observer.onProgress(`${name} joins ${names.join(', ') || 'no channel'} with its new key`);
-  throwFirst(await forEachConcurrently(channels, (place) => join(rotating, key, place)));
-  // Without this record, `cairn init` would make a seed for an orderer that has one on its machine.
+  observer.onProgress(`${name} is joining ${names.join(', ') || 'no channel'} with its new key`);
+  throwFirst(await forEachConcurrently(channels, (place) => join(context, key, place)));
+  // Without this record, `cairn init` would generate a seed for an orderer that already has one on
+  // its own machine.
   if (!isHere) writeFileAtomically(clusterDir.signingKey(name), `${key}\n`);
   const why = await destroyOldKey(oldKey, connection);
   const kept = isHere ? clusterDir.removedSigningSeed(oldKey) : clusterDir.signingSeed(name);
-  if (why !== null) noteKept(observer, kept, why);
+  if (why !== null) warnKeyKept(observer, kept, why);
   rmSync(clusterDir.rotation(name));
   return { name, key, channels: names };
 }
@@ -97,26 +107,29 @@ function throwFirst([failure]: readonly unknown[]): void {
 const TRIES_MAX = 10;
 const TRY_AGAIN_MS = 2_000;
 
-/** From all channels at once, so that no vote is missing for longer than in a single one. */
+/**
+ * Leaves all channels concurrently, so that no channel lacks the vote for longer than necessary.
+ */
 async function leaveAll(
-  rotating: Rotating,
+  context: RotationContext,
   key: string,
-  channels: readonly Place[],
+  channels: readonly Membership[],
 ): Promise<void> {
-  const { name, connection } = rotating;
+  const { name, connection } = context;
   const { clusterDir } = connection;
   const leaveEach = () =>
-    forEachConcurrently(channels, ({ channel }) => leave(rotating, channel, key));
+    forEachConcurrently(channels, ({ channel }) => leave(context, channel, key));
   const isRefused = (error: unknown) =>
     error instanceof CairnError && error.code === 'QUORUM_AT_RISK';
   let failures = await leaveEach();
-  // Where it has left others already, an orderer that was busy for a moment is waited for.
+  // Once the orderer has left some channels, retry the others: a peer may have been busy only
+  // briefly.
   const isPartly = failures.length < channels.length;
   for (let tries = 0; isPartly && tries < TRIES_MAX && failures.some(isRefused); tries++) {
     await sleep(TRY_AGAIN_MS);
     failures = await leaveEach();
   }
-  // An orderer has stopped since the channels were asked: nothing has begun.
+  // Another orderer has stopped since the check. Nothing has changed yet, so cancel the rotation.
   if (!isPartly && failures.some(isRefused)) {
     rmSync(clusterDir.rotation(name), { force: true });
     rmSync(clusterDir.nextSigningSeed(name), { force: true });
@@ -142,20 +155,25 @@ async function restartWithNextKey(
   await startOrderer(clusterDir, name);
 }
 
-async function keyOf({ name, connection }: Rotating): Promise<string> {
+async function keyOf({ name, connection }: RotationContext): Promise<string> {
   const answer = await askOrderer(name, 'mychannel', connection);
   if (answer !== null) return answer.key;
-  const message = `${name} does not answer, and has to run while its key is replaced: start it first.`;
+  const message = `${name} is not responding. It must be running while its key is rotated, so start it first.`;
   throw cairnError('NO_ANSWER', { message });
 }
 
-interface Begun extends Rotation {
-  /** Channels that were removed since: their members cannot tell an orderer that was down. */
-  readonly ended: readonly Place[];
+interface ActiveRotation extends Rotation {
+  /**
+   * Channels that have since been removed. Their members cannot inform an orderer that was down.
+   */
+  readonly ended: readonly Membership[];
 }
 
-/** What an interrupted rotation has left to do; null: none was interrupted. */
-async function resumed({ name, connection }: Rotating): Promise<Begun | null> {
+/** Returns the remaining work of an interrupted rotation, or null if there is none. */
+async function resumeRotation({
+  name,
+  connection,
+}: RotationContext): Promise<ActiveRotation | null> {
   const { clusterDir } = connection;
   const path = clusterDir.rotation(name);
   if (!existsSync(path)) return null;
@@ -165,56 +183,68 @@ async function resumed({ name, connection }: Rotating): Promise<Begun | null> {
     (info) => info.removed && channels.some((each) => each.channel === info.channel),
   );
   if (half !== undefined) throw unfinishedRemoval(half.channel);
-  const isOver = ({ channel }: Place): boolean =>
+  const isOver = ({ channel }: Membership): boolean =>
     !infos.some((info) => info.channel === channel) &&
     existsSync(clusterDir.removedGenesis(channel));
   const ended = channels.filter(isOver);
   return { key, channels: channels.filter((place) => !ended.includes(place)), ended };
 }
 
-async function begun(rotating: Rotating): Promise<Begun> {
-  const { name, connection } = rotating;
+async function beginRotation(context: RotationContext): Promise<ActiveRotation> {
+  const { name, connection } = context;
   const { clusterDir } = connection;
-  const rotation = await checkRotation(rotating);
-  if (hasData(clusterDir, name)) makeSeed(clusterDir.nextSigningSeed(name));
+  const rotation = await checkRotation(context);
+  if (hasData(clusterDir, name)) generateSeed(clusterDir.nextSigningSeed(name));
   writeSecret(clusterDir.rotation(name), `${JSON.stringify(rotation)}\n`);
   return { ...rotation, ended: [] };
 }
 
-/** Such a channel takes no new key, and without one the orderer would count as lost in it. */
+/** A partially removed channel accepts no new key, so it would treat the orderer as lost. */
 const unfinishedRemoval = (channel: string): CommandError =>
   refused(
-    `The removal of ${channel} is not finished: repeat "cairn channel remove -c ${channel}" first.`,
+    `The removal of ${channel} is incomplete. Run "cairn channel remove -c ${channel}" again first.`,
   );
 
-/** The key and the channels of the orderer. Throws if one of them cannot spare it for that time; changes nothing. */
-export async function checkRotation(rotating: Rotating): Promise<Rotation> {
-  const { name, connection } = rotating;
+/**
+ * Returns the orderer's key and channels without changing anything. Throws if a channel cannot do
+ * without the orderer during the rotation.
+ */
+export async function checkRotation(context: RotationContext): Promise<Rotation> {
+  const { name, connection } = context;
   const { clusterDir } = connection;
-  const key = await keyOf(rotating);
+  const key = await keyOf(context);
   if (hasData(clusterDir, name) && runningProcess(clusterDir, name) === null) {
-    throw refused(`${name} was not started by "cairn up" or "cairn orderer start": do that first.`);
+    throw refused(
+      `${name} was not started by "cairn up" or "cairn orderer start". Start it with one of those commands first.`,
+    );
   }
-  const asked = (await describeAllChannels(connection)).map(async (info): Promise<Place[]> => {
+  const asked = (await describeAllChannels(connection)).map(async (info): Promise<Membership[]> => {
     const { channel, members, removed } = info;
     const member = members.find((each) => each.name === name);
     if (member === undefined) return [];
     if (removed) throw unfinishedRemoval(channel);
-    if (member.role === 'voter') await requireVoters(rotating, channel);
-    await leave(rotating, channel, key, true);
+    if (member.role === 'voter') await requireVoters(context, channel);
+    await leave(context, channel, key, true);
     return [{ channel, role: member.role }];
   });
   return { key, channels: (await Promise.all(asked)).flat() };
 }
 
-/** On the way no fewer keys than before may suffice to sign for the channel, and ordering has to go on. */
-async function requireVoters({ name, connection }: Rotating, channel: string): Promise<void> {
+/**
+ * Checks that ordering can continue without the orderer, and that its absence does not reduce the
+ * number of keys needed to sign for the channel.
+ */
+async function requireVoters(
+  { name, connection }: RotationContext,
+  channel: string,
+): Promise<void> {
   const asked = await surveyChannel(connection, channel, []);
   const { voters, members } = channelStatus(asked);
-  if (voters % 2 === 0) throw refused(evenVoters(name, channel, voters, connection.clusterDir));
+  if (voters % 2 === 0)
+    throw refused(describeEvenVoters(name, channel, voters, connection.clusterDir));
   if (voters === 1) {
     throw refused(
-      `${name} is the only voter of ${channel}. First add two others with "cairn member add ORDERER,ORDERER -c ${channel}", repeat this command, then remove them.`,
+      `${name} is the only voter of ${channel}. Add two more voters with "cairn member add ORDERER,ORDERER -c ${channel}", run this command again, and then remove them.`,
     );
   }
   const others = members.filter((member) => member.role === 'voter' && member.name !== name);
@@ -222,11 +252,11 @@ async function requireVoters({ name, connection }: Rotating, channel: string): P
   if (others.length - down.length > others.length / 2) return;
   const names = down.map((other) => other.name).join(', ');
   throw refused(
-    `${channel} cannot spare ${name}, because ${names} is down or has no vote: start it first. If it is lost, "cairn member replace ${name} ORDERER -c ${channel}" may still work.`,
+    `${channel} would lose its quorum without ${name}, because ${names} is down or not voting. Start it first. If it is lost, try "cairn member replace ${name} ORDERER -c ${channel}".`,
   );
 }
 
-function evenVoters(
+function describeEvenVoters(
   name: string,
   channel: string,
   voters: number,
@@ -237,14 +267,14 @@ function evenVoters(
   );
   const remedy =
     halfDone === undefined
-      ? `add a voter with "cairn member add ORDERER -c ${channel}", repeat this command, then remove that voter`
+      ? `add a voter with "cairn member add ORDERER -c ${channel}", run this command again, and then remove that voter`
       : `finish the rotation of ${halfDone.names.join(', ')} with "${halfDone.command}"`;
   const keys = `${voters / 2} of the keys instead of ${voters / 2 + 1}`;
-  return `${channel} has ${voters} voters. Without ${name}, ${keys} would suffice to sign for it. First ${remedy}.`;
+  return `${channel} has ${voters} voters. Without ${name}, ${keys} would be enough to sign for the channel. First ${remedy}.`;
 }
 
 async function change(
-  { connection, input, observer, name }: Rotating,
+  { connection, input, observer, name }: RotationContext,
   channelName: string,
   next: (members: ChannelSettings['members']) => ChannelSettings['members'],
   dryRun = false,
@@ -262,21 +292,30 @@ async function change(
   await waitForMembership(channel, observer, block, [name]);
 }
 
-const leave = (rotating: Rotating, channel: string, key: string, dryRun = false): Promise<void> =>
+const leave = (
+  context: RotationContext,
+  channel: string,
+  key: string,
+  dryRun = false,
+): Promise<void> =>
   change(
-    rotating,
+    context,
     channel,
-    (members) => members.filter((each) => each.name !== rotating.name || each.key !== key),
+    (members) => members.filter((each) => each.name !== context.name || each.key !== key),
     dryRun,
   );
 
-async function join(rotating: Rotating, key: string, { channel, role }: Place): Promise<void> {
-  const { name, connection } = rotating;
-  // It has just started: a busy machine may let the first request wait for too long.
+async function join(
+  context: RotationContext,
+  key: string,
+  { channel, role }: Membership,
+): Promise<void> {
+  const { name, connection } = context;
+  // The orderer has just started, so on a busy machine the first request may time out.
   const ask = () => resolveMember(name, role, connection.client.channel(channel), connection);
-  // A thief of its login could report another key.
+  // Use the known key: an attacker with the orderer's login could report a different one.
   const added = { ...(await ask().catch(ask)), key };
-  await change(rotating, channel, (members) =>
+  await change(context, channel, (members) =>
     sortedMembers([...members.filter((member) => member.name !== name), added]),
   );
 }

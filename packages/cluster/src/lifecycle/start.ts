@@ -1,4 +1,4 @@
-/** Starting the processes of a local cluster, and the one wait for them. */
+/** Starts the processes of a local cluster and waits until they are ready. */
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ChannelAnswers, channelStatus } from '@cairn/client';
@@ -21,7 +21,7 @@ import { cairnExecutable, environmentWithoutSettings } from '../directory/progra
 import { natsServerEnvironment } from './nats-server.ts';
 import { fetchReadiness, firstProblem, isOpen } from './readiness.ts';
 import { refreshPids } from './stop.ts';
-import { askOrderers, shareOf } from './survey.ts';
+import { catchUpProgress, surveyAllChannels } from './survey.ts';
 
 const NATS_READY_TIMEOUT_MS = 15_000;
 const CONSOLE_READY_TIMEOUT_MS = 30_000;
@@ -29,8 +29,10 @@ const ORDERER_READY_TIMEOUT_MS = 60_000;
 const CHECK_REPORT_MS = 5_000;
 const POLL_MS = 50;
 
-/** The last line that it wrote says why it ended, unless it is a JSON log line. */
-function lastSentence(clusterDir: ClusterDirectory, name: string): string {
+/**
+ * Returns the last line of the process's log, which explains its exit unless it is a JSON record.
+ */
+function lastLogMessage(clusterDir: ClusterDirectory, name: string): string {
   const path = clusterDir.log(name);
   const text = existsSync(path) ? readFileSync(path, 'utf8').trimEnd() : '';
   const line = text.split('\n').at(-1) ?? '';
@@ -43,13 +45,13 @@ async function startFailure(clusterDir: ClusterDirectory, name: string, { ended 
   return new CommandError(
     'START_FAILED',
     exitCode,
-    `${name} did not start: ${lastSentence(clusterDir, name)}`,
+    `${name} failed to start: ${lastLogMessage(clusterDir, name)}`,
   );
 }
 
-interface Look<Result> {
+interface PollResult<Result> {
   readonly result?: Result;
-  /** What it waits for, as a part of a sentence. */
+  /** A phrase that describes what the process is waiting for. */
   readonly problem?: string | null;
   readonly held?: number;
 }
@@ -57,12 +59,14 @@ interface Look<Result> {
 interface Wait<Result> {
   readonly name: string;
   readonly started: StartedProcess;
-  /** The wait ends after this time, which begins anew when the process has received more than ever. */
+  /** The timeout restarts whenever the process makes progress. */
   readonly timeoutMs: number;
-  readonly look: () => Promise<Look<Result>>;
+  readonly look: () => Promise<PollResult<Result>>;
 }
 
-/** If the process ends, throws its own sentence and exit code. */
+/**
+ * Polls until `look` has a result. If the process exits, throws its error message and exit code.
+ */
 export async function waitFor<Result>(
   clusterDir: ClusterDirectory,
   { name, started, timeoutMs, look }: Wait<Result>,
@@ -76,17 +80,17 @@ export async function waitFor<Result>(
     if (held > most) deadlineMs = performance.now() + timeoutMs;
     most = Math.max(most, held);
     if (performance.now() > deadlineMs) {
-      const why = problem ? ` It waits for this: ${problem}` : '';
+      const why = problem ? ` It is waiting for: ${problem}` : '';
       throw unavailable(
         'START_FAILED',
-        `${name} runs but is not ready after ${Math.round(timeoutMs / 1000)} s; see ${clusterDir.log(name)}.${why}`,
+        `${name} is running but not ready after ${Math.round(timeoutMs / 1000)} s. See ${clusterDir.log(name)}.${why}`,
       );
     }
     await sleep(POLL_MS);
   }
 }
 
-const answers = async (isReady: Promise<boolean>): Promise<Look<true>> =>
+const answers = async (isReady: Promise<boolean>): Promise<PollResult<true>> =>
   (await isReady.catch(() => false)) ? { result: true } : {};
 
 const natsAnswers = (clusterDir: ClusterDirectory): Promise<boolean> =>
@@ -95,7 +99,7 @@ const natsAnswers = (clusterDir: ClusterDirectory): Promise<boolean> =>
     () => false,
   );
 
-/** Whether the cluster has its NATS server, also one that was started by hand. */
+/** Returns whether the cluster's NATS server is running, even if it was started manually. */
 export const isNatsRunning = async (clusterDir: ClusterDirectory): Promise<boolean> =>
   runningProcess(clusterDir, natsServerName) !== null || (await natsAnswers(clusterDir));
 
@@ -144,11 +148,15 @@ export async function startConsole(clusterDir: ClusterDirectory, url: string): P
 }
 
 export function ordererVariables(clusterDir: ClusterDirectory): Readonly<Record<string, string>> {
-  // Not in the orderer's file, because on another machine there would be no such list.
+  // This is not set in the orderer's file, because the user list would not exist on another
+  // machine.
   return { CAIRN_HTTP_USERS_FILE: clusterDir.httpUsers };
 }
 
-/** Starts the orderer unless it runs: of two commands at once, one starts it. */
+/**
+ * Starts the orderer unless it is running. The lock ensures that concurrent commands start it only
+ * once.
+ */
 export async function launchOrderer(
   clusterDir: ClusterDirectory,
   name: string,
@@ -167,7 +175,10 @@ export async function launchOrderer(
   return started;
 }
 
-/** Returns when the channels of the orderer are open, so that it answers administrators. */
+/**
+ * Starts the orderer and waits until it has opened its channels and answers administrative
+ * requests.
+ */
 export async function startOrderer(
   clusterDir: ClusterDirectory,
   name: string,
@@ -176,7 +187,7 @@ export async function startOrderer(
   const { operations } = requireOrderer(clusterDir, name);
   const started = await launchOrderer(clusterDir, name);
   let reportAtMs = performance.now() + CHECK_REPORT_MS;
-  const look = async (): Promise<Look<StartedProcess>> => {
+  const look = async (): Promise<PollResult<StartedProcess>> => {
     const readiness = await fetchReadiness(operations);
     if (readiness !== null && isOpen(readiness)) return { result: started };
     if (readiness?.check !== undefined && performance.now() > reportAtMs) {
@@ -192,71 +203,76 @@ export async function startOrderer(
   return await waitFor(clusterDir, { name, started, timeoutMs: ORDERER_READY_TIMEOUT_MS, look });
 }
 
-export interface Arrival {
-  /** The orderers and channels that are not ready, as the end of a sentence. */
+export interface CatchUpResult {
+  /**
+   * A suffix for the status sentence that describes any orderers and channels that are not ready.
+   */
   readonly standing: string;
-  /** Sentences about blocks that no channel needs. */
+  /** Messages about stale channel copies. */
   readonly stale: readonly string[];
 }
 
-interface ArrivalWait {
+interface CatchUpOptions {
   readonly started: StartedProcess;
-  /** Longest wait for the next block or vote. */
+  /** The longest wait for the next block or vote. */
   readonly timeoutMs: number;
   readonly progress: (step: string) => void;
 }
 
-/** An election takes less. */
+/** An election takes less time than this. */
 export const ELECTION_MS = 4_000;
-/** The blocks of a busy channel change with every look. */
-const SAY_EVERY_MS = 2_000;
+/** Limits progress messages, because the height of a busy channel changes on every poll. */
+const PROGRESS_INTERVAL_MS = 2_000;
 
-/** Returns when the orderer has all blocks and votes, or never will without help. */
+/** Waits until the orderer has caught up and is voting, or clearly cannot without intervention. */
 export const waitForCatchUp = (
   clusterDir: ClusterDirectory,
   name: string,
-  { started, timeoutMs, progress }: ArrivalWait,
-): Promise<Arrival> =>
+  { started, timeoutMs, progress }: CatchUpOptions,
+): Promise<CatchUpResult> =>
   withClusterUser(clusterDir, clientName, async (connection) => {
     const { orderers } = requireClusterFile(clusterDir);
     const running = orderers.filter((each) => runningProcess(clusterDir, each.name) !== null);
     const isMinority = 2 * running.length <= orderers.length;
-    const hopelessAtMs = performance.now() + (isMinority ? 0 : ELECTION_MS);
-    let sayAtMs = 0;
-    let said = '';
-    const look = async (): Promise<Look<Arrival>> => {
-      const channels = await askOrderers(connection);
-      const waiting = channels.filter((asked) => waitsIn(asked, name));
+    const electionDeadlineMs = performance.now() + (isMinority ? 0 : ELECTION_MS);
+    let reportAtMs = 0;
+    let reported = '';
+    const look = async (): Promise<PollResult<CatchUpResult>> => {
+      const channels = await surveyAllChannels(connection);
+      const waiting = channels.filter((asked) => isWaitingIn(asked, name));
       if (waiting.length > 0) {
         const hasAnswered = waiting.every(({ answers }) =>
           answers.some((answer) => answer.orderer === name),
         );
-        const isHopeless = hasAnswered && performance.now() > hopelessAtMs;
-        const why = isHopeless ? await whyLeaderless(clusterDir, name, waiting) : null;
+        const isOverdue = hasAnswered && performance.now() > electionDeadlineMs;
+        const why = isOverdue ? await explainMissingLeader(clusterDir, name, waiting) : null;
         const names = waiting.map(({ channel }) => channel).join(', ');
         return why === null ? { problem: `a leader of ${names}` } : { result: why };
       }
       const isStopped = channels.some(({ answers }) =>
         answers.some(({ orderer, info }) => orderer === name && info.state === 'stopped'),
       );
-      const text = ', but a channel has stopped on it: "cairn status" says why';
+      const text = ', but one of its channels has stopped; run "cairn status" for details';
       if (isStopped) return { result: { standing: text, stale: [] } };
-      const share = shareOf(channels, name);
+      const share = catchUpProgress(channels, name);
       if (share === null) return { result: { standing: '; it has no channel', stale: [] } };
       const lacking = share.lacking.join('; ');
       if (lacking === '') return { result: { standing: '', stale: [] } };
-      if (lacking !== said && performance.now() > sayAtMs) {
-        progress(`${name} catches up in ${lacking}`);
-        said = lacking;
-        sayAtMs = performance.now() + SAY_EVERY_MS;
+      if (lacking !== reported && performance.now() > reportAtMs) {
+        progress(`${name} is catching up on ${lacking}`);
+        reported = lacking;
+        reportAtMs = performance.now() + PROGRESS_INTERVAL_MS;
       }
       return { problem: lacking, held: share.held };
     };
     return await waitFor(clusterDir, { name, started, timeoutMs, look });
   });
 
-/** Whether the orderer does not answer, or knows no leader, in a channel that has it as a member by its own blocks. */
-export function waitsIn(asked: ChannelAnswers, name: string): boolean {
+/**
+ * Returns whether the orderer is unresponsive in the channel, or considers itself a member but
+ * knows of no leader.
+ */
+export function isWaitingIn(asked: ChannelAnswers, name: string): boolean {
   const own = asked.answers.find(({ orderer }) => orderer === name)?.info;
   if (own === undefined) {
     return channelStatus(asked).members.some((each) => each.name === name && each.state === 'down');
@@ -265,29 +281,35 @@ export function waitsIn(asked: ChannelAnswers, name: string): boolean {
   return isMember && own.leader === null && own.state !== 'stopped';
 }
 
-/** Null: these channels can get a leader by themselves. */
-export async function whyLeaderless(
+/**
+ * Explains why the channels have no leader. Returns null if they can elect one without
+ * intervention.
+ */
+export async function explainMissingLeader(
   clusterDir: ClusterDirectory,
   orderer: string,
   channels: readonly ChannelAnswers[],
-): Promise<Arrival | null> {
-  const stale = await staleOf(clusterDir, orderer, channels);
+): Promise<CatchUpResult | null> {
+  const stale = await findStaleChannels(clusterDir, orderer, channels);
   if (stale.length > 0) {
     const sentences = stale.map((channel) => {
-      const remedy = `"cairn member leave ${orderer} -c ${channel}" deletes them`;
-      return `${orderer} has old blocks of ${channel}, which does not need them: ${remedy}.`;
+      const remedy = `Delete them with "cairn member leave ${orderer} -c ${channel}"`;
+      return `${orderer} holds a stale copy of the blocks of ${channel}. ${remedy}.`;
     });
-    return { standing: '; it holds blocks that no channel needs', stale: sentences };
+    return { standing: '; it holds a stale copy of a channel', stale: sentences };
   }
   const short = channels.map(channelStatus).find(({ up, quorum }) => up < quorum);
   if (short === undefined) return null;
   const { channel, up, voters, quorum } = short;
-  const standing = `; ${channel} has ${up} of ${voters} voters up and needs ${quorum}: start another orderer, or all with "cairn up"`;
+  const standing = `; ${channel} has ${up} of ${voters} voters up and needs ${quorum}: start another orderer, or start them all with "cairn up"`;
   return { standing, stale: [] };
 }
 
-/** Only the administrator can ask which copies are stale. */
-async function staleOf(
+/**
+ * Returns the channels of which the orderer has a stale copy. Only the administrator can check
+ * this.
+ */
+async function findStaleChannels(
   clusterDir: ClusterDirectory,
   orderer: string,
   channels: readonly ChannelAnswers[],

@@ -1,4 +1,4 @@
-/** Stops a local cluster: NATS last, because orderers need it to hand over their leaderships. */
+/** Stops a local cluster. NATS stops last, because the orderers need it to transfer leadership. */
 import { spawn } from 'node:child_process';
 import { changeClusterFile } from '../directory/cluster-file.ts';
 import { type ClusterDirectory, natsServerName } from '../directory/paths.ts';
@@ -44,8 +44,9 @@ export async function stopCluster(clusterDir: ClusterDirectory) {
 }
 
 /**
- * Whatever ends this process, nothing of the cluster stays behind: the kernel closes the pipe to
- * `cairn guard` in its own session, which then stops it, unless the returned function was called.
+ * Ensures that the cluster stops when this process exits for any reason. The kernel then closes the
+ * pipe to `cairn guard`, which runs in its own session and stops the cluster. Call the returned
+ * function to dismiss the guard.
  */
 export function guardCluster(clusterDir: ClusterDirectory): () => Promise<void> {
   const child = spawn(process.execPath, [cairnExecutable, 'guard', '--dir', clusterDir.directory], {
@@ -63,9 +64,12 @@ export function guardCluster(clusterDir: ClusterDirectory): () => Promise<void> 
   };
 }
 
-const LOOK_EVERY_MS = 250;
+const POLL_INTERVAL_MS = 250;
 
-/** Remembers the processes, because the state directory may be removed together with their command. */
+/**
+ * Runs the guard. It keeps the process identities in memory, because the cluster directory may be
+ * deleted when the guarded command exits.
+ */
 export async function runGuard(
   clusterDir: ClusterDirectory,
   input: AsyncIterable<Buffer>,
@@ -76,7 +80,7 @@ export async function runGuard(
       const identity = runningProcess(clusterDir, name);
       if (identity !== null) seen.set(name, identity);
     }
-  }, LOOK_EVERY_MS);
+  }, POLL_INTERVAL_MS);
   let isReleased = false;
   for await (const _ of input) isReleased = true;
   clearInterval(looking);

@@ -1,4 +1,4 @@
-/** What the orderers of a local cluster say of its channels; the client library judges it. */
+/** Collects channel status from the local orderers. The client library interprets the responses. */
 import {
   type ChannelAnswers,
   channelStatus,
@@ -11,7 +11,7 @@ import { BEHIND_MAX } from '@cairn/transport';
 import { type Connection, withClusterUser } from '../connection.ts';
 import { type ClusterDirectory, clientName } from '../directory/paths.ts';
 
-export async function askOrderers(connection: Connection): Promise<ChannelAnswers[]> {
+export async function surveyAllChannels(connection: Connection): Promise<ChannelAnswers[]> {
   const { channels = [], orderers = [] } = connection.cluster ?? {};
   const names = orderers.map(({ name }) => name);
   const all = new Set([...channels, ...(await discoverChannels(connection))]);
@@ -19,30 +19,34 @@ export async function askOrderers(connection: Connection): Promise<ChannelAnswer
 }
 
 /**
- * Null if the orderer can be spared. One whose data directory was replaced has no vote at first: if
- * another one is stopped too early, the channel loses its majority.
+ * Explains why stopping the orderer would break a quorum, or returns null if it is safe to stop. An
+ * orderer whose data directory was replaced does not vote at first, so stopping another orderer too
+ * early also breaks the quorum.
  */
 export async function describeQuorumRisk(
   clusterDir: ClusterDirectory,
   orderer: string,
 ): Promise<string | null> {
-  const answers = await withClusterUser(clusterDir, clientName, askOrderers);
+  const answers = await withClusterUser(clusterDir, clientName, surveyAllChannels);
   const needing = answers.filter((asked) => isNeeded(asked, orderer));
   if (needing.length === 0) return null;
   const channels = needing.map(({ channel }) => channel).join(', ');
   const { up, voters, quorum } = channelStatus(needing[0]!);
-  return `Without ${orderer} ordering stops in ${channels}: ${up} of ${voters} voters are up, and ${quorum} are needed.`;
+  return `Stopping ${orderer} would halt ordering in ${channels}: ${up} of ${voters} voters are up, and ${quorum} are needed.`;
 }
 
-/** What the orderer has in its channels, and what is lacking. Null: no channel names it. */
-export function shareOf(channels: readonly ChannelAnswers[], orderer: string) {
+/**
+ * Returns how far the orderer has caught up and what it still lacks, or null if it is not a member
+ * of any channel.
+ */
+export function catchUpProgress(channels: readonly ChannelAnswers[], orderer: string) {
   const shares = channels.flatMap((asked) => {
     const { channel, height, members } = channelStatus(asked);
     const member = members.find(({ name }) => name === orderer);
     if (member === undefined) return [];
     const { role, state, lag } = member;
     const votes = hasVote(asked, orderer);
-    // For a member that does not answer, `height` is the last one that the leader knows.
+    // For an unresponsive member, `height` is only the last value that the leader saw.
     const here = state === 'down' || state === 'lost' ? 0 : (member.height ?? 0);
     const vote = role === 'voter' && !votes ? ', no vote yet' : '';
     const isWell = vote === '' && lag !== null && lag <= BEHIND_MAX;

@@ -1,4 +1,4 @@
-/** Bringing a local cluster up. In the foreground it is guarded before anything else runs. */
+/** Starts a local cluster. In the foreground, the guard process starts before anything else. */
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -28,22 +28,24 @@ import {
   stopProcess,
 } from '../directory/processes.ts';
 import { createChannels } from './create-channels.ts';
-import { type ClusterWish, channelsDirectory, prepareCluster } from './init.ts';
+import { type ClusterSpec, channelsDirectory, prepareCluster } from './init.ts';
 import { ensureNatsServer } from './nats-server.ts';
 import {
   ELECTION_MS,
+  explainMissingLeader,
   isNatsRunning,
+  isWaitingIn,
   startConsole,
   startNatsServer,
   startOrderer,
-  waitsIn,
-  whyLeaderless,
 } from './start.ts';
 import { guardCluster, refreshPids, stopCluster } from './stop.ts';
-import { askOrderers } from './survey.ts';
+import { surveyAllChannels } from './survey.ts';
 
-export interface UpWish extends ClusterWish {
-  /** For a missing nats-server: another archive than that of the pinned release, and its hash. */
+export interface UpSpec extends ClusterSpec {
+  /**
+   * The URL and hash of an archive to use instead of the pinned release if nats-server is missing.
+   */
   readonly natsDownloadUrl?: string | undefined;
   readonly natsDownloadSha256?: string | undefined;
 }
@@ -55,7 +57,7 @@ export type RunningCluster = Awaited<ReturnType<typeof bringUp>>;
 const ASK_TIMEOUT_MS = 2_000;
 const LEADER_TIMEOUT_MS = 30_000;
 
-/** The cluster of this home and the names of its processes that do not run; null if none runs. */
+/** Returns the cluster and the names of its stopped processes, or null if no process is running. */
 export async function runningCluster(clusterDir: ClusterDirectory) {
   const running = runningNames(clusterDir);
   if (running.length === 0) return null;
@@ -66,7 +68,7 @@ export async function runningCluster(clusterDir: ClusterDirectory) {
   return { cluster, missing: names.filter((name) => !running.includes(name)) };
 }
 
-/** Starts the orderers that do not run. Returns why others could not be started. */
+/** Starts the stopped orderers and returns the errors of those that failed to start. */
 async function startOrderers(
   clusterDir: ClusterDirectory,
   cluster: ClusterFile,
@@ -80,35 +82,37 @@ async function startOrderers(
   let count = 0;
   const failures = await forEachConcurrently(names, async (name) => {
     await startOrderer(clusterDir, name, progress);
-    progress(`${name} runs (${++count} of ${names.length})`);
+    progress(`${name} is running (${++count} of ${names.length})`);
   });
   return failures as readonly Error[];
 }
 
 /**
- * Returns when every running orderer knows the leaders, so that each can answer any request. One
- * for which that never comes gives a sentence, because the channels are led without it.
+ * Waits until every running orderer knows the leaders and can therefore answer any request. An
+ * orderer that never does is only reported, because the channels work without it.
  */
 async function waitForLeaders(clusterDir: ClusterDirectory, channels: readonly string[]) {
   const { orderers } = requireClusterFile(clusterDir);
   const running = orderers.filter(({ name }) => runningProcess(clusterDir, name) !== null);
-  const hopelessAtMs = performance.now() + ELECTION_MS;
+  const electionDeadlineMs = performance.now() + ELECTION_MS;
   let leaders = new Map<string, string>();
   let problems: string[] = [];
   const look = async (connection: Connection): Promise<true | null> => {
-    const asked = await askOrderers(connection);
+    const asked = await surveyAllChannels(connection);
     const led = asked.map(channelStatus).filter(({ channel }) => channels.includes(channel));
     leaders = new Map(led.flatMap(({ channel, leader }) => (leader ? [[channel, leader]] : [])));
     if (leaders.size < channels.length) return null;
     const late = running.flatMap(({ name }) => {
-      const waiting = asked.filter((each) => waitsIn(each, name));
+      const waiting = asked.filter((each) => isWaitingIn(each, name));
       return waiting.length === 0 ? [] : [{ name, waiting }];
     });
     if (late.length === 0) return true;
-    if (performance.now() < hopelessAtMs) return null;
-    const judged = late.map(({ name, waiting }) => whyLeaderless(clusterDir, name, waiting));
+    if (performance.now() < electionDeadlineMs) return null;
+    const judged = late.map(({ name, waiting }) => explainMissingLeader(clusterDir, name, waiting));
     const reasons = await Promise.all(judged);
-    problems = late.flatMap(({ name }, at) => reasons[at]?.stale ?? `${name} knows no leader yet.`);
+    problems = late.flatMap(
+      ({ name }, at) => reasons[at]?.stale ?? `${name} has not found a leader yet.`,
+    );
     return reasons.every((reason) => reason !== null) ? true : null;
   };
   await withClusterUser(clusterDir, clientName, (connection) =>
@@ -117,8 +121,8 @@ async function waitForLeaders(clusterDir: ClusterDirectory, channels: readonly s
   return { leaders, problems };
 }
 
-/** The first line of the console's page for programs names its release. */
-async function isOfThisRelease(url: string): Promise<boolean> {
+/** The first line of the console's plain-text page contains its version. */
+async function isCurrentVersion(url: string): Promise<boolean> {
   const headers = { Accept: 'text/plain' };
   const page = await fetch(url, { headers, signal: AbortSignal.timeout(ASK_TIMEOUT_MS) })
     .then((response) => response.text())
@@ -126,14 +130,16 @@ async function isOfThisRelease(url: string): Promise<boolean> {
   return page.startsWith(`Cairn ${version},`);
 }
 
-/** Returns why the console does not run. The cluster works without it. */
+/**
+ * Returns the error message if the console fails to start. The cluster works without the console.
+ */
 async function startConsoleIfNeeded(
   clusterDir: ClusterDirectory,
   { console }: ClusterFile,
 ): Promise<string[]> {
   if (console === null) return [];
   if (runningProcess(clusterDir, consoleName) !== null) {
-    if (await isOfThisRelease(console)) return [];
+    if (await isCurrentVersion(console)) return [];
     await stopProcess(clusterDir, consoleName);
   }
   return startConsole(clusterDir, console).then(
@@ -145,7 +151,7 @@ async function startConsoleIfNeeded(
 async function startAll(
   clusterDir: ClusterDirectory,
   cluster: ClusterFile,
-  wish: UpWish,
+  wish: UpSpec,
   progress: Progress,
 ) {
   if (!(await isNatsRunning(clusterDir))) {
@@ -181,7 +187,7 @@ async function startAll(
   ];
   if (runningProcess(clusterDir, natsServerName) === null) {
     problems.push(
-      `The NATS server at ${cluster.nats} was started by hand: "cairn down" leaves it running, and it has to be reloaded for new users.`,
+      `The NATS server at ${cluster.nats} was started manually. "cairn down" will not stop it, and you must reload it after adding users.`,
     );
   }
   return { cluster: now, leaders, leaderless, problems };
@@ -194,27 +200,27 @@ export interface UpOptions {
 }
 
 /**
- * An orderer that cannot start is reported and does not stop the others. If the start fails and
- * nothing ran before, the started processes are stopped again.
+ * Starts the cluster. An orderer that fails to start is reported but does not stop the others. If
+ * startup fails and nothing was running before, all started processes are stopped.
  */
 export const bringUp = (
   clusterDir: ClusterDirectory,
-  wish: UpWish,
+  wish: UpSpec,
   { foreground, signal, progress }: UpOptions,
 ) =>
   withProcessLock(clusterDir, async () => {
     const running = await runningCluster(clusterDir);
-    // The first release had no console.
+    // Release 0.1 had no console, which identifies its directories.
     if (running === null && readClusterFile(clusterDir)?.console === null) {
       progress(
-        'this cluster was made by an earlier release: its data, NATS users and orderer files are brought up to date; blocks, keys and your settings stay',
+        'upgrading the data, NATS users and orderer files of this cluster from an earlier release; blocks, keys and your settings are preserved',
       );
     }
     const { cluster, channelsEdited } =
       running === null
         ? await prepareCluster(clusterDir, wish, { mustBeFree: true })
         : { cluster: running.cluster, channelsEdited: [] };
-    // A cluster that another command started does not end with this process.
+    // A cluster started by another command must outlive this process.
     const releaseGuard = foreground && running === null ? guardCluster(clusterDir) : null;
     try {
       const started = await unlessInterrupted(

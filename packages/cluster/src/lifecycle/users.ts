@@ -1,4 +1,4 @@
-/** Adds and removes users. Their seeds and tokens lie with the other keys. */
+/** Adds and removes users. Their seeds and tokens are stored in the keys directory. */
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, renameSync, rmSync } from 'node:fs';
 import { isName } from '@cairn/ledger';
@@ -29,7 +29,7 @@ export interface UserSpec {
   readonly access: UserAccess;
 }
 
-/** The NATS configuration is changed only if this home has a cluster. */
+/** Adds a NATS user. Updates the NATS configuration only if the directory contains a cluster. */
 export function addUser(clusterDir: ClusterDirectory, { name, prefix, access }: UserSpec) {
   requireUserName(name);
   return withFileLock(clusterDir, () => {
@@ -62,7 +62,10 @@ export function addUser(clusterDir: ClusterDirectory, { name, prefix, access }: 
 
 const TOKEN_BYTES = 32;
 
-/** Makes the user's token. Orderers and gateways that have the file accept it at once. */
+/**
+ * Adds a REST API user and generates a token. Orderers and gateways that read the user list accept
+ * the token immediately.
+ */
 export function addHttpUser(
   clusterDir: ClusterDirectory,
   { name, access }: Omit<UserSpec, 'prefix'>,
@@ -83,15 +86,15 @@ export function addHttpUser(
       const added = { name, tokenSha256, maySubmit, channels: channels && [...channels] };
       writeHttpUsers(clusterDir, { tokensRequired: true, users: [...others, added] });
     }
-    // Until now callers needed no token.
+    // Before the first user was added, callers needed no token.
     const isFirst = !tokensRequired;
     return { name, access, tokenFile, usersFile: clusterDir.httpUsers, isNew, isFirst };
   });
 }
 
 /**
- * The signing seed is set aside, because a channel may take nothing but its signature. The list is changed last, so that an
- * interrupted removal can be repeated.
+ * Removes a user. The signing seed is kept under another name, because it may be a channel's only
+ * writer. The user list is updated last, so that an interrupted removal can be rerun.
  */
 export async function removeUser(
   clusterDir: ClusterDirectory,
@@ -108,8 +111,7 @@ export async function removeUser(
   });
   if (removed.kind === 'http') return { ...removed, isCutOff: true };
   const isRunning = runningProcess(clusterDir, natsServerName) !== null;
-  if (isRunning && seed !== null)
-    await untilServerAgrees(clusterDir, { name, seed, isWanted: false });
+  if (isRunning && seed !== null) await waitForReload(clusterDir, { name, seed, isWanted: false });
   return { ...removed, isCutOff: isRunning };
 }
 
@@ -119,7 +121,7 @@ function removeNatsUser(clusterDir: ClusterDirectory, name: string, prefix: stri
   if (others.length === users.length) throw noSuchUser(clusterDir, name);
   const cluster = readClusterFile(clusterDir);
   if (cluster !== null) writeNatsConfiguration(clusterDir, cluster, prefix, others);
-  tellServer(clusterDir);
+  signalNatsReload(clusterDir);
   const seedFile = clusterDir.loginSeed(name);
   const seed = existsSync(seedFile) ? readSeedFile(seedFile) : null;
   const signingSeed = clusterDir.signingSeed(name);
@@ -131,7 +133,7 @@ function removeNatsUser(clusterDir: ClusterDirectory, name: string, prefix: stri
 }
 
 const noSuchUser = ({ directory }: ClusterDirectory, name: string) =>
-  notFound(`There is no user "${name}" in ${directory}; "cairn user list" lists the users.`);
+  notFound(`There is no user "${name}" in ${directory}. Run "cairn user list" to see the users.`);
 
 export function describeAccess({ maySubmit, channels }: UserAccess): string {
   const verb = maySubmit ? 'submit and read' : 'read';
@@ -140,17 +142,19 @@ export function describeAccess({ maySubmit, channels }: UserAccess): string {
 
 export const nameRule = 'use a-z, 0-9 and -, begin with a letter, and avoid reserved words';
 
-/** Names that `cairn init` gives to orderers, now or in a larger cluster. */
+/** Matches the names that `cairn init` gives to orderers in a cluster of any size. */
 const ORDERER_NAME = /^orderer[0-9]+$/;
 
-/** Before anything is locked: a mistake must leave no directory behind. */
+/** Call this before locking, so that an invalid name does not leave a new directory behind. */
 function requireUserName(name: string): void {
   if (!isName(name)) {
     throw usageError(`${JSON.stringify(name)} is not a valid user name: ${nameRule}.`);
   }
 }
 
-/** Throws if the name belongs to another one. */
+/**
+ * Throws if the name belongs to an orderer, the built-in client, or a user with different access.
+ */
 function requireUser(
   clusterDir: ClusterDirectory,
   cluster: ClusterFile | null,
@@ -159,32 +163,32 @@ function requireUser(
   const isOrderer =
     ORDERER_NAME.test(name) || cluster?.orderers.some((orderer) => orderer.name === name);
   if (name === clientName || isOrderer) {
-    const whose = isOrderer ? 'an orderer' : "the cluster's own client";
-    throw usageError(`The name ${name} belongs to ${whose}: choose another one.`);
+    const whose = isOrderer ? 'an orderer' : "the cluster's built-in client";
+    throw usageError(`The name ${name} belongs to ${whose}. Choose another name.`);
   }
   const present = listUsers(clusterDir).find((user) => user.name === name);
   if (present === undefined) return;
   if (present.kind === kind && describeAccess(present.access) === describeAccess(access)) return;
   const where = present.kind === 'nats' ? 'NATS' : 'the REST API';
   throw refused(
-    `${name} exists as a user of ${where}, and may ${describeAccess(present.access)}: choose another name, or "cairn user remove ${name}" first.`,
+    `${name} already exists as a user of ${where} and may ${describeAccess(present.access)}. Choose another name, or run "cairn user remove ${name}" first.`,
   );
 }
 
-/** Makes the NATS server of this home read its users again. False if none runs. */
-export function tellServer(clusterDir: ClusterDirectory): boolean {
+/** Tells the cluster's NATS server to reload its users. Returns false if it is not running. */
+export function signalNatsReload(clusterDir: ClusterDirectory): boolean {
   const server = runningProcess(clusterDir, natsServerName);
   if (server !== null) process.kill(server.pid, 'SIGHUP');
   return server !== null;
 }
 
-/** Returns true once the running NATS server accepts the user, and false if no server runs. */
+/** Returns true once the NATS server accepts the user, or false if no server is running. */
 export async function reloadUsers(
   clusterDir: ClusterDirectory,
   { name, seedFile }: { readonly name: string; readonly seedFile: string },
 ): Promise<boolean> {
-  if (!tellServer(clusterDir)) return false;
-  await untilServerAgrees(clusterDir, { name, seed: readSeedFile(seedFile), isWanted: true });
+  if (!signalNatsReload(clusterDir)) return false;
+  await waitForReload(clusterDir, { name, seed: readSeedFile(seedFile), isWanted: true });
   return true;
 }
 
@@ -196,19 +200,19 @@ interface Login {
 
 const RELOAD_TIMEOUT_MS = 30_000;
 
-async function untilServerAgrees(
+async function waitForReload(
   clusterDir: ClusterDirectory,
   { name, seed, isWanted }: Login,
 ): Promise<void> {
   const { nats } = requireClusterFile(clusterDir);
   const agrees = async () => ((await mayLogIn(nats, seed)) === isWanted ? true : null);
   if (await until(RELOAD_TIMEOUT_MS, agrees, { everyMs: 50 })) return;
-  const fault = isWanted ? 'does not know' : 'still knows';
+  const fault = isWanted ? 'does not accept' : 'still accepts';
   const log = clusterDir.log(natsServerName);
-  throw unavailable('START_FAILED', `The NATS server ${fault} ${name}; see ${log}.`);
+  throw unavailable('START_FAILED', `The NATS server ${fault} the user ${name}. See ${log}.`);
 }
 
-/** Null: the server is too busy to answer. */
+/** Returns whether the server accepts the login, or null if it is too busy to respond. */
 async function mayLogIn(server: string, nkeySeed: string): Promise<boolean | null> {
   const credentials = { kind: 'nkeySeed', nkeySeed } as const;
   try {

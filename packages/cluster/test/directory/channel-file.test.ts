@@ -69,7 +69,7 @@ describe('a channel definition', () => {
     ['# only a comment', /a\.yaml is empty\.$/],
     ['description: a', /"channel" is missing/],
     ['- channel: a', /a\.yaml: the file is not a YAML map\.$/],
-    ['channel: b', /its file must have the same name/],
+    ['channel: b', /file name must match the channel name/],
     ['channel: a\nbatches: {}', /unknown key "batches"/],
     ['channel: a\nbatch: { maxTransactions: 0 }', /"batch\.maxTransactions"/],
     ['channel: a\nmembers: []', /"members"/],
@@ -81,6 +81,6 @@ describe('a channel definition', () => {
 
   test('is looked for in a directory that must exist and hold one', () => {
     expect(() => readChannelFiles('/nonexistent')).toThrow(/does not exist/);
-    expect(() => readChannelFiles(temporaryFolder())).toThrow(/holds no channel definition/);
+    expect(() => readChannelFiles(temporaryFolder())).toThrow(/contains no channel definitions/);
   });
 });

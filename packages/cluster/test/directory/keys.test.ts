@@ -5,16 +5,16 @@ import { temporaryFolder } from '../../../../test/support/folder.ts';
 import {
   administratorsOf,
   generateMissingKeys,
-  listAdministrators,
-  makeSpareAdministrator,
+  generateSpareAdministrator,
+  recordAdministrators,
 } from '../../src/directory/keys.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 
 test('a machine without seeds gives new channels the administrators that are listed for it', () => {
   const clusterDir = clusterDirectoryAt(join(temporaryFolder(), 'first'));
-  makeSpareAdministrator(clusterDir);
+  generateSpareAdministrator(clusterDir);
   generateMissingKeys(clusterDir, ['admin']);
-  listAdministrators(clusterDir);
+  recordAdministrators(clusterDir);
   const { keys } = administratorsOf(clusterDir)!;
   expect(keys).toHaveLength(2);
   const elsewhere = clusterDirectoryAt(join(temporaryFolder(), 'elsewhere'));

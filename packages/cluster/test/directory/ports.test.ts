@@ -19,7 +19,7 @@ test('ports on which browsers and fetch open no connection are refused', async (
   expect((await choosePorts(bases, 1)).nats).toBe(6000);
   await expect(choosePorts({ ...bases, httpPort: 10_079 }, 1)).rejects.toMatchObject({
     code: 'USAGE',
-    message: expect.stringMatching(/^--http-port 10079 leads to port 10080, on which browsers/),
+    message: expect.stringMatching(/^--http-port 10079 would use port 10080, which browsers block/),
   });
 });
 
@@ -43,6 +43,8 @@ test('a port that is taken is named, with what it is for and exit code 4', async
   await expect(requireFreePorts(ports)).rejects.toMatchObject({
     code: 'PORT_IN_USE',
     exitCode: 4,
-    message: expect.stringContaining(`Port ${port} on 127.0.0.1, wanted for HTTP of orderer1`),
+    message: expect.stringContaining(
+      `Port ${port} on 127.0.0.1 is in use, but is needed for HTTP of orderer1`,
+    ),
   });
 });

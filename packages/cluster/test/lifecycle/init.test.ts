@@ -150,7 +150,7 @@ describe('init', () => {
     const { clusterDir, options } = setUp();
     initialise(clusterDir, options);
     const five = { ...options, ports: portsFrom(30_000, 5) };
-    expect(() => initialise(clusterDir, five)).toThrow(/was made for 3 orderers, not 5/);
+    expect(() => initialise(clusterDir, five)).toThrow(/was created with 3 orderers, not 5/);
   });
 
   test('refuses to replace a lost signing key whose data is there', () => {
@@ -201,7 +201,9 @@ describe('init', () => {
     initialise(clusterDir, options);
     foundHere(clusterDir);
     writeFileSync(clusterDir.genesis('mychannel'), 'nonsense');
-    expect(() => initialise(clusterDir, options)).toThrow(/mychannel\.genesis is not the block 0/);
+    expect(() => initialise(clusterDir, options)).toThrow(
+      /mychannel\.genesis is not a valid genesis block/,
+    );
   });
 
   test('writes a NATS configuration that the server accepts', () => {

@@ -78,8 +78,8 @@ test('the program of the expected archive is taken out, and nothing else', async
 });
 
 test.each([
-  ['another archive', { 'a/nats-server': program }, '0'.repeat(64), /has the SHA-256 .* expected/],
-  ['no program in it', { 'a/nats-server.txt': program }, null, /no file nats-server in it/],
+  ['another archive', { 'a/nats-server': program }, '0'.repeat(64), /SHA-256 is .*, expected/],
+  ['no program in it', { 'a/nats-server.txt': program }, null, /does not contain nats-server/],
   [
     'a program that does not run',
     { 'nats-server': 'exit 1' },

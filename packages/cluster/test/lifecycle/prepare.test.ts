@@ -19,7 +19,9 @@ test('a port that is taken is not recorded: the next up would want it again', as
     },
     { mustBeFree: true },
   );
-  await expect(prepared).rejects.toThrow(`Port ${port} on 127.0.0.1, wanted for NATS`);
+  await expect(prepared).rejects.toThrow(
+    `Port ${port} on 127.0.0.1 is in use, but is needed for NATS`,
+  );
   expect(existsSync(clusterDir.clusterFile)).toBe(false);
   await new Promise((resolve) => server.close(resolve));
 });

@@ -44,7 +44,7 @@ test('the same command goes on with an interrupted round, and says so', async ()
   expect((await round('orderer2', 2)).rotated).toEqual(['orderer2', 'orderer1']);
   const { rotated, notes } = await round('orderer2');
   expect(rotated).toEqual(['orderer1', 'orderer3']);
-  expect(notes).toMatch(/goes on .* give the same command again/);
+  expect(notes).toMatch(/Resuming .* run this command again/);
   expect(unfinishedRotations(clusterDir)).toEqual([]);
   expect(await round('orderer2')).toEqual({
     rotated: ['orderer2', 'orderer1', 'orderer3'],
@@ -63,7 +63,7 @@ test.each([
   // The first one is half done: its next key is as old as the interrupted round.
   expect(rotated[0]).toBe('orderer1');
   expect(rotated.slice(1)).toEqual([stolen, ...all.filter((name) => name !== stolen)]);
-  expect(notes).toContain('a new one replaces all keys');
+  expect(notes).toContain('Starting a new rotation of all keys');
 });
 
 test('a list that is damaged, or has no time, begins a new round', async () => {

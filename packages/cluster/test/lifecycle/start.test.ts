@@ -23,7 +23,9 @@ test('a process that never becomes ready is named, with what it waits for', asyn
   await expect(waitFor(clusterDir, { ...one, timeoutMs: 100, look })).rejects.toMatchObject({
     code: 'START_FAILED',
     exitCode: 4,
-    message: expect.stringMatching(/^orderer1 runs but is not ready.*audit: It knows no leader\.$/),
+    message: expect.stringMatching(
+      /^orderer1 is running but not ready.*audit: It knows no leader\.$/,
+    ),
   });
 });
 
@@ -34,7 +36,7 @@ test('a process that ends instead gives its own sentence and exit code', async (
   const look = async () => ({});
   await expect(waitFor(clusterDir, { ...one, timeoutMs: 10_000, look })).rejects.toMatchObject({
     exitCode: 3,
-    message: 'orderer1 did not start: The disk is full.',
+    message: 'orderer1 failed to start: The disk is full.',
   });
 });
 
@@ -45,7 +47,7 @@ test('a wait ends after its limit without a new block, whatever others order mea
   const heldAt = (ms: number): number => (ms < 300 ? 1 : ms < 600 ? 4_478 : ms < 700 ? 0 : 4_478);
   const look = async () => ({ held: heldAt(performance.now() - startMs) });
   await expect(waitFor(clusterDir, { ...one, timeoutMs: 500, look })).rejects.toThrow(
-    'is not ready',
+    'but not ready',
   );
   const lastedMs = performance.now() - startMs;
   expect(lastedMs).toBeGreaterThan(750);

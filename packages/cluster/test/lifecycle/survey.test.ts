@@ -1,6 +1,6 @@
 import type { ChannelAnswers, InfoAnswer } from '@cairn/client';
 import { expect, test } from 'vitest';
-import { shareOf } from '../../src/lifecycle/survey.ts';
+import { catchUpProgress } from '../../src/lifecycle/survey.ts';
 
 function channel(name: string, height: number, node: number): ChannelAnswers {
   const names = ['orderer1', 'orderer2'];
@@ -23,15 +23,15 @@ function channel(name: string, height: number, node: number): ChannelAnswers {
 
 test('what an orderer lacks is said for each channel, with its height', () => {
   const channels = [channel('audit', 120, 0), channel('late', 300, 1), channel('well', 399, 1)];
-  expect(shareOf(channels, 'orderer1')?.lacking).toEqual([
+  expect(catchUpProgress(channels, 'orderer1')?.lacking).toEqual([
     'audit: 120 of 400 blocks, no vote yet',
     'late: 300 of 400 blocks',
   ]);
-  expect(shareOf(channels, 'orderer2')?.lacking).toEqual([]);
-  expect(shareOf(channels, 'orderer3'), 'no channel names it').toBeNull();
+  expect(catchUpProgress(channels, 'orderer2')?.lacking).toEqual([]);
+  expect(catchUpProgress(channels, 'orderer3'), 'no channel names it').toBeNull();
 });
 
 test('blocks and votes of an orderer are counted, not those of the channel', () => {
   const channels = [channel('audit', 120, 0), channel('late', 300, 1)];
-  expect(shareOf(channels, 'orderer1')?.held).toBe(421);
+  expect(catchUpProgress(channels, 'orderer1')?.held).toBe(421);
 });

@@ -1,25 +1,28 @@
 /**
- * With how many rows of titles a table begins, judged by its first rows.
+ * Detects how many header rows a table has, from its first rows.
  *
- * A row of titles has a word in each cell, and a column below it has values: numbers, amounts, dates or times, as
- * programs of any country write them. Rows above it, such as the name of a report, and units below it count, too.
+ * A header row has a word in every cell, and at least one column below it has values: numbers,
+ * amounts, dates or times in any locale's format. Rows above it, such as a report title, and a row
+ * of units below it also count as header rows.
  */
 import { cellsOf, separatorIn } from './cells.ts';
 
-/** Letters that numbers, dates and times may have: currencies, exponents, zones, halves of a day. */
+/**
+ * Matches letters that can appear in values: currencies, exponents, time zones, and a.m. or p.m.
+ */
 const LETTERS_OF_VALUES =
   /\b[A-Z]{3}\b|R\$|zł|Kč|kr\.?|(?<=\d)[TZEe](?=[\d+-]|$)|(?<=\d\s?)[ap]\.?m\.?(?=\W|$)/giu;
 
 const isValue = (cell: string): boolean =>
   /\d/.test(cell) && !/\p{L}/u.test(cell.replace(LETTERS_OF_VALUES, ''));
 
-/** What programs write where a value is missing or wrong. */
+/** Matches the placeholders that applications write for a missing or invalid value. */
 const isMissing = (cell: string): boolean => /^(?:|[-–—?]|n\/?a|nan|null|none|#.*)$/i.test(cell);
 
 const isUnit = (cell: string): boolean =>
   /^[([]?(?:\p{Sc}|%|°C|R\$|zł|kr|Kč|[A-Z]{3}|k?g|[kcm]?m|h|min|s|l)[)\]]?$/u.test(cell);
 
-/** Columns may be titled with years. */
+/** Detects consecutive years, which can be column names. */
 function hasYears(cells: readonly string[]): boolean {
   const years = cells.filter((cell) => /^(?:19|20)\d\d$/.test(cell)).map(Number);
   return years.length > 1 && years.every((year, at) => at === 0 || year - years[at - 1]! === 1);
@@ -27,8 +30,11 @@ function hasYears(cells: readonly string[]): boolean {
 
 const MOSTLY = 0.7;
 
-/** Whether each cell of the row is a title, and a column below has values. */
-function isTitled(titles: readonly string[], following: readonly (readonly string[])[]): boolean {
+/** Returns whether every cell is a column name and some column below contains values. */
+function isHeaderRow(
+  titles: readonly string[],
+  following: readonly (readonly string[])[],
+): boolean {
   const areYears = hasYears(titles);
   const isTitle = (cell: string): boolean =>
     cell !== '' && (!isValue(cell) || (areYears && /^\d{4}$/.test(cell)));
@@ -45,18 +51,24 @@ const hasValues =
   (cells: readonly string[]): boolean =>
     cells.length >= width && cells.some(isValue);
 
-/** A column without a unit has nothing there, or a dash. Tools of databases underline each title with dashes. */
+/**
+ * Returns whether a row holds only units, blanks and dashes. Database tools also underline column
+ * names with dashes.
+ */
 export const isUnitRow = (cells: readonly string[] | undefined): boolean => {
   const filled = cells?.filter((cell) => cell !== '') ?? [];
   return filled.length > 0 && filled.every((cell) => isUnit(cell) || /^[-–—]+$/.test(cell));
 };
 
-/** `isTable`: the name of the file says so, and a first row of mere words is taken for titles. */
-export function titleRowsIn(lines: readonly string[], isTable: boolean): number {
+/**
+ * Returns the number of header rows. If the file extension indicates a table (`isTable`), a first
+ * row of only words is a header row.
+ */
+export function countHeaderRows(lines: readonly string[], isTable: boolean): number {
   const separator = separatorIn(lines);
   const rows = lines.map((line) => {
     const cells = cellsOf(line, separator);
-    // Spreadsheets fill up short rows.
+    // Spreadsheets pad short rows with empty cells.
     while (cells.length > 1 && cells.at(-1) === '') cells.pop();
     return cells;
   });
@@ -64,15 +76,16 @@ export function titleRowsIn(lines: readonly string[], isTable: boolean): number 
   const padded = rows.map((cells) => [...cells, ...Array<string>(width - cells.length).fill('')]);
   const filled = rows.map((cells) => cells.filter((cell) => cell !== '').length);
   const top = filled.findIndex((count) => count > 0);
-  // Behind a row with values there are no titles, unless a spreadsheet has an empty row between.
+  // A header row cannot follow a row of values, unless an empty row separates them in a table file.
   const isBehindValues = (at: number): boolean =>
     rows.slice(isTable ? filled.lastIndexOf(0, at) + 1 : 0, at).some(hasValues(rows[at]!.length));
   const isWordy = isTable && top >= 0 && !rows[top]!.some(isValue);
   const titledRows = rows.flatMap((cells, at) =>
-    isTitled(cells, padded.slice(at + 1)) && !isBehindValues(at) ? [at] : [],
+    isHeaderRow(cells, padded.slice(at + 1)) && !isBehindValues(at) ? [at] : [],
   );
   if (titledRows.length === 0 && !isWordy) return 0;
-  // Names of groups stand above the titles, and not in each column. Behind the first full row, words may be a record.
+  // Group headings appear above the column names and do not fill every column. After the first full
+  // row, a row of words may be a record.
   const full = filled.indexOf(Math.max(...filled));
   let last = Math.min(full, titledRows.find((at) => at >= full) ?? titledRows[0] ?? full);
   while (isUnitRow(rows[last + 1])) last++;

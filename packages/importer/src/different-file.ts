@@ -1,33 +1,37 @@
 /**
- * Tells a newer version of an imported file from another file that has some of the same records, such as the rent of
- * each month.
+ * Distinguishes a newer version of an imported file from a different file that shares some records,
+ * such as a monthly rent payment.
  *
- * Of a newer version only what is new is ordered. Of another file that would leave out orders without a word. What was
- * ordered beside the known records shows which it is: of an older version, this file still has most.
+ * For a newer version, only the new records are submitted. For a different file, that would
+ * silently omit transactions. The transactions next to the known records decide the case: a newer
+ * version still contains most of them.
  */
 import type { ChannelClient } from '@cairn/client';
 import { formatNumber, usageError } from '@cairn/toolkit';
 import { haveOtherMarks, marksOf } from './cells.ts';
-import { type EarlierLines, knownOf } from './earlier-imports.ts';
+import { type EarlierLines, filterKnown } from './earlier-imports.ts';
 import { ContentIds, idWithMark } from './import-ids.ts';
 import type { LineInput } from './line-input.ts';
 import { OrderedRecords } from './ordered-records.ts';
 
 const SAMPLES_MAX = 5_000;
-/** A file that only grew begins with what is known. */
+/** A file that was only appended to starts with at least this many known records. */
 const BEGINNING_MIN = 3;
 const BLOCKS_READ = 3;
 
 interface Sample {
   readonly id: string;
   readonly line: number;
-  /** Its number among the samples. */
+  /** The index of this sample. */
   readonly at: number;
   readonly marks: string;
 }
 
-/** Throws a usage error if this seems to be another file of which the channel has some records. */
-export async function refuseOtherFile(
+/**
+ * Throws a usage error if the input looks like a different file that shares records with the
+ * ledger.
+ */
+export async function rejectDifferentFile(
   channel: ChannelClient,
   input: LineInput,
   earlier: EarlierLines,
@@ -45,7 +49,7 @@ export async function refuseOtherFile(
     }
   }
   let known: Sample[] = [];
-  for await (const sample of knownOf(channel, samples(), options)) known.push(sample);
+  for await (const sample of filterKnown(channel, samples(), options)) known.push(sample);
   if (2 * known.length >= asked) return;
   known = await withSameMarks(channel, known, options);
   const hasGrown = known.length >= BEGINNING_MIN && known.at(-1)!.at === known.length - 1;
@@ -53,11 +57,14 @@ export async function refuseOtherFile(
   if (await isStillHere(channel, known, ids, options)) return;
   const count = every === 1 ? formatNumber(known.length) : `${formatNumber(known.length)} or more`;
   throw usageError(
-    `The ledger already has ${count} of the ${formatNumber(input.recordCount)} records of ${input.name} (see line ${known[0]!.line}), but they were ordered with records that this file does not have. Nothing was submitted. If it is a file of its own, order all its records with a new --id-prefix. If it is a newer version of an earlier file, add --newer-version to order only what is new.`,
+    `The ledger already has ${count} of the ${formatNumber(input.recordCount)} records of ${input.name} (see line ${known[0]!.line}), but they were submitted with records that this file does not have. Nothing was submitted. If this is a separate file, submit all its records with a new --id-prefix. If it is a newer version of an earlier file, add --newer-version to submit only the new records.`,
   );
 }
 
-/** Without those that the channel has only with another decimal mark: they are other records, and get ids of their own. */
+/**
+ * Drops the samples that the channel has only with a different decimal mark. Those are different
+ * records and get their own ids.
+ */
 async function withSameMarks(
   channel: ChannelClient,
   known: readonly Sample[],
@@ -74,7 +81,9 @@ async function withSameMarks(
   return same;
 }
 
-/** Whether this file has most of what was ordered beside its known records. */
+/**
+ * Returns whether this file contains most of the transactions in the blocks of its known records.
+ */
 async function isStillHere(
   channel: ChannelClient,
   known: readonly Sample[],

@@ -1,4 +1,4 @@
-/** Chooses the ids of an import, with what its author should know of them before the first record is sent. */
+/** Chooses the ids of an import, and collects notes to show before the first record is sent. */
 import type { ChannelClient } from '@cairn/client';
 import {
   CommandError,
@@ -8,15 +8,15 @@ import {
   linesOf,
   usageError,
 } from '@cairn/toolkit';
-import { sameAs } from './cells.ts';
+import { normalizeRecord } from './cells.ts';
 import { ColumnIds } from './column-ids.ts';
 import { recordsOf } from './csv-records.ts';
 import { DayFirstIds, dayFirstIdsIn } from './day-first.ts';
+import { rejectDifferentFile } from './different-file.ts';
 import { ContinuedIds, earlierLinesOf } from './earlier-imports.ts';
 import { ContentIds, type ImportIds, lineId, PrefixIds } from './import-ids.ts';
 import type { LineInput } from './line-input.ts';
 import { OrderedRecords } from './ordered-records.ts';
-import { refuseOtherFile } from './other-file.ts';
 import type { Reading, Texts } from './records.ts';
 
 export interface ChosenIds {
@@ -27,7 +27,9 @@ export interface ChosenIds {
 interface Choice extends Reading {
   readonly idPrefix?: string | undefined;
   readonly idColumn?: string | undefined;
-  /** The file replaces one that was submitted before, even if most of its records are new. */
+  /**
+   * Whether the file is a newer version of an imported file, even if most of its records are new.
+   */
   readonly newerVersion?: boolean;
   readonly signal: AbortSignal;
 }
@@ -58,31 +60,31 @@ export async function chooseIds(
   const earlier = await earlierLinesOf(channel, { texts, records }, { signal: choice.signal });
   await refuseOtherRecords(channel, input, choice, (line) => earlier.idOf(line));
   const dayFirst = await dayFirstIdsIn(channel, { texts, records }, { signal: choice.signal });
-  // Records that agree in their dates, too, show that this is the same file.
+  // Records that match under the day-first reading show that this is the same file.
   if (!choice.newerVersion && dayFirst.size === 0) {
-    await refuseOtherFile(channel, input, earlier, { signal: choice.signal });
+    await rejectDifferentFile(channel, input, earlier, { signal: choice.signal });
   }
   const notes =
     earlier.count === 0
       ? []
       : [
-          `${formatCount(earlier.count, 'record')} of this file ${earlier.count === 1 ? 'was' : 'were'} ordered by an earlier release of Cairn. They are recognised only while the lines up to ${formatNumber(earlier.lastLine)} stay as they are.`,
+          `${formatCount(earlier.count, 'record')} of this file ${earlier.count === 1 ? 'was' : 'were'} ordered by an earlier release of Cairn. They are recognized only as long as the lines up to ${formatNumber(earlier.lastLine)} stay unchanged.`,
         ];
   const ids = new ContinuedIds(earlier);
   return { ids: dayFirst.size === 0 ? ids : new DayFirstIds(ids, dayFirst), notes };
 }
 
-/** `given`: by the user. */
+/** `given` is the prefix that the user specified, if any. */
 function notesOnPrefix(idPrefix: string, given: string | undefined): string[] {
   const ids = `The ids of the lines begin with ${idPrefix}-.`;
   if (given !== undefined) return [ids];
   return [
     ids,
-    `A pipe gets new ids in each run, so the same input again is ordered twice. To repeat this run without that, add --id-prefix ${idPrefix}`,
+    `A pipe gets new ids on each run, so submitting the same input again creates duplicates. To rerun safely, add --id-prefix ${idPrefix}`,
   ];
 }
 
-/** The first record of several lines; null: there is none, or the text is no CSV. */
+/** Returns the first multi-line record, or null if there is none or the text is not CSV. */
 async function severalLinesIn(texts: Texts, name: string): Promise<Line | null> {
   try {
     for await (const record of recordsOf(linesOf(texts), name)) {
@@ -95,8 +97,9 @@ async function severalLinesIn(texts: Texts, name: string): Promise<Line | null> 
 }
 
 /**
- * Throws a usage error if the channel has the file already, with lines where records are meant now, or the other way
- * round: both would stand side by side, for ever. `idIn` gives the id that a line had in an earlier import.
+ * Throws a usage error if the file was already imported with the other `--records` setting, because
+ * the ledger would then hold both versions permanently. `idIn` returns the id that a line had in an
+ * earlier import.
  */
 async function refuseOtherRecords(
   channel: ChannelClient,
@@ -112,10 +115,10 @@ async function refuseOtherRecords(
   const ordered = new OrderedRecords(channel, { signal });
   for (const id of [idIn(number), new ContentIds().idOf({ number, bytes: other })]) {
     const known = id === null ? null : await ordered.find(id);
-    if (known === null || sameAs(known.payload) !== sameAs(other)) continue;
+    if (known === null || normalizeRecord(known.payload) !== normalizeRecord(other)) continue;
     const earlier = records === 'lines' ? 'csv' : 'lines';
     throw usageError(
-      `Nothing was submitted: the channel has this file already, submitted with --records ${earlier} (see line ${number}). Complete that import with --records ${earlier}, or order the whole file once more with a new --id-prefix.`,
+      `Nothing was submitted: this file was already submitted with --records ${earlier} (see line ${number}). Complete that import with --records ${earlier}, or submit the whole file again with a new --id-prefix.`,
     );
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Judges the blocks of an archive: by the chain with its signatures, and by the hashes that a majority of the voters
- * has certified.
+ * Verifies archived blocks against the signed hash chain and against the hashes that a majority of
+ * the voters has certified.
  */
 import {
   advanceChain,
@@ -23,20 +23,23 @@ import {
   toHex,
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
-import { type ArchiveSource, blocksIn } from './source.ts';
+import { type ArchiveSource, readBlockFile } from './source.ts';
 
 export type Verdict =
   | { readonly kind: 'whole'; readonly hashes: readonly Uint8Array[] }
   | { readonly kind: 'missing' }
   | { readonly kind: 'damaged'; readonly message: string }
-  /** Valid blocks, but not those of the channel. */
+  /** The blocks are valid but differ from the channel's blocks. */
   | { readonly kind: 'other'; readonly message: string };
 
-export class ChainJudge {
+export class ChainVerifier {
   readonly #channelId: Uint8Array;
-  /** After the block before the next one; null before block 0, or if the configuration in force is lost. */
+  /**
+   * The chain state after the previous block. Null before block 0, or if the current configuration
+   * was in a lost file.
+   */
   #state: ChainState | null;
-  /** The next block does not follow one that was verified. */
+  /** Whether the next block follows a block that could not be verified. */
   #isAfterGap = false;
 
   constructor(channelId: Uint8Array, state: ChainState | null) {
@@ -48,8 +51,11 @@ export class ChainJudge {
     return this.#state;
   }
 
-  /** `certified`: the hashes of the blocks; null if nothing says them. A file may have more blocks. */
-  async judge(
+  /**
+   * Verifies a block file. `certified` holds the expected block hashes, or is null if they are
+   * unavailable. The file may contain more blocks than `certified` lists.
+   */
+  async verify(
     source: ArchiveSource,
     file: BlockFile,
     certified: readonly Uint8Array[] | null,
@@ -59,13 +65,13 @@ export class ChainJudge {
     if (pieces === null) return { kind: 'missing' };
     const hashes: Uint8Array[] = [];
     try {
-      for await (const bytes of blocksIn(pieces, file.width)) {
+      for await (const bytes of readBlockFile(pieces, file.width)) {
         const number = file.index * TILE_WIDTH + hashes.length;
-        const wanted = certified?.[hashes.length];
+        const expected = certified?.[hashes.length];
         const block = orThrow(decodeBlock(crypto, bytes));
-        this.#step(block, number, wanted);
-        if (wanted !== undefined && !equalBytes(wanted, block.hash)) {
-          const message = `block ${number} is valid, but the voters have certified another one: ${toHex(wanted)}`;
+        this.#step(block, number, expected);
+        if (expected !== undefined && !equalBytes(expected, block.hash)) {
+          const message = `block ${number} is valid, but the voters certified a different block: ${toHex(expected)}`;
           return { kind: 'other', message };
         }
         hashes.push(block.hash);
@@ -78,7 +84,7 @@ export class ChainJudge {
     return { kind: 'whole', hashes };
   }
 
-  /** Goes on behind a file that cannot be used. */
+  /** Skips an unusable file, given the number and hash of its last block. */
   skip(number: number, hash: Uint8Array | null): void {
     this.#isAfterGap = true;
     if (this.#state === null || hash === null) this.#state = null;
@@ -88,31 +94,35 @@ export class ChainJudge {
     }
   }
 
-  #step(block: Block, number: number, wanted: Uint8Array | undefined): void {
+  #step(block: Block, number: number, expected: Uint8Array | undefined): void {
     const { header, hash } = block;
     if (number === 0) {
-      if (!equalBytes(hash, this.#channelId)) throw falseBlock(number, 'it is of another channel');
+      if (!equalBytes(hash, this.#channelId))
+        throw invalidBlock(number, 'it belongs to a different channel');
       this.#state = orThrow(startChain(crypto, block));
       return;
     }
     const state = this.#state;
     const isKnown = state !== null && header.configNumber === state.config.number;
-    if (this.#isAfterGap && !isKnown) return this.#stepByHash(block, number, wanted);
-    if (state === null) throw falseBlock(number, 'it follows no block that was verified');
+    if (this.#isAfterGap && !isKnown) return this.#stepByHash(block, number, expected);
+    if (state === null) throw invalidBlock(number, 'the previous block could not be verified');
     const verdict = advanceChain(crypto, state, block);
-    if (!verdict.ok) throw falseBlock(number, verdict.message);
+    if (!verdict.ok) throw invalidBlock(number, verdict.message);
     this.#state = verdict.state;
     this.#isAfterGap = false;
   }
 
-  /** The configuration in force was lost with other files, until the next config block. */
-  #stepByHash(block: Block, number: number, wanted: Uint8Array | undefined): void {
+  /**
+   * Verifies a block by its certified hash alone. This is the fallback until the next config block
+   * when the current configuration was in a lost file.
+   */
+  #stepByHash(block: Block, number: number, expected: Uint8Array | undefined): void {
     const { header, hash } = block;
-    if (wanted === undefined || !equalBytes(wanted, hash)) {
-      throw falseBlock(number, 'nothing certifies it');
+    if (expected === undefined || !equalBytes(expected, hash)) {
+      throw invalidBlock(number, 'it does not match a certified hash');
     }
     if (!equalBytes(header.transactionsRoot, rootOf(crypto, block))) {
-      throw falseBlock(number, 'its transactions do not hash to the root in its header');
+      throw invalidBlock(number, 'its transactions do not hash to the root in its header');
     }
     this.#state = null;
     if (header.kind !== 'config') return;
@@ -122,5 +132,5 @@ export class ChainJudge {
   }
 }
 
-const falseBlock = (number: number, why: string): LedgerError =>
+const invalidBlock = (number: number, why: string): LedgerError =>
   new LedgerError('BAD_BLOCK_FILE', `block ${number}: ${why}`);

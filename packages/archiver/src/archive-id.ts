@@ -1,4 +1,7 @@
-/** `DIRECTORY/place`: a random name, which shows whether two addresses lead to one archive. */
+/**
+ * Manages `DIRECTORY/place`, a random id that reveals whether two addresses refer to the same
+ * archive.
+ */
 import { randomUUID } from 'node:crypto';
 import { open, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -6,33 +9,36 @@ import { giveTo } from '@cairn/store/whole-file';
 import { makeDirectory, unavailable } from '@cairn/toolkit';
 import { ArchiveWriter } from './files.ts';
 
-const placeIn = (directory: string): Promise<string | null> =>
+const readArchiveId = (directory: string): Promise<string | null> =>
   readFile(join(directory, 'place'), 'utf8').catch(() => null);
 
-export interface HeldPlace {
-  /** Whether the archive begins now. */
+export interface PinnedArchive {
+  /** Whether the archive was just created. */
   readonly isNew: boolean;
-  /** Rejects once the directory is another one. */
+  /** Rejects if the directory no longer holds the same archive. */
   readonly requireSame: () => Promise<void>;
 }
 
-/** Where a file system was mounted there is an empty directory without it, and an archiver would begin anew in it. */
-export async function pinArchiveDirectory(directory: string): Promise<HeldPlace> {
-  await namePlace(directory);
-  const before = await placeIn(directory);
+/**
+ * Records the identity of the archive. Unmounting a file system leaves an empty directory, in which
+ * the archiver would otherwise start a new archive.
+ */
+export async function pinArchiveDirectory(directory: string): Promise<PinnedArchive> {
+  await ensureArchiveId(directory);
+  const before = await readArchiveId(directory);
   const requireSame = async (): Promise<void> => {
-    if ((await placeIn(directory)) === before) return;
-    const message = `${directory} is no longer the archive that it was: the file "place" is missing or another one. See whether its file system is mounted.`;
+    if ((await readArchiveId(directory)) === before) return;
+    const message = `${directory} no longer holds the same archive: its "place" file is missing or has changed. Check that the file system is mounted.`;
     throw unavailable('FILE_UNWRITABLE', message);
   };
   return { isNew: (await readdir(directory)).length === 1, requireSame };
 }
 
-async function namePlace(directory: string): Promise<void> {
+async function ensureArchiveId(directory: string): Promise<void> {
   makeDirectory(directory);
   const path = join(directory, 'place');
   const name = `${randomUUID()}\n`;
-  // Of two archivers that begin at once, one makes the file.
+  // If two archivers start at the same time, only one creates the file.
   const file = await open(path, 'wx').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'EEXIST') return null;
     throw error;
@@ -43,7 +49,7 @@ async function namePlace(directory: string): Promise<void> {
     await file.close();
     return giveTo(directory, path);
   }
-  // It is empty after a power cut.
+  // A power failure can leave the file empty.
   if ((await readFile(path, 'utf8')) !== '') return;
   await new ArchiveWriter().write(path, async () => [Buffer.from(name)]);
 }

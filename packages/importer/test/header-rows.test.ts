@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { titleRowsIn } from '../src/titles.ts';
+import { countHeaderRows } from '../src/header-rows.ts';
 
 const titleRowsOf = (text: string, isTable: boolean): number =>
-  titleRowsIn(text.split(/\r?\n/), isTable);
+  countHeaderRows(text.split(/\r?\n/), isTable);
 
 describe('titles at the beginning', () => {
   test.each([
