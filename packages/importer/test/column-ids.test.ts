@@ -53,7 +53,7 @@ test('a column that the table does not have is refused with those that it has', 
   const path = join(temporaryFolder(), 'orders.csv');
   writeFileSync(path, 'Nr,Name\n17,a\n');
   const input = await openLines(path, { titled: 'Number', titles: 1 });
-  await expect(ColumnIds.of('Number', input)).rejects.toThrow(/only "Nr", "Name"/);
+  await expect(ColumnIds.of('Number', input)).rejects.toThrow(/its columns are "Nr", "Name"/);
 });
 
 test('units below the titles are no record, and the advice leaves them out', async () => {

@@ -170,7 +170,7 @@ describe('a column of ids', () => {
     ['00124 00123', '124 123 125', /line 2 has the id "123", but the ledger has "00123"/],
     ['1001 1002', '1001.0 1002.0', /line 1 has the id "1001.0", but the ledger has "1001"/],
     ['1001 1002', '"1,001" "1,002"', /line 1 has the id "1,001", but the ledger has "1001"/],
-    ['400638133393', '4.00638E+11', /line 1 has the rounded "4.00638E\+11"/],
+    ['400638133393', '4.00638E+11', /line 1 has the rounded number "4.00638E\+11"/],
   ])('that a spreadsheet has turned from %s into %s is refused', async (first, saved, sentence) => {
     await expect(addedBy([first, saved], '1')).rejects.toThrow(sentence);
   });

@@ -14,13 +14,15 @@ const recordsOf = async (path: string, options: LineOptions): Promise<string[]> 
 };
 
 const adviceIn = (message: string): LineOptions => {
-  const [, flags = ''] = /Add ((?:--\w+ \w+ )+)to submit/.exec(message) ?? [];
+  const [, flags = ''] = /Add ((?:--[\w-]+ \w+ )+)to submit/.exec(message) ?? [];
   const words = flags.trim().split(' ');
   const values = words.flatMap((word, at) =>
     word.startsWith('--') ? [[word.slice(2), words[at + 1]!] as const] : [],
   );
   return Object.fromEntries(
-    values.map(([name, value]) => [name, name === 'titles' ? Number(value) : value]),
+    values.map(([name, value]) =>
+      name === 'header-rows' ? ['titles', Number(value)] : [name, value],
+    ),
   );
 };
 
@@ -159,7 +161,7 @@ describe('JSON', () => {
   });
 
   test.each([
-    ['orders of May\n{"order":1}\n{"order":2}\n', /not JSON: .* line 1 has orders/],
+    ['orders of May\n{"order":1}\n{"order":2}\n', /not valid JSON: .* line 1 has orders/],
     ['```\n{"order":1}\n```\n', /starts with a code fence/],
     ['{\n"order":1 2\n}\n', /is malformed/],
   ])('%j is refused with the cause', async (text, cause) => {

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
 
-const built = new URL('../../dist/node/freed-memory.js', import.meta.url).href;
+const built = new URL('../dist/freed-memory.js', import.meta.url).href;
 
 /** Page faults of a process that writes and frees 200 buffers of 1 MiB, which are 51,200 pages. */
 function pageFaults(prepare: string): number {

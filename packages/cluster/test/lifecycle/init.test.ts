@@ -188,7 +188,7 @@ describe('init', () => {
   test.each([
     ['members: [nobody]', /"nobody" is not an orderer of this cluster/],
     ['batch: { preferredBytes: 655360 }', /largest block/],
-    ['raft: { electionTicks: 1, heartbeatTicks: 2 }', /cannot be used/],
+    ['raft: { electionTicks: 1, heartbeatTicks: 2 }', /definition of channel mychannel is invalid/],
   ])('refuses a definition that cannot be used: %s', (line, sentence) => {
     const { clusterDir, options, channelsDirectory } = setUp();
     appendFileSync(join(channelsDirectory, 'mychannel.yaml'), `${line}\n`);

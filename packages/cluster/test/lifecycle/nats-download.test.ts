@@ -97,7 +97,7 @@ test('an answer without an end, none, and a missing one are refused', async () =
   const sha256 = '0'.repeat(64);
   const refusal = (url: string) => download({ url, sha256 }).done;
   await expect(refusal(`${address}/endless`)).rejects.toThrow(/larger than 33.6 MB/);
-  await expect(refusal(`${address}/missing`)).rejects.toThrow(/answered 404/);
+  await expect(refusal(`${address}/missing`)).rejects.toThrow(/returned 404/);
   await expect(refusal('http://127.0.0.1:1/')).rejects.toThrow(/ECONNREFUSED|bad port/);
 });
 

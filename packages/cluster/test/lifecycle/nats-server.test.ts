@@ -15,7 +15,7 @@ test('NATS_SERVER_BIN goes before PATH', () => {
 
 test('a NATS_SERVER_BIN that is no program is refused instead of looked past', () => {
   expect(() => findNatsServer({ NATS_SERVER_BIN: '/nonexistent/nats-server' })).toThrow(
-    /NATS_SERVER_BIN is \/nonexistent\/nats-server/,
+    /NATS_SERVER_BIN is set to \/nonexistent\/nats-server/,
   );
 });
 

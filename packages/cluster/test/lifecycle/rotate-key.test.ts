@@ -84,7 +84,7 @@ test('without the variable that names its data directory, nothing is changed', a
   const { exitCode, notes } = await cairn(words);
   expect([exitCode, notes]).toEqual([
     1,
-    expect.stringMatching(`${directory} has.*CAIRN_DIRECTORY`),
+    expect.stringMatching(`${directory} contains no data.*CAIRN_DIRECTORY`),
   ]);
   expect(readFileSync(seedFile, 'utf8')).toBe(before);
   expect(existsSync(`${seedFile}.next`)).toBe(false);
