@@ -275,7 +275,7 @@ describe('the command', () => {
     story = { ...truth, tree };
     const { text } = await cairn('verify');
     expect(text).toContain('signed two histories');
-    const [, file = ''] = /The evidence is in (\S+);/.exec(text) ?? [];
+    const [, file = ''] = /The evidence is in (\S+)\. Run/.exec(text) ?? [];
     expect(await judged(readFileSync(file, 'utf8'))).toMatch(namesAll);
     rmSync(dirname(file), { recursive: true });
   });
