@@ -151,7 +151,7 @@ const timeOrdered = (batch: number, at: number): string =>
   `${(batch * IDS_PER_BATCH + at).toString(16).padStart(12, '0')}-7${randomBytes(9).toString('hex')}`;
 const random = (): string => randomBytes(18).toString('hex');
 
-/** The ids of one block, one after the other, in ascending order or any other. */
+/** The ids of one block, one after the other. */
 function sourceOf(block: number, ids: readonly string[]): IndexSource {
   const [{ length }] = ids as [string];
   return {
@@ -162,7 +162,6 @@ function sourceOf(block: number, ids: readonly string[]): IndexSource {
       idStarts: Uint32Array.from(ids, (_, position) => position * length),
       idLengths: new Uint8Array(ids.length).fill(length),
     },
-    order: Uint32Array.from(ids.keys()),
     leaves: new Uint8Array(ids.length * LEAF_BYTES).fill(1),
   };
 }

@@ -12,7 +12,14 @@ import { thisRelease } from '@cairn/orderer';
 import { addCodes, codeKeysOf, openFrame } from '@cairn/orderer/frames';
 import { nodeCrypto } from '@cairn/platform';
 import type { Entry, Index, MemberId, Term } from '@cairn/raft';
-import { type EntryToWrite, FORMAT_VERSION, FORMAT_VERSION_CUT, Store } from '@cairn/store';
+import {
+  downgradeSteps,
+  type EntryToWrite,
+  FORMAT_VERSION,
+  FORMAT_VERSION_CUT,
+  FORMAT_VERSION_RUNS,
+  Store,
+} from '@cairn/store';
 import { whole } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { MemoryDisk } from '../memory/disk.ts';
@@ -45,6 +52,14 @@ const hard = (term: number, vote: number, commit: number) => ({
   commit: commit as Index,
 });
 
+/** Releases up to 0.5 ignore these tables. */
+const isOfIdIndex = (key: Uint8Array): boolean =>
+  key[0] === 0x10 && 'efmp'.includes(String.fromCharCode(key[5]!));
+
+function downgrade(disk: MemoryDisk): void {
+  for (const { operations } of downgradeSteps(disk)) disk.commit(operations, () => {});
+}
+
 /** Every record that a store has ever put, by the key under which it was. */
 function storedRecords(): Samples {
   const disk = new MemoryDisk({ schedule: (action) => action() });
@@ -76,17 +91,19 @@ function storedRecords(): Samples {
   store.commit([{ channel, ...change, entries, index: null }], done);
   const ids = { bytes: Buffer.from('id-1id-2'), count: 2 };
   const places = { idStarts: Uint32Array.of(0, 4), idLengths: Uint8Array.of(4, 4) };
-  const source = { block: 1, ids: { ...ids, ...places }, order: Uint32Array.of(0, 1) };
+  const source = { block: 1, ids: { ...ids, ...places } };
   const sources = [{ ...source, leaves: bytesOf(64, 3) }];
   store.commit([{ channel, ...change, entries: [], index: { mark: 2, sources } }], done);
   channel.markForked(2, done);
   store.leaveChannel(bytesOf(32, 2), done);
+  downgrade(disk);
   for (const { key, value } of disk.range({
     from: Uint8Array.of(0),
     to: Uint8Array.of(0xff),
     limit: 1_000,
   })) {
-    if (found[hex(key)] !== hex(value)) found[`${hex(key)} later`] = hex(value);
+    if (!isOfIdIndex(key) && found[hex(key)] !== hex(value))
+      found[`${hex(key)} later`] = hex(value);
   }
   return found;
 }
@@ -94,7 +111,10 @@ function storedRecords(): Samples {
 /** A channel with this many blocks behind block 0, and the root of the first 256. */
 function withBlocks(count: number) {
   const disk = new MemoryDisk({ schedule: (action) => action() });
-  const store = Store.open(disk, { directory: () => 7 });
+  const store = Store.open(disk, {
+    directory: () => 7,
+    randomBytes: (length) => bytesOf(length, 5),
+  });
   const channelId = bytesOf(32, 1);
   const done = (): void => {};
   store.createChannel({ name: 'orders', channelId, genesis: bytesOf(40, 2) }, done);
@@ -107,7 +127,7 @@ function withBlocks(count: number) {
   const roots = [{ level: 1, index: 0, root: bytesOf(32, 3) }];
   store.commit([{ ...change, entries, index: null }], done);
   store.commit([{ ...change, entries: [], index: { mark: 256, sources: [], roots } }], done);
-  return { disk, channel, done };
+  return { disk, store, channel, done };
 }
 
 /** Records of the tree: releases without one read the first as a number record, and ignore the rest. */
@@ -127,6 +147,7 @@ function cutRecords(): Samples {
   const { disk, channel, done } = withBlocks(512);
   channel.cut(done);
   channel.markDoubted(7, done);
+  downgrade(disk);
   const all = disk.range({ from: Uint8Array.of(0), to: Uint8Array.of(0x11), limit: 1_000 });
   const samples = all.filter(({ key }) => {
     return key.length === 1 || 'DEK'.includes(String.fromCharCode(key[5]!));
@@ -134,6 +155,26 @@ function cutRecords(): Samples {
   return Object.fromEntries(
     samples.map(({ key, value }) => [hex(key), value.length < 100 ? hex(value) : sha256(value)]),
   );
+}
+
+/** The id index with a merged run and its garbage, after blocks above the legacy mark were pruned. */
+function indexRecords(): Samples {
+  const { disk, store, channel, done } = withBlocks(512);
+  channel.cut(done);
+  for (let mark = 257; mark < 266; mark += 1) {
+    const bytes = Buffer.from(`payment-${mark}`.padEnd(mark - 246, '+'));
+    const ids = {
+      bytes,
+      count: 1,
+      idStarts: Uint32Array.of(0),
+      idLengths: Uint8Array.of(bytes.length),
+    };
+    const index = { mark, sources: [{ block: mark, ids, leaves: bytesOf(32, 3) }] };
+    store.commit([{ channel, hard: null, truncateFrom: 0 as Index, entries: [], index }], done);
+  }
+  const all = disk.range({ from: Uint8Array.of(0), to: Uint8Array.of(0x11), limit: 10_000 });
+  const samples = all.filter(({ key }) => key.length === 1 || isOfIdIndex(key));
+  return Object.fromEntries(samples.map(({ key, value }) => [hex(key), hex(value)]));
 }
 
 const sha256 = (bytes: Uint8Array): string =>
@@ -155,6 +196,10 @@ test('records of the tree have the bytes of their format number', () => {
 
 test('records of cut data have the bytes of their format number', () => {
   expectKept('store', FORMAT_VERSION_CUT, cutRecords());
+});
+
+test('records of the id index have the bytes of their format number', () => {
+  expectKept('store', FORMAT_VERSION_RUNS, indexRecords());
 });
 
 test('frames have the bytes of their version', () => {

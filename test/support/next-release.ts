@@ -48,8 +48,8 @@ export const releaseAfterNext: Release = {
   configFields: nextRelease.configFields,
 };
 
-/** Tables whose records have no end of their own: blocks, and pages of the transaction index. */
-const FULL = ['B', 'X'];
+/** Tables whose records have no end of their own: blocks, and the pages, entries and filters of the id index. */
+const FULL = ['B', 'X', 'e', 'f', 'p'];
 const ofChannel = (key: string): boolean => key.charCodeAt(0) === 0x10;
 
 /** Adds a field to the end of every stored record that may grow, as the next release would write it. */

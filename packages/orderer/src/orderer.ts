@@ -66,6 +66,8 @@ export interface OrdererOptions {
   readonly signer: KeyPair;
   /** Returns the number of a new data directory; it is random if this is left out. */
   readonly newDirectory?: () => number;
+  /** Returns the secret hash key of a new id index. Defaults to random bytes. */
+  readonly newIndexKey?: (length: number) => Uint8Array;
   /** When damaged data was set aside here, in ms since 1970; null or left out: never. */
   readonly dataLostMs?: number | null;
   /** Copies the data directory; `done` gets the path of the copy, or why there is none. Left out: it cannot be copied. */
@@ -127,7 +129,8 @@ export class Orderer {
     this.#signatures = new SignaturesOnce(ports.signatures ?? signaturesHere(crypto));
     this.#telemetry = telemetry;
     const { newDirectory = () => drawDirectory(ports.random.bytes(8)) } = options;
-    this.store = Store.open(ports.disk, { directory: newDirectory });
+    const { newIndexKey = (length) => ports.random.bytes(length) } = options;
+    this.store = Store.open(ports.disk, { directory: newDirectory, randomBytes: newIndexKey });
     this.identity = {
       ordererName: this.name,
       publicKey: encodeKey(signer.publicKey),
@@ -250,8 +253,16 @@ export class Orderer {
     this.#liveStates.tick();
     this.#leaderTransfers.tick();
     this.#cutting?.tick();
-    if (!this.#record.diskReserve.isSpent) this.#diskGrowth.tick();
+    if (this.#record.diskReserve.isSpent) return;
+    this.#diskGrowth.tick();
+    this.store.maintainIndexes(this.#reportIndexError);
   }
+
+  /** Damage only raises an alert, because lookups stay exact. Any other error stops the channel. */
+  readonly #reportIndexError = ({ name }: ChannelStore, error: unknown): void => {
+    const channel = this.channel(name);
+    if (channel?.damage.note(error) === null) channel.fail(problemOf(error));
+  };
 
   #makeCutting(): Cutting | null {
     const { keepMs = null, addresses = [], ...rest } = this.#options.archive ?? {};

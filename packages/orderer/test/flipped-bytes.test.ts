@@ -93,21 +93,28 @@ describe('a flipped bit', () => {
     expect(refused, 'only the first record is needed by every channel').toBeLessThanOrEqual(1);
   }, 120_000);
 
-  test('in the transaction index stops the channel there at the next write, and nothing else', () => {
-    const pages = [...sound.keys()].filter((key) => key.charCodeAt(5) === 0x58);
-    expect(pages.length).toBeGreaterThan(0);
-    for (const page of pages) expect(startWith(page, 9)).toBe(true);
-    for (let number = 0; number < 3; number++) {
-      const id = { 'Nats-Msg-Id': `a-${number}` };
-      for (const channel of [CHANNEL, OTHER]) {
-        expect(cluster.ask(subjects.submit(channel), 'x', id).status).toBe(200);
+  test.each(['e', 'f', 'p'])(
+    'in table %s of the id index is reported, and stops nothing',
+    (table) => {
+      const key = [...sound.keys()].find((each) => each[0] === '\x10' && each[5] === table)!;
+      expect(startWith(key, 9)).toBe(true);
+      for (let number = 1; number < 12; number++) {
+        for (const channel of [CHANNEL, OTHER]) {
+          const id = { 'Nats-Msg-Id': `id-${number}` };
+          let { json } = cluster.ask(subjects.submit(channel), 'x', id);
+          if (json.status !== 200) {
+            // A leader that needs the damaged record hands over, and its successor answers.
+            expect(JSON.stringify(json)).toContain('DATA_DAMAGED');
+            cluster.world.runFor(500);
+            ({ json } = cluster.ask(subjects.submit(channel), 'x', id));
+          }
+          expect(json).toMatchObject({ status: 200, block: number, duplicate: number < BLOCKS });
+        }
+        cluster.world.runFor(1_200);
       }
-    }
-    cluster.world.runFor(3_000);
-    const states = [CHANNEL, OTHER].map(
-      (channel) => cluster.channelOf(name, channel).problem?.code,
-    );
-    expect(states.toSorted()).toEqual(['DATA_DAMAGED', undefined]);
-    expect(cluster.node(name).orderer, 'the process runs').not.toBeNull();
-  });
+      const damaged = [CHANNEL, OTHER].map((each) => cluster.channelOf(name, each).damage.summary);
+      expect(damaged.filter((summary) => summary !== null)).toEqual(['id index']);
+      expect(cluster.problemsOf(name)).toEqual([]);
+    },
+  );
 });

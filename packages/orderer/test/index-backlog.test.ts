@@ -27,17 +27,11 @@ function backlogOf(...all: Block[]): IndexBacklog {
 
 /** In the order of the blocks and of the positions in them. */
 function indexedIds({ sources }: IndexBatch): string[] {
-  return sources.flatMap(({ ids, order }) => {
-    const inOrder = Array.from(order, (at) =>
-      Buffer.from(ids.bytes).toString(
-        'latin1',
-        ids.idStarts[at],
-        ids.idStarts[at]! + ids.idLengths[at]!,
-      ),
-    );
-    expect(inOrder).toEqual(inOrder.toSorted());
-    return Array.from(inOrder, (_, at) => inOrder[order.indexOf(at)]!);
-  });
+  return sources.flatMap(({ ids: { bytes, idStarts, idLengths } }) =>
+    Array.from(idStarts, (start, at) =>
+      Buffer.from(bytes).toString('latin1', start, start + idLengths[at]!),
+    ),
+  );
 }
 
 describe('the index backlog', () => {
@@ -83,7 +77,6 @@ describe('the index backlog', () => {
     expect(others).toEqual([]);
     expect(source!.block).toBe(4);
     expect(source!.ids).toBe(block.body);
-    expect([...source!.order]).toEqual([1, 0, 2]);
     expect(source!.leaves).toBe(leavesOf(nodeCrypto, block));
     expect(block.body.ids).toBeUndefined();
   });

@@ -8,13 +8,12 @@
  *     the log.
  * I3  Entries are contiguous, their terms never fall along the log nor pass the current term.
  * I4  Block numbers are contiguous along the log; a no-op has no block, every other entry has one.
- * I5  The index mark never falls and never passes the newest committed block.
+ * I5  The index mark never passes the newest committed block.
  * I6  The root of a subtree is written when all its blocks are committed.
  */
 
 import type { HardState, Index, TermRun } from '@cairn/raft';
 import { assert } from './errors.ts';
-import type { IndexRun } from './index-records.ts';
 import type { ChannelState, ChannelUpdate, ConfigBlockPlace, EntryToWrite } from './types.ts';
 
 /** The newest block number at or below a log index, with all issued updates, durable or not. */
@@ -23,7 +22,6 @@ export type NumberAt = (index: Index) => number;
 export function advance(
   before: ChannelState,
   update: ChannelUpdate,
-  index: IndexRun | null,
   numberAt: NumberAt,
 ): ChannelState {
   const hard = update.hard ?? before.hard;
@@ -39,7 +37,14 @@ export function advance(
   }
   state = appended(state, hard, update);
   assert(hard.commit <= state.last, 'the commit index is within the log');
-  return index === null ? state : indexed(state, update, index, numberAt);
+  if (update.index !== null) {
+    const committed = newestCommitted(state, update.entries, numberAt);
+    assert(
+      update.index.mark <= committed,
+      'the index mark never passes the newest committed block',
+    );
+  }
+  return state;
 }
 
 function checkHardState(before: HardState, after: HardState): void {
@@ -92,30 +97,6 @@ function appended(state: ChannelState, hard: HardState, { entries }: ChannelUpda
     configBlocks:
       configBlocks.length === 0 ? state.configBlocks : [...state.configBlocks, ...configBlocks],
   };
-}
-
-function indexed(
-  state: ChannelState,
-  { entries }: ChannelUpdate,
-  { mark, blocks, count, greatestId }: IndexRun,
-  numberAt: NumberAt,
-): ChannelState {
-  const committed = newestCommitted(state, entries, numberAt);
-  assert(mark >= state.indexMark, 'the index mark never falls');
-  assert(mark <= committed, 'the index mark never passes the newest committed block');
-  const areNew = blocks.every((block) => block > state.indexMark && block <= mark);
-  assert(areNew, 'an index record belongs to a block between the old mark and the new');
-  return {
-    ...state,
-    indexMark: mark,
-    indexCount: state.indexCount + count,
-    greatestId: greaterOf(state.greatestId, greatestId),
-  };
-}
-
-function greaterOf(one: string | null, other: string | null): string | null {
-  if (one === null || other === null) return one ?? other;
-  return one > other ? one : other;
 }
 
 function newestCommitted(

@@ -13,25 +13,23 @@
  * new clients and orderers that were away verify the chain by them. Log entries follow from the terms.
  */
 
+import { utf8 } from '@cairn/ledger';
 import type { Index } from '@cairn/raft';
 import { advance } from './advance.ts';
-import type { Disk, DiskOperation, DiskRecord } from './disk.ts';
+import type { Disk, DiskOperation } from './disk.ts';
 import { assert, blockElsewhere, damagedRecord, StoreError } from './errors.ts';
-import {
-  findRecord,
-  type IndexPage,
-  lowerOf,
-  operationsForIndex,
-  readPage,
-} from './index-pages.ts';
-import { type IndexRun, runOf } from './index-records.ts';
-import { numberedKey, soleKey, TABLES, tableRange, transactionKey } from './keys.ts';
+import { HASH_KEY_BYTES } from './id-index/hash.ts';
+import { IdIndex, type IndexResources } from './id-index/id-index.ts';
+import { damagedIndex } from './id-index/pages.ts';
+import type { IndexUpdate } from './id-index/update.ts';
+import { numberedKey, soleKey, TABLES } from './keys.ts';
 import { entryFrom, indexOfNumber, numberOfIndex } from './log-places.ts';
 import { operationsFor, putsForBlock, removedFrom } from './operations.ts';
-import { neededBlock, neededLogRecord, neededNumber, readRecord, recordsIn } from './reading.ts';
+import { neededBlock, neededLogRecord, neededNumber, readRecord } from './reading.ts';
 import {
+  FORMAT_VERSION_CUT,
+  FORMAT_VERSION_RUNS,
   FORMS,
-  isTransactionId,
   type KeptRecord,
   type LogRecord,
   open as openRecord,
@@ -54,7 +52,9 @@ const REMOVED_TOGETHER = 16;
 
 /** Reads a channel of an orderer that does not run. */
 export const NO_WRITES: ChannelPorts = {
-  refuseOlderReleases: () => [],
+  filterBudget: { freeBytes: 0 },
+  newHashKey: () => new Uint8Array(HASH_KEY_BYTES),
+  requireFormat: () => [],
   isCurrent: () => false,
 };
 
@@ -71,6 +71,7 @@ export interface Prepared {
   readonly readableLast: number;
   readonly readableNumber: number;
   readonly update: ChannelUpdate;
+  readonly index: IndexUpdate | null;
 }
 
 export interface ScrubStep {
@@ -81,9 +82,9 @@ export interface ScrubStep {
 /** Approximate size of a record that is not a block. */
 const RECORD_BYTES = 64;
 
-export interface ChannelPorts {
-  /** Writes that make older releases refuse data whose old blocks have left; none if they do. */
-  refuseOlderReleases(): readonly DiskOperation[];
+export interface ChannelPorts extends IndexResources {
+  /** Returns the writes that raise the store format to `version`, which older releases reject. */
+  requireFormat(version: number): readonly DiskOperation[];
   /** False once the store was closed, or has another object for this channel. */
   isCurrent(channel: StoredChannel): boolean;
 }
@@ -94,6 +95,7 @@ export class StoredChannel implements ChannelPlace {
   readonly slot: number;
   readonly directory: number;
   readonly tree: TreeStore;
+  readonly index: IdIndex;
   readonly #disk: Disk;
   readonly #ports: ChannelPorts;
   /** The first block from which on all bytes are on this disk: a multiple of 256. */
@@ -121,6 +123,8 @@ export class StoredChannel implements ChannelPlace {
     // If the record is damaged, the hashes say the same. Then records that were not removed yet stay.
     this.#issuedKept = openRecord(key, disk.get(key), FORMS.kept) ?? { kept: end, removed: end };
     this.#keep(this.#issuedKept.kept);
+    this.index = new IdIndex(disk, place, durable.legacyIndex, ports);
+    if (this.index.manifest.mark + 1 < this.kept) throw damagedIndex(place, 'missing');
   }
 
   #keep(kept: number): void {
@@ -129,7 +133,8 @@ export class StoredChannel implements ChannelPlace {
   }
 
   load(): ChannelView {
-    const { hard, terms, first, last, newestNumber, configBlocks, indexMark } = this.#durable;
+    const { hard, terms, first, last, newestNumber, configBlocks } = this.#durable;
+    const indexMark = this.index.manifest.mark;
     return { hard, terms, first, last, newestNumber, configBlocks, indexMark };
   }
 
@@ -195,7 +200,7 @@ export class StoredChannel implements ChannelPlace {
     const fork = this.forkedAt();
     assert(this.#issuedKept.kept === this.kept, 'a cut is on disk before the next one begins');
     assert(next + CUT_BLOCKS <= this.committed + 1, 'the newest 256 committed blocks stay');
-    assert(next <= this.#durable.indexMark + 1, 'blocks leave once their ids are in the index');
+    assert(next <= this.index.manifest.mark + 1, 'blocks leave once their ids are in the index');
     assert(root !== null, 'blocks leave once the tree has their root');
     assert(fork === null || next <= fork, 'blocks of a fork stay as evidence');
     const hashes = this.tree.hashes(this.kept, next).map((hash, at) => {
@@ -205,7 +210,10 @@ export class StoredChannel implements ChannelPlace {
       return { number, hash };
     });
     const old = this.tree.old.add(hashes);
-    const more = [...old.operations, ...this.#ports.refuseOlderReleases()];
+    // Older releases can rebuild their index only from blocks that are still on this disk.
+    const isInLegacyIndex = next <= this.#durable.legacyIndex.mark + 1;
+    const format = isInLegacyIndex ? FORMAT_VERSION_CUT : FORMAT_VERSION_RUNS;
+    const more = [...old.operations, ...this.#ports.requireFormat(format)];
     this.#writeKept({ ...this.#issuedKept, kept: next }, more, () => {
       old.written();
       this.#keep(next);
@@ -266,13 +274,8 @@ export class StoredChannel implements ChannelPlace {
 
   /** Finds a transaction by its id, in the blocks up to `load().indexMark`. */
   lookup(id: string): IndexedTransaction | null {
-    const { greatestId } = this.#durable;
-    if (greatestId === null || id > greatestId || !isTransactionId(id)) return null;
-    const key = transactionKey(this.slot, id);
-    const page = this.#pageFrom(key);
-    if (page === null) throw damagedRecord(this, 'transaction index', null, 'missing');
-    if (lowerOf(page) >= id) throw damagedRecord(this, 'transaction index', null, 'contradiction');
-    return findRecord(page, key);
+    const bytes = utf8(id);
+    return this.index.find(bytes, 0, bytes.length);
   }
 
   /**
@@ -290,11 +293,6 @@ export class StoredChannel implements ChannelPlace {
     const operation: DiskOperation =
       number === null ? { type: 'remove', key } : put(key, FORMS.doubted, number);
     this.#disk.commit([operation], done);
-  }
-
-  /** The greatest id in the index, bytewise: a greater one needs no lookup. */
-  greatestId(): string | null {
-    return this.#durable.greatestId;
   }
 
   /** The number that was last given to `markForked`; null if there is none. */
@@ -351,9 +349,7 @@ export class StoredChannel implements ChannelPlace {
     for (let number = 0; number <= committed; number += 1) {
       yield stepOf(() => this.#checkBlock(number));
     }
-    for (const record of recordsIn(this.#disk, this, TABLES.transaction, 1)) {
-      yield stepOf(() => this.#soundPage([record])!.bytes.length);
-    }
+    for (const read of this.index.scrub()) yield stepOf(read);
   }
 
   /** Returns how many bytes it has read. */
@@ -372,41 +368,32 @@ export class StoredChannel implements ChannelPlace {
   /** Checks an update against all rules and returns its effects. Changes nothing. */
   prepare(update: ChannelUpdate): Prepared {
     const before = this.#issued;
-    const run = update.index && runOf(update.index);
-    const after = advance(before, update, run, this.#numberAt);
+    const after = advance(before, update, this.#numberAt);
     const removed = removedFrom(before, update);
     const stayingNumber =
       removed > before.last ? before.newestNumber : this.#issuedNumberAt((removed - 1) as Index);
-    return {
-      after,
-      operations: this.#operationsOf(update, before, after, stayingNumber, run),
-      readableLast: removed - 1,
-      readableNumber: stayingNumber,
-      update,
-    };
-  }
-
-  #operationsOf(
-    update: ChannelUpdate,
-    before: ChannelState,
-    after: ChannelState,
-    stayingNumber: number,
-    run: IndexRun | null,
-  ): readonly DiskOperation[] {
-    const operations = operationsFor(this.slot, before, after, update, stayingNumber);
-    if (run === null) return operations;
-    const roots = operationsForRoots(this.slot, update.index?.roots ?? [], run.mark);
-    return operations.concat(this.#indexOperations(run), roots);
+    let operations = operationsFor(this.slot, before, after, update, stayingNumber);
+    let index: IndexUpdate | null = null;
+    if (update.index !== null) {
+      const { roots = [], mark } = update.index;
+      index = this.index.prepare(update.index);
+      operations = operations.concat(index.operations, operationsForRoots(this.slot, roots, mark));
+    }
+    const readableLast = removed - 1;
+    return { after, operations, readableLast, readableNumber: stayingNumber, update, index };
   }
 
   /** Called when the prepared update has been handed to the disk. */
   issue(prepared: Prepared): void {
     this.#pending.push(prepared);
+    if (prepared.index !== null) this.index.issue(prepared.index);
   }
 
   /** Called when the oldest issued update is durable. */
   persisted(): void {
-    this.#durable = this.#pending.shift()!.after;
+    const { after, index } = this.#pending.shift()!;
+    this.#durable = after;
+    if (index !== null) this.index.persisted();
   }
 
   get #issued(): ChannelState {
@@ -438,34 +425,6 @@ export class StoredChannel implements ChannelPlace {
   #placeAt(index: Index): EntryPlace {
     const { term, kind, newestNumber } = this.#entryAt(index);
     return { index, term, kind, number: kind === 'noop' ? null : newestNumber };
-  }
-
-  #indexOperations(run: IndexRun): DiskOperation[] {
-    const isAlone = this.#pending.every(({ update }) => update.index === null);
-    assert(isAlone, 'an index batch is durable before the next one is made');
-    const { greatestId } = this.#durable;
-    return operationsForIndex(this.slot, run, {
-      lastKey: greatestId === null ? null : transactionKey(this.slot, greatestId),
-      pageFor: (key) => this.#pageFrom(key) ?? this.#lastPage(),
-    });
-  }
-
-  /** The first page whose key is not below `from`. */
-  #pageFrom(from: Uint8Array): IndexPage | null {
-    const { to } = tableRange(this.slot, TABLES.transaction);
-    return this.#soundPage(this.#disk.range({ from, to, limit: 1 }));
-  }
-
-  #lastPage(): IndexPage | null {
-    const { from, to } = tableRange(this.slot, TABLES.transaction);
-    return this.#soundPage(this.#disk.range({ from, to, reverse: true, limit: 1 }));
-  }
-
-  #soundPage([record]: readonly DiskRecord[]): IndexPage | null {
-    if (record === undefined) return null;
-    const page = readPage(record.key, record.value);
-    if (page === null) throw damagedRecord(this, 'transaction index', null, 'checksum');
-    return page;
   }
 }
 

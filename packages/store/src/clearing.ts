@@ -17,7 +17,7 @@ export function removalsIn(disk: Disk, slot: number): DiskOperation[] {
   const { key: from, value } = first;
   const count = Math.min(NUMBERS, Math.ceil(BATCH_BYTES / Math.max(1, value.length)));
   const table = from[REST_AT - 1]!;
-  const isNumbered = table !== TABLES.transaction && from.length > REST_AT;
+  const isNumbered = table !== TABLES.legacyIndex && from.length > REST_AT;
   // By their numbers, because blocks would have to be read to find their keys.
   const keys = isNumbered
     ? Array.from({ length: count }, (_, at) => keyBehind(from, at))

@@ -11,7 +11,8 @@ import { type DirectoryNumbers, isFirstFormat, migrationOf } from './first-relea
 import { forgetFirstLock, mayHaveFirstLock, takeFirstLock } from './first-release/lock.ts';
 import { type FileDisk, type LmdbDiskOptions, openLmdbDisk } from './lmdb-disk.ts';
 import { DATA_FILE } from './lmdb-file.ts';
-import { FORMAT_VERSION, readStoreRecord } from './store.ts';
+import { FORMAT_VERSION } from './records.ts';
+import { readStoreRecord } from './store.ts';
 
 export interface DataSetAside {
   readonly error: StoreError;

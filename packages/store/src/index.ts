@@ -8,6 +8,7 @@ export {
   type DiskRange,
   type DiskRecord,
 } from './disk.ts';
+export { downgradeData, downgradeSteps } from './downgrade.ts';
 export {
   assert,
   damagedRecord,
@@ -17,13 +18,13 @@ export {
 } from './errors.ts';
 export { returnToFirstRelease } from './first-release/return.ts';
 export { type FolderLock, lockFolder } from './folder-lock.ts';
+export type { IndexStatistics } from './id-index/id-index.ts';
 export { type FileDisk, openLmdbDisk } from './lmdb-disk.ts';
+export { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS } from './records.ts';
 export { renumberData, restoreData } from './restore.ts';
 export {
   type ChannelWrite,
   drawDirectory,
-  FORMAT_VERSION,
-  FORMAT_VERSION_CUT,
   Store,
 } from './store.ts';
 export { TreeStore } from './stored-tree.ts';

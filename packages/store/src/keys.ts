@@ -35,7 +35,11 @@ export const TABLES = {
   state: 0x53, // S
   terms: 0x54, // T
   handover: 0x56, // V
-  transaction: 0x58, // X
+  legacyIndex: 0x58, // X
+  indexEntries: 0x65, // e
+  indexFilter: 0x66, // f
+  indexManifest: 0x6d, // m
+  indexPage: 0x70, // p
 } as const;
 
 export type Table = (typeof TABLES)[keyof typeof TABLES];
@@ -72,7 +76,7 @@ export const preparedNameOf = (key: Uint8Array): string =>
   Buffer.from(key.subarray(1)).toString('latin1');
 
 /** Tables of one record. */
-type SoleTable = (typeof TABLES)['doubted' | 'kept' | 'state' | 'terms'];
+type SoleTable = (typeof TABLES)['doubted' | 'indexManifest' | 'kept' | 'state' | 'terms'];
 
 export const soleKey = (slot: number, table: SoleTable): Uint8Array => keyIn(slot, table, REST_AT);
 
@@ -82,7 +86,7 @@ export const REST_AT = 6;
 /** Log records by index, blocks and numbers by block number. */
 export function numberedKey(
   slot: number,
-  table: Exclude<Table, SoleTable | (typeof TABLES)['transaction']>,
+  table: Exclude<Table, SoleTable | (typeof TABLES)['legacyIndex']>,
   number: number,
 ): Uint8Array {
   const key = keyIn(slot, table, REST_AT + 8);
@@ -111,8 +115,8 @@ export function subtreeOf(key: Uint8Array): { readonly level: number; readonly i
 export const blocksUpTo = (key: Uint8Array): number =>
   Math.floor(readU64(key, REST_AT) / SUBTREE_LEVELS) * SUBTREE_WIDTH;
 
-export function transactionKey(slot: number, id: string): Uint8Array {
-  const key = keyIn(slot, TABLES.transaction, REST_AT + id.length);
+export function legacyIndexKey(slot: number, id: string): Uint8Array {
+  const key = keyIn(slot, TABLES.legacyIndex, REST_AT + id.length);
   key.write(id, REST_AT, 'latin1');
   return key;
 }
@@ -124,14 +128,8 @@ export const slotRange = (slot: number): { from: Uint8Array; to: Uint8Array } =>
 
 function keyIn(slot: number, table: number, length: number): Buffer {
   const key = Buffer.allocUnsafe(length);
-  writeKeyStart(key, 0, slot, table);
+  key[0] = RECORDS;
+  writeU32(key, 1, slot);
+  key[5] = table;
   return key;
-}
-
-/** Returns where the rest of the key begins. */
-export function writeKeyStart(target: Uint8Array, at: number, slot: number, table: number): number {
-  target[at] = RECORDS;
-  writeU32(target, at + 1, slot);
-  target[at + 5] = table;
-  return at + REST_AT;
 }

@@ -33,10 +33,13 @@ export function operationsFor(
   if (after.terms !== before?.terms) {
     operations.push(put(soleKey(slot, TABLES.terms), FORMS.terms, after.terms));
   }
-  const [termCount, configCount] = [after.terms.length, after.configBlocks.length];
-  const state = { ...after, termCount, configCount };
-  operations.push(put(soleKey(slot, TABLES.state), FORMS.state, state));
+  operations.push(putState(slot, after));
   return operations;
+}
+
+export function putState(slot: number, state: ChannelState): DiskOperation {
+  const [termCount, configCount] = [state.terms.length, state.configBlocks.length];
+  return put(soleKey(slot, TABLES.state), FORMS.state, { ...state, termCount, configCount });
 }
 
 /** The first log index that the update removes; the one behind the log if it removes none. */

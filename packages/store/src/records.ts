@@ -20,8 +20,16 @@ import type {
   GrowthRecord,
   HourBytes,
   LeftGrowth,
+  LegacyIndex,
   PeerStart,
 } from './types.ts';
+
+/** The format of a new store. */
+export const FORMAT_VERSION = 3;
+/** The format once blocks have been pruned. Releases up to 0.3 reject it. */
+export const FORMAT_VERSION_CUT = 4;
+/** The format once the legacy id index is too far behind to rebuild. Releases up to 0.5 reject it. */
+export const FORMAT_VERSION_RUNS = 5;
 
 /** The checksum of any bytes and of their own checksum behind them is always this number. */
 export const CHECKED = 0x2144df1c;
@@ -73,10 +81,7 @@ export class ByteReader {
 }
 
 export const LEAF_BYTES = 16;
-const CHECKSUM_BYTES = 4;
-
-/** Only ids of these characters sort as strings in the order of their bytes. */
-export const isTransactionId = (id: string): boolean => /^[\x21-\x7e]{1,64}$/.test(id);
+export const CHECKSUM_BYTES = 4;
 
 export interface Form<T> {
   write(record: ByteWriter, value: T): void;
@@ -128,12 +133,23 @@ export const text: Form<string> = {
   read: (payload) => payload.text(payload.u8()),
 };
 
+/** A block number, or -1 for none. */
+export const blockMark: Form<number> = {
+  write: (record, mark) => void record.u64(mark + 1),
+  read: (payload) => payload.u64() - 1,
+};
+
+export const optionalId: Form<string | null> = {
+  write: (record, id) => text.write(record, id ?? ''),
+  read: (payload) => text.read(payload) || null,
+};
+
 const sized: Form<Uint8Array> = {
   write: (record, value) => void record.u32(value.length).put(value),
   read: (payload) => payload.bytes(payload.u32()),
 };
 
-const list = <Item>(item: Form<Item>): Form<readonly Item[]> => ({
+export const list = <Item>(item: Form<Item>): Form<readonly Item[]> => ({
   write(record, items) {
     record.u32(items.length);
     for (const each of items) item.write(record, each);
@@ -221,16 +237,7 @@ export const stateRest = {
   newestNumber: u64(),
   termCount: u32,
   configCount: u32,
-  /** -1 is written as 0. */
-  indexMark: {
-    write: (record, mark) => void record.u64(mark + 1),
-    read: (payload) => payload.u64() - 1,
-  } satisfies Form<number>,
-  indexCount: u64(),
-  greatestId: {
-    write: (record, id) => text.write(record, id ?? ''),
-    read: (payload) => text.read(payload) || null,
-  } satisfies Form<string | null>,
+  legacyIndex: fields<LegacyIndex>({ mark: blockMark, count: u64(), greatestId: optionalId }),
 };
 
 const KINDS: readonly EntryKind[] = ['noop', 'data', 'config'];

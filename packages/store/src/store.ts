@@ -21,6 +21,9 @@ import { removalsIn } from './clearing.ts';
 import type { Disk, DiskOperation } from './disk.ts';
 import { assert, StoreError } from './errors.ts';
 import { isFirstFormat, migratedView, migrationOf } from './first-release/format.ts';
+import { FILTER_CACHE_BYTES } from './id-index/filters.ts';
+import { HASH_KEY_BYTES } from './id-index/hash.ts';
+import type { IndexResources } from './id-index/id-index.ts';
 import {
   channelKey,
   growthKey,
@@ -32,7 +35,15 @@ import {
 } from './keys.ts';
 import { operationsFor } from './operations.ts';
 import { allIn, readChannelState } from './reading.ts';
-import { FORMS, open, put, type StoreRecord, u32 } from './records.ts';
+import {
+  FORMAT_VERSION,
+  FORMAT_VERSION_RUNS,
+  FORMS,
+  open,
+  put,
+  type StoreRecord,
+  u32,
+} from './records.ts';
 import type {
   ChannelPlace,
   ChannelState,
@@ -42,10 +53,11 @@ import type {
   PeerStart,
 } from './types.ts';
 
-/** The format of data with all its blocks. */
-export const FORMAT_VERSION = 3;
-/** The format from the first cut on, so that releases that look for every block refuse the data. */
-export const FORMAT_VERSION_CUT = 4;
+/**
+ * Release 0.5 loads all blocks that its own index lacks into memory. Once that would take more than
+ * this, the store format is raised, so that 0.5 rejects the data instead of running out of memory.
+ */
+const ROLLBACK_BYTES_MAX = 1024 ** 3;
 
 /** For each key of another orderer: a lost directory may come back after another. */
 const PEER_DIRECTORIES = 4;
@@ -55,6 +67,10 @@ const PEER_KEYS = 16;
 export interface StoreOptions {
   /** See `drawDirectory`. Null: a missing store is refused with `STORE_MISSING`. */
   readonly directory: (() => number) | null;
+  /** Returns random bytes for the secret hash key of an id index. Defaults to zeros, for readers. */
+  readonly randomBytes?: (length: number) => Uint8Array;
+  /** The memory for the Bloom filters of all channels. */
+  readonly filterCacheBytes?: number;
 }
 
 export interface ChannelWrite extends ChannelUpdate {
@@ -72,6 +88,9 @@ export class Store {
   readonly #preparing = new Set<string>();
   readonly #left: ChannelPlace[];
   readonly #peerStarts = new Map<string, readonly PeerStart[]>();
+  readonly #indexResources: IndexResources;
+  /** Channels whose id index may have background work, in the order in which they are served. */
+  readonly #maintained = new Set<StoredChannel>();
   #again: number | null = null;
   readonly #draw: () => number;
   #isClosed = false;
@@ -91,6 +110,11 @@ export class Store {
   ) {
     this.#disk = disk;
     this.#draw = () => drawnFrom(found);
+    const { randomBytes = (length) => new Uint8Array(length) } = found;
+    this.#indexResources = {
+      filterBudget: { freeBytes: found.filterCacheBytes ?? FILTER_CACHE_BYTES },
+      newHashKey: () => randomBytes(HASH_KEY_BYTES),
+    };
     this.#record = record;
     this.#places = found.places;
     this.#left = found.left;
@@ -163,6 +187,7 @@ export class Store {
     const place = this.#placeOf(channelId);
     assert(place !== undefined, 'only a durable channel is left');
     const record = { ...place, isLeft: true };
+    this.#closeIndex(place.slot);
     this.#disk.commit([put(channelKey(place.slot), FORMS.channel, record)], () => {
       this.#places.splice(this.#places.indexOf(place), 1);
       delete this.#channels[place.slot];
@@ -182,6 +207,7 @@ export class Store {
     assert(place !== undefined, 'only a durable channel is renumbered');
     const renumbered = { ...place, directory: this.#directoryFor(channelId, [place]) };
     const record = { ...renumbered, isLeft: false };
+    this.#closeIndex(place.slot);
     this.#disk.commit([put(channelKey(place.slot), FORMS.channel, record)], () => {
       this.#places[this.#places.indexOf(place)] = renumbered;
       delete this.#channels[place.slot];
@@ -291,9 +317,35 @@ export class Store {
     prepared.forEach((update, at) => void channels[at]!.issue(update));
     const operations = prepared.flatMap((update) => update.operations);
     this.#disk.commit(operations, () => {
-      for (const channel of channels) channel.persisted();
+      channels.forEach((channel, at) => {
+        channel.persisted();
+        if (prepared[at]!.index !== null) this.#maintained.add(channel);
+      });
       done();
     });
+  }
+
+  /**
+   * Does one bounded step of background work on one id index. The caller sets the pace. Channels
+   * take turns, and `report` receives any error or damage that the work meets.
+   */
+  maintainIndexes(report: (channel: ChannelStore, error: unknown) => void): void {
+    if (this.#isClosed) return;
+    for (const channel of this.#maintained) {
+      this.#maintained.delete(channel);
+      try {
+        if (channel.index.manifest.rollbackBytes > ROLLBACK_BYTES_MAX) {
+          const operations = this.#requireFormat(FORMAT_VERSION_RUNS);
+          if (operations.length > 0) this.#disk.commit(operations, () => {});
+        }
+        const hadWork = channel.index.maintain();
+        const damage = channel.index.takeDamage();
+        if (damage !== null) report(channel, damage);
+        if (hadWork) return void this.#maintained.add(channel);
+      } catch (error) {
+        report(channel, error);
+      }
+    }
   }
 
   /** Throws what `commit` would throw for this write alone; changes nothing. */
@@ -336,17 +388,27 @@ export class Store {
 
   #open(place: ChannelPlace, state: ChannelState): StoredChannel {
     const channel = new StoredChannel(this.#disk, place, state, {
-      refuseOlderReleases: () => this.#refuseOlderReleases(),
+      ...this.#indexResources,
+      requireFormat: (version) => this.#requireFormat(version),
       isCurrent: (own) => !this.#isClosed && this.#channels[place.slot] === own,
     });
     this.#channels[place.slot] = channel;
+    this.#maintained.add(channel);
     if (this.#isClearing) channel.removeOld();
     return channel;
   }
 
-  #refuseOlderReleases(): DiskOperation[] {
-    if (this.#record.formatVersion === FORMAT_VERSION_CUT) return [];
-    this.#record = { ...this.#record, formatVersion: FORMAT_VERSION_CUT };
+  /** Stops background work now, so that none of its writes follows those of a successor. */
+  #closeIndex(slot: number): void {
+    const channel = this.#channels[slot];
+    if (channel === undefined) return;
+    this.#maintained.delete(channel);
+    channel.index.close();
+  }
+
+  #requireFormat(formatVersion: number): DiskOperation[] {
+    if (this.#record.formatVersion >= formatVersion) return [];
+    this.#record = { ...this.#record, formatVersion };
     return [put(storeKey(), FORMS.store, this.#record)];
   }
 
@@ -420,10 +482,10 @@ export function readStoreRecord(disk: Disk): StoreRecord | null {
   }
   const formatVersion = open(key, bytes, u32);
   if (formatVersion === null) throw damagedStore('its first record does not match its checksum');
-  if (formatVersion > FORMAT_VERSION_CUT) {
+  if (formatVersion > FORMAT_VERSION_RUNS) {
     throw new StoreError(
       'STORE_TOO_NEW',
-      `The store has format ${formatVersion}; this version of Cairn reads up to ${FORMAT_VERSION_CUT}. ` +
+      `The store has format ${formatVersion}; this version of Cairn reads up to ${FORMAT_VERSION_RUNS}. ` +
         'Use the version that wrote it, or a newer one.',
     );
   }
@@ -505,9 +567,7 @@ function stateAfterGenesis(): ChannelState {
     last: GENESIS_INDEX,
     newestNumber: 0,
     configBlocks: [{ number: 0, index: GENESIS_INDEX }],
-    indexMark: -1,
-    indexCount: 0,
-    greatestId: null,
+    legacyIndex: { mark: -1, count: 0, greatestId: null },
   };
 }
 

@@ -56,8 +56,6 @@ export interface IndexSource {
   readonly block: number;
   /** 1 to 64 bytes of printable ASCII, by position. The body of a block can be used. */
   readonly ids: IdsInPlace;
-  /** Every position once. Ascending ids cost the least. */
-  readonly order: Uint32Array;
   /** Leaf hashes of 32 bytes each, by position. The first 16 bytes are kept. */
   readonly leaves: Uint8Array;
 }
@@ -118,10 +116,16 @@ export interface ChannelView {
   readonly indexMark: number;
 }
 
-export interface ChannelState extends ChannelView {
-  readonly indexCount: number;
-  /** Greatest id in the index, null while it is empty. */
+/** The extent of the id index that releases 0.1 to 0.5 maintain (`id-index/legacy-table.ts`). */
+export interface LegacyIndex {
+  /** The table holds the ids of all blocks up to this number, or of none if it is -1. */
+  readonly mark: number;
+  readonly count: number;
   readonly greatestId: string | null;
+}
+
+export interface ChannelState extends Omit<ChannelView, 'indexMark'> {
+  readonly legacyIndex: LegacyIndex;
 }
 
 export interface ChannelPlace {

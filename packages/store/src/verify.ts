@@ -9,7 +9,7 @@ import { NO_WRITES, StoredChannel } from './channel-store.ts';
 import type { Disk, DiskRecord } from './disk.ts';
 import { damagedRecord, StoreError } from './errors.ts';
 import { FIRST_FORMAT } from './first-release/format.ts';
-import { greatestOf, type IndexPage, lowerOf, readPage, recordsOf } from './index-pages.ts';
+import { verifyIndex } from './id-index/verify.ts';
 import { REST_AT, SUBTREE_WIDTH, subtreeOf, TABLES } from './keys.ts';
 import { entryFrom } from './log-places.ts';
 import { neededLogRecord, readChannelState, recordsIn } from './reading.ts';
@@ -69,12 +69,13 @@ function* verifyChannel(disk: Disk, channel: ChannelPlace): Generator<StoreFindi
     return;
   }
   const { state, stored } = opened;
-  yield { type: 'channel', channel, view: state };
+  yield { type: 'channel', channel, view: stored.load() };
   for (let number = 0; number <= state.newestNumber; number += 1) {
     yield found(attempt(() => verifiedBlock(stored, channel, number)));
   }
   yield found(attempt(() => verifiedLog(disk, channel, state, stored.firstEntry)));
-  yield found(attempt(() => verifiedIndex(disk, channel, state)));
+  const countIds = () => verifyIndex(disk, channel, state.legacyIndex, stored.index.manifest);
+  yield found(attempt(() => ({ type: 'index', channel, records: countIds() })));
   for (const record of recordsIn(disk, channel, TABLES.subtree)) {
     yield found(attempt(() => soundSubtree(channel, record)));
   }
@@ -133,19 +134,6 @@ function follows(before: LogRecord, entry: LogRecord): boolean {
   return entry.term >= before.term && entry.newestNumber === before.newestNumber + step;
 }
 
-function verifiedIndex(disk: Disk, channel: ChannelPlace, state: ChannelState): StoreFinding {
-  let records = 0;
-  let greatest = '';
-  for (const record of recordsIn(disk, channel, TABLES.transaction)) {
-    const page = soundPage(channel, state, record, greatest);
-    greatest = greatestOf(page);
-    records += page.count;
-  }
-  if (records !== state.indexCount)
-    throw damagedRecord(channel, 'transaction index', null, 'missing');
-  return { type: 'index', channel, records };
-}
-
 function soundSubtree(channel: ChannelPlace, { key, value }: DiskRecord): StoreFinding {
   const { level, index } = subtreeOf(key);
   const width = SUBTREE_WIDTH ** level;
@@ -170,21 +158,3 @@ const replaceable = ({ name }: ChannelPlace, record: string): StoreError =>
       'The orderer replaces it while it runs.',
     { channel: name, record },
   );
-
-/** Returns the page if it is in order and follows the one that ends with `before`. */
-function soundPage(
-  channel: ChannelPlace,
-  { indexMark }: ChannelState,
-  { key, value }: DiskRecord,
-  before: string,
-): IndexPage {
-  const page = readPage(key, value);
-  if (page === null) throw damagedRecord(channel, 'transaction index', null, 'checksum');
-  const records = recordsOf(page);
-  const isSound = records.every(({ id, block }, at) => {
-    const previous = at === 0 ? before : records[at - 1]!.id;
-    return id > previous && block <= indexMark;
-  });
-  if (lowerOf(page) === before && isSound) return page;
-  throw damagedRecord(channel, 'transaction index', null, 'contradiction');
-}

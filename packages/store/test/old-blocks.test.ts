@@ -334,10 +334,10 @@ describe('the order on disk', () => {
     isWaiting = true;
     cut();
     settle(1);
-    expect(format()).toBe(4);
+    expect(format()).toBe(5);
     store.countStarts(1, () => {});
     settle();
-    expect(format()).toBe(4);
+    expect(format()).toBe(5);
     restart();
     expect(store.created).toBe(false);
   });

@@ -5,7 +5,7 @@ import {
   type ChannelStore,
   type ChannelUpdate,
   FORMAT_VERSION,
-  FORMAT_VERSION_CUT,
+  FORMAT_VERSION_RUNS,
   type IndexBatch,
   Store,
   StoreError,
@@ -13,13 +13,11 @@ import {
 import {
   channelKey,
   numberedKey,
-  REST_AT,
   slotRange,
   soleKey,
   storeKey,
   TABLES,
   tableRange,
-  transactionKey,
 } from '../src/keys.ts';
 import { FORMS, put } from '../src/records.ts';
 import { sourceOf } from './support/index-batch.ts';
@@ -99,7 +97,7 @@ describe('a store', () => {
   });
 
   test.each([
-    [FORMAT_VERSION_CUT + 1, 'STORE_TOO_NEW'],
+    [FORMAT_VERSION_RUNS + 1, 'STORE_TOO_NEW'],
     [FORMAT_VERSION - 1, 'STORE_TOO_OLD'],
   ] as const)(
     'of format %i is refused with %s, whatever follows the version',
@@ -185,7 +183,7 @@ describe('a store', () => {
     expect(channel.lookup('a')).not.toBeNull();
     expect(channel.lookup('b')).toBeNull();
     expect(second.lookup('b')).not.toBeNull();
-    expect(second.greatestId()).toBe('b');
+    expect(second.lookup('a')).toBeNull();
   });
 
   test('writes nothing of a turn in which one update breaks a rule', () => {
@@ -373,28 +371,6 @@ describe('damaged records', () => {
     const error = caught(() => channel.block(2));
     expect(error.details).toEqual({ channel: 'mychannel', record: 'block', number: 2 });
     expect(error.message).toMatch(/channel mychannel is damaged: block 2 does not match/);
-  });
-
-  test('a page of the index is verified before it says that an id is there, or that it is not', () => {
-    write({ index: batch(2, ['a', 1], ['b', 1], ['c', 2]) });
-    disk.damage(transactionKey(0, 'c'), flipped);
-    for (const id of ['b', 'ab', 'bb', 'Z']) {
-      expect(() => channel.lookup(id)).toThrow(refused('RECORD_DAMAGED'));
-    }
-    expect(channel.lookup('zzz')).toBeNull();
-  });
-
-  test('a page in the place of another cannot answer for it', () => {
-    const many = Array.from({ length: 400 }, (_, at): [string, number] => [`id-${100 + at}`, 1]);
-    write({ index: batch(2, ...many) });
-    const { from, to } = tableRange(0, TABLES.transaction);
-    const pages = disk.range({ from, to, limit: 9 });
-    expect(pages.length).toBeGreaterThan(2);
-    disk.damage(pages[1]!.key, () => null);
-    const greatest = Buffer.from(pages[0]!.key).toString('latin1', REST_AT);
-    const lost = many.map(([id]) => id).filter((id) => id > greatest);
-    expect(() => channel.lookup(lost[0]!)).toThrow(refused('RECORD_DAMAGED'));
-    expect(channel.lookup('id-100')).not.toBeNull();
   });
 
   test('one damaged channel leaves the others at work', () => {

@@ -51,12 +51,12 @@ describe('the walk over a store', () => {
 
   test('notices records that are missing, in the log and in the index', () => {
     disk.damage(numberedKey(0, TABLES.log, 9), () => null);
-    const { from, to } = tableRange(0, TABLES.transaction);
+    const { from, to } = tableRange(0, TABLES.indexPage);
     disk.damage(disk.range({ from, to, limit: 1 })[0]!.key, () => null);
     expect(damage()).toEqual([
       expect.stringMatching(/entry 9 is missing/),
       expect.stringMatching(/entry 9 is missing/),
-      expect.stringMatching(/transaction index .*contradict/),
+      expect.stringMatching(/id index .*missing/),
     ]);
   });
 

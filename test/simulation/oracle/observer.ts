@@ -38,7 +38,6 @@ export interface ChannelRecordWrite {
   readonly first: Index;
   readonly last: Index;
   readonly newestNumber: number;
-  readonly indexMark: number;
   /** Ascending; each replaces what stood at its index. */
   readonly entries: readonly WrittenEntry[];
 }

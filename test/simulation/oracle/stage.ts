@@ -47,7 +47,6 @@ const fresh: Kept = {
   first: 2 as Index,
   last: 1 as Index,
   newestNumber: 0,
-  indexMark: -1,
 };
 
 export function configWith(voters: number): ChannelConfig {

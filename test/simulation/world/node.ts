@@ -186,7 +186,17 @@ export class SimulatedNode {
       };
       const { name, signer } = this;
       const newDirectory = () => this.#drawDirectory();
-      const identity = { name, prefix: 'cairn', version: '0.0.0', crypto, signer, newDirectory };
+      // A fixed key draws no random numbers, so saved plans replay as they were recorded.
+      const newIndexKey = (length: number) => new Uint8Array(length).fill(this.#life);
+      const identity = {
+        name,
+        prefix: 'cairn',
+        version: '0.0.0',
+        crypto,
+        signer,
+        newDirectory,
+        newIndexKey,
+      };
       const release = this.#surroundings.releaseOf(name, process.life);
       const archive = archives && {
         addresses: archives.addresses,

@@ -121,7 +121,6 @@ function writeOf(channel: string, state: Uint8Array, records: SlotRecords): Chan
     first: u64(state, 24) as Index,
     last: u64(state, 32) as Index,
     newestNumber: u64(state, 40),
-    indexMark: u64(state, 56) - 1,
     entries: log.map(({ index, record }) => entryOf(index, record, records)),
   };
 }

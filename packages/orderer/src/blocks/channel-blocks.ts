@@ -21,7 +21,6 @@ import {
   jsonOfHeader,
   LedgerError,
   parseBlockNumber,
-  readAscii,
   rootOf,
   toHex,
   utf8,
@@ -29,7 +28,7 @@ import {
   verifyProposer,
 } from '@cairn/ledger';
 import { type Index, type Term, toIndex } from '@cairn/raft';
-import { type ChannelStore, damagedRecord } from '@cairn/store';
+import { type ChannelStore, damagedRecord, type IndexStatistics } from '@cairn/store';
 import { assert } from '../errors.ts';
 import { getOrMake } from '../get-or-make.ts';
 import type { ChainLog, LogPoint } from './chain-log.ts';
@@ -89,8 +88,6 @@ export class ChannelBlocks {
   readonly #heads = new Map<number, Pick<DatedPlace, 'blockHash' | 'timestampMs'>>();
   #heightAtBase: HeightAt = { index: -1, height: 0 };
   #heightBelow: HeightAt = { index: -1, height: 0 };
-  /** The greatest indexed id. */
-  #greatest = { id: '', bytes: Buffer.alloc(0) };
 
   constructor(chain: ChainRecord) {
     this.#chain = chain;
@@ -140,12 +137,7 @@ export class ChannelBlocks {
   }
 
   #findIndexed(bytes: Uint8Array, start: number, length: number): Found | null {
-    const { store } = this.#chain;
-    const id = store.greatestId();
-    if (id === null) return null;
-    if (id !== this.#greatest.id) this.#greatest = { id, bytes: Buffer.from(id) };
-    if (this.#greatest.bytes.compare(bytes, start, start + length) < 0) return null;
-    const record = store.lookup(readAscii(bytes, start, length));
+    const record = this.#chain.store.index.find(bytes, start, length);
     if (record === null) return null;
     const { block, index, leaf16 } = record;
     return { kind: 'committed', block, index, ...this.#nameOf(block), leafMark: leaf16 };
@@ -273,6 +265,10 @@ export class ChannelBlocks {
   /** Committed blocks whose ids the transaction index on disk does not have yet. */
   get unindexed(): number {
     return this.#chain.backlog.blocks;
+  }
+
+  get indexStatistics(): IndexStatistics {
+    return this.#chain.store.index.statistics;
   }
 
   /** The height of a member whose log matches up to this index; 0 if the record is damaged here. */

@@ -7,7 +7,7 @@
  * contain their block numbers, clients may not use such ids, and one in the index would be greater
  * than every time-ordered id.
  */
-import { type Block, type BlockNumber, type Crypto, idOrderOf, leavesOf } from '@cairn/ledger';
+import { type Block, type BlockNumber, type Crypto, leavesOf } from '@cairn/ledger';
 import type { IndexBatch, IndexSource } from '@cairn/store';
 import { assert } from '../errors.ts';
 
@@ -76,9 +76,8 @@ export class IndexBacklog {
     for (const block of this.#blocks) {
       if (block.header.kind === 'data') {
         // Refers to the bytes of the block, which stays here until they are written.
-        const { positions: order } = idOrderOf(block.body);
         const leaves = leavesOf(crypto, block);
-        sources.push({ block: block.header.number, ids: block.body, order, leaves });
+        sources.push({ block: block.header.number, ids: block.body, leaves });
         transactions += block.body.count;
       }
       count += 1;

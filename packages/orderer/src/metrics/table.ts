@@ -316,6 +316,22 @@ export const metricTable = {
     'Committed blocks whose transactions are not yet in the index on disk.',
     ({ channel }) => channel.blocks.unindexed,
   ),
+  cairn_index_ids: perChannel(
+    'Number of transaction ids in the id index.',
+    ({ channel }) => channel.blocks.indexStatistics.ids,
+  ),
+  cairn_index_bytes: perChannel(
+    'Size of the id index on disk. After an upgrade from 0.5, older ids count once they are migrated.',
+    ({ channel }) => channel.blocks.indexStatistics.bytes,
+  ),
+  cairn_index_runs: perChannel(
+    'Number of runs in the id index. A lookup probes one Bloom filter per run.',
+    ({ channel }) => channel.blocks.indexStatistics.runs,
+  ),
+  cairn_index_merge_backlog_ids: perChannel(
+    'Ids that background merges and the migration from an older release have yet to process.',
+    ({ channel }) => channel.blocks.indexStatistics.backlogIds,
+  ),
   cairn_archive_kept_block: perArchivedChannel(
     'The first block from which on all are on this disk; older ones are in the archives.',
     ({ kept }) => kept,

@@ -12,8 +12,8 @@ import { StoreError } from '../errors.ts';
 import { formerRange, numberedKey, soleKey, TABLES, tableRange } from '../keys.ts';
 import { changeData } from '../lmdb-disk.ts';
 import { allIn, readChannelState } from '../reading.ts';
-import { put } from '../records.ts';
-import { FORMAT_VERSION, type FoundPlaces, readPlaces, readStoreRecord } from '../store.ts';
+import { FORMAT_VERSION, FORMAT_VERSION_RUNS, put } from '../records.ts';
+import { type FoundPlaces, readPlaces, readStoreRecord } from '../store.ts';
 import type { ChannelPlace } from '../types.ts';
 import { firstState } from './format.ts';
 
@@ -31,6 +31,9 @@ function rollbackOperations(disk: Disk): DiskOperation[] {
   const savedRecords = allIn(disk, formerRange());
   if (store === null || savedRecords.length === 0) {
     throw rollbackError('it was not written by that release');
+  }
+  if (store.formatVersion === FORMAT_VERSION_RUNS) {
+    throw rollbackError('its id index must first be converted with "cairn orderer downgrade"');
   }
   if (store.formatVersion > FORMAT_VERSION) throw rollbackError('old blocks have been pruned');
   const found: FoundPlaces = readPlaces(disk, store);

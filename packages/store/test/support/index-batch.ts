@@ -13,12 +13,11 @@ export interface Indexed {
   readonly leaf: Uint8Array;
 }
 
-/** The ids of one block by position, with other bytes between them. `order`: ascending or any other. */
+/** The ids of one block by position, with other bytes between them. */
 export function sourceOf(
   block: number,
   ids: readonly string[],
   leafOf: (position: number) => Uint8Array,
-  order: readonly number[] = [...ids.keys()],
 ): IndexSource {
   const idStarts = new Uint32Array(ids.length);
   const idLengths = Uint8Array.from(ids, ({ length }) => length);
@@ -31,7 +30,6 @@ export function sourceOf(
   return {
     block,
     ids: { bytes: Buffer.from(text, 'latin1'), count: ids.length, idStarts, idLengths },
-    order: Uint32Array.from(order),
     leaves: Buffer.concat(ids.map((_, position) => leafOf(position))),
   };
 }

@@ -139,5 +139,5 @@ function expectSameIndex(channel: ChannelStore, { indexed }: ModelState): void {
   const absent = [...indexed.keys()].flatMap((id) => [`${id}!`, `!${id}`]);
   expect(absent.filter((id) => channel.lookup(id) !== null)).toEqual([]);
   const greatest = [...indexed.keys()].sort().at(-1);
-  expect(channel.greatestId()).toBe(greatest ?? null);
+  expect(channel.index.manifest.greatestId).toBe(greatest ?? null);
 }

@@ -1,0 +1,22 @@
+/** Followers check ids only within a block. This is what a leader that repeats one does to them. */
+import { expect, test, vi } from 'vitest';
+import { MemoryCluster, subjects } from './support/memory-cluster.ts';
+
+test('followers accept an id from an earlier block, keep running, and return its first receipt', () => {
+  const cluster = new MemoryCluster({ seed: 5, orderers: 3 });
+  const submit = (payload: string, id: string) =>
+    cluster.ask(subjects.submit('mychannel'), payload, { 'Nats-Msg-Id': id });
+  cluster.start();
+  const faulty = cluster.awaitLeader();
+  const first = submit('pay 5', 'payment-17').json;
+  cluster.world.runFor(3_000);
+  vi.spyOn(cluster.channelOf(faulty).blocks, 'findAt').mockReturnValueOnce(null);
+  expect(submit('pay 500', 'payment-17').json).toMatchObject({ status: 200, block: 2 });
+  cluster.world.runFor(3_000);
+  cluster.kill(faulty);
+  cluster.awaitLeader();
+  expect(submit('pay 5', 'payment-17').json).toMatchObject({ ...first, duplicate: true });
+  expect(submit('pay 500', 'payment-17').status).toBe(409);
+  expect(submit('pay 6', 'payment-18').status).toBe(200);
+  expect(cluster.alive.flatMap(({ name }) => cluster.problemsOf(name))).toEqual([]);
+});

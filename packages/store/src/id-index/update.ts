@@ -1,0 +1,284 @@
+/**
+ * Computes one atomic change to the id index: a new batch of ids, a bounded step of background
+ * work, or both. It reads the disk, and returns the writes without committing them.
+ *
+ * Background work removes unused records, merges runs and migrates the legacy table. Runs are
+ * tiered by size: eight runs of one tier are merged into a run of a higher tier, so a lookup probes
+ * a number of filters that is logarithmic in the number of ids.
+ *
+ * I1  Every indexed id has exactly one entry in the manifest's runs, except for the legacy ids
+ *     beyond the migration cursor.
+ * I2  Records are removed only after a manifest that no longer uses them is durable, because reads
+ *     may see a transaction before it is durable.
+ */
+import { compareSlices, readAscii, utf8 } from '@cairn/ledger';
+import type { Disk, DiskOperation } from '../disk.ts';
+import { assert, StoreError } from '../errors.ts';
+import { numberedKey, TABLES } from '../keys.ts';
+import { CHECKSUM_BYTES, put } from '../records.ts';
+import type { ChannelPlace, IndexBatch, IndexSource } from '../types.ts';
+import { IdHash } from './hash.ts';
+import { legacyPagesAfter } from './legacy-table.ts';
+import {
+  type Garbage,
+  garbageOf,
+  isMigrating,
+  LEGACY_PAGE,
+  type Manifest,
+  type Merge,
+  manifestForm,
+  manifestKey,
+} from './manifest.ts';
+import {
+  buildPages,
+  damagedIndex,
+  type IndexTable,
+  idOfRecord,
+  putChecked,
+  readChecked,
+  recordEnd,
+} from './pages.ts';
+import {
+  buildSegments,
+  ENTRY_BYTES,
+  entriesOf,
+  overlappingSegments,
+  type Run,
+  SEGMENT_ENTRIES,
+  type SegmentRange,
+  segmentsIn,
+  viewOf,
+} from './runs.ts';
+
+const FAN_IN = 8;
+/** The size of a step. With a cold cache, each segment and each legacy page costs a disk read. */
+export const STEP_SEGMENTS = 32;
+const STEP_LEGACY_PAGES = 128;
+/** The memory that release 0.5 needs for a decoded block, in addition to the block's bytes. */
+const DECODED_BLOCK_BYTES = 4_096;
+
+/** Damage that background work has met. That work is skipped, and the rest of the index goes on. */
+export interface Quarantine {
+  /** Runs that cannot be merged, by their first segment. */
+  readonly runs: Set<number>;
+  isLegacyTableDamaged: boolean;
+  /** The latest error, until it has been reported. */
+  error: StoreError | null;
+}
+
+export class IndexUpdate {
+  manifest: Manifest;
+  readonly #disk: Disk;
+  readonly #channel: ChannelPlace;
+  readonly #operations: DiskOperation[] = [];
+
+  constructor(disk: Disk, channel: ChannelPlace, manifest: Manifest) {
+    this.#disk = disk;
+    this.#channel = channel;
+    this.manifest = manifest;
+  }
+
+  get operations(): DiskOperation[] {
+    return [...this.#operations, put(manifestKey(this.#channel.slot), manifestForm, this.manifest)];
+  }
+
+  /** Appends the batch's pages, and a run with their entries. */
+  addBatch({ mark, sources }: IndexBatch): void {
+    const before = this.manifest;
+    assert(mark >= before.mark, 'the index mark never falls');
+    const areNew = sources.every(({ block }) => block > before.mark && block <= mark);
+    assert(areNew, 'an index record belongs to a block between the old mark and the new');
+    const pages = buildPages(sources).map((page, at) => {
+      const number = before.nextPage + at;
+      this.#operations.push(
+        putChecked(numberedKey(this.#channel.slot, TABLES.indexPage, number), page),
+      );
+      return { number, records: page.subarray(0, -CHECKSUM_BYTES) };
+    });
+    const count = this.#addRun(entriesOf(pages, new IdHash(before.hashKey), mark));
+    assert(count === idsIn(sources), 'every id of a batch has an entry');
+    this.#change({
+      mark,
+      count: before.count + count,
+      greatestId: greatestIdOf(sources, before.greatestId),
+      nextPage: before.nextPage + pages.length,
+      pageBytes: pages.reduce((sum, { records }) => sum + records.length, before.pageBytes),
+      rollbackBytes: sources.reduce(
+        (sum, { ids }) => sum + ids.bytes.length + DECODED_BLOCK_BYTES,
+        before.rollbackBytes,
+      ),
+    });
+  }
+
+  /**
+   * Does one step of background work. The manifest must be durable (I2). An id is merged once per
+   * tier, so a step that comes with a batch moves eight entries for each new id: that keeps up with
+   * any load, and spreads the cost evenly over the batches.
+   */
+  maintain(newIds: number, quarantine: Quarantine): void {
+    const segmentsMax = Math.max(STEP_SEGMENTS, Math.ceil((FAN_IN * newIds) / SEGMENT_ENTRIES));
+    // A segment has two records. Removing twice as many lets the removal catch up after a merge.
+    this.#removeGarbage(4 * segmentsMax);
+    this.#startMerges(quarantine);
+    let segmentsLeft = segmentsMax;
+    // Small merges go first, because they reduce the number of runs soonest.
+    for (const merge of this.manifest.merges.toSorted((a, b) => a.output.count - b.output.count)) {
+      if (segmentsLeft > 0) segmentsLeft -= this.#advanceMerge(merge, segmentsLeft, quarantine);
+    }
+    if (isMigrating(this.manifest) && !quarantine.isLegacyTableDamaged) this.#migrate(quarantine);
+  }
+
+  #change(changes: Partial<Manifest>): void {
+    this.manifest = { ...this.manifest, ...changes };
+  }
+
+  #allocateRun(count: number): Run {
+    const run = { first: this.manifest.nextSegment, count };
+    this.#change({ nextSegment: run.first + segmentsIn(run) });
+    return run;
+  }
+
+  #addRun(entries: DataView): number {
+    if (entries.byteLength === 0) return 0;
+    const run = this.#allocateRun(entries.byteLength / ENTRY_BYTES);
+    this.#change({ runs: [...this.manifest.runs, run] });
+    return this.#writeSegments(run, { from: 0, to: segmentsIn(run) }, [entries]);
+  }
+
+  #writeSegments(run: Run, range: SegmentRange, inputs: readonly DataView[]): number {
+    const { operations, count } = buildSegments(this.#channel.slot, run, range, inputs);
+    for (const operation of operations) this.#operations.push(operation);
+    return count;
+  }
+
+  #removeGarbage(recordsMax: number): void {
+    let recordsLeft = recordsMax;
+    const garbage = this.manifest.garbage.flatMap(({ table, from, to }): Garbage[] => {
+      const end = Math.min(to, from + recordsLeft);
+      for (let number = from; number < end; number += 1) {
+        const key = numberedKey(this.#channel.slot, table as IndexTable, number);
+        this.#operations.push({ type: 'remove', key });
+      }
+      recordsLeft -= end - from;
+      return end === to ? [] : [{ table, from: end, to }];
+    });
+    this.#change({ garbage });
+  }
+
+  #startMerges(quarantine: Quarantine): void {
+    const { runs, merges } = this.manifest;
+    const tiers = new Map<number, Run[]>();
+    for (const run of runs) {
+      if (quarantine.runs.has(run.first)) continue;
+      tiers.set(tierOf(run), [...(tiers.get(tierOf(run)) ?? []), run]);
+    }
+    for (const { inputs } of merges) tiers.delete(tierOf(inputs[0]!));
+    for (const inputs of tiers.values()) {
+      if (inputs.length < FAN_IN) continue;
+      const output = this.#allocateRun(inputs.reduce((sum, { count }) => sum + count, 0));
+      const merge = { inputs, output, segments: 0, entries: 0 };
+      this.#change({ merges: [...this.manifest.merges, merge] });
+    }
+  }
+
+  /** Writes up to `segmentsMax` more segments of a merge's output. Returns how many. */
+  #advanceMerge(merge: Merge, segmentsMax: number, quarantine: Quarantine): number {
+    const { inputs, output, segments: from } = merge;
+    const to = Math.min(segmentsIn(output), from + segmentsMax);
+    const merges = this.manifest.merges.filter((each) => each !== merge);
+    const read = this.#readInputs(merge, { from, to }, quarantine);
+    if (read === null) {
+      this.#change({ merges, garbage: [...this.manifest.garbage, ...garbageOf([output])] });
+      return to - from;
+    }
+    const entries = merge.entries + this.#writeSegments(output, { from, to }, read);
+    if (to < segmentsIn(output)) {
+      this.#change({ merges: [...merges, { inputs, output, segments: to, entries }] });
+      return to - from;
+    }
+    assert(entries === output.count, 'a merged run has all entries of its inputs');
+    const isKept = (run: Run): boolean => inputs.every(({ first }) => first !== run.first);
+    this.#change({
+      merges,
+      runs: [...this.manifest.runs.filter(isKept), output],
+      garbage: [...this.manifest.garbage, ...garbageOf(inputs)],
+    });
+    return to - from;
+  }
+
+  /** Returns the entries for a range of the output, or null if an input is damaged. */
+  #readInputs(merge: Merge, range: SegmentRange, quarantine: Quarantine): DataView[] | null {
+    const read: DataView[] = [];
+    for (const input of merge.inputs) {
+      const { from, to } = overlappingSegments(input, merge.output, range);
+      try {
+        for (let number = input.first + from; number < input.first + to; number += 1) {
+          read.push(viewOf(readChecked(this.#disk, this.#channel, TABLES.indexEntries, number)));
+        }
+      } catch (error) {
+        quarantine.error = asDamage(error);
+        quarantine.runs.add(input.first);
+        return null;
+      }
+    }
+    return read;
+  }
+
+  /** Adds a run with entries for the next pages of the legacy table. */
+  #migrate(quarantine: Quarantine): void {
+    const { migration, hashKey, pageBytes } = this.manifest;
+    try {
+      const read = legacyPagesAfter(this.#disk, this.#channel, migration.cursor, STEP_LEGACY_PAGES);
+      if (read.length === 0) throw damagedIndex(this.#channel, 'missing');
+      // An older release may have split or extended the page at the cursor in the meantime.
+      const pages = read.map(({ records }) => ({
+        number: LEGACY_PAGE,
+        records: recordsAfter(records, migration.cursor),
+      }));
+      const count = this.#addRun(entriesOf(pages, new IdHash(hashKey), migration.mark));
+      const cursor = read.at(-1)!.greatest;
+      this.#change({
+        migration: { ...migration, migrated: migration.migrated + count, cursor },
+        pageBytes: pages.reduce((sum, { records }) => sum + records.length, pageBytes),
+      });
+    } catch (error) {
+      quarantine.error = asDamage(error);
+      quarantine.isLegacyTableDamaged = true;
+    }
+  }
+}
+
+export const idsIn = (sources: readonly IndexSource[]): number =>
+  sources.reduce((sum, { ids }) => sum + ids.count, 0);
+
+/** The runs of a tier differ in size by less than a factor of eight, the fan-in. */
+const tierOf = ({ count }: Run): number => count.toString(FAN_IN).length;
+
+/** Rethrows every error that does not report damaged data. */
+function asDamage(error: unknown): StoreError {
+  if (error instanceof StoreError && error.code !== 'RULE_BROKEN') return error;
+  throw error;
+}
+
+function recordsAfter(sorted: Uint8Array, id: string): Uint8Array {
+  let at = 0;
+  while (at < sorted.length && idOfRecord(sorted, at) <= id) at = recordEnd(sorted, at);
+  return sorted.subarray(at);
+}
+
+function greatestIdOf(sources: readonly IndexSource[], before: string | null): string | null {
+  let greatest = utf8(before ?? '');
+  let start = 0;
+  let length = greatest.length;
+  for (const { ids } of sources.toReversed()) {
+    const { bytes, idStarts, idLengths } = ids;
+    for (let at = ids.count - 1; at >= 0; at -= 1) {
+      if (compareSlices(bytes, idStarts[at]!, idLengths[at]!, greatest, start, length) <= 0)
+        continue;
+      greatest = bytes;
+      start = idStarts[at]!;
+      length = idLengths[at]!;
+    }
+  }
+  return length === 0 ? null : readAscii(greatest, start, length);
+}

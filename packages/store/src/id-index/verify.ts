@@ -1,0 +1,95 @@
+/**
+ * Verifies the id index of a stopped orderer. Beyond checksums, it checks that a lookup would find
+ * every record: the runs hold exactly the entries that follow from the pages, each in the right
+ * segment and in its filter. The two sets are compared by an order-independent digest, so the check
+ * needs constant memory.
+ */
+import type { Disk } from '../disk.ts';
+import { TABLES } from '../keys.ts';
+import type { ChannelPlace, LegacyIndex } from '../types.ts';
+import { IdHash } from './hash.ts';
+import { legacyPagesAfter } from './legacy-table.ts';
+import { LEGACY_PAGE, type Manifest } from './manifest.ts';
+import { damagedIndex, idOfRecord, readChecked, recordEnd } from './pages.ts';
+import {
+  blockOfHash,
+  blocksIn,
+  ENTRY_BYTES,
+  entriesOf,
+  highAt,
+  lowAt,
+  mayContain,
+  pageAt,
+  type Run,
+  segmentOfBlock,
+  segmentsIn,
+  viewOf,
+} from './runs.ts';
+
+class EntryDigest {
+  count = 0;
+  sum = 0;
+
+  add(entries: DataView): void {
+    this.count += entries.byteLength / ENTRY_BYTES;
+    for (let at = 0; at < entries.byteLength; at += ENTRY_BYTES) {
+      const mixed = Math.imul(highAt(entries, at) | 1, pageAt(entries, at) + 1);
+      this.sum = (this.sum + (mixed ^ lowAt(entries, at))) | 0;
+    }
+  }
+}
+
+/** Returns the number of ids. Throws `RECORD_DAMAGED` at the first fault. */
+export function verifyIndex(
+  disk: Disk,
+  channel: ChannelPlace,
+  legacy: LegacyIndex,
+  manifest: Manifest,
+): number {
+  const hash = new IdHash(manifest.hashKey);
+  const { migration } = manifest;
+  const expected = new EntryDigest();
+  let legacyCount = 0;
+  for (let id = ''; id < (legacy.greatestId ?? ''); ) {
+    const [page] = legacyPagesAfter(disk, channel, id, 1);
+    if (page === undefined) throw damagedIndex(channel, 'missing');
+    const { records } = page;
+    let migratedEnd = 0;
+    for (let at = 0; at < records.length; at = recordEnd(records, at), legacyCount += 1) {
+      const previous = id;
+      id = idOfRecord(records, at);
+      if (id <= previous) throw damagedIndex(channel, 'contradiction');
+      if (id <= migration.cursor) migratedEnd = recordEnd(records, at);
+    }
+    if (id !== page.greatest) throw damagedIndex(channel, 'contradiction');
+    const migrated = { number: LEGACY_PAGE, records: records.subarray(0, migratedEnd) };
+    expected.add(entriesOf([migrated], hash, migration.mark));
+  }
+  for (let number = manifest.firstPage; number < manifest.nextPage; number += 1) {
+    const records = readChecked(disk, channel, TABLES.indexPage, number);
+    expected.add(entriesOf([{ number, records }], hash, manifest.mark));
+  }
+  const actual = new EntryDigest();
+  for (const run of manifest.runs) verifyRun(disk, channel, run, actual);
+  const isConsistent =
+    legacyCount === legacy.count &&
+    actual.count === manifest.count - migration.count + migration.migrated &&
+    actual.count === expected.count &&
+    actual.sum === expected.sum;
+  if (!isConsistent) throw damagedIndex(channel, 'contradiction');
+  return manifest.count;
+}
+
+function verifyRun(disk: Disk, channel: ChannelPlace, run: Run, digest: EntryDigest): void {
+  for (let segment = 0; segment < segmentsIn(run); segment += 1) {
+    const entries = viewOf(readChecked(disk, channel, TABLES.indexEntries, run.first + segment));
+    const filter = readChecked(disk, channel, TABLES.indexFilter, run.first + segment);
+    for (let at = 0; at < entries.byteLength; at += ENTRY_BYTES) {
+      const block = blockOfHash(highAt(entries, at), blocksIn(run));
+      const isReachable =
+        segmentOfBlock(block) === segment && mayContain(filter, segment, block, lowAt(entries, at));
+      if (!isReachable) throw damagedIndex(channel, 'contradiction');
+    }
+    digest.add(entries);
+  }
+}

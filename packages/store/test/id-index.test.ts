@@ -1,0 +1,413 @@
+/** The id index against a plain map, through merges, crashes, damage, upgrades and rollbacks. */
+import { createHash } from 'node:crypto';
+import type { Index, Term } from '@cairn/raft';
+import { describe, expect, test } from 'vitest';
+import { MemoryDisk } from '../../../test/memory/disk.ts';
+import { IdHash } from '../src/id-index/hash.ts';
+import { manifestKey } from '../src/id-index/manifest.ts';
+import { segmentsIn } from '../src/id-index/runs.ts';
+import { type ChannelStore, downgradeSteps, Store, StoreError, verifyStore } from '../src/index.ts';
+import { TABLES, tableRange } from '../src/keys.ts';
+import { readStoreRecord } from '../src/store.ts';
+import { sourceOf } from './support/index-batch.ts';
+import { hardState, NOTHING } from './support/model.ts';
+
+const CHANNEL_ID = new Uint8Array(32).fill(1);
+const INDEX_TABLES = [TABLES.indexPage, TABLES.indexEntries, TABLES.indexFilter];
+
+const randomId = (n: number): string => createHash('md5').update(`${n}`).digest('base64url');
+const ID_SHAPES: Readonly<Record<string, (n: number) => string>> = {
+  random: randomId,
+  ascending: (n) => `payment-${`${n}`.padStart(9, '0')}`,
+  'grouped by customer': (n) => `customer-${(n * 7919) % 1009}/${n}`,
+  'of every length': (n) => n.toString(36).padEnd(1 + (n % 64), '~'),
+};
+
+/** One channel on a disk that completes its commits only in `settle`. */
+class Ledger {
+  readonly places = new Map<string, string>();
+  readonly reported: unknown[] = [];
+  disk: MemoryDisk;
+  store!: Store;
+  channel!: ChannelStore;
+  #actions: (() => void)[] = [];
+  #opened = 0;
+  #next = 0;
+  readonly #schedule = { schedule: (action: () => void) => void this.#actions.push(action) };
+  readonly #idOf: (n: number) => string;
+  readonly #filterCacheBytes: number;
+
+  constructor(idOf = randomId, filterCacheBytes = 2 ** 28) {
+    this.#idOf = idOf;
+    this.#filterCacheBytes = filterCacheBytes;
+    this.disk = new MemoryDisk(this.#schedule);
+    this.open();
+  }
+
+  open(): void {
+    this.store = Store.open(this.disk, {
+      directory: () => 7,
+      randomBytes: (length) => new Uint8Array(length).fill(++this.#opened),
+      filterCacheBytes: this.#filterCacheBytes,
+    });
+    const channel = { name: 'ids', channelId: CHANNEL_ID, genesis: Uint8Array.of(0) };
+    if (this.store.created) this.store.createChannel(channel, () => {});
+    this.settle();
+    this.channel = this.store.channel(CHANNEL_ID);
+  }
+
+  settle(): void {
+    while (this.#actions.length > 0) this.#actions.shift()!();
+  }
+
+  /** Of the commits in flight, the first `surviving` are found after the restart. */
+  crash(surviving = 0): void {
+    this.#actions = [];
+    this.disk = this.disk.afterCrash(this.#schedule, surviving);
+    this.open();
+  }
+
+  /** Hands a committed block and its index batch to the disk. Returns the places of its ids. */
+  issue(ids: readonly string[]): [string, string][] {
+    const number = this.channel.load().newestNumber + 1;
+    const index = (number + 1) as Index;
+    const block = { number, bytes: Uint8Array.of(1), hash: new Uint8Array(32).fill(1) };
+    const leafOf = (position: number) => new Uint8Array(32).fill(position);
+    const write = {
+      ...NOTHING,
+      channel: this.channel,
+      hard: hardState(1, 0, index),
+      entries: [{ index, term: 1 as Term, kind: 'data', block } as const],
+      index: { mark: number, sources: [sourceOf(number, ids, leafOf)] },
+    };
+    this.store.commit([write], () => {});
+    return ids.map((id, position) => [id, `${number}/${position}/${position % 256}`]);
+  }
+
+  newIds(count: number): string[] {
+    return Array.from({ length: count }, () => this.#idOf(this.#next++));
+  }
+
+  add(batches: number, idsPerBatch: number): this {
+    for (let batch = 0; batch < batches; batch += 1) {
+      for (const [id, place] of this.issue(this.newIds(idsPerBatch))) this.places.set(id, place);
+      this.settle();
+    }
+    return this;
+  }
+
+  step(): void {
+    this.store.maintainIndexes((_, error) => this.reported.push(error));
+  }
+
+  finishBackgroundWork(): void {
+    for (let step = 0; step < 100; step += 1) {
+      this.step();
+      this.settle();
+    }
+  }
+
+  downgrade(stepsMax = Number.POSITIVE_INFINITY): void {
+    let steps = 0;
+    for (const { operations } of downgradeSteps(this.disk)) {
+      if (++steps > stepsMax) break;
+      this.disk.commit(operations, () => {});
+      this.settle();
+    }
+  }
+
+  /** Leaves the data as release 0.5 would have written it. */
+  becomeLegacy(): this {
+    this.downgrade();
+    for (const table of INDEX_TABLES) {
+      for (const key of this.keysOf(table)) this.disk.damage(key, () => null);
+    }
+    this.disk.damage(manifestKey(0), () => null);
+    this.open();
+    return this;
+  }
+
+  keysOf(table: number): Uint8Array[] {
+    return this.disk.range({ ...tableRange(0, table), limit: 1e9 }).map(({ key }) => key);
+  }
+
+  placeOf(id: string): string | null {
+    try {
+      const found = this.channel.lookup(id);
+      return found && `${found.block}/${found.index}/${found.leaf16[15]}`;
+    } catch (error) {
+      if (error instanceof StoreError && error.code === 'RECORD_DAMAGED') return 'damaged';
+      throw error;
+    }
+  }
+
+  /** Looks up every `stride`th id and an absent neighbor. Returns the answers that are not right. */
+  wrongAnswers(stride = 1): (string | null)[] {
+    return [...this.places]
+      .filter((_, at) => at % stride === 0)
+      .flatMap(([id, place]) => {
+        const answers = [this.placeOf(id), this.placeOf(`!${id.slice(0, 63)}`)];
+        return answers.filter((answer, at) => answer !== [place, null][at]);
+      });
+  }
+
+  get faults(): string[] {
+    return [...verifyStore(this.disk)].flatMap((each) =>
+      each.type === 'damage' ? [each.error.message] : [],
+    );
+  }
+
+  expectIntact(stride = 1): void {
+    expect(this.wrongAnswers(stride)).toEqual([]);
+    expect(this.faults).toEqual([]);
+    expect(this.reported).toEqual([]);
+    expect(this.channel.index.statistics.ids).toBe(this.places.size);
+  }
+
+  get format(): number {
+    return readStoreRecord(this.disk)!.formatVersion;
+  }
+}
+
+const flipBit = (value: Uint8Array) => value.map((byte, at) => (at === 9 ? byte ^ 4 : byte));
+
+describe.each(Object.entries(ID_SHAPES))('ids that are %s', (_, idOf) => {
+  test('are found through several tiers of merges, and no others are', () => {
+    const ledger = new Ledger(idOf).add(150, 70);
+    ledger.expectIntact(3);
+    expect(ledger.channel.index.statistics.runs).toBeLessThan(24);
+  });
+
+  test('spread evenly over the filters, so that under 1 in 100 new ids reads the disk', () => {
+    const ledger = new Ledger(idOf).add(2, 5_000);
+    ledger.finishBackgroundWork();
+    let reads = 0;
+    const get = ledger.disk.get.bind(ledger.disk);
+    ledger.disk.get = (key) => {
+      reads += 1;
+      return get(key);
+    };
+    for (const id of ledger.newIds(10_000)) expect(ledger.channel.lookup(`!${id}`)).toBeNull();
+    expect(reads).toBeLessThan(100);
+  });
+});
+
+test('the hash depends on the key and on every byte', () => {
+  const hashes = new Set<string>();
+  for (const key of [1, 2]) {
+    const hash = new IdHash(new Uint8Array(8).fill(key));
+    for (let length = 1; length <= 64; length += 1) {
+      for (let changed = 0; changed < length; changed += 1) {
+        hash.compute(new Uint8Array(70).fill(1, 3 + changed, 4 + changed), 3, length);
+        hashes.add(`${hash.high} ${hash.low}`);
+      }
+    }
+  }
+  expect(hashes.size).toBe(64 * 65);
+});
+
+test('filters that exceed the memory budget are read from the disk', () => {
+  new Ledger(randomId, 0).add(20, 300).expectIntact(3);
+});
+
+test('an id that a faulty leader has repeated keeps its first place', () => {
+  const ledger = new Ledger().add(1, 3);
+  for (let batch = 0; batch < 20; batch += 1) {
+    ledger.issue([...ledger.places.keys()]);
+    ledger.settle();
+    expect(ledger.wrongAnswers()).toEqual([]);
+  }
+  ledger.becomeLegacy().expectIntact();
+});
+
+describe('a large merge', () => {
+  /** Eight runs, whose merge the next batch starts and cannot finish. */
+  const merging = () => new Ledger().add(8, 13_000).add(1, 1);
+
+  test('is done in steps, resumes after a crash at any step, and leaves no garbage', () => {
+    const ledger = merging();
+    let steps = 0;
+    for (; ledger.channel.index.statistics.backlogIds > 0; steps += 1) {
+      ledger.step();
+      // The second write is issued while the step is in flight.
+      const places = ledger.issue(ledger.newIds(5));
+      expect(ledger.wrongAnswers(997)).toEqual([]);
+      ledger.crash(steps % 3);
+      if (steps % 3 === 2) for (const [id, place] of places) ledger.places.set(id, place);
+      ledger.expectIntact(997);
+    }
+    expect(steps).toBeGreaterThan(3);
+    ledger.finishBackgroundWork();
+    ledger.add(1, 1).expectIntact(101);
+    const segments = ledger.channel.index.manifest.runs.reduce((n, run) => n + segmentsIn(run), 0);
+    expect(ledger.keysOf(TABLES.indexEntries)).toHaveLength(segments);
+    expect(ledger.keysOf(TABLES.indexFilter)).toHaveLength(segments);
+  });
+
+  test('keeps its inputs until a manifest without them is durable', () => {
+    const ledger = merging();
+    const commit = ledger.disk.commit.bind(ledger.disk);
+    let removals = 0;
+    ledger.disk.commit = (operations, done) => {
+      const inUse = ledger.channel.index.manifest.runs;
+      for (const { key } of operations.filter(({ type }) => type === 'remove')) {
+        const number = Buffer.from(key).readUInt32BE(key.length - 4);
+        const isUsed = inUse.some(
+          (run) => number >= run.first && number < run.first + segmentsIn(run),
+        );
+        expect(isUsed).toBe(false);
+        removals += 1;
+      }
+      commit(operations, done);
+    };
+    for (let step = 0; step < 10; step += 1) {
+      ledger.step();
+      ledger.add(1, 1);
+    }
+    expect(removals).toBeGreaterThan(200);
+  });
+});
+
+describe('damage', () => {
+  const damages = { 'a flipped bit': flipBit, 'a missing record': () => null };
+
+  test.each(Object.entries(damages))('%s never gives a wrong answer, and is found', (_, damage) => {
+    for (const table of INDEX_TABLES) {
+      const ledger = new Ledger().add(3, 1_000);
+      ledger.disk.damage(ledger.keysOf(table)[1]!, damage);
+      ledger.open();
+      // Without its filter, a segment's entries still answer.
+      const expected = table === TABLES.indexFilter ? [] : ['damaged'];
+      expect([...new Set(ledger.wrongAnswers())]).toEqual(expected);
+      expect(ledger.faults).toEqual([expect.stringMatching(/id index/)]);
+      expect([...ledger.channel.scrub()].filter((step) => step.damage !== null)).toHaveLength(1);
+    }
+  });
+
+  test('in a run is reported, and the other runs are still merged', () => {
+    const ledger = new Ledger().add(3, 100);
+    ledger.disk.damage(ledger.keysOf(TABLES.indexEntries)[0]!, flipBit);
+    ledger.add(30, 100).step();
+    expect(ledger.reported).toMatchObject([{ code: 'RECORD_DAMAGED' }]);
+    expect(ledger.channel.index.statistics.runs).toBeLessThan(16);
+    expect([...new Set(ledger.wrongAnswers())]).toEqual(['damaged']);
+  });
+
+  test('in the manifest keeps the channel closed', () => {
+    const ledger = new Ledger().add(1, 10);
+    ledger.disk.damage(manifestKey(0), flipBit);
+    expect(() => ledger.open()).toThrow(/id index/);
+  });
+
+  test.each(Object.entries(damages))(
+    '%s in the legacy table stops only its migration',
+    (_, damage) => {
+      const ledger = new Ledger().add(3, 1_000).becomeLegacy();
+      ledger.disk.damage(ledger.keysOf(TABLES.legacyIndex)[5]!, damage);
+      ledger.add(2, 10).finishBackgroundWork();
+      expect(ledger.reported).toMatchObject([{ code: 'RECORD_DAMAGED' }]);
+      expect([...new Set(ledger.wrongAnswers())]).toEqual(['damaged']);
+      expect(ledger.faults).toEqual([expect.stringMatching(/id index/)]);
+    },
+  );
+
+  test('a scrub reports none when a merge replaces the runs under it', () => {
+    const ledger = new Ledger().add(7, 1_000);
+    let steps = 0;
+    for (const { damage } of ledger.channel.scrub()) {
+      expect(damage).toBeNull();
+      if (++steps === 112) ledger.add(4, 1_000);
+    }
+    expect(ledger.channel.index.statistics.runs).toBe(4);
+  });
+});
+
+describe('data of release 0.5', () => {
+  const legacy = () => new Ledger().add(6, 5_000).becomeLegacy();
+  const legacyPages = ({ disk }: Ledger) =>
+    disk
+      .range({ ...tableRange(0, TABLES.legacyIndex), limit: 1e9 })
+      .map(({ value }) => Buffer.from(value).toString('latin1'))
+      .join('');
+
+  test('answers at every step of its migration, which changes no legacy page', () => {
+    const ledger = legacy();
+    const before = legacyPages(ledger);
+    expect(ledger.channel.index.statistics).toMatchObject({ ids: 30_000, backlogIds: 30_000 });
+    let steps = 0;
+    for (; ledger.channel.index.statistics.backlogIds > 0; steps += 1) {
+      ledger.expectIntact(97);
+      if (steps === 2) ledger.add(1, 100);
+      ledger.step();
+      ledger.crash(steps % 2);
+    }
+    expect(steps).toBeGreaterThan(2);
+    ledger.expectIntact(7);
+    expect(legacyPages(ledger) === before).toBe(true);
+    expect(ledger.format).toBe(3);
+  });
+
+  test('is upgraded again after 0.5 has indexed part of the newer blocks', () => {
+    const ledger = legacy().add(11, 5_000);
+    ledger.downgrade(1);
+    ledger.open();
+    ledger.expectIntact(97);
+    ledger.add(1, 10).becomeLegacy().expectIntact(97);
+  });
+
+  test('is upgraded again after 0.5 has indexed more than this release had', () => {
+    const ledger = legacy().add(1, 100);
+    const manifest = ledger.disk.get(manifestKey(0))!;
+    const stalePage = ledger.keysOf(TABLES.indexPage)[0]!;
+    ledger.add(1, 100).downgrade();
+    ledger.disk.damage(manifestKey(0), () => manifest);
+    ledger.open();
+    ledger.expectIntact(97);
+    ledger.finishBackgroundWork();
+    ledger.add(1, 10).expectIntact(7);
+    expect(ledger.disk.get(stalePage)).toBeUndefined();
+  });
+
+  test('is upgraded again after a rollback in the middle of the migration', () => {
+    const ledger = legacy().add(1, 5_000);
+    expect(ledger.channel.index.statistics.backlogIds).toBeGreaterThan(0);
+    ledger.downgrade();
+    ledger.open();
+    ledger.expectIntact(97);
+    ledger.finishBackgroundWork();
+    ledger.expectIntact(7);
+    expect(ledger.channel.index.statistics.backlogIds).toBe(0);
+  });
+});
+
+test('the format is raised when 0.5 could not load the newer blocks, until a downgrade', () => {
+  const ledger = new Ledger().add(1, 1);
+  ledger.finishBackgroundWork();
+  expect(ledger.format).toBe(3);
+  const source = sourceOf(2, ['large'], () => new Uint8Array(32));
+  // The memory is never touched, so it costs nothing.
+  const bytes = new Uint8Array(2 ** 30);
+  bytes.set(source.ids.bytes);
+  const index = 3 as Index;
+  const write = {
+    ...NOTHING,
+    channel: ledger.channel,
+    hard: hardState(1, 0, index),
+    entries: [
+      {
+        index,
+        term: 1 as Term,
+        kind: 'data',
+        block: { number: 2, bytes: bytes.slice(0, 1) },
+      } as const,
+    ],
+    index: { mark: 2, sources: [{ ...source, ids: { ...source.ids, bytes } }] },
+  };
+  ledger.store.commit([write], () => {});
+  ledger.finishBackgroundWork();
+  expect(ledger.format).toBe(5);
+  ledger.downgrade();
+  ledger.open();
+  ledger.finishBackgroundWork();
+  expect(ledger.format).toBe(3);
+});
