@@ -1,26 +1,27 @@
 /**
- * Errors of the orderer process: a broken invariant stops it, a start-up error says what to do.
+ * Errors of the orderer process. A violated invariant stops it, and a startup error explains what
+ * to fix.
  */
 import { utf8Decode } from '@cairn/ledger';
 import { exitCodes, parseJson } from '@cairn/transport';
 
-/** A rule that protects data is broken inside this process, which must not continue. */
+/** Thrown when an invariant that protects data is violated. The process must not continue. */
 export class InvariantError extends Error {
   override readonly name = 'InvariantError';
   readonly code = 'INVARIANT_BROKEN';
 }
 
-export function assert(condition: boolean, sentence: string): asserts condition {
-  if (!condition) throw new InvariantError(sentence);
+export function assert(condition: boolean, message: string): asserts condition {
+  if (!condition) throw new InvariantError(message);
 }
 
 const errorIn = (answer: Uint8Array): { readonly code?: unknown; readonly cause?: unknown } =>
   Object(Object(parseJson(utf8Decode(answer) ?? '')).error);
 
-/** The code with which another orderer refuses; undefined if it gives what it was asked for. */
+/** Returns the error code in another orderer's reply, or undefined if the request succeeded. */
 export const refusedWith = (answer: Uint8Array): unknown => errorIn(answer).code;
 
-/** The code of what lies behind a refusal, if the other orderer names it. */
+/** Returns the code of the underlying cause in another orderer's error reply, if there is one. */
 export const refusedBecause = (answer: Uint8Array): unknown => errorIn(answer).cause;
 
 const exitCodeOf = {
@@ -37,7 +38,7 @@ const exitCodeOf = {
 
 export type StartErrorCode = keyof typeof exitCodeOf;
 
-/** Why the orderer does not run: one sentence that says what to do. */
+/** Thrown when the orderer cannot start. The message explains what to do. */
 export class StartError extends Error {
   override readonly name = 'StartError';
   readonly code: StartErrorCode;

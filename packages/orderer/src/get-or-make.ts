@@ -1,4 +1,4 @@
-/** Tables that fill as they are asked. */
+/** Helper for maps that are populated on demand. */
 
 interface Table<Key, Value> {
   readonly size?: number;
@@ -8,19 +8,19 @@ interface Table<Key, Value> {
 }
 
 /**
- * The value of a key, which `make` gives when it is first asked for. A table with `entriesMax` begins
- * anew, because names and keys that clients choose must not fill the memory.
+ * Returns the value for a key, creating it with `create` on first use. A map that reaches
+ * `entriesMax` is cleared, so that keys chosen by clients cannot exhaust memory.
  */
 export function getOrMake<Key, Value>(
   table: Table<Key, Value>,
   key: Key,
-  make: () => Value,
+  create: () => Value,
   entriesMax = Number.POSITIVE_INFINITY,
 ): Value {
   const known = table.get(key);
   if (known !== undefined) return known;
-  const made = make();
+  const created = create();
   if (table.size !== undefined && table.size >= entriesMax) table.clear?.();
-  table.set(key, made);
-  return made;
+  table.set(key, created);
+  return created;
 }

@@ -1,11 +1,12 @@
 /**
- * Turns: run the channels that have work, and write the results of all of them in one disk
+ * Runs a *turn* for every channel that has work, and writes the results of all channels in one disk
  * transaction.
  *
- * A turn runs once everything that has arrived was handled. Its writes wait while a commit is under
- * way and then go out together: group commit over all channels. Invariant: writes reach the disk in
- * the order they were issued, and a channel's `persisted` is called only for writes that are on
- * disk.
+ * A turn runs after all pending input has been handled. Writes issued while a commit is in progress
+ * are batched into the next commit, which gives group commit across all channels.
+ *
+ * Invariant: writes reach the disk in the order in which they were issued, and a channel's
+ * `persisted` is called only for writes that are on disk.
  */
 import type { HardState, Index } from '@cairn/raft';
 import type { ChannelWrite, Store } from '@cairn/store';
@@ -14,7 +15,7 @@ import { assert } from './errors.ts';
 import type { Clock } from './ports.ts';
 import type { StoreObserver } from './telemetry.ts';
 
-/** Longer than a pause between two transactions of an ordinary day. */
+/** Longer than the usual gap between two transactions under normal load. */
 const IDLE_AFTER_MS = 5_000;
 
 interface IssuedWrite {
@@ -27,23 +28,26 @@ export interface TurnsNeeds {
   readonly clock: Clock;
   readonly observer: StoreObserver;
   readonly store: Pick<Store, 'commit' | 'check'>;
-  /** Called when a turn has handed over all its messages. */
+  /** Called after a turn has queued all of its messages. */
   endTurn(): void;
-  /** A channel broke one of its invariants, or met damaged data. */
+  /** Called when a channel violates an invariant or encounters damaged data. */
   fail(channel: Channel, error: unknown): void;
 }
 
 export class Turns {
   readonly #needs: TurnsNeeds;
-  /** Channels of the next turn. Each has `isDue` set until its part of the turn begins. */
+  /**
+   * The channels scheduled for the next turn. Each has `isDue` set until its part of the turn
+   * begins.
+   */
   #dirty: Channel[] = [];
   #issued: IssuedWrite[] = [];
-  /** Writes on their way to the disk. */
+  /** The writes in the commit that is in progress. */
   #writing: readonly IssuedWrite[] = [];
   #scheduled = false;
   #running = false;
   #writingSinceMs = 0;
-  /** When a turn has last had a channel in it. */
+  /** When a turn last ran for any channel. */
   #workedAtMs = 0;
   #afterCommit: (() => void)[] = [];
   #isEnded = false;
@@ -58,14 +62,14 @@ export class Turns {
     this.endSoon();
   }
 
-  /** Schedules a turn, if only to send the collected messages. */
+  /** Schedules a turn even if no channel has work, so that queued messages are sent. */
   endSoon(): void {
     if (this.#scheduled || this.#running) return;
     this.#scheduled = true;
     this.#needs.clock.soon(this.#runScheduled);
   }
 
-  /** A single function, so that no turn has to create one. */
+  /** Created once, to avoid allocating a closure per turn. */
   readonly #runScheduled = (): void => {
     this.#scheduled = false;
     this.#run();
@@ -75,12 +79,12 @@ export class Turns {
     this.#issued.push({ channel, seq, write });
   }
 
-  /** How long the write that is under way has taken; 0: there is none. */
+  /** How long the current commit has been running, or 0 if none is in progress. */
   get writingMs(): number {
     return this.#writing.length > 0 ? this.#needs.clock.monotonicMs() - this.#writingSinceMs : 0;
   }
 
-  /** Whether no channel has had anything to do for some seconds. */
+  /** Whether all channels have been idle for several seconds. */
   get isIdle(): boolean {
     return this.#needs.clock.monotonicMs() - this.#workedAtMs > IDLE_AFTER_MS;
   }
@@ -89,7 +93,10 @@ export class Turns {
     return [...this.#issued, ...this.#writing].some((each) => each.channel === channel);
   }
 
-  /** Calls `done` once all writes have ended. No turn follows, so that the disk can be closed. */
+  /**
+   * Calls `done` once all writes have completed. No turn runs afterwards, so the disk can be
+   * closed.
+   */
   end(done: () => void): void {
     const end = (): void => {
       this.#isEnded = true;
@@ -99,7 +106,7 @@ export class Turns {
     else end();
   }
 
-  /** Runs `work` for a channel. An error in it stops only that channel; the answer is false. */
+  /** Runs `work` for a channel. If it throws, only that channel fails, and this returns false. */
   guard(channel: Channel, work: (channel: Channel) => void): boolean {
     try {
       work(channel);
@@ -113,7 +120,7 @@ export class Turns {
   #run(): void {
     if (this.#isEnded) return;
     this.#running = true;
-    // A channel that is marked dirty meanwhile takes part in the same turn.
+    // A channel that is marked dirty during this loop runs in the same turn.
     for (let at = 0; at < this.#dirty.length; at++) {
       const channel = this.#dirty[at]!;
       channel.isDue = false;
@@ -153,8 +160,8 @@ export class Turns {
   }
 
   /**
-   * Nothing was written, because one of the writes breaks a rule or needs a damaged record. The
-   * channel of that write stops, and the other writes are repeated without it.
+   * Handles a commit that wrote nothing because one of its writes is invalid or depends on a
+   * damaged record. Fails that write's channel and retries the other writes.
    */
   #commitWithoutFaulty(issued: readonly IssuedWrite[], error: unknown): void {
     const faulty = new Set<Channel>();
@@ -172,7 +179,7 @@ export class Turns {
     for (const { channel, write } of issued) {
       if (write.index !== null) this.guard(channel, () => channel.indexed());
     }
-    // The last write of each channel, and the last hard state that its writes carried.
+    // Find each channel's last write, and the last hard state among its writes.
     const newest = new Map<Channel, { readonly seq: number; readonly hard: HardState | null }>();
     for (const { channel, seq, write } of issued) {
       newest.set(channel, { seq, hard: write.hard ?? newest.get(channel)?.hard ?? null });
@@ -184,7 +191,7 @@ export class Turns {
   }
 }
 
-/** Merges the writes of each channel, because a disk transaction contains each channel once. */
+/** Merges each channel's writes, because a disk transaction takes one write per channel. */
 function mergedByChannel(issued: readonly IssuedWrite[]): ChannelWrite[] {
   const merged = new Map<Channel, ChannelWrite>();
   for (const { channel, write } of issued) {
@@ -194,7 +201,9 @@ function mergedByChannel(issued: readonly IssuedWrite[]): ChannelWrite[] {
   return [...merged.values()];
 }
 
-/** The merged write leaves the log and the hard state as both would, one after the other. */
+/**
+ * Returns one write that has the same effect on the log and hard state as both writes in sequence.
+ */
 export function mergeWrites(earlier: ChannelWrite, later: ChannelWrite): ChannelWrite {
   assert(earlier.channel === later.channel, 'writes of one channel are merged');
   assert(earlier.index === null || later.index === null, 'one index batch goes out at a time');
@@ -204,15 +213,22 @@ export function mergeWrites(earlier: ChannelWrite, later: ChannelWrite): Channel
   return {
     channel: earlier.channel,
     hard: later.hard ?? earlier.hard,
-    truncateFrom: lowestCut(earlier, later, kept.length > 0),
+    truncateFrom: mergedTruncation(earlier, later, kept.length > 0),
     entries: [...kept, ...later.entries],
     index: later.index ?? earlier.index,
   };
 }
 
-/** The later truncation counts only if it leaves no entry of the earlier write. */
-function lowestCut(earlier: ChannelWrite, later: ChannelWrite, entriesStay: boolean): Index {
-  if (later.truncateFrom === 0 || entriesStay) return earlier.truncateFrom;
+/**
+ * Returns the merged truncation point. The later one applies only if it removes every entry of the
+ * earlier write.
+ */
+function mergedTruncation(
+  earlier: ChannelWrite,
+  later: ChannelWrite,
+  keepsEarlierEntries: boolean,
+): Index {
+  if (later.truncateFrom === 0 || keepsEarlierEntries) return earlier.truncateFrom;
   if (earlier.truncateFrom === 0) return later.truncateFrom;
   return Math.min(earlier.truncateFrom, later.truncateFrom) as Index;
 }

@@ -1,8 +1,9 @@
 /**
- * A channel as this orderer hosts it: the channel itself, the endpoints that serve it, and what it asks of
- * the process around it (`ChannelHost`).
+ * A channel as hosted by this orderer: the channel itself, its endpoints, and the services that it
+ * needs from the process (`ChannelHost`).
  *
- * The channel is made with its host. Until it is open it uses only clocks, randomness and log of the host.
+ * The host's constructor creates the channel. Until the channel is open, it uses only the host's
+ * clocks, randomness and logger.
  */
 import type { Crypto, Signer } from '@cairn/ledger';
 import type { Cancellable } from '@cairn/platform';
@@ -38,7 +39,7 @@ import {
 } from './telemetry.ts';
 import type { Ticker } from './ticker.ts';
 
-/** What all channels of an orderer share. */
+/** Dependencies shared by all channels of an orderer. */
 export interface HostNeeds {
   readonly orderer: OrdererRecord;
   readonly identity: Identity;
@@ -54,7 +55,7 @@ export interface HostNeeds {
   readonly room: Room;
   readonly archives: Archives;
   readonly served: Omit<ChannelServices, 'channel' | 'guard' | 'readFailed' | 'oldBlocks'>;
-  /** Where the old blocks of a channel are. */
+  /** Reports which of a channel's blocks are pruned and archived. */
   oldBlocksOf(channel: Channel, store: ChannelStore): ReturnType<ChannelServices['oldBlocks']>;
 }
 
@@ -115,7 +116,7 @@ export class HostedChannel implements ChannelHost {
     });
   }
 
-  /** The channel is given up on this disk. */
+  /** Stops the channel before it is deleted from this disk. */
   end(): void {
     this.channel.leave();
     this.endpoints.delete();

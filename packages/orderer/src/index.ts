@@ -1,5 +1,6 @@
 /**
- * Public names of the package: the orderer over ports, the orderer as a process, and its settings.
+ * The package's public API: the orderer with injected ports, the orderer as a process, and its
+ * settings.
  */
 
 export { StartError, type StartErrorCode } from './errors.ts';

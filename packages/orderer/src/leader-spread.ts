@@ -1,5 +1,5 @@
 /**
- * What each orderer says of its leadership, with its heartbeats: how many channels it leads, and
+ * Tracks the load that each orderer reports in its heartbeats: how many channels it leads, and
  * whether it is drained.
  */
 
@@ -9,16 +9,18 @@ export interface OrdererLoad {
   readonly isDrained: boolean;
 }
 
-/** Beyond this number all reports are dropped: every orderer repeats its own within a second. */
+/**
+ * All reports are dropped when this limit is reached. Every orderer reports again within a second.
+ */
 const ORDERERS_MAX = 1_000;
-const NOTHING: OrdererLoad = { leads: 0, isDrained: false };
+const NO_LOAD: OrdererLoad = { leads: 0, isDrained: false };
 
 export class LeaderSpread {
   /** Whether this orderer is drained. */
   isDrained = false;
   readonly #others = new Map<string, OrdererLoad>();
 
-  /** Another orderer reports how many channels it leads, and whether it is drained. */
+  /** Records another orderer's report. */
   heard(orderer: string, { leads, isDrained }: OrdererLoad): void {
     const before = this.#others.get(orderer);
     if (before?.leads === leads && before.isDrained === isDrained) return;
@@ -27,16 +29,19 @@ export class LeaderSpread {
   }
 
   at(orderer: string): OrdererLoad {
-    return this.#others.get(orderer) ?? NOTHING;
+    return this.#others.get(orderer) ?? NO_LOAD;
   }
 
-  /** Counts a channel that was handed to another orderer, until that orderer reports it itself. */
+  /**
+   * Counts a channel that was just transferred to another orderer, until that orderer's next
+   * report.
+   */
   gave(orderer: string): void {
     const { leads, isDrained } = this.at(orderer);
     this.#others.set(orderer, { leads: leads + 1, isDrained });
   }
 
-  /** Whether an orderer that is not drained leads at most `leadsMax` channels. */
+  /** Returns whether any orderer that is not drained leads at most `leadsMax` channels. */
   isAnyBelow(leadsMax: number): boolean {
     for (const { leads, isDrained } of this.#others.values()) {
       if (leads <= leadsMax && !isDrained) return true;

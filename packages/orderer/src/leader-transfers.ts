@@ -1,15 +1,13 @@
 /**
- * When another orderer should lead the channels that this one leads: while this one is drained or
- * its disk does not respond, while another leads fewer, when an administrator asks, and before this
- * one stops.
+ * Decides when this orderer transfers leadership of its channels: while it is drained or its disk
+ * is stalled, when another orderer leads fewer channels, at an administrator's request, and before
+ * it stops. Each channel's `Leadership` chooses the successor.
  *
- * Here it is only decided that a channel is handed over. Its `Leadership` chooses the successor.
- *
- * Invariants for an orderer that leads at least two channels more than another one:
- *   - a pause follows each hand-over, in which the others report how many channels they lead now;
- *   - the pause is random, so that two orderers do not hand over to the same third one again and
- *     again;
- *   - a channel that has changed its leader stays there for a while.
+ * Rebalancing starts when this orderer leads at least two more channels than another. To keep it
+ * stable:
+ * - Each transfer is followed by a pause, during which the other orderers report their new counts.
+ * - The pause is random, so that two orderers do not repeatedly transfer to the same third one.
+ * - A channel that has just changed its leader is not moved again for a while.
  */
 import type { DrainReply, ErrorCode } from '@cairn/transport';
 import type { Channel } from './channel/channel.ts';
@@ -21,8 +19,10 @@ import type { Logger } from './telemetry.ts';
 
 const PAUSE_MS = 2_000;
 const LED_MS_MIN = 5_000;
-/** With one channel less, the other orderer would hand the channel back. */
-const DIFFERENCE = 2;
+/**
+ * The minimum imbalance. With a difference of one, the other orderer would hand the channel back.
+ */
+const IMBALANCE_MIN = 2;
 
 export class LeaderTransfers {
   readonly #orderer: OrdererRecord;
@@ -30,7 +30,7 @@ export class LeaderTransfers {
   readonly #logger: Logger;
   readonly #stallWatch = new StallWatch();
   #isStalled = false;
-  #mayGiveAtMs = 0;
+  #nextRebalanceAtMs = 0;
   #isStopping = false;
 
   constructor(orderer: OrdererRecord, turns: Turns, logger: Logger) {
@@ -40,7 +40,7 @@ export class LeaderTransfers {
   }
 
   get leads(): number {
-    return this.#ledNow().length;
+    return this.#ledChannels().length;
   }
 
   add(channel: Channel): void {
@@ -52,8 +52,8 @@ export class LeaderTransfers {
   tick(): void {
     this.#watchDisk();
     if (this.#isStopping) return;
-    if (this.#orderer.spread.isDrained) this.#restAll();
-    else this.#spreadOut();
+    if (this.#orderer.spread.isDrained) this.#applyDrainState();
+    else this.#rebalance();
   }
 
   #watchDisk(): void {
@@ -66,35 +66,35 @@ export class LeaderTransfers {
     if (isStalled || wasStalled) this.#each((channel) => channel.diskStalled(isStalled));
   }
 
-  /** An error in `work` stops only the channel that has it. */
+  /** Runs `work` for every channel. An error stops only the channel in which it occurs. */
   #each(work: (channel: Channel) => void): void {
     for (const channel of this.#orderer.channels()) this.#turns.guard(channel, work);
   }
 
-  #restAll(): void {
+  #applyDrainState(): void {
     const { isDrained } = this.#orderer.spread;
     this.#each(({ leadership }) => leadership.rest(isDrained));
   }
 
-  #ledNow(): readonly Channel[] {
+  #ledChannels(): readonly Channel[] {
     return this.#orderer.channels().filter(({ isLeader }) => isLeader);
   }
 
-  /** Hands over one channel if another orderer leads at least two fewer. */
-  #spreadOut(): void {
+  /** Transfers one channel if another orderer leads at least two fewer. */
+  #rebalance(): void {
     const { ports, spread } = this.#orderer;
-    const leadsMax = this.leads - DIFFERENCE;
+    const leadsMax = this.leads - IMBALANCE_MIN;
     const nowMs = ports.clock.monotonicMs();
-    if (nowMs < this.#mayGiveAtMs || !spread.isAnyBelow(leadsMax)) return;
-    this.#mayGiveAtMs = nowMs + PAUSE_MS + ports.random.below(PAUSE_MS);
+    if (nowMs < this.#nextRebalanceAtMs || !spread.isAnyBelow(leadsMax)) return;
+    this.#nextRebalanceAtMs = nowMs + PAUSE_MS + ports.random.below(PAUSE_MS);
     const ledMs = ({ leadership }: Channel): number => leadership.leaderForMs ?? 0;
-    this.#ledNow()
+    this.#ledChannels()
       .filter((channel) => ledMs(channel) >= LED_MS_MIN)
       .sort((left, right) => ledMs(right) - ledMs(left))
       .some((channel) => this.#ask(channel, (leadership) => leadership.relieve(leadsMax)));
   }
 
-  /** Null after an error, which stops only this channel. */
+  /** Returns the result of `question`. If it throws, the channel fails and the result is null. */
   #ask<Answer>(channel: Channel, question: (leadership: Leadership) => Answer): Answer | null {
     let answer: Answer | null = null;
     this.#turns.guard(channel, ({ leadership }) => {
@@ -103,15 +103,15 @@ export class LeaderTransfers {
     return answer;
   }
 
-  /** A drained orderer leads only what no other voter can lead. */
+  /** Sets the drained state. A drained orderer leads only channels that no other voter can lead. */
   drain(isDrained: boolean): DrainReply {
     const { ordererName, spread } = this.#orderer;
     if (isDrained !== spread.isDrained) {
       this.#logger.info({}, isDrained ? 'Drained: other orderers lead' : 'No longer drained');
     }
     spread.isDrained = isDrained;
-    this.#restAll();
-    const led = this.#ledNow();
+    this.#applyDrainState();
+    const led = this.#ledChannels();
     const stays = led.filter(
       ({ leadership }) => !leadership.isTransferring && !leadership.isRelievable,
     );
@@ -124,14 +124,19 @@ export class LeaderTransfers {
     };
   }
 
-  /** To the best voter if `to` is null. Returns why that is impossible, otherwise null. */
+  /**
+   * Transfers a channel to `to`, or to the best voter if `to` is null. Returns an error code, or
+   * null on success.
+   */
   transfer(name: string, to: string | null): ErrorCode | null {
     const channel = this.#orderer.channels().find((each) => each.name === name);
     if (channel === undefined) return 'NOT_FOUNDED';
     return this.#ask(channel, (leadership) => leadership.transfer(to));
   }
 
-  /** Hands all channels over before a stop; true once this orderer leads none. */
+  /**
+   * Transfers all channels before shutdown. Returns true once there is nothing left to transfer.
+   */
   leaveAll(): boolean {
     this.#isStopping = true;
     const isLeft = this.#orderer.channels().map((channel) => channel.prepareToStop());

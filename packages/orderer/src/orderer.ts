@@ -1,9 +1,10 @@
 /**
- * One orderer: its channels, their turns and ticks, its links to the other orderers, its endpoints.
+ * One orderer: its channels with their turns and ticks, its links to other orderers, and its
+ * endpoints.
  *
- * Everything that happens comes in through the four ports, and no JavaScript promise decides the
- * order of events, so a simulator can run any number of orderers in one thread. A fault in one
- * channel stops that channel; a fault of the disk stops the process.
+ * All input arrives through the ports, and no promise determines the order of events, so a
+ * simulator can run any number of orderers in one thread. A fault in one channel stops only that
+ * channel. A disk fault stops the process.
  */
 import { type Crypto, encodeKey, type Genesis, type KeyPair } from '@cairn/ledger';
 import { type ChannelPlace, type ChannelStore, drawDirectory, Store } from '@cairn/store';
@@ -60,21 +61,30 @@ export interface OrdererOptions {
   readonly name: string;
   readonly prefix: string;
   readonly version: string;
-  /** What other orderers have to know of this release; `thisRelease` if it is left out. */
+  /**
+   * The frame versions and configuration fields that this orderer supports. Defaults to
+   * `thisRelease`.
+   */
   readonly release?: Release;
   readonly crypto: Crypto;
   readonly signer: KeyPair;
-  /** Returns the number of a new data directory; it is random if this is left out. */
+  /** Returns the number for a new data directory. Defaults to a random number. */
   readonly newDirectory?: () => number;
   /** Returns the secret hash key of a new id index. Defaults to random bytes. */
   readonly newIndexKey?: (length: number) => Uint8Array;
-  /** When damaged data was set aside here, in ms since 1970; null or left out: never. */
+  /**
+   * When damaged data was last set aside, in Unix milliseconds. Null or omitted if that never
+   * happened.
+   */
   readonly dataLostMs?: number | null;
-  /** Copies the data directory; `done` gets the path of the copy, or why there is none. Left out: it cannot be copied. */
+  /**
+   * Copies the data directory and calls `done` with the copy's path or an error. If omitted,
+   * backups are not supported.
+   */
   readonly backUp?: ((done: (outcome: BackupOutcome) => void) => void) | undefined;
   /** Explains the data file's size limit if that, and not the disk, is what runs out. */
   readonly sizeLimitMessage?: () => string | null;
-  /** Left out: all blocks stay on this disk. */
+  /** If omitted, blocks are never pruned. */
   readonly archive?: ArchiveSettings;
   readonly limits: ChannelLimits & {
     readonly deliverStreamsMax: number;
@@ -82,9 +92,9 @@ export interface OrdererOptions {
   };
 }
 
-/** A planned stop waits this long for a successor, then stops anyway. */
+/** How long a graceful shutdown waits for a successor before it stops anyway. */
 export const HAND_OVER_MS = 1_000;
-/** Time for open work to end when the orderer stops, and before a channel is deleted. */
+/** Grace period for pending work when the orderer stops and before a channel is deleted. */
 const OPEN_WORK_MS = 500;
 const STOP_POLL_MS = 5;
 
@@ -106,12 +116,12 @@ export class Orderer {
   readonly #diskGrowth: DiskGrowth;
   readonly #room: Room;
   readonly #archives: Archives;
-  /** Null: all blocks stay on this disk. */
+  /** Null if pruning is disabled. */
   readonly #cutting: Cutting | null;
   readonly #peers: Peers;
   readonly #open = new Map<string, HostedChannel>();
   readonly #unopened: UnopenedChannels;
-  /** The channels in `#open`, as a list because it is read very often. */
+  /** The channels in `#open`, cached as an array because they are iterated very often. */
   #channels: readonly Channel[] = [];
   readonly #certifier: Certifier<Channel>;
   readonly #liveStates: LiveStates;
@@ -136,13 +146,13 @@ export class Orderer {
       publicKey: encodeKey(signer.publicKey),
       directory: this.store.directory,
     };
-    this.founding = this.#makeFounding(crypto);
+    this.founding = this.#createLifecycle(crypto);
     this.#turns = new Turns({
       clock,
       observer: telemetry.storeObserver ?? silentStoreObserver,
       store: this.store,
       endTurn: () => {
-        // A receipt leaves before the news of the commit, which no client waits for.
+        // Send receipts before commit notifications, because no client is waiting for the latter.
         ports.bus.flush();
         this.#peers.outbound.flush();
       },
@@ -153,7 +163,7 @@ export class Orderer {
       clock,
       freeBytes: () => this.store.freeBytes(),
       reusableBytes: () => this.store.reusableBytes(),
-      changed: (state, freeBytes) => this.#noteDisk(state, freeBytes),
+      changed: (state, freeBytes) => this.#logDiskState(state, freeBytes),
     });
     this.#diskGrowth = new DiskGrowth({ clock, store: this.store });
     this.#room = new Room(clock);
@@ -164,7 +174,7 @@ export class Orderer {
       random: ports.random,
       missed: (address, wanted) => this.#cutting?.missed(address, wanted),
     });
-    this.#cutting = this.#makeCutting();
+    this.#cutting = this.#createPruner();
     const traces = new Traces({
       logOf: (channel) => this.#logOf(channel.name),
       monotonicMs: () => clock.monotonicMs(),
@@ -209,21 +219,19 @@ export class Orderer {
       onTime: (lateMs, steps) => {
         telemetry.ticked?.(lateMs);
         for (let step = 0; step < steps; step++) this.#tick();
-        // Looks at every channel, so once is enough after a sleep.
+        // The certifier visits every channel, so one call is enough after a sleep.
         this.#certifier.tick();
-        // One write takes all messages of this tick along.
+        // Send all messages from this tick in one write.
         this.#peers.outbound.flush();
       },
     });
     const served = {
-      ...{
-        ordererName: this.name,
-        version: options.version,
-        bus: ports.bus,
-        clock,
-        subjects,
-        traces,
-      },
+      ordererName: this.name,
+      version: options.version,
+      bus: ports.bus,
+      clock,
+      subjects,
+      traces,
       slices: new RequestSlices(clock),
       streams: new Allowance(options.limits.deliverStreamsMax),
       unacknowledged: new Allowance(Number.POSITIVE_INFINITY),
@@ -244,7 +252,7 @@ export class Orderer {
       room: this.#room,
       archives: this.#archives,
       pace: this.#certifier.pace,
-      oldBlocksOf: (channel, store) => this.#toldOf(channel, store),
+      oldBlocksOf: (channel, store) => this.#pruningInfoOf(channel, store),
     };
   }
 
@@ -264,7 +272,7 @@ export class Orderer {
     if (channel?.damage.note(error) === null) channel.fail(problemOf(error));
   };
 
-  #makeCutting(): Cutting | null {
+  #createPruner(): Cutting | null {
     const { keepMs = null, addresses = [], ...rest } = this.#options.archive ?? {};
     const { archive, clock, random } = this.#ports;
     if (archive === undefined || keepMs === null || addresses.length === 0) return null;
@@ -279,12 +287,12 @@ export class Orderer {
     });
   }
 
-  /** How old blocks leave this disk; undefined if they stay. */
+  /** Returns the channel's pruning state, or undefined if pruning is disabled. */
   cutsOf(channel: Channel): ChannelCuts | undefined {
     return this.#cutting?.of(channel);
   }
 
-  #toldOf(
+  #pruningInfoOf(
     channel: Channel,
     { kept }: ChannelStore,
   ): Pick<InfoReply, 'kept' | 'archivedHeight' | 'staying'> {
@@ -302,7 +310,7 @@ export class Orderer {
     return (this.channel(channel)?.problem ?? this.#unopened.problemOf(channel))?.code;
   }
 
-  #makeFounding(crypto: Crypto): Founding {
+  #createLifecycle(crypto: Crypto): Founding {
     return new Founding({
       store: this.store,
       crypto,
@@ -325,7 +333,7 @@ export class Orderer {
     return this.#open.get(name)?.channel;
   }
 
-  /** Why the channel could not be opened; undefined: it is open, or not here. */
+  /** Returns why a channel could not be opened, or undefined if it is open or not on this disk. */
   whyUnopened(name: string): ChannelProblem | undefined {
     return this.#open.has(name) ? undefined : this.#unopened.whyMissing(name);
   }
@@ -334,12 +342,15 @@ export class Orderer {
     return this.#unopened.names;
   }
 
-  /** Committed blocks that this orderer does not have yet, as far as it knows. */
+  /** Returns how many committed blocks this orderer is known to be missing. */
   blocksBehind(channel: Channel): number {
     return this.#record.catchUp.behind(channel);
   }
 
-  /** Growth is not known while blocks of the last days may be missing here. */
+  /**
+   * Free space and growth rate. The rate is unknown during catch-up, when recent blocks may be
+   * missing.
+   */
   get diskOutlook(): DiskOutlook {
     const isCatchingUp = this.#channels.some((channel) => this.blocksBehind(channel) > BEHIND_MAX);
     const bytesPerDay = isCatchingUp ? null : this.#diskGrowth.bytesPerDay;
@@ -354,7 +365,7 @@ export class Orderer {
     return this.#ports.bus.connected && this.#ports.memberBus.connected;
   }
 
-  /** True once the channels on disk are open and administrators are answered. */
+  /** True once the channels on disk are open and the administrative endpoints are being served. */
   get isOpen(): boolean {
     return this.#endpoints !== null;
   }
@@ -363,13 +374,15 @@ export class Orderer {
     return this.#stopping;
   }
 
-  /** Opens the channels in the data directory. `pins`: those that the configuration names. */
+  /**
+   * Opens the channels in the data directory. `pins` are the channels listed in the configuration.
+   */
   open(pins: readonly Pin[] = []): void {
-    const sentences = checkPins(pins, { ...this, crypto: this.#options.crypto });
-    for (const sentence of sentences) this.#logOf(null).warn({}, sentence);
+    const warnings = checkPins(pins, { ...this, crypto: this.#options.crypto });
+    for (const warning of warnings) this.#logOf(null).warn({}, warning);
     this.#peers.begin();
     this.store.clearLeft();
-    for (const place of this.store.channels()) this.#openIfSound(place);
+    for (const place of this.store.channels()) this.#tryOpen(place);
     for (const { message } of this.store.unreadable) this.#logOf(null).error({}, message);
     this.#endpoints = serveOrderer({
       ...this.#record,
@@ -384,12 +397,15 @@ export class Orderer {
     this.#ports.bus.flush();
   }
 
-  /** A drained orderer leads only what no other voter can lead. */
+  /** Sets the drained state. A drained orderer leads only channels that no other voter can lead. */
   drain(isDrained: boolean): DrainReply {
     return this.#leaderTransfers.drain(isDrained);
   }
 
-  /** Makes the copy count as older than this directory before its path is known. */
+  /**
+   * Takes a backup, and ensures that it is recognized as older than this directory before returning
+   * its path.
+   */
   #backUp(done: (outcome: BackupOutcome) => void): void {
     this.#options.backUp!((outcome) => {
       if ('fault' in outcome) done(outcome);
@@ -398,7 +414,7 @@ export class Orderer {
   }
 
   /** Opens a channel. If its data is damaged, only this channel stays closed. */
-  #openIfSound(place: ChannelPlace): void {
+  #tryOpen(place: ChannelPlace): void {
     try {
       this.#start(this.store.channel(place.channelId));
     } catch (error) {
@@ -409,8 +425,8 @@ export class Orderer {
     }
   }
 
-  #noteDisk(state: DiskState, freeBytes: number): void {
-    // Nothing is free for a disk that has failed, which was logged, or that is being closed.
+  #logDiskState(state: DiskState, freeBytes: number): void {
+    // A disk that is closing, or whose failure was already logged, reports no free space.
     if (!this.store.isOpen) return;
     const logger = this.#logOf(null);
     const free = `${Math.floor(freeBytes / 1024 ** 2)} MiB are free`;
@@ -420,7 +436,7 @@ export class Orderer {
     logger.error({ code: 'DISK_FULL' }, this.#options.sizeLimitMessage?.() ?? text);
   }
 
-  /** Whether so little of the disk is free that nothing is written. */
+  /** Whether free disk space is so low that all writes are suspended. */
   get isDiskFull(): boolean {
     return this.store.isOpen && this.#record.diskReserve.isSpent;
   }
@@ -429,7 +445,10 @@ export class Orderer {
     return this.#telemetry.logOf?.(channel) ?? silentLogger;
   }
 
-  /** Creates and opens a channel. Called by `Founding`, which checks that it may begin. */
+  /**
+   * Creates and opens a channel. Called by `Founding`, which first checks that the channel may
+   * start.
+   */
   begin(genesis: Genesis, done: () => void): void {
     this.store.createChannel(toCreate(genesis), (store) => {
       this.#start(store);
@@ -449,7 +468,9 @@ export class Orderer {
     this.#turns.guard(channel, () => channel.start());
   }
 
-  /** Calls `done` once the last write has ended, but not if the process stops before. */
+  /**
+   * Closes a channel. Calls `done` after its last write completes, unless the process stops first.
+   */
   #end(name: string, done: () => void): void {
     if (this.#unopened.remove(name)) return done();
     const hosted = this.#open.get(name)!;
@@ -471,8 +492,8 @@ export class Orderer {
   }
 
   /**
-   * Hands leadership over, answers open submissions, closes the endpoints and lets the last write
-   * finish. `done` is called once, after at most about 1.5 s.
+   * Shuts down gracefully: transfers leadership, answers pending submissions, closes the endpoints
+   * and waits for the last write. Calls `done` once, within about 1.5 s.
    */
   stop(done: () => void): void {
     if (this.#stopping) return;
@@ -514,9 +535,9 @@ const unreadable = (kept: number): string =>
 function waitUntil(
   clock: Pick<Clock, 'after'>,
   condition: () => boolean,
-  patienceMs: number,
+  timeoutMs: number,
   then: () => void,
 ): void {
-  if (condition() || patienceMs <= 0) return then();
-  clock.after(STOP_POLL_MS, () => waitUntil(clock, condition, patienceMs - STOP_POLL_MS, then));
+  if (condition() || timeoutMs <= 0) return then();
+  clock.after(STOP_POLL_MS, () => waitUntil(clock, condition, timeoutMs - STOP_POLL_MS, then));
 }

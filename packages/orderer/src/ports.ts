@@ -1,10 +1,10 @@
 /**
- * The ports through which an orderer uses its surroundings: clock, randomness, disk, archive, and two
- * buses, one for other members and one for everything else.
+ * The ports through which an orderer accesses its environment: clock, randomness, disk, archive and
+ * two buses, one for member traffic and one for everything else.
  *
- * Production plugs in the real ones (`process/run-orderer.ts`), a simulator plugs in seeded ones and runs
- * the same code for a whole cluster in one thread. Nothing in this package reads the time, draws
- * random numbers or does I/O except through them.
+ * Production uses the real implementations (`process/run-orderer.ts`). The simulator uses seeded
+ * ones and runs the same code for a whole cluster in one thread. Nothing in this package reads the
+ * time, generates random numbers or performs I/O except through these ports.
  */
 import type { SignedMessage } from '@cairn/ledger';
 import type { Clock, Random, Trouble } from '@cairn/platform';
@@ -13,33 +13,39 @@ import type { Bus } from '@cairn/transport';
 
 export type { Clock, Random };
 
-/** Verifies the signatures of authors, which would take a leader most of its time. */
+/** Verifies author signatures, which would otherwise consume most of a leader's main thread. */
 export interface Signatures {
   /**
-   * Calls `done` once, with an answer for each message. The answers come in the order of the calls,
-   * those to an empty list included.
+   * Calls `done` once, with one result per message. Callbacks run in call order, even for empty
+   * lists.
    */
   verify(signed: readonly SignedMessage[], done: (isValid: readonly boolean[]) => void): void;
 }
 
 export interface ArchiveSettings {
   readonly addresses: readonly string[];
-  /** How old blocks are when they may leave this disk; null: they stay. */
+  /** The age at which blocks may be pruned, or null to keep them forever. */
   readonly keepMs: number | null;
-  /** How long an archive has to show blocks before they may leave: an hour, but in tests. */
+  /**
+   * How long an archive must have served blocks before they may be pruned. One hour, except in
+   * tests.
+   */
   readonly durableAfterMs?: number;
 }
 
-/** Bytes [from, to) of a file, at most `ARCHIVE_READ_BYTES_MAX`; fewer where it ends. */
+/**
+ * A read of bytes [from, to) of a file, at most `ARCHIVE_READ_BYTES_MAX`. It returns fewer bytes at
+ * the end of the file.
+ */
 export interface ArchiveRead {
-  /** One of the addresses in the settings of this orderer. */
+  /** One of the archive addresses in this orderer's settings. */
   readonly address: string;
   readonly path: string;
   readonly from: number;
   readonly to: number;
   /**
-   * A word that nobody has used before: only the server itself can answer a question with it. It is the same for all
-   * pieces of one reading. Null: a cache on the way may answer.
+   * A unique cache-busting token, which forces the origin server to answer. All ranges of one
+   * logical read share a token. If null, an intermediate cache may answer.
    */
   readonly question: string | null;
 }
@@ -48,25 +54,28 @@ export type ArchiveAnswer = Uint8Array | Trouble;
 
 export const ARCHIVE_READ_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Static files at addresses that the operator has named. Nothing that they hold is believed unproved. */
+/**
+ * Static files at addresses configured by the operator. Their contents are never trusted without
+ * verification.
+ */
 export interface Archive {
-  /** Calls `done` once, never within this call, also if the time is over. */
+  /** Calls `done` exactly once and always asynchronously, even on a timeout. */
   read(request: ArchiveRead, done: (answer: ArchiveAnswer) => void): void;
 }
 
 export interface Ports {
   readonly clock: Clock;
   readonly random: Random;
-  /** For endpoints, events, and requests of this orderer. */
+  /** Carries endpoints, events and this orderer's own requests. */
   readonly bus: Bus;
   /**
-   * For Raft's traffic, on a connection of its own, so that heartbeats never wait behind the
-   * requests of clients. May be the same bus where clients cause no load.
+   * Carries Raft traffic on a separate connection, so that heartbeats never wait behind client
+   * requests. It may be the same as `bus` if client load is negligible.
    */
   readonly memberBus: Bus;
   readonly disk: Disk;
-  /** Left out: signatures are verified at once, in this thread. */
+  /** If omitted, signatures are verified synchronously on this thread. */
   readonly signatures?: Signatures;
-  /** Left out: this orderer reads no archive. */
+  /** If omitted, this orderer does not read from archives. */
   readonly archive?: Archive;
 }

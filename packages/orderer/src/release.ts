@@ -1,10 +1,10 @@
 /**
- * What the orderers of neighbouring releases have to know of this one: the versions of its frames, and
- * the fields of the configuration that the release before does not have.
+ * Describes this release for compatibility with adjacent releases: its frame versions, and the
+ * configuration fields that the previous release lacks.
  *
- * An orderer reads and writes its own version of the frames and the one before. All modules know only
- * the layout of `frames/envelope.ts`; a version states here how its frames differ.
- * `peers/peer-versions.ts` keeps what the other orderers have shown.
+ * An orderer reads and writes its own frame version and the previous one. All other modules use
+ * only the common layout in `frames/envelope.ts`, and each version defines here how its frames
+ * differ from that layout. `peers/peer-versions.ts` tracks what other orderers support.
  */
 import {
   type BatchConfig,
@@ -22,54 +22,62 @@ import { codedVersion, type FrameFault, isHeartbeatFrame } from './frames/index.
 export interface FrameVersion {
   /** The first byte of each frame. */
   readonly number: number;
-  /** Bytes that `write` can add. Authentication codes are added after it, and taken off before `read`. */
+  /**
+   * Maximum number of bytes that `write` adds. MACs are appended after `write` and removed before
+   * `read`.
+   */
   readonly extraBytes: number;
   /**
-   * Writes a frame of the common layout in this version, except for its number. Its heartbeat frames also name
-   * the configuration fields that the sender understands.
+   * Converts a frame from the common layout to this version, leaving the version byte unchanged.
+   * Heartbeat frames also list the configuration fields that the sender supports.
    */
   write(frame: Payload, configFields: readonly string[]): Payload;
-  /** Returns a frame of the common layout. Never throws. */
+  /** Converts a frame to the common layout. Never throws. */
   read(bytes: Uint8Array): Uint8Array | FrameFault;
-  /** The configuration fields that a heartbeat frame names, also unknown ones. */
+  /** Returns the configuration fields listed in a heartbeat frame, including unknown ones. */
   configFieldsIn(bytes: Uint8Array): readonly string[];
 }
 
-/** A field of the configuration that older orderers refuse as unknown. */
+/** A configuration field that older orderers reject as unknown. */
 export interface ConfigField {
-  /** As a path: `policies.writers`. */
+  /** The field's path, such as `policies.writers`. */
   readonly name: string;
   isIn(settings: ChannelSettings): boolean;
 }
 
 export interface Release {
-  /** The version of the release before, then its own. A single one if both are the same. */
+  /**
+   * The previous release's frame version followed by this release's, or one entry if they are the
+   * same.
+   */
   readonly frames: readonly [FrameVersion, ...FrameVersion[]];
-  /** Fields that a release did not have whose orderers name none. */
+  /** The fields that must be advertised. An orderer that lists no fields supports none of these. */
   readonly configFields: readonly ConfigField[];
 }
 
-/** An orderer whose frames this one cannot read. */
+/** An orderer whose frames this orderer cannot read. */
 export interface UnreadOrderer {
   readonly name: string;
   /** The version of its frames. */
   readonly version: number;
-  /** The fault and its remedy. */
+  /** Describes the problem and how to fix it. */
   readonly message: string;
 }
 
-/** What a channel asks about the releases of its other members. */
+/** Answers a channel's questions about the releases that its other members run. */
 export interface OtherReleases {
-  /** The orderers among these whose frames cannot be read here. */
+  /** Returns those of the given orderers whose frames this orderer cannot read. */
   unreadAmong(orderers: Iterable<{ readonly name: string }>): readonly UnreadOrderer[];
-  /** Why `next` has to wait for upgrades of orderers; null if all members understand it. */
+  /**
+   * Returns why `next` requires orderers to be upgraded first, or null if all members support it.
+   */
   whyTooOld(before: ChannelSettings, next: ChannelSettings): string | null;
 }
 
 const namesLengthBytes = 4;
 const namesBytesMax = 256;
 
-/** Heartbeat frames of version 6 := those of the common layout | names of fields | their bytes u32. */
+/** Version 6. Heartbeat frame := common layout | field names | byte length of the names (u32). */
 export const version6: FrameVersion = {
   number: codedVersion,
   extraBytes: namesBytesMax + namesLengthBytes,
@@ -107,8 +115,9 @@ type OptionalField =
   | `raft.${OptionalIn<RaftConfig>}`;
 
 /**
- * Every field that a configuration may leave out. An administrator can set it once all members have shown that they know
- * it. Null: every release that can order together with this one, or with the one before, knows it.
+ * Every optional configuration field. An administrator can set a field once all members have
+ * advertised support for it. Null marks a field that is known to every release that can run
+ * alongside this release or the previous one.
  */
 const optionalFields: Readonly<Record<OptionalField, ConfigField['isIn'] | null>> = {
   removed: null,

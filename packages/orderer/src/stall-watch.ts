@@ -1,19 +1,20 @@
 /**
- * Detects a write that has waited for the disk so long that another orderer should lead.
+ * Detects a disk write that has been pending for so long that another orderer should lead.
  *
- * A leader shows nothing that its own disk does not have, so nothing is acknowledged while that
- * disk does not respond, although the disks of a majority work. Invariant: a pause of this process
- * does not count as a stall of the disk. After a pause the disk's answer may just not have been
- * read yet, so a write counts only if it is late at two ticks in a row.
+ * A leader exposes nothing that is not on its own disk. While that disk is stalled, nothing is
+ * acknowledged, even if a majority of disks is healthy.
+ *
+ * Invariant: a process pause does not count as a disk stall. After a pause, the write's completion
+ * may simply not have been processed yet, so a write must be late on two consecutive ticks.
  */
 
-/** Far longer than a healthy disk takes, and short beside a client's patience. */
+/** Far longer than a write to a healthy disk, but short compared with client timeouts. */
 export const STALLED_MS = 1_000;
 
 export class StallWatch {
   #wasLate = false;
 
-  /** Called at each tick with how long the write that is under way has taken; 0: there is none. */
+  /** Called on every tick with the duration of the pending write, or 0 if there is none. */
   isStalled(writingMs: number): boolean {
     const isLate = writingMs >= STALLED_MS;
     const isStalled = isLate && this.#wasLate;

@@ -1,8 +1,9 @@
 /**
- * Telemetry of an orderer: plain counters that a scrape reads, and observations that need a
- * histogram.
+ * An orderer's telemetry: plain counters that are read at scrape time, and observers for
+ * histograms.
  *
- * The core counts in numbers, so that the simulator pays nothing and production reads them when Prometheus asks.
+ * The core only increments numbers, so telemetry costs the simulator nothing and production reads
+ * the values when Prometheus scrapes them.
  */
 import { blockFaults } from '@cairn/ledger';
 import { messageFaults, type ProposalRefusal } from '@cairn/raft';
@@ -32,12 +33,12 @@ export function countReason<Reason extends string>(
   counts.set(reason, (counts.get(reason) ?? 0) + by);
 }
 
-/** Why an append of another orderer was not accepted. */
+/** Reasons for rejecting an append from another orderer. */
 export const verifyReasons = [...blockFaults, 'MALFORMED', 'KIND', 'conflictBelowCommit'] as const;
 
 export type VerifyReason = (typeof verifyReasons)[number];
 
-/** Why a frame between orderers was dropped. */
+/** Reasons for dropping a frame between orderers. */
 export const linkDropReasons = [
   ...frameFaults,
   ...messageFaults,
@@ -52,21 +53,21 @@ export const linkDropReasons = [
   'ownName',
   'badSubject',
   'badSeal',
-  /** No key of the sender fits its code. */
+  /** The frame's MAC does not match any of the sender's keys. */
   'badCode',
-  /** The frame has arrived before. */
+  /** The frame was already received. */
   'repeated',
-  /** Its sender has just started, or the frame is older than its last start. */
+  /** The sender has just started, or the frame predates the sender's last start. */
   'unproven',
 ] as const;
 
-/** `notSent`: the bus refused it, and counts it by a reason of its own. */
+/** `notSent` means that the bus rejected the frame. The bus counts the specific reason itself. */
 export type LinkDropReason = (typeof linkDropReasons)[number] | 'notSent';
 
-/** One channel's counters since the process started; only ever grow. */
+/** Creates one channel's counters, which increase monotonically from process start. */
 export const newChannelCounters = () => ({
   leaderChanges: 0,
-  /** Times this orderer became the leader because the previous one handed over. */
+  /** Number of times this orderer became the leader through a leadership transfer. */
   handovers: 0,
   elections: 0,
   proposalsData: 0,
@@ -83,7 +84,7 @@ export const newChannelCounters = () => ({
 
 export type ChannelCounters = ReturnType<typeof newChannelCounters>;
 
-/** A logger that is bound to its channel and orderer; each line gives the term. */
+/** A logger bound to a channel and an orderer. Each line includes the term. */
 export interface Logger {
   debug(fields: Readonly<Record<string, unknown>>, message: string): void;
   info(fields: Readonly<Record<string, unknown>>, message: string): void;
@@ -103,7 +104,7 @@ export interface OrdererTelemetry {
   readonly channelObserver?: (channel: string) => ChannelObserver;
   readonly channelLeft?: (channel: string) => void;
   readonly storeObserver?: StoreObserver;
-  /** The timer of the process has fired so late. */
+  /** Reports how late the process's periodic timer fired. */
   readonly ticked?: (lateMs: number) => void;
   readonly keepEvidence?: (channel: string, reason: string, block: Uint8Array) => void;
   readonly keepContradiction?: (channel: string, evidence: string) => void;

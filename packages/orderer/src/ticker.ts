@@ -1,16 +1,18 @@
 /**
- * Ticks for all channels: Raft's only notion of time.
+ * Generates ticks, Raft's only notion of time, for all channels.
  *
- * Deadlines are counted from a fixed origin, in ten phases, so that a thousand channels do not all
- * act at once. Up to 250 channels share a phase, and all phases a timer: each time that an idle process wakes
- * costs more than what it does then. After a stall a channel gets at most one tick, and messages that
- * have arrived meanwhile are handled before it: a process that was paused must not start an election
- * while the leader's messages already wait in its inbox. A channel that has nothing to do for some
- * ticks is skipped, and gets the number of skipped ticks with its next input.
+ * Deadlines are computed from a fixed origin and spread over ten phases, so that a thousand
+ * channels do not all act at the same moment. Up to 250 channels share a phase, and all phases
+ * share one timer, because waking an idle process costs more than the work that it then does.
  *
- * An idle orderer sleeps through the ticks that no channel needs, up to four in a row, and makes up for
- * them when it wakes. Until then the time of its channels stands still, which only delays them. Phases
- * that need a tick soon after have it in the same wake, up to a tick early.
+ * After a stall, a channel gets at most one tick, and messages that arrived in the meantime are
+ * handled first: a process that was paused must not start an election while the leader's messages
+ * are waiting in its inbox. A channel with nothing to do for several ticks is skipped, and receives
+ * the count of skipped ticks with its next input.
+ *
+ * An idle orderer sleeps through up to four consecutive ticks that no channel needs, and replays
+ * them when it wakes. Time stands still for its channels meanwhile, which only delays them. Phases
+ * that need a tick shortly afterwards get it in the same wake-up, up to one tick early.
  */
 import type { Cancellable } from '@cairn/platform';
 import type { Channel } from './channel/channel.ts';
@@ -18,26 +20,26 @@ import type { Clock } from './ports.ts';
 import { TickCount } from './record/quiescence.ts';
 
 const PHASES = 10;
-/** Channels that are added to a phase before the next phase gets one. */
-const TOGETHER = 250;
+/** Number of channels added to a phase before the next phase is used. */
+const CHANNELS_PER_PHASE = 250;
 
-/** Interval of the tasks that belong to no channel. */
+/** Interval of the orderer-wide tasks. */
 const TIME_MS = 100;
 
-/** Node.js cuts off fractions of a millisecond, so a timer may fire this much too early. */
+/** Node.js truncates fractions of a millisecond, so a timer may fire this much too early. */
 const EARLY_MS = 1;
-/** An idle orderer wakes at least this often, for the tasks that belong to no channel. */
+/** An idle orderer wakes at least this often to run the orderer-wide tasks. */
 const SLEEP_MS = 400;
-/** Longer than all phases of a tick of 100 ms take. */
+/** Ticks due within this window share a wake-up. It spans all phases of a 100 ms tick. */
 const SOON_MS = 100;
 
 interface Beat {
   readonly everyMs: number;
-  /** Advanced in whole steps from its origin, so that steps neither drift nor repeat. */
+  /** Advances in whole steps from the origin, so that steps neither drift nor repeat. */
   dueAtMs: number;
-  /** Steps of an idle orderer that can be made up for at the one after them. */
+  /** Returns how many steps an idle orderer may sleep through and replay at the following step. */
   quietSteps(): number;
-  /** `nextAtMs`: when the step after these is due. */
+  /** Runs `steps` steps. `nextAtMs` is when the following step is due. */
   readonly work: (lateMs: number, steps: number, nextAtMs: number) => void;
 }
 
@@ -49,7 +51,7 @@ interface Armed {
 
 interface Bucket {
   readonly count: TickCount;
-  /** Channels by their seat. */
+  /** Channels indexed by their slot in `count`. */
   readonly channels: Channel[];
 }
 
@@ -57,11 +59,11 @@ export interface TickerNeeds {
   readonly clock: Clock;
   onTick(channel: Channel): void;
   /**
-   * Comes every 100 ms, whatever the ticks of channels are, and after theirs. It is told how late it
-   * comes, and how many such intervals it stands for.
+   * Called every 100 ms, regardless of the channels' tick lengths and after their ticks. It
+   * receives how late the call is and how many intervals it covers.
    */
   onTime(lateMs: number, steps: number): void;
-  /** Whether no channel has had anything to do for some seconds. */
+  /** Returns whether all channels have been idle for several seconds. */
   isIdle(): boolean;
 }
 
@@ -70,7 +72,7 @@ export class Ticker {
   readonly #originMs: number;
   readonly #buckets = new Map<string, Bucket>();
   #beats: Beat[] = [];
-  /** Null while the works of a beat are due. */
+  /** The pending timer, or null between a timer firing and its callbacks running. */
   #armed: Armed | null = null;
   #added = 0;
 
@@ -86,7 +88,7 @@ export class Ticker {
   }
 
   add(channel: Channel, tickMs: number): void {
-    const phase = Math.floor(this.#added++ / TOGETHER) % PHASES;
+    const phase = Math.floor(this.#added++ / CHANNELS_PER_PHASE) % PHASES;
     const key = `${tickMs}/${phase}`;
     const known = this.#buckets.get(key);
     const bucket = known ?? { count: new TickCount(() => this.#wake()), channels: [] };
@@ -111,13 +113,13 @@ export class Ticker {
     return firstMs + steps * everyMs;
   }
 
-  /** The channel's configuration has a new length of ticks. */
+  /** Called when a channel's configuration changes its tick length. */
   retime(channel: Channel, tickMs: number): void {
     channel.quiescence.leave();
     this.add(channel, tickMs);
   }
 
-  /** Ends the ticks of the channel. */
+  /** Stops ticking the channel. */
   remove(channel: Channel): void {
     channel.quiescence.leave();
   }
@@ -129,7 +131,7 @@ export class Ticker {
     this.#buckets.clear();
   }
 
-  /** Beats of channels stand before the one that belongs to no channel, so they come first. */
+  /** Adds a beat at the front, so that channel ticks run before the orderer-wide tasks. */
   #begin(beat: Beat): void {
     this.#beats.unshift(beat);
     if (this.#armed !== null && this.#armed.atMs <= beat.dueAtMs) return;
@@ -148,7 +150,9 @@ export class Ticker {
     this.#armed = { atMs, isSleep: atMs > firstMs, timer };
   }
 
-  /** Something has happened: the ticks come one by one again. Those that were slept through are lost. */
+  /**
+   * Resumes regular ticks because there is new activity. Ticks that were slept through are dropped.
+   */
   #wake(): void {
     if (this.#armed?.isSleep !== true) return;
     const nowMs = this.#needs.clock.monotonicMs();
@@ -157,11 +161,11 @@ export class Ticker {
   }
 
   #beat(atMs: number): void {
-    // A timer that was cancelled may be due already.
+    // A cancelled timer may already have been queued to fire.
     if (this.#armed?.atMs !== atMs) return;
     const nowMs = this.#needs.clock.monotonicMs();
     const untilMs = this.#armed.isSleep ? atMs + SOON_MS : Number.NEGATIVE_INFINITY;
-    const works = this.#beats.flatMap((beat) => {
+    const callbacks = this.#beats.flatMap((beat) => {
       const { dueAtMs, everyMs, work } = beat;
       const neededMs = neededAtMs(beat);
       const isNeeded = neededMs < untilMs;
@@ -172,27 +176,27 @@ export class Ticker {
       skipTo(beat, Math.max(nowMs, steppedMs));
       return () => work(Math.max(0, nowMs - steppedMs), slept + 1, beat.dueAtMs);
     });
-    // After a sleep, the works decide which tick is needed next.
+    // Rearm only after the callbacks have run, because they determine which tick is needed next.
     this.#armed = null;
     this.#needs.clock.soon(() => {
-      for (const work of works) work();
+      for (const work of callbacks) work();
       this.#arm();
     });
   }
 
   #tick({ count, channels }: Bucket): void {
     count.ticks += 1;
-    for (let seat = 0; seat < channels.length; seat++) {
-      if (count.isDue(seat)) this.#needs.onTick(channels[seat]!);
+    for (let slot = 0; slot < channels.length; slot++) {
+      if (count.isDue(slot)) this.#needs.onTick(channels[slot]!);
     }
   }
 }
 
-/** When the next step comes that an idle orderer does not sleep through. */
+/** Returns the time of the next step that an idle orderer cannot sleep through. */
 const neededAtMs = ({ dueAtMs, everyMs, quietSteps }: Beat): number =>
   dueAtMs + quietSteps() * everyMs;
 
-/** The next step of this beat comes after `nowMs`. */
+/** Advances the beat to its first step after `nowMs`. */
 function skipTo(beat: Beat, nowMs: number): void {
   const { dueAtMs, everyMs } = beat;
   if (dueAtMs > nowMs) return;

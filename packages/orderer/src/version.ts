@@ -1,4 +1,7 @@
-/** The release: its number, and in a checkout the commit, which tells builds between releases apart. */
+/**
+ * The release version and, in a Git checkout, the commit, which distinguishes builds between
+ * releases.
+ */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -10,10 +13,10 @@ export const version: string = (
   JSON.parse(readFileSync(packageFile, 'utf8')) as { version: string }
 ).version;
 
-/** Null where it was installed as a package. */
+/** Returns the abbreviated commit hash, or null if Cairn was installed as a package. */
 export function commit(): string | null {
   if (!existsSync(`${checkout}.git`)) return null;
-  const words = ['-C', checkout, 'rev-parse', '--short=8', 'HEAD'];
-  const { status, stdout } = spawnSync('git', words, { encoding: 'utf8', timeout: 2_000 });
+  const args = ['-C', checkout, 'rev-parse', '--short=8', 'HEAD'];
+  const { status, stdout } = spawnSync('git', args, { encoding: 'utf8', timeout: 2_000 });
   return status === 0 ? stdout.trim() : null;
 }

@@ -1,6 +1,7 @@
 /**
- * The tree of one channel, and the checkpoints that its voters cosign: what the channel feeds, what the
- * other members send, and what readers ask.
+ * Certifies one channel: maintains its Merkle tree and the checkpoints that its voters cosign. It
+ * takes applied blocks from the channel and signed heads from other members, and serves proofs to
+ * readers.
  */
 import {
   type Block,
@@ -45,7 +46,10 @@ export interface Delay {
   readonly message: string;
 }
 
-/** Signatures take some tens of milliseconds, and longer where many channels are busy. */
+/**
+ * Shorter delays are not reported. Signatures take tens of milliseconds, or longer if many channels
+ * are busy.
+ */
 const DELAY_SHOWN_MS = 5_000;
 const SIGNED_WITHIN_S = 120;
 const HANDOVER_AWAITED =
@@ -58,10 +62,10 @@ export class Certification {
   readonly #schedule: SigningSchedule;
   readonly handovers: Handovers;
   readonly contradictions: Contradictions;
-  /** Since when an exchange of voters may not begin; null if none has to wait. */
+  /** Since when a membership change has been waiting to start, or null if none is waiting. */
   #heldSinceMs: number | null = null;
   readonly #openedAtMs: number;
-  /** Readers that wait for the certificate of a block. */
+  /** Readers waiting for a block to be certified. */
   readonly #waiting: Reads;
 
   constructor(channel: ChannelRecord, forks: ForkSuspicions) {
@@ -97,13 +101,15 @@ export class Certification {
     this.advance();
   }
 
-  /** Members, and orderers that keep their vote until the present exchange ends. */
+  /**
+   * The members, plus orderers that keep their vote until the current membership change completes.
+   */
   get #orderers(): ReadonlySet<string> {
     const { members, nodes } = this.#channel.log.config;
     return new Set([...members, ...nodes].map(({ name }) => name));
   }
 
-  /** The next block was applied; `previousMs` is the time of the one before. */
+  /** Called when the next block is applied. `previousMs` is the previous block's timestamp. */
   applied(block: Block, previousMs: number): void {
     this.tree.append(block.hash);
     if (block.header.kind === 'config') {
@@ -115,7 +121,7 @@ export class Certification {
     this.#schedule.applied(previousMs);
   }
 
-  /** Another orderer sends what it has applied, or asks for it. */
+  /** Handles another orderer's signed head, or its request for ours. */
   receive(from: string, head: Head): void {
     const { channelId, host } = this.#channel;
     if (!this.#orderers.has(from)) return;
@@ -124,7 +130,7 @@ export class Certification {
       if (newest !== null) host.sendHead(from, { ...newest, channelId });
       return;
     }
-    // Copies, because the message is much larger.
+    // Copy the fields, so that they do not keep the much larger message in memory.
     const { root, signature } = head;
     const own = { ...head, root: Uint8Array.from(root), signature: Uint8Array.from(signature) };
     this.#cosignatures.receive(from, own);
@@ -132,13 +138,19 @@ export class Certification {
     this.advance();
   }
 
-  /** Stored records are wrong. Nothing is signed until the tree is computed from the blocks again. */
+  /**
+   * Called when stored hashes are wrong. Nothing is signed until the tree is recomputed from the
+   * blocks.
+   */
   #distrust(): void {
     this.tree.distrust();
     this.#cosignatures.forget();
   }
 
-  /** Whether `tick` has something to do. Cheap, because it is asked for each channel every 100 ms. */
+  /**
+   * Returns whether `tick` has work. This must be cheap, because it runs for every channel every
+   * 100 ms.
+   */
   isDue(nowMs: number): boolean {
     return this.#schedule.isDue(nowMs) || this.#waiting.waiting > 0 || this.handovers.isDue(nowMs);
   }
@@ -149,17 +161,20 @@ export class Certification {
     if (this.handovers.isDue(nowMs)) this.handovers.tick(nowMs);
   }
 
-  /** Adds blocks to the tree that it lacks: see `ChannelTree.complete`. */
+  /** Adds missing blocks to the tree (see `ChannelTree.complete`). */
   complete(isOver: (blocksRead: number) => boolean): void {
     try {
       this.tree.complete(isOver);
     } catch (error) {
-      // The block is repaired first.
+      // A damaged block must be repaired first.
       if (this.#channel.damage.note(error) === null) throw error;
     }
   }
 
-  /** A new exchange waits for a majority that signs, and the present one for its handover. */
+  /**
+   * Returns whether a configuration may be proposed. A membership change starts only while a
+   * majority is signing, and completes only once its handover is ready.
+   */
   mayPropose(next: ChannelConfig): boolean {
     if (this.handovers.isOpen) return this.handovers.mayEnd;
     const needsHandover = leavingVoters(next).length > 0;
@@ -168,12 +183,12 @@ export class Certification {
     return false;
   }
 
-  /** Whether an exchange of voters waits for signatures, to begin or to end. */
+  /** Whether a membership change is waiting for signatures, either to start or to complete. */
   get isExchangeHeld(): boolean {
     return this.#heldSinceMs !== null || !this.handovers.mayEnd;
   }
 
-  /** Whether new signatures of a majority cover the newest config block. */
+  /** Whether recent signatures from a majority cover the latest config block. */
   get #isSigned(): boolean {
     const { number, config } = this.#channel.log.configAt;
     const sinceS = this.#signedSinceS;
@@ -185,13 +200,19 @@ export class Certification {
     return this.#cosignatures.signedBy(number, isEnough) !== null;
   }
 
-  /** An idle channel is signed each minute: older signatures are of voters that sign no longer. */
+  /**
+   * The cutoff for recent signatures. Even an idle channel is signed every minute, so an older
+   * signature means that the voter has stopped signing.
+   */
   get #signedSinceS(): number {
     const timeMs = this.#channel.time.nowMs;
     return timeMs === null ? Number.POSITIVE_INFINITY : timeMs / 1_000 - SIGNED_WITHIN_S;
   }
 
-  /** What has waited for signatures at least so long, and whose; null while certification keeps up. */
+  /**
+   * Describes a certification delay of at least `shownMs` and whose signatures are missing. Returns
+   * null if certification is keeping up.
+   */
   delay(shownMs = DELAY_SHOWN_MS): Delay | null {
     const { log, orderer, host, peers, visible } = this.#channel;
     const { ordererName } = orderer;
@@ -204,7 +225,10 @@ export class Certification {
     const forMs = sinceMs === null ? 0 : Math.floor(host.monotonicMs() - sinceMs);
     if (sinceMs === null || forMs < shownMs) return null;
     if (!isComplete) {
-      return { forMs, message: `${ordererName} still computes the tree over its older blocks.` };
+      return {
+        forMs,
+        message: `${ordererName} still computes the tree over its older blocks.`,
+      };
     }
     const block = lateSinceMs === null ? log.configAt.number : this.height;
     const unsigned =
@@ -221,7 +245,10 @@ export class Certification {
     return { forMs, message: `${what}: ${missing.join(', ')}.` };
   }
 
-  /** The newest certified checkpoint whose blocks may be shown here; null if there is none yet. */
+  /**
+   * The latest certified checkpoint whose blocks are all visible here, or null if there is none
+   * yet.
+   */
   get newest(): SignedCheckpoint | null {
     const collected = this.#newest;
     return collected && this.#cosignatures.signedOf(collected);
@@ -236,19 +263,24 @@ export class Certification {
     return this.#newest?.checkpoint.size ?? 0;
   }
 
-  /** Hashes that prove that the first `size` blocks are the beginning of the first `newSize`. */
+  /**
+   * Returns the consistency proof that the first `size` blocks are a prefix of the first `newSize`.
+   */
   consistency(size: number, newSize: number): readonly Hash[] {
     return blockConsistency(this.#channel.crypto, this.tree.read, size, newSize);
   }
 
-  /** Verified before it is given: otherwise a wrong record shows only when a reader complains. */
+  /**
+   * Builds a proof and verifies it first. Otherwise, a corrupt record would go unnoticed until a
+   * reader complained.
+   */
   prove(block: Block, position: number | null): Proof {
     const { crypto } = this.#channel;
     const collected = this.#newest;
     const { number, kind } = block.header;
     if (collected === null || number >= collected.checkpoint.size) return { code: 'NOT_CERTIFIED' };
     if (position !== null && position >= block.body.count) return { code: 'BAD_NUMBER' };
-    if (!this.#isSound(block, collected)) {
+    if (!this.#isIncluded(block, collected)) {
       this.#distrust();
       return { code: 'NOT_CERTIFIED' };
     }
@@ -262,7 +294,7 @@ export class Certification {
     return { text: kind === 'config' ? proveConfig(source, block) : proveHeader(source, block) };
   }
 
-  #isSound({ header, hash }: Block, { checkpoint }: Collected): boolean {
+  #isIncluded({ header, hash }: Block, { checkpoint }: Collected): boolean {
     const { crypto } = this.#channel;
     const { size: treeSize, root } = checkpoint;
     const proof = blockInclusion(crypto, this.tree.read, header.number, treeSize);
@@ -270,7 +302,7 @@ export class Certification {
     return verifyInclusion(crypto, { leaf, index: header.number, treeSize, proof, root });
   }
 
-  /** The hashes of a tile; null if one of them is wrong here. */
+  /** Returns a tile's hashes, or null if one of the local hashes is wrong. */
   tile({ level, index, width }: Tile): Uint8Array | null {
     const { tree } = this;
     const first = index * TILE_WIDTH;
@@ -280,7 +312,10 @@ export class Certification {
     return null;
   }
 
-  /** Tells whether the block is certified within `waitMs`, or returns why the user may not wait. */
+  /**
+   * Waits up to `waitMs` for a block to be certified. Returns an error code if the user may not
+   * wait.
+   */
   whenCertified(
     number: number,
     waitMs: number,
@@ -291,12 +326,14 @@ export class Certification {
     return this.#waiting.whenBelow(number, waitMs, done, user);
   }
 
-  /** Whether a reader or an exchange of voters waits, which is worth a write of the commit index. */
+  /**
+   * Whether a reader or a membership change is waiting, which justifies writing the commit index.
+   */
   get isWanted(): boolean {
     return this.#waiting.waiting > 0 || !this.handovers.isMade;
   }
 
-  /** More blocks may be shown, or another signature has arrived. */
+  /** Wakes waiting readers after more blocks have become visible or a signature has arrived. */
   advance(): void {
     if (this.#waiting.waiting > 0) this.#waiting.advance(this.height);
   }

@@ -1,16 +1,17 @@
 /**
- * What certification needs from the other orderers, for all channels together: each channel gets
- * its turn to sign, trees of data that an earlier release has written are completed, and three
- * kinds of questions are asked, one of each kind at a time:
+ * Drives certification for all channels of an orderer. It gives each channel its turn to sign,
+ * completes the trees of data written by earlier releases, and sends three kinds of requests to
+ * other orderers, at most one of each kind at a time:
  *
- *   contradictions      why another voter has signed another tree (`contradictions.ts`)
- *   missing handovers   this orderer was down during an exchange of voters, or has joined since
- *   kept handovers      a leader asks nodes that wait for their votes, and the next voters before an
- *                       exchange ends, whether they have all handovers
+ * - Contradictions: finds out why another voter signed a different tree (`contradictions.ts`).
+ * - Missing handovers: fetches the handovers of membership changes that happened while this orderer
+ *   was down or before it joined.
+ * - Stored handovers: the leader checks that a node has all handovers before promoting it, and
+ *   checks the new voters before completing a membership change.
  *
- * A handover that no member has belongs to an exchange that is older than this capability, and is
- * not asked for again before the next configuration or start. While a member does not say so, that is not
- * known: the handover is asked for again later, and the next one first.
+ * If no member has a handover, its membership change predates handovers, and it is not requested
+ * again until the next configuration or restart. If some member gave no clear answer, the handover
+ * is requested again later, after the next missing one.
  */
 import type { ChannelConfig } from '@cairn/ledger';
 import { refusedWith } from '../errors.ts';
@@ -28,16 +29,19 @@ export interface CertifierNeeds<Channel extends CertifiedChannel> {
   readonly ordererName: string;
   channels(): readonly Channel[];
   monotonicMs(): number;
-  /** Asks another orderer's `fetch`; null if it does not answer. */
+  /** Sends a `fetch` request to another orderer. `done` receives null if there is no reply. */
   fetch(orderer: string, channel: string, request: string, done: Answer): void;
   guard(channel: Channel, work: () => void): void;
 }
 
 type Answer = (bytes: Uint8Array | null) => void;
 
-/** Of each 100 ms. */
+/** Time spent completing trees in each 100 ms tick. */
 const COMPLETING_MS = 5;
-/** Ticks of 100 ms between two questions, and until a member that did not answer is asked again. */
+/**
+ * In 100 ms ticks: the pause between requests, and the delay before an unanswered request is
+ * retried.
+ */
 const PAUSE_TICKS = 5;
 const POSTPONED_TICKS = 100;
 
@@ -47,12 +51,12 @@ export class Certifier<Channel extends CertifiedChannel> {
   #isInvestigating = false;
   #isAsking = false;
   #pauseTicks = 0;
-  /** The handover that all members are asked for now, in turn. */
+  /** The handover that is currently being requested from each member in turn. */
   #search = { handover: '', asked: 0, isUnsure: false };
   #candidates = 0;
-  /** Of the channels whose nodes are asked. */
+  /** Round-robin position among the channels whose nodes are checked. */
   #turn = 0;
-  /** Handovers that no member had that answered, until the next long pause. */
+  /** Handovers that no responding member had. They are skipped for up to `POSTPONED_TICKS`. */
   readonly #postponed = new Set<string>();
   #ticks = 0;
 
@@ -60,7 +64,7 @@ export class Certifier<Channel extends CertifiedChannel> {
     this.#needs = needs;
   }
 
-  /** Call this every 100 ms. Looks at each channel once, because a thousand of them take their time. */
+  /** Call this every 100 ms. It visits each channel only once, because there may be a thousand. */
   tick(): void {
     const { channels, monotonicMs, guard } = this.#needs;
     const nowMs = monotonicMs();
@@ -89,7 +93,7 @@ export class Certifier<Channel extends CertifiedChannel> {
     );
   }
 
-  /** The channel may have been closed while another orderer was asked. */
+  /** Runs `work` unless the channel was closed while a request was in flight. */
   #guardOpen(channel: Channel, work: () => void): void {
     if (this.#needs.channels().includes(channel)) this.#needs.guard(channel, work);
   }
@@ -106,7 +110,7 @@ export class Certifier<Channel extends CertifiedChannel> {
       );
       if (number !== undefined) return this.#askForMissing(channel, number);
     }
-    // In turn, because a node that is down is asked again and again.
+    // Rotate through the channels, because a node that is down would otherwise be asked forever.
     for (let looked = 0; looked < channels.length; looked++) {
       const channel = channels[this.#turn++ % channels.length]!;
       if (channel.isLeader && this.#askCandidate(channel)) return;
@@ -121,7 +125,7 @@ export class Certifier<Channel extends CertifiedChannel> {
     });
   }
 
-  /** Asks a node whether it has all handovers; false if there is none to ask. */
+  /** Asks one node whether it has all handovers. Returns false if there is no node to ask. */
   #askCandidate(channel: Channel): boolean {
     const { handovers } = channel.certification;
     const { newest } = handovers;
@@ -137,19 +141,19 @@ export class Certifier<Channel extends CertifiedChannel> {
 
   #askForMissing(channel: Channel, number: number): void {
     const { handovers } = channel.certification;
-    // Voters that are being replaced are members no longer, and may be the only ones that have it.
+    // Outgoing voters are not members any more, but may be the only ones that have the handover.
     const { members, nodes } = channel.config;
     const names = new Set([...nodes, ...members].map(({ name }) => name));
     const others = [...names].filter((name) => name !== this.#needs.ordererName);
     const handover = `${channel.name}/${number}`;
-    // This orderer may have made the one before itself.
+    // Start a new search. This orderer may have created the previously missing handover itself.
     if (this.#search.handover !== handover) {
       this.#search = { handover, asked: 0, isUnsure: false };
     }
     const search = this.#search;
     const other = others[search.asked];
     if (other === undefined) {
-      // Also one that may still be made: other channels have their turn first.
+      // Postpone even a handover that can still be created, so that other channels get their turn.
       this.#postponed.add(handover);
       if (search.isUnsure) handovers.notFound(number);
       else handovers.giveUp(number);
@@ -159,7 +163,7 @@ export class Certifier<Channel extends CertifiedChannel> {
     this.#ask(channel, other, number, (bytes) => {
       search.asked += 1;
       const code = bytes === null ? 'NO_ANSWER' : refusedWith(bytes);
-      // Others, such as that of a busy orderer, say nothing of the handover.
+      // Other errors, such as an overload, do not show whether the member has the handover.
       search.isUnsure ||= code !== undefined && code !== 'BLOCK_NOT_FOUND';
       if (bytes === null || !handovers.accept(number, bytes)) return;
       search.handover = '';

@@ -1,10 +1,14 @@
 /**
- * The Merkle tree over a channel's applied blocks: its right edge in memory, the rest on disk.
+ * The Merkle tree over a channel's applied blocks. Its right edge is in memory and the rest is on
+ * disk.
  *
- * Appending a block costs two hashes on average and no disk write: the roots of subtrees that become
- * complete leave with the next batch of the transaction index. Invariants:
- *   - the tree has exactly the applied blocks, or is not complete and answers nothing;
- *   - all that is stored of it follows from the blocks, so what is missing is computed from them.
+ * Appending a block costs two hashes on average and no disk write, because the roots of completed
+ * subtrees are written with the next batch of the id index.
+ *
+ * Invariants:
+ * - The tree either contains exactly the applied blocks, or is incomplete and answers no queries.
+ * - Everything stored for the tree is derived from the blocks, so anything missing can be
+ *   recomputed.
  */
 import {
   type Crypto,
@@ -22,30 +26,33 @@ import { assert } from '../errors.ts';
 export interface ChannelTreeNeeds {
   readonly crypto: Crypto;
   readonly stored: TreeStore;
-  /** The hash of a committed block, from its own bytes. Throws `RECORD_DAMAGED`. */
+  /**
+   * Computes a committed block's hash from its bytes. Throws `RECORD_DAMAGED` if the block is
+   * damaged.
+   */
   hashOf(number: number): Hash;
 }
 
-/** The block hash in a leaf's input, behind a zero. */
+/** A leaf's hash input is a zero byte followed by the block hash. */
 const LEAF_INPUT_BYTES = 33;
 const HASH_BYTES = 32;
-/** Blocks whose hashes are written together while older data is completed. */
-const WRITTEN_TOGETHER = 4 * TILE_WIDTH;
+/** Number of block hashes written per batch while backfilling older data. */
+const BACKFILL_BATCH_SIZE = 4 * TILE_WIDTH;
 
 export class ChannelTree {
   readonly #needs: ChannelTreeNeeds;
-  /** Null until stored subtrees were read. */
+  /** Null until the stored subtrees have been read. */
   #frontier: Frontier | null = null;
-  /** Number of blocks that are applied here. The tree has fewer while it is completed. */
+  /** Number of applied blocks. The tree is smaller than this while it is being backfilled. */
   #height: number;
   /** Complete subtrees that are not known to be on disk. */
   #roots: readonly SubtreeRoot[] = [];
-  /** Those in the index batch that is under way. */
+  /** The subtree roots in the index batch that is being written. */
   #staged: readonly SubtreeRoot[] = [];
-  /** Hashes that older data lacks. */
-  #lacking: { readonly number: number; readonly hash: Hash }[] = [];
+  /** Backfilled block hashes that have not been written yet. */
+  #backfilled: { readonly number: number; readonly hash: Hash }[] = [];
   #isWriting = false;
-  /** Stored records are not believed until the tree was computed from the blocks again. */
+  /** While true, stored hashes are ignored and the tree is recomputed from the blocks. */
   #isDistrusted = false;
 
   constructor(needs: ChannelTreeNeeds, height: number) {
@@ -53,14 +60,17 @@ export class ChannelTree {
     this.#height = height;
   }
 
-  /** False while hashes of older blocks are still computed: then there is neither root nor proof. */
+  /**
+   * False while older blocks are still being hashed. Until then, the tree has no root and no
+   * proofs.
+   */
   get isComplete(): boolean {
     return this.size === this.#height;
   }
 
-  /** Whether the hashes of all blocks in it are on disk. */
+  /** Whether the hashes of all of the tree's blocks are on disk. */
   get isStored(): boolean {
-    return this.isComplete && this.#lacking.length === 0 && !this.#isWriting;
+    return this.isComplete && this.#backfilled.length === 0 && !this.#isWriting;
   }
 
   get size(): number {
@@ -82,17 +92,20 @@ export class ChannelTree {
     return this.#frontier.root(this.#needs.crypto);
   }
 
-  /** From stored hashes alone. */
+  /** Computes the root at a given size from stored hashes only. */
   storedRootAt(size: number): Hash {
     return treeRoot(this.#needs.crypto, this.read, size);
   }
 
-  /** Whether the stored root of a subtree follows from the hashes below it. */
+  /** Returns whether a subtree's stored root matches the hashes below it. */
   isSound(level: number, index: number): boolean {
     return equalBytes(this.#subtree(level, index), this.#computedRoot(level, index));
   }
 
-  /** Subtrees for the index batch with this mark: none before the hashes below them are on disk. */
+  /**
+   * Returns the subtree roots for the index batch that ends at `mark`. Returns none until the
+   * hashes below them are on disk.
+   */
   stage(mark: number): readonly SubtreeRoot[] {
     this.#staged = this.isStored ? this.#rootsUpTo(mark) : [];
     return this.#staged;
@@ -104,7 +117,7 @@ export class ChannelTree {
     );
   }
 
-  /** The batch is on disk. */
+  /** Called when the staged batch is on disk. */
   staged(): void {
     this.#forget(this.#staged);
     this.#staged = [];
@@ -114,7 +127,7 @@ export class ChannelTree {
     if (written.length > 0) this.#roots = this.#roots.filter((root) => !written.includes(root));
   }
 
-  /** Hashes of a level of the tree, as `ledger` asks for them. */
+  /** Reads hashes from one level of the tree, in the form that the ledger package expects. */
   readonly read: ReadHashes = (level, first, count) =>
     level === 0 ? this.#leaves(first, count) : this.#subtrees(level, first, count);
 
@@ -129,7 +142,7 @@ export class ChannelTree {
     return leaves;
   }
 
-  /** The hashes of the applied blocks in [from, to). */
+  /** Returns the hashes of the applied blocks in [from, to). */
   hashes(from: number, to: number): Uint8Array[] {
     const { stored, hashOf } = this.#needs;
     return stored.hashes(from, to).map((hash, at) => hash ?? hashOf(from + at));
@@ -147,7 +160,7 @@ export class ChannelTree {
     const waiting = this.#roots.find((each) => each.level === level && each.index === index);
     const known = waiting?.root ?? this.#needs.stored.root(level, index);
     if (known !== null) return known;
-    // Its record is damaged. It is written again with the next batch.
+    // The stored root is damaged. Recompute it and write it with the next batch.
     const root = this.#computedRoot(level, index);
     this.#roots = [...this.#roots, { level, index, root }];
     return root;
@@ -158,12 +171,12 @@ export class ChannelTree {
     return merkleRoot(this.#needs.crypto, below, TILE_WIDTH);
   }
 
-  // Data of a release without a tree.
+  // Backfill for data written by a release without a tree.
 
   /**
-   * Adds blocks that the tree lacks, and writes the hashes that had to be computed, until `isOver`,
-   * which gets the number of blocks that were read. After a restart this continues where the last
-   * write ended. Throws `RECORD_DAMAGED`.
+   * Adds missing blocks to the tree and writes the computed hashes. Stops when `isOver`, which
+   * receives the number of blocks read, returns true. After a restart, the backfill resumes from
+   * the last write. Throws `RECORD_DAMAGED` if a block is damaged.
    */
   complete(isOver: (blocksRead: number) => boolean): void {
     this.#frontier ??= this.#storedFrontier();
@@ -173,21 +186,21 @@ export class ChannelTree {
       const hash = (stored as Hash | null) ?? this.#needs.hashOf(number);
       if (stored === null) {
         blocksRead += 1;
-        this.#lacking.push({ number, hash });
+        this.#backfilled.push({ number, hash });
       }
       this.#add(this.#frontier, hash);
-      if (this.#lacking.length >= WRITTEN_TOGETHER) this.#write();
+      if (this.#backfilled.length >= BACKFILL_BATCH_SIZE) this.#write();
     }
     if (!this.isComplete) return;
     this.#isDistrusted = false;
-    if (this.#lacking.length > 0 && !this.#isWriting) this.#write();
+    if (this.#backfilled.length > 0 && !this.#isWriting) this.#write();
   }
 
-  /** A record of the tree is wrong although its checksum holds: all of them are computed again. */
+  /** Recomputes the whole tree. Called when a stored hash is wrong despite a valid checksum. */
   distrust(): void {
     this.#isDistrusted = true;
     this.#frontier = new Frontier();
-    this.#lacking = [];
+    this.#backfilled = [];
     this.#roots = [];
   }
 
@@ -197,13 +210,16 @@ export class ChannelTree {
     return Frontier.at(crypto, this.read, Math.min(stored.covered, whole));
   }
 
-  /** Only what is committed on disk is written. The rest has its hash, or gets it later. */
+  /**
+   * Writes hashes only for blocks whose commit is on disk. The other blocks already have a stored
+   * hash or get one later.
+   */
   #write(): void {
     const { stored } = this.#needs;
     const { committed } = stored;
-    const hashes = this.#lacking.filter(({ number }) => number <= committed);
+    const hashes = this.#backfilled.filter(({ number }) => number <= committed);
     const roots = this.#rootsUpTo(committed);
-    this.#lacking = this.#lacking.filter(({ number }) => number > committed);
+    this.#backfilled = this.#backfilled.filter(({ number }) => number > committed);
     this.#isWriting = true;
     stored.complete({ hashes, roots }, () => {
       this.#isWriting = false;

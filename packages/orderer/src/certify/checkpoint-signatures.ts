@@ -1,11 +1,14 @@
 /**
- * The newest checkpoints of a channel, and the cosignatures of its voters for each.
+ * Collects the voters' cosignatures for a channel's most recent checkpoints.
  *
- * Signatures are verified when a checkpoint is asked for, because most are never read. Invariants:
- *   - a checkpoint is made of what this orderer has applied, never of what others say;
- *   - its cosigners are those of the configuration after its last block;
- *   - it is certified if a majority of the voters, counted by key, has cosigned it; while voters are
- *     exchanged, a majority of the previous ones too.
+ * Signatures are verified lazily, when a checkpoint is requested, because most are never read.
+ *
+ * Invariants:
+ * - A checkpoint is built from the blocks that this orderer has applied, never from other orderers'
+ *   claims.
+ * - Its cosigners come from the configuration in effect after its last block.
+ * - It is certified once a majority of voters, counted by key, has cosigned it. During a membership
+ *   change, a majority of the outgoing voters is required too.
  */
 import {
   type ChainState,
@@ -28,44 +31,47 @@ import {
 import type { Head } from '../frames/index.ts';
 import type { ChannelRecord } from '../record/record.ts';
 
-/** What a voter has signed: the size of the tree, and its root. */
+/** A tree size and root, signed by a voter. */
 export type SignedHead = Omit<Head, 'channelId'>;
 
-interface Found extends Cosignature {
+interface ReceivedSignature extends Cosignature {
   isVerified: boolean;
 }
 
-/** A checkpoint, and what has arrived for it. */
+/** A checkpoint and the signatures received for it. */
 export interface Collected {
   readonly checkpoint: Checkpoint;
   readonly config: ChainState['config'];
   readonly cosigners: readonly Cosigner[];
-  readonly found: Found[];
-  /** When this orderer has applied its last block. */
+  readonly found: ReceivedSignature[];
+  /** When this orderer applied the checkpoint's last block. */
   readonly sinceMs: number;
-  /** With all signatures that have arrived; null after another one came. */
+  /**
+   * The cached checkpoint with all received signatures. Reset to null when another signature
+   * arrives.
+   */
   signed: SignedCheckpoint | null;
 }
 
-/** A voter has signed another root of the same size. */
+/** Called when a voter has signed a different root for the same tree size. */
 type Contradicted = (from: string, theirs: SignedHead, own: Collected) => void;
 
 type IsEnough = (found: readonly Cosignature[]) => boolean;
 
-/** Checkpoints that are kept: those of some seconds. */
+/** Number of checkpoints retained, which covers a few seconds. */
 const KEPT_MAX = 64;
-/** Heads of one voter that is ahead of this orderer. */
+/** Maximum number of heads buffered for a voter that is ahead of this orderer. */
 const EARLY_MAX = 32;
 
 export class CheckpointSignatures {
   readonly #channel: ChannelRecord;
   readonly #contradicted: Contradicted;
-  /** The oldest first. */
+  /** Oldest first. */
   #collected: Collected[] = [];
   readonly #early = new Map<string, SignedHead[]>();
-  /** The newest that was found to be certified and visible. */
+  /** The latest checkpoint known to be certified and visible. */
   #certified: Collected | null = null;
-  /** Of the first checkpoint after that one which is no longer kept. */
+  /** The `sinceMs` of the first uncertified checkpoint that was evicted. */
   #droppedSinceMs: number | null = null;
 
   constructor(channel: ChannelRecord, contradicted: Contradicted) {
@@ -106,7 +112,7 @@ export class CheckpointSignatures {
     if (!isCertified) this.#droppedSinceMs ??= sinceMs;
   }
 
-  /** Begins anew, because the tree was wrong. */
+  /** Discards all checkpoints because the tree was wrong. */
   forget(): void {
     this.#collected = [];
     this.#certified = null;
@@ -118,7 +124,7 @@ export class CheckpointSignatures {
     return cosigners.some(({ verifier }) => equalBytes(verifier.publicKey, publicKey));
   }
 
-  /** Adds this orderer's own signature, or a later one. */
+  /** Adds or renews this orderer's own signature. */
   cosign(collected: Collected, timeS: number): SignedHead {
     const { host, orderer } = this.#channel;
     const { size, root } = collected.checkpoint;
@@ -155,7 +161,8 @@ export class CheckpointSignatures {
     const theirs = { ...own.checkpoint, root: head.root as Hash };
     const isSame = equalBytes(head.root, own.checkpoint.root);
     const isKnown = own.found.some((each) => each.name === name && each.isVerified);
-    // A false signature must not take the place of a valid one. An orderer with a new key has two.
+    // Verify now if a forged signature could replace a valid one, or if the orderer has two keys
+    // because it is rotating them.
     const isVerified = !isSame || isKnown || keys.length > 1;
     const cosigner = isVerified
       ? keys.find(({ verifier }) => verifyCosignature(verifier, theirs, { timeS, signature }))
@@ -166,19 +173,19 @@ export class CheckpointSignatures {
     else this.#contradicted(from, head, own);
   }
 
-  /** Whether enough signatures have arrived, verified or not. */
+  /** Returns whether a majority's signatures have arrived, without verifying them. */
   hasMajority({ config, found }: Collected): boolean {
     return isCertified(config.config, found);
   }
 
-  /** The newest checkpoint of at most `sizeMax` blocks that a majority has cosigned. */
+  /** Returns the latest checkpoint of at most `sizeMax` blocks that a majority has cosigned. */
   certified(sizeMax: number): Collected | null {
     const known = this.#certified?.checkpoint.size ?? 0;
     const newer = this.#collected.findLast((collected) => {
       const { checkpoint, config } = collected;
       const isEnough: IsEnough = (found) => isCertified(config.config, found);
       const isSought = checkpoint.size > known && checkpoint.size <= sizeMax;
-      return isSought && this.#has(collected, isEnough);
+      return isSought && this.#hasEnoughValid(collected, isEnough);
     });
     if (newer !== undefined) {
       this.#certified = newer;
@@ -187,14 +194,17 @@ export class CheckpointSignatures {
     return this.#certified;
   }
 
-  /** Since when a checkpoint of at most `sizeMax` blocks lacks a majority; null if none does. */
+  /**
+   * Returns since when a checkpoint of at most `sizeMax` blocks has lacked a majority, or null if
+   * none does.
+   */
   lateSinceMs(sizeMax: number): number | null {
     const certified = this.certified(sizeMax)?.checkpoint.size ?? 0;
     const isLate = ({ checkpoint: { size } }: Collected) => size > certified && size <= sizeMax;
     return this.#droppedSinceMs ?? this.#collected.find(isLate)?.sinceMs ?? null;
   }
 
-  /** Whether a checkpoint that covers the block has a signature of this name, given since then. */
+  /** Returns whether `name` has signed a checkpoint that covers the block at or after `sinceS`. */
   hasSigned(name: string, block: number, sinceS: number): boolean {
     return this.#collected.some(
       ({ checkpoint, found }) =>
@@ -202,21 +212,24 @@ export class CheckpointSignatures {
     );
   }
 
-  /** The newest checkpoint that covers the block and has enough signatures; null if there is none. */
+  /**
+   * Returns the latest checkpoint that covers the block and has enough signatures, or null if there
+   * is none.
+   */
   signedBy(block: number, isEnough: IsEnough): Collected | null {
     const isSigned = (collected: Collected): boolean =>
-      collected.checkpoint.size > block && this.#has(collected, isEnough);
+      collected.checkpoint.size > block && this.#hasEnoughValid(collected, isEnough);
     return this.#collected.findLast(isSigned) ?? null;
   }
 
-  /** Verifies signatures only if there are enough of them. */
-  #has(collected: Collected, isEnough: IsEnough): boolean {
+  /** Returns whether enough signatures are valid. They are verified only if enough have arrived. */
+  #hasEnoughValid(collected: Collected, isEnough: IsEnough): boolean {
     if (!isEnough(collected.found)) return false;
     this.#verify(collected);
     return isEnough(collected.found);
   }
 
-  /** Drops signatures that do not verify. Their voters are asked again. */
+  /** Drops invalid signatures. Their voters will be asked again. */
   #verify({ checkpoint, cosigners, found }: Collected): void {
     for (const each of [...found]) {
       if (each.isVerified) continue;
@@ -226,7 +239,7 @@ export class CheckpointSignatures {
     }
   }
 
-  /** The checkpoint with all cosignatures, signed by this orderer as the log. */
+  /** Returns the checkpoint with all cosignatures, plus this orderer's signature as the log. */
   signedOf(collected: Collected): SignedCheckpoint {
     if (collected.signed !== null) return collected.signed;
     const { crypto, host } = this.#channel;
@@ -239,8 +252,8 @@ export class CheckpointSignatures {
   }
 }
 
-/** Of two signatures of one voter the later one counts. */
-function keep(collected: Collected, cosignature: Found): void {
+/** Stores a cosignature, keeping only the latest one from each voter. */
+function keep(collected: Collected, cosignature: ReceivedSignature): void {
   const { found } = collected;
   const at = found.findIndex(({ name }) => name === cosignature.name);
   if (at >= 0 && found[at]!.timeS >= cosignature.timeS) return;

@@ -1,14 +1,14 @@
 /**
- * Finds out why another voter has signed another tree than this orderer has, and keeps the evidence.
+ * Investigates why another voter signed a different tree than this orderer, and saves the evidence.
  *
- * A damaged record here looks the same as a fork. So the first block that differs is searched for
- * in the tiles of the other orderer, and compared with the block on this disk before anybody is
- * accused. Then two texts are kept that a third party can judge:
+ * A corrupt local record looks the same as a fork. Before blaming anyone, this module therefore
+ * searches the other orderer's tiles for the first block that differs and checks the stored hash
+ * against the local block. It then saves two pieces of evidence that a third party can verify:
  *
- *   two checkpoints   signed by voters of both sides; a key below both of them has lied
- *   two blocks        of one number and term with one signature: their proposer has lied
+ * - Two checkpoints, signed by the voters on each side. Any key that signed both has equivocated.
+ * - Two blocks with the same number, term and signer. Their proposer has equivocated.
  *
- * Both can also come from an old copy of a data directory that was put back.
+ * Restoring an old copy of a data directory can also produce both kinds of evidence.
  */
 import {
   type Block,
@@ -38,19 +38,19 @@ import type { CheckpointSignatures, Collected, SignedHead } from './checkpoint-s
 
 interface Contradiction {
   readonly from: string;
-  /** A valid signature over another root of a size that this orderer has signed. */
+  /** A valid signature over a different root, for a tree size that this orderer has signed. */
   readonly head: SignedHead;
   readonly own: Collected;
 }
 
-/** Sends a request to the other orderer's `fetch`; null if it does not answer. */
+/** Sends a `fetch` request to another orderer. `answer` receives null if there is no reply. */
 export type Ask = (
   orderer: string,
   request: string,
   answer: (bytes: Uint8Array | null) => void,
 ) => void;
 
-/** Asks the voters what they have committed: `ForkWatch`. */
+/** Asks the voters what they have committed. Implemented by `ForkWatch`. */
 export interface ForkSuspicions {
   suspect(conflict: Conflict): void;
 }
@@ -60,7 +60,7 @@ export interface ContradictionsNeeds {
   readonly tree: ChannelTree;
   readonly cosignatures: CheckpointSignatures;
   readonly forks: ForkSuspicions;
-  /** Records of the tree are wrong here. */
+  /** Called when the locally stored tree hashes are wrong. */
   distrust(): void;
 }
 
@@ -68,15 +68,15 @@ const CONTRADICTION =
   'Voters have signed contradictory blocks. `cairn verify --evidence` says which, from the text in evidence/';
 const HASH_BYTES = 32;
 
-/** Time until the next contradiction of a channel is looked at. */
+/** Minimum time between investigations of different contradictions in a channel. */
 const SUSPECT_EVERY_MS = 10_000;
 const INVESTIGATE_EVERY_MS = 500;
 const INVESTIGATIONS_MAX = 20;
 
 export class Contradictions {
   readonly #needs: ContradictionsNeeds;
-  /** One at a time, because it is repeated with every signature. */
-  #present: Contradiction | null = null;
+  /** Only one contradiction is tracked at a time, because every new signature repeats it. */
+  #current: Contradiction | null = null;
   #attempts = 0;
   #nextAtMs = Number.NEGATIVE_INFINITY;
   #ask: (request: string, answer: (bytes: Uint8Array | null) => void) => void = () => {};
@@ -86,18 +86,21 @@ export class Contradictions {
   }
 
   suspect(from: string, head: SignedHead, own: Collected): void {
-    if (this.#present !== null || this.#needs.channel.host.monotonicMs() < this.#nextAtMs) return;
-    this.#present = { from, head, own };
+    if (this.#current !== null || this.#needs.channel.host.monotonicMs() < this.#nextAtMs) return;
+    this.#current = { from, head, own };
     this.#attempts = 0;
   }
 
   isDue(nowMs: number): boolean {
-    return this.#present !== null && nowMs >= this.#nextAtMs && this.#needs.tree.isComplete;
+    return this.#current !== null && nowMs >= this.#nextAtMs && this.#needs.tree.isComplete;
   }
 
-  /** Repeated while the other orderer does not show its blocks, which it signs a little earlier. */
+  /**
+   * Runs one attempt. It may need retries, because an orderer signs blocks shortly before it serves
+   * them.
+   */
   investigate(ask: Ask): void {
-    const { from, head } = this.#present!;
+    const { from, head } = this.#current!;
     this.#ask = (request, answer) => ask(from, request, answer);
     this.#attempts += 1;
     this.#nextAtMs = this.#needs.channel.host.monotonicMs() + INVESTIGATE_EVERY_MS;
@@ -106,11 +109,14 @@ export class Contradictions {
     this.#search(level, 0, false);
   }
 
-  /** Its newest checkpoint has the signatures of all voters on its side; the head alone has one. */
+  /**
+   * Saves the two checkpoints as evidence. The other orderer's latest checkpoint is preferred
+   * because it has the signatures of all voters on that side, whereas the head has only one.
+   */
   #keepCheckpoints(bytes: Uint8Array | null): void {
     const { channel, cosignatures } = this.#needs;
     const { crypto } = channel;
-    const { own, head } = this.#present!;
+    const { own, head } = this.#current!;
     const update = parseUpdate(bytes === null ? '' : (utf8Decode(bytes) ?? ''));
     const fork = {
       cosigners: own.cosigners,
@@ -122,8 +128,8 @@ export class Contradictions {
       const { checkpoint: second, consistency } = update;
       texts.unshift(formatFork(crypto, { ...fork, second, consistency }));
     }
-    const holding = texts.find((text) => !(judgeEvidence(crypto, text) instanceof LedgerError));
-    if (holding !== undefined) this.#keep(holding);
+    const valid = texts.find((text) => !(judgeEvidence(crypto, text) instanceof LedgerError));
+    if (valid !== undefined) this.#keep(valid);
   }
 
   #keep(evidence: string): void {
@@ -134,7 +140,7 @@ export class Contradictions {
   }
 
   #headAlone(): SignedNote {
-    const { own, head, from } = this.#present!;
+    const { own, head, from } = this.#current!;
     const name = cosignerName(from);
     const { time: timeS, signature } = head;
     const signatures = own.cosigners
@@ -145,57 +151,65 @@ export class Contradictions {
     return { text: checkpointText({ ...own.checkpoint, root: head.root as Hash }), signatures };
   }
 
-  /** Goes on in the first subtree that differs. `isOther`: so does the hash above this tile. */
-  #search(level: number, index: number, isOther: boolean): void {
+  /**
+   * Descends into the first subtree that differs. `parentDiffers` is true if the hash above this
+   * tile differs.
+   */
+  #search(level: number, index: number, parentDiffers: boolean): void {
     const { tree } = this.#needs;
-    const width = tileWidthAt(this.#present!.head.size, { level, index });
+    const width = tileWidthAt(this.#current!.head.size, { level, index });
     const tile = { level, index, width };
     if (width === 0) return this.#searchRest(level, index * TILE_WIDTH);
     this.#ask(tilePath(tile), (theirs) => {
       if (theirs?.length !== width * HASH_BYTES) return this.#done(false);
       const ours = hashTile(tree.read, level, tile);
       const at = ours.findIndex((byte, position) => byte !== theirs[position]);
-      if (at < 0 && isOther) return this.#end(tree.isSound(level + 1, index));
+      if (at < 0 && parentDiffers) return this.#end(tree.isSound(level + 1, index));
       if (at < 0) return this.#searchRest(level, index * TILE_WIDTH + width);
       const first = index * TILE_WIDTH + Math.floor(at / HASH_BYTES);
       if (level > 0) this.#search(level - 1, first, true);
-      else this.#judge(first);
+      else this.#examine(first);
     });
   }
 
-  /** The complete subtrees of this level are the same, so the blocks after them differ. */
+  /** Searches the blocks after this level's complete subtrees, all of which match. */
   #searchRest(level: number, first: number): void {
     if (level > 0) return this.#search(level - 1, first, false);
-    const { size, root } = this.#present!.own.checkpoint;
+    const { size, root } = this.#current!.own.checkpoint;
     this.#end(equalBytes(this.#needs.tree.storedRootAt(size), root));
   }
 
-  /** All blocks are the same. `isSound`: so is this tree, and the other orderer signed a wrong root. */
+  /**
+   * Ends a search that found no differing block. If the local tree is intact, the other orderer
+   * signed a wrong root.
+   */
   #end(isSound: boolean): void {
     if (!isSound) this.#needs.distrust();
     this.#done(true);
   }
 
-  /** `isJudged`: false if the other orderer does not answer. */
-  #done(isJudged: boolean): void {
-    if (isJudged) this.#nextAtMs = this.#needs.channel.host.monotonicMs() + SUSPECT_EVERY_MS;
-    if (isJudged || this.#attempts === INVESTIGATIONS_MAX) this.#present = null;
+  /** Ends an attempt. `isResolved` is false if the other orderer did not answer. */
+  #done(isResolved: boolean): void {
+    if (isResolved) this.#nextAtMs = this.#needs.channel.host.monotonicMs() + SUSPECT_EVERY_MS;
+    if (isResolved || this.#attempts === INVESTIGATIONS_MAX) this.#current = null;
   }
 
-  #judge(number: number): void {
+  #examine(number: number): void {
     this.#needs.channel.blocks.whenReadable(number, (isReadable) => {
-      if (isReadable) this.#judgeHere(number);
+      if (isReadable) this.#examineLocalBlock(number);
       else this.#done(false);
     });
   }
 
-  /** The first block that differs, unless its record is wrong here. */
-  #judgeHere(number: number): void {
+  /**
+   * Examines the first block that differs, after checking that its locally stored hash is correct.
+   */
+  #examineLocalBlock(number: number): void {
     const { tree, channel } = this.#needs;
     const own = channel.blocks.blockOf(number);
     const [stored] = tree.hashes(number, number + 1);
     if (!equalBytes(stored!, own.hash)) return this.#end(false);
-    this.#ask(`update ${this.#present!.head.size}`, (update) => {
+    this.#ask(`update ${this.#current!.head.size}`, (update) => {
       this.#keepCheckpoints(update);
       this.#ask(`${number}`, (bytes) => {
         if (bytes !== null) this.#compare(own, bytes);

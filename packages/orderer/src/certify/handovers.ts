@@ -1,26 +1,32 @@
 /**
- * Handovers: when voters are exchanged, a majority of the previous ones certifies the config block that
- * names their successors. A reader that knows only block 0 follows these files to the present voters.
+ * Handovers. In a membership change, a majority of the outgoing voters certifies the config block
+ * that lists their successors. A reader that knows only the genesis block follows this chain of
+ * handovers to the current voters.
  *
  * Invariants:
- *   - an exchange of voters ends only when its handover is on the disks of a majority of the next
- *     ones: it is as safe as the blocks, also when the leader's disk is lost at that moment;
- *   - a handover is stored only after its signatures were verified;
- *   - a node gets its vote only when its disk has all handovers that its leader has. Otherwise they
- *     would be lost if all disks were replaced, one after the other.
- * Only an administrator can let an exchange go on without its handover: see `force`. That one is *lost* once no
- * member has it. While another member may still have it, readers get NOT_CERTIFIED and ask again.
+ * - A membership change completes only once a majority of the new voters has its handover on disk.
+ *   The handover is then as durable as the blocks, even if the leader's disk is lost at that
+ *   moment.
+ * - A handover is stored only after its signatures are verified.
+ * - A node is promoted only once its disk has every handover that the leader has. Otherwise,
+ *   replacing all disks one by one would lose them.
  *
- * The states of an exchange. It needs no handover if the same keys vote afterwards, or after a recovery.
+ * Only an administrator can let a change proceed without its handover (see `force`). A handover is
+ * *lost* once no member has it. While another member may still have it, readers get NOT_CERTIFIED
+ * and retry.
  *
- *   state | begins when                                           | meanwhile
- *   ----- | ----------------------------------------------------- | -----------------------------------------
- *   held  | no majority signs: `Certification.mayPropose`         | the leader does not begin it
- *   open  | the config block with the next voters is `applied`    | the previous voters sign it: `#make`
- *   made  | the handover is on this disk: `isMade`                | the leader asks the next voters: `confirm`
- *   kept  | a majority of the next voters has it, too: `mayEnd`   | the leader proposes the end
- *   ended | the config block that drops `outgoing` is `applied`   | members without it ask for it: `missing`
- *   lost  | no member has it, and none can make it: `lost`        | readers pass it over: `from`
+ * The table shows the states of a membership change. No handover is needed after a recovery, or if
+ * the same keys vote afterwards.
+ *
+ *   state | entered when                                | in this state
+ *   ----- | ------------------------------------------- | ----------------------------------------
+ *   held  | no majority is signing                      | the leader does not start the change
+ *         | (`Certification.mayPropose`)                |
+ *   open  | the block with the new voters is `applied`  | the outgoing voters sign it (`#make`)
+ *   made  | the handover is on this disk (`isMade`)     | the leader polls new voters (`confirm`)
+ *   kept  | a majority of new voters has it (`mayEnd`)  | the leader proposes the final block
+ *   ended | the block without `outgoing` is `applied`   | members that lack it fetch it (`missing`)
+ *   lost  | no member has it or can create it (`lost`)  | readers skip it (`from`)
  */
 import {
   type ChannelConfig,
@@ -55,29 +61,38 @@ import type { CheckpointSignatures } from './checkpoint-signatures.ts';
 
 type Signed = Pick<Cosignature, 'publicKey'>;
 
-export interface Exchange {
-  /** Of the config block that names the next voters. */
+export interface MembershipChange {
+  /** The number of the config block that lists the new voters. */
   readonly number: number;
-  /** The previous voters. */
+  /** The outgoing voters. */
   readonly before: readonly Node[];
   readonly after: readonly Node[];
-  /** When this orderer applied it. */
+  /** When this orderer applied that block. */
   readonly sinceMs: number;
 }
 
-/** Previous voters that have votes again can still sign for an exchange that has ended. */
+/**
+ * Retry interval. Former voters that have become voters again can still sign for a completed
+ * change.
+ */
 const LOOK_AGAIN_MS = 1_000;
-/** From then on other members are asked for the handover of the present exchange. */
+/** After this delay, the handover for the current change is requested from other members. */
 const LATE_MS = 1_000;
-/** A forced exchange waits so long for signatures, which may still come. */
+/** How long a forced change still waits for signatures that may be on their way. */
 const FORCED_WAIT_MS = 2_000;
 const NO_NUMBERS: readonly number[] = [];
 
 const isMajority = (voters: readonly Node[], signed: readonly Signed[]): boolean =>
   signersIn(voters, signed) >= majorityOf(voters.length);
 
-/** Whether enough of the previous voters have votes in this configuration, and so go on to sign. */
-const canStillSign = ({ before }: Pick<Exchange, 'before'>, config: ChannelConfig): boolean =>
+/**
+ * Returns whether a majority of the outgoing voters still votes in this configuration and so keeps
+ * signing.
+ */
+const canStillSign = (
+  { before }: Pick<MembershipChange, 'before'>,
+  config: ChannelConfig,
+): boolean =>
   before.filter(({ key }) => votersOf(config).some((voter) => voter.key === key)).length >=
   majorityOf(before.length);
 
@@ -85,19 +100,25 @@ export class Handovers {
   readonly #channel: ChannelRecord;
   readonly #cosignatures: CheckpointSignatures;
   readonly #read: ReadHashes;
-  /** The exchanges that the channel has had, the oldest first. */
-  readonly #exchanges: Exchange[] = [];
+  /** The channel's membership changes, oldest first. */
+  readonly #changes: MembershipChange[] = [];
   readonly #stored: Set<number>;
   #lookAgainAtMs = 0;
-  /** The settings whose exchanges may go on without handovers, by the block that settled them. */
+  /**
+   * Identifies the settings whose changes may proceed without handovers, by the hash of their
+   * block.
+   */
   #forced: Hash | null = null;
-  /** The newest block that recovered the channel: no handover leads over it. */
+  /** The latest block that recovered the channel. No handover chain crosses it. */
   #recoveredBy = 0;
-  /** Exchanges whose handovers no member has. */
+  /** Membership changes whose handovers no member has. */
   readonly #lost = new Set<number>();
-  /** No member that answered has these, but one did not answer: they are asked for again. */
+  /**
+   * Handovers that no responding member has. They are requested again because some member did not
+   * respond.
+   */
   readonly #notFound = new Set<number>();
-  /** Other nodes that have all handovers, as far as this leader knows. */
+  /** Other nodes that this leader knows to have all handovers. */
   readonly #confirmed = new Set<number>();
   #isWriting = false;
   #genesis: Trust | null = null;
@@ -113,34 +134,39 @@ export class Handovers {
     }
   }
 
-  /** A configuration is in force. `isRecovery`: the previous voters are lost. */
+  /**
+   * Called when a configuration takes effect. `isRecovery` is true if the previous voters are lost.
+   */
   applied({ number, config }: ConfigAt, isRecovery = false): void {
     const before = isRecovery ? [] : leavingVoters(config);
     const sinceMs = this.#channel.host.monotonicMs();
-    const exchange = { number, before, after: votersOf(config), sinceMs };
-    if (before.length > 0) this.#exchanges.push(exchange);
+    const change = { number, before, after: votersOf(config), sinceMs };
+    if (before.length > 0) this.#changes.push(change);
     this.#lookAgainAtMs = 0;
     if (isRecovery) this.#recoveredBy = number;
-    // Voters that came back may have made one of them since.
+    // Returning voters may have created one of the lost handovers in the meantime.
     this.#lost.clear();
   }
 
-  /** The exchange that has not ended. */
-  get #present(): Exchange | null {
-    const newest = this.#exchanges.at(-1);
+  /** The membership change in progress, if there is one. */
+  get #current(): MembershipChange | null {
+    const newest = this.#changes.at(-1);
     return newest?.number === this.#channel.log.configAt.number ? newest : null;
   }
 
-  /** Exchanges whose handovers this orderer can still make, the newest first. */
-  get #due(): readonly Exchange[] {
+  /** The changes whose handovers this orderer can still create, newest first. */
+  get #due(): readonly MembershipChange[] {
     const { config } = this.#channel.log;
-    const isDue = (exchange: Exchange): boolean =>
-      !this.#stored.has(exchange.number) &&
-      (exchange === this.#present || canStillSign(exchange, config));
-    return this.#exchanges.filter(isDue).toReversed();
+    const isDue = (change: MembershipChange): boolean =>
+      !this.#stored.has(change.number) &&
+      (change === this.#current || canStillSign(change, config));
+    return this.#changes.filter(isDue).toReversed();
   }
 
-  /** An administrator lets the exchanges that these settings need begin and end without handovers. */
+  /**
+   * Lets the changes required by the current settings start and complete without handovers, at an
+   * administrator's request.
+   */
   force(): void {
     this.#forced = this.#channel.log.configAt.settledBy;
     this.#channel.host.markDirty();
@@ -150,36 +176,44 @@ export class Handovers {
     return this.#forced === this.#channel.log.configAt.settledBy;
   }
 
-  /** Whether an exchange of voters that needs a handover has not ended. */
+  /** Whether a membership change that needs a handover is in progress. */
   get isOpen(): boolean {
-    return this.#present !== null;
+    return this.#current !== null;
   }
 
-  /** Since when the present exchange waits for signatures; null if it does not. */
+  /**
+   * Since when the current change has been waiting for signatures, or null if it is not waiting.
+   */
   get awaitedSinceMs(): number | null {
-    return this.isMade ? null : this.#present!.sinceMs;
+    return this.isMade ? null : this.#current!.sinceMs;
   }
 
-  /** Readers cannot follow the voters over these: no member has them, nor can they be signed. */
-  get lost(): readonly Exchange[] {
-    return this.#exchanges.filter((exchange) => {
-      const { number } = exchange;
+  /**
+   * The changes whose handovers no member has or can sign. Readers cannot verify the voters across
+   * them.
+   */
+  get lost(): readonly MembershipChange[] {
+    return this.#changes.filter((change) => {
+      const { number } = change;
       if (number <= this.#recoveredBy || this.#stored.has(number)) return false;
       const isMissing = this.#lost.has(number) || this.#notFound.has(number);
-      return isMissing && !this.#due.includes(exchange);
+      return isMissing && !this.#due.includes(change);
     });
   }
 
   isDue(nowMs: number): boolean {
-    return this.#present !== null || (nowMs >= this.#lookAgainAtMs && this.#due.length > 0);
+    return this.#current !== null || (nowMs >= this.#lookAgainAtMs && this.#due.length > 0);
   }
 
-  /** A member that has it has all before it, because they are fetched in their order. */
+  /**
+   * The latest stored handover. Handovers are fetched in order, so a member that has it has all
+   * earlier ones.
+   */
   get newest(): number | null {
-    return this.#exchanges.findLast(({ number }) => this.#stored.has(number))?.number ?? null;
+    return this.#changes.findLast(({ number }) => this.#stored.has(number))?.number ?? null;
   }
 
-  /** The node answers with the newest handover; false if it is another text. */
+  /** Records that a node has the latest handover. Returns false if its answer is anything else. */
   confirm(node: number, answer: Uint8Array): boolean {
     const proof = parseProof(this.#channel.crypto, utf8Decode(answer) ?? '');
     if (proof instanceof LedgerError || proof.number !== this.newest) return false;
@@ -188,27 +222,27 @@ export class Handovers {
     return true;
   }
 
-  /** Whether the node may get a vote. */
+  /** Returns whether a node has all handovers and may therefore be promoted. */
   isHeldBy(node: number): boolean {
     return this.newest === null || this.#confirmed.has(node);
   }
 
-  /** Whether a leader wants to know if this node has all handovers. */
+  /** Returns whether the leader needs to ask this node if it has all handovers. */
   isToBeAsked({ id, name, votes }: Node): boolean {
     if (name === this.#channel.orderer.ordererName || this.isHeldBy(id)) return false;
-    // A voter that is leaving does not count, and may be down.
-    const isLeaving = this.#present?.before.some((voter) => voter.id === id) === true;
+    // An outgoing voter does not count and may be down.
+    const isLeaving = this.#current?.before.some((voter) => voter.id === id) === true;
     return votes ? !this.mayEnd : !isLeaving;
   }
 
-  /** Whether this orderer has done its part for the present exchange. */
+  /** Whether this orderer has stored the current change's handover, or no change is in progress. */
   get isMade(): boolean {
-    return this.#present === null || this.#stored.has(this.#present.number);
+    return this.#current === null || this.#stored.has(this.#current.number);
   }
 
   get mayEnd(): boolean {
-    if (this.#present === null) return true;
-    const { number, after, sinceMs } = this.#present;
+    if (this.#current === null) return true;
+    const { number, after, sinceMs } = this.#current;
     if (this.isForced && this.#channel.host.monotonicMs() - sinceMs >= FORCED_WAIT_MS) return true;
     const { ordererName } = this.#channel.orderer;
     const keepers = after.filter(({ id, name }) => name === ordererName || this.#confirmed.has(id));
@@ -221,16 +255,16 @@ export class Handovers {
     this.collect();
     if (nowMs < this.#lookAgainAtMs) return;
     this.#lookAgainAtMs = nowMs + LOOK_AGAIN_MS;
-    for (const exchange of this.#due) this.#make(exchange);
+    for (const change of this.#due) this.#make(change);
   }
 
-  /** Another signature has arrived. */
+  /** Called when another signature arrives. */
   collect(): void {
-    if (this.#present !== null) this.#make(this.#present);
+    if (this.#current !== null) this.#make(this.#current);
   }
 
-  /** Stores a handover if a majority of the previous voters has signed. */
-  #make({ number, before }: Exchange): void {
+  /** Stores a handover if a majority of the outgoing voters has signed. */
+  #make({ number, before }: MembershipChange): void {
     const { crypto, blocks } = this.#channel;
     if (this.#isWriting || this.#stored.has(number) || !this.mayKeep(number)) return;
     const collected = this.#cosignatures.signedBy(number, (found) => isMajority(before, found));
@@ -240,7 +274,10 @@ export class Handovers {
     this.#keep(number, utf8(proveConfig(source, blocks.blockOf(number))));
   }
 
-  /** A block is applied before its commit index reaches the disk: by a tick, or for as long as the disk stalls. */
+  /**
+   * Returns whether a handover may be stored yet. A block is applied before its commit index
+   * reaches the disk, normally by one tick but longer if the disk stalls.
+   */
   mayKeep(number: number): boolean {
     return number <= this.#channel.store.tree.committed;
   }
@@ -256,13 +293,13 @@ export class Handovers {
   }
 
   /**
-   * The first handover at or after this block; null if it is not here. One that no member has is passed over,
-   * because voters that the reader knows may have signed a later one.
+   * Returns the first handover at or after a block, or null if it is not stored here. Lost
+   * handovers are skipped, because voters that the reader knows may have signed a later one.
    */
   from(block: number): string | null {
     const { lost } = this;
-    const exchange = this.#exchanges.find((each) => each.number >= block && !lost.includes(each));
-    return exchange === undefined ? null : this.#textOf(exchange.number);
+    const change = this.#changes.find((each) => each.number >= block && !lost.includes(each));
+    return change === undefined ? null : this.#textOf(change.number);
   }
 
   #textOf(number: number): string | null {
@@ -271,8 +308,9 @@ export class Handovers {
   }
 
   /**
-   * The handovers that lead from block 0 to voters of whom a majority has signed the checkpoint: as few
-   * as possible, the oldest first. Null while one of them is still awaited from another member.
+   * Returns the shortest chain of handovers, oldest first, from the genesis block to a set of
+   * voters whose majority signed the checkpoint. Returns null while one of them is still being
+   * fetched from another member.
    */
   leadingTo(checkpoint: SignedCheckpoint, signed: readonly Signed[]): readonly string[] | null {
     const texts: string[] = [];
@@ -280,7 +318,7 @@ export class Handovers {
     while (!isMajority(votersOf(trust.config), signed)) {
       const next = this.#newestAfter(trust, checkpoint);
       if (next === null && this.isAwaiting) return null;
-      // The reader says what is missing.
+      // Return the partial chain. The reader reports what is missing.
       if (next === null) break;
       texts.push(next.text);
       trust = next.trust;
@@ -294,9 +332,12 @@ export class Handovers {
     return this.#genesis;
   }
 
-  /** The newest handover that a majority of these voters has signed, and the voters that take over with it. */
+  /**
+   * Returns the latest handover that a majority of the trusted voters signed, and the voters that
+   * it introduces.
+   */
   #newestAfter(before: Trust, { origin }: SignedCheckpoint) {
-    for (const { number } of this.#exchanges.toReversed()) {
+    for (const { number } of this.#changes.toReversed()) {
       if (number <= before.number) break;
       const text = this.#textOf(number);
       const trust = text === null ? null : handOver(this.#channel.crypto, before, text);
@@ -306,35 +347,38 @@ export class Handovers {
     return null;
   }
 
-  /** Exchanges whose handovers this orderer lacks and should have, the oldest first. */
+  /** The changes whose handovers this orderer should have but lacks, oldest first. */
   get missing(): readonly number[] {
-    // Asked for each channel twice a second, and most have never exchanged their voters.
-    if (this.#exchanges.length === 0) return NO_NUMBERS;
-    const { number: present, sinceMs = 0 } = this.#present ?? {};
-    const early = this.#channel.host.monotonicMs() - sinceMs < LATE_MS ? present : undefined;
-    return this.#exchanges.flatMap(({ number }) =>
+    // This runs twice a second per channel, and most channels have never changed their voters.
+    if (this.#changes.length === 0) return NO_NUMBERS;
+    const { number: current, sinceMs = 0 } = this.#current ?? {};
+    const early = this.#channel.host.monotonicMs() - sinceMs < LATE_MS ? current : undefined;
+    return this.#changes.flatMap(({ number }) =>
       number === early || this.#stored.has(number) || this.#lost.has(number) ? [] : number,
     );
   }
 
-  /** Whether another member may have the handover of an exchange that has ended. */
+  /** Whether another member may have a missing handover for a completed change. */
   get isAwaiting(): boolean {
     return this.missing.some(
-      (number) => number !== this.#present?.number && !this.#notFound.has(number),
+      (number) => number !== this.#current?.number && !this.#notFound.has(number),
     );
   }
 
-  /** No member that answered has the handover. */
+  /** Records that no responding member has the handover. */
   notFound(number: number): void {
     this.#notFound.add(number);
   }
 
-  /** No member has the handover. */
+  /** Records that no member has the handover. */
   giveUp(number: number): void {
-    if (number !== this.#present?.number) this.#lost.add(number);
+    if (number !== this.#current?.number) this.#lost.add(number);
   }
 
-  /** Another member's handover; false if it does not certify this exchange. */
+  /**
+   * Verifies and stores a handover from another member. Returns false if it does not certify this
+   * change.
+   */
   accept(number: number, bytes: Uint8Array): boolean {
     const { crypto, blocks } = this.#channel;
     const proof = parseProof(crypto, utf8Decode(bytes) ?? '');

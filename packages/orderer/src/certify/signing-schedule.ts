@@ -1,14 +1,19 @@
 /**
- * When this orderer signs the tree of a channel, and when it asks the others for their signatures.
+ * Decides when this orderer signs a channel's tree, and when it asks the others for their
+ * signatures.
  *
- * All voters sign the same sizes without a message about it, because the sizes follow from the
- * blocks: the first block of each window of 50 ms, each multiple of 256, each config block because
- * its voters may depend on it, and the newest block once no other follows. Once a minute the newest
- * size is signed again, so that an old checkpoint can be told from an idle channel. Invariants:
- *   - a voter signs what it has applied: it is committed and on this disk;
- *   - after a start it never signs a smaller size than before. All that it had signed was committed.
- *     So it stands in the log that the start found on the disk; or, if that is a new directory,
- *     before the config block that names it. Both have to be applied, also while more arrives.
+ * All voters sign the same tree sizes without coordinating, because the sizes follow from the
+ * blocks. They sign at the first block of each 50 ms window, at each multiple of 256, at each
+ * config block (a membership change may depend on it), and at the latest block once the channel
+ * goes idle. The latest size is signed again every minute, so that readers can tell an idle channel
+ * from a stale checkpoint.
+ *
+ * Invariants:
+ * - A voter signs only blocks that it has applied, which are committed and on its disk.
+ * - After a restart, a voter never signs a smaller size than before. Everything that it signed was
+ *   committed, so it is either in the log found on disk at startup or, for a new directory, before
+ *   the config block that adds the directory. Signing starts once both are applied, even if more
+ *   blocks are arriving.
  */
 import { type Checkpoint, formatOrigin, type Hash } from '@cairn/ledger';
 import type { Cancellable } from '@cairn/platform';
@@ -20,37 +25,37 @@ import type { CheckpointSignatures, Collected, SignedHead } from './checkpoint-s
 export interface ScheduleNeeds {
   readonly tree: ChannelTree;
   readonly cosignatures: CheckpointSignatures;
-  /** Sends a signature, or the question for theirs, to all other members. */
+  /** Sends a signed head, or a request for theirs, to all other members. */
   send(head: SignedHead): void;
 }
 
-/** Complete tiles are always signed, because a leader could let the time of the chain stand still. */
+/** Complete tiles are always signed, because a leader could stop advancing the block timestamps. */
 const SIGNED_MULTIPLE = 256;
-/** An orderer that is further behind signs nothing but the end. */
+/** An orderer that lags by more than this skips the intermediate sizes. */
 const BEHIND_MS = 1_000;
 const RENEW_MS = 60_000;
-/** A head with this time asks for that of the receiver. */
-const QUESTION = { size: 0, root: new Uint8Array(32), time: 0, signature: new Uint8Array(64) };
+/** A head with time 0 is a request for the receiver's head. */
+const HEAD_REQUEST = { size: 0, root: new Uint8Array(32), time: 0, signature: new Uint8Array(64) };
 const ASK_MS = 100;
 const ASK_LATER_MS = 1_000;
-/** Questions in quick succession, before there is more time between them. */
-const QUICK_QUESTIONS = 10;
+/** Number of requests sent at the short interval before switching to the long one. */
+const QUICK_REQUESTS = 10;
 
 export class SigningSchedule {
   readonly #channel: ChannelRecord;
   readonly #needs: ScheduleNeeds;
-  /** Hash of the block that begins the history: block 0, or the newest that recovered the channel. */
+  /** Hash of the block that starts the history: the genesis block or the latest recovery block. */
   #history: Hash;
   #timer: Cancellable | null = null;
-  /** When the newest block is signed if no other follows. */
+  /** When the latest block will be signed if no other block follows. */
   #idleAtMs = 0;
-  /** The end of the log that was on the disk. */
+  /** The end of the log as found on disk at startup. */
   readonly #found: LogPoint;
   #hasBegun = false;
   #signedAtMs = 0;
-  /** When `tick` has something to do again. */
+  /** When `tick` next has work to do. */
   #dueAtMs = 0;
-  #questions = 0;
+  #requests = 0;
   #isEnded = false;
 
   constructor(channel: ChannelRecord, needs: ScheduleNeeds) {
@@ -64,7 +69,7 @@ export class SigningSchedule {
     this.#history = history;
   }
 
-  /** A block was applied; `previousMs` is the time of the one before. */
+  /** Called when a block is applied. `previousMs` is the previous block's timestamp. */
   applied(previousMs: number): void {
     const { log, host } = this.#channel;
     const { pace } = host;
@@ -98,13 +103,16 @@ export class SigningSchedule {
     else this.#sign();
   };
 
-  /** Whether the newest size has a checkpoint. */
+  /** Whether a checkpoint exists for the current height. */
   get #isSigned(): boolean {
     const { newest } = this.#needs.cosignatures;
     return newest?.checkpoint.size === this.#channel.log.height;
   }
 
-  /** Signs all that is applied, if this orderer may; false if there is no checkpoint of it yet. */
+  /**
+   * Creates a checkpoint for all applied blocks and signs it if allowed. Returns false if the tree
+   * is incomplete.
+   */
   #sign(): boolean {
     const { log, host } = this.#channel;
     const { tree, cosignatures } = this.#needs;
@@ -116,7 +124,7 @@ export class SigningSchedule {
     const collected = this.#isSigned
       ? cosignatures.newest!
       : cosignatures.begin(checkpoint, state, nowMs);
-    this.#questions = 0;
+    this.#requests = 0;
     this.#dueAtMs = nowMs + ASK_MS;
     this.#cosign(collected);
     return true;
@@ -133,8 +141,9 @@ export class SigningSchedule {
   }
 
   /**
-   * Whether all that this orderer may have signed before is applied. If a leader has replaced the
-   * end of the log, the first entry of its term comes after all that earlier ones have committed.
+   * Returns whether everything that this orderer may have signed before is applied. If a leader has
+   * replaced the end of the log, the first entry of its term follows everything that earlier
+   * leaders committed.
    */
   #mayBegin(): boolean {
     if (this.#hasBegun) return true;
@@ -161,15 +170,15 @@ export class SigningSchedule {
     if (isMissing || nowMs - this.#signedAtMs >= RENEW_MS) this.#cosign(newest);
     const hasMajority = cosignatures.hasMajority(newest);
     if (!hasMajority) {
-      send(QUESTION);
-      this.#questions += 1;
+      send(HEAD_REQUEST);
+      this.#requests += 1;
     }
-    const isUrgent = isMissing || this.#questions < QUICK_QUESTIONS;
+    const isUrgent = isMissing || this.#requests < QUICK_REQUESTS;
     this.#dueAtMs =
       nowMs + (hasMajority && !isMissing ? RENEW_MS : isUrgent ? ASK_MS : ASK_LATER_MS);
   }
 
-  /** This orderer's newest signature, for a member that asks; null if it has none. */
+  /** This orderer's latest signed head, for members that request it, or null if there is none. */
   get newest(): SignedHead | null {
     const { newest } = this.#needs.cosignatures;
     return newest && this.#needs.cosignatures.ownOf(newest);

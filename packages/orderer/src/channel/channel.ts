@@ -1,18 +1,19 @@
 /**
- * One channel on one orderer: its inputs, the turn that follows from them, and its end.
+ * One channel on one orderer: its inputs, the turn that processes them, and its shutdown.
  *
- * All control flow lives here. An input (a message, a tick, a submission, "on disk") changes state
- * and marks the channel dirty. `runTurn` then does everything that became possible, in this order:
- * propose, send, write, apply. Its rules share one record (`record/record.ts`), and none knows the
- * channel. Nothing here waits: time, randomness, bus and disk come in through the host.
+ * All control flow lives here. An input (a message, a tick, a submission or a completed write)
+ * changes state and marks the channel dirty. `runTurn` then does all work that has become possible,
+ * in this order: propose, send, write, apply. The channel's components share one `ChannelRecord`
+ * (`record/record.ts`) and hold no reference to the channel itself. Nothing here blocks: the host
+ * provides time, randomness, the bus and the disk.
  *
- * Invariants, beside those of `replica.ts`:
- *   - an entry is applied once, in order, and only when it is committed and on this disk;
- *   - a failed channel neither votes nor acknowledges; it still serves its visible blocks;
- *   - after losing leadership this orderer proposes nothing, and refuses what was only queued as
- *     never ordered;
- *   - the ids of an applied block stay in memory until the transaction index has them on disk;
- *   - a channel is quiescent only while nothing but Raft waits for time to pass.
+ * Invariants, in addition to those in `replica.ts`:
+ * - Each entry is applied once, in order, and only after it is committed and on the local disk.
+ * - A failed channel neither votes nor acknowledges, but still serves its visible blocks.
+ * - After losing leadership, this orderer proposes nothing and rejects queued transactions as never
+ *   ordered.
+ * - The ids of an applied block stay in memory until the id index has persisted them.
+ * - A channel is quiescent only while Raft is the only component that depends on ticks.
  */
 import {
   type ChannelConfig,
@@ -75,11 +76,14 @@ import { type ChangeOutcome, type SettingsChange, SettingsChanges } from './sett
 import { TermLimit } from './term-limit.ts';
 import { UnverifiedAppends } from './unverified-appends.ts';
 
-/** The members have a turn of their own among the users that read old blocks. No user has this name. */
+/**
+ * The pseudo-user under which other members get their fair share of reads of pruned blocks. The
+ * leading space keeps it distinct from every real user name.
+ */
 const MEMBERS = ' members';
 
 export class Channel {
-  /** Whether the channel is listed for the next turn. Only `Turns` changes this. */
+  /** Whether the channel is scheduled for the next turn. Only `Turns` changes this flag. */
   isDue = false;
   readonly identity: ChannelIdentity;
   readonly damage: Damage;
@@ -107,7 +111,7 @@ export class Channel {
   readonly #settings: SettingsChanges;
   readonly #termLimit: TermLimit;
   readonly #appends: UnverifiedAppends;
-  #areOldBlocksHere = false;
+  #hasFetchedOldBlocks = false;
 
   constructor(record: ChannelRecord) {
     this.#record = record;
@@ -166,7 +170,7 @@ export class Channel {
     return this.#raft.status;
   }
 
-  /** The part of `status` that changes often; cheap. */
+  /** The frequently changing subset of `status`, which is cheap to read. */
   get standing(): RaftStanding {
     return this.#raft.standing;
   }
@@ -183,12 +187,17 @@ export class Channel {
     return this.leadership.leaderName;
   }
 
-  /** Raft's id of this orderer, `UNNAMED` while no applied configuration has named its directory. */
+  /**
+   * This orderer's Raft id, or `UNNAMED` until an applied configuration lists its data directory.
+   */
   get nodeId(): MemberId {
     return this.#raft.id;
   }
 
-  /** Whether this member waits for an invitation by a leader, which never sends one to a removed orderer. */
+  /**
+   * Whether this member is waiting for the leader's invitation. Leaders never invite a removed
+   * orderer.
+   */
   get awaitsInvitation(): boolean {
     const { isNamed, isOutdated, isInMembers } = this.membership;
     if (isOutdated || !isInMembers) return false;
@@ -200,7 +209,10 @@ export class Channel {
     return this.#record.log.height;
   }
 
-  /** With blocks that other members have on disk, and this one not yet: an earlier leader may have given their receipts. */
+  /**
+   * The height including committed blocks that are on other members' disks but not yet on this one.
+   * A previous leader may already have issued receipts for those blocks.
+   */
   get committedHeight(): number {
     const { log } = this.#record;
     const newest = log.pointAt(this.#raft.commit) ?? log.newest;
@@ -215,7 +227,7 @@ export class Channel {
     return this.#record.log.config;
   }
 
-  /** Reads every committed record once. */
+  /** Reads every committed record once to detect corruption. */
   scrub(): Generator<ScrubStep, void> {
     return this.#record.store.scrub();
   }
@@ -232,7 +244,7 @@ export class Channel {
 
   // Inputs.
 
-  /** Starts with a pre-vote instead of waiting for an election timeout. */
+  /** Starts the channel with an immediate pre-vote instead of waiting for an election timeout. */
   start(): void {
     this.membership.confirmSoon();
     const forked = this.#forks.problemOnDisk;
@@ -258,15 +270,17 @@ export class Channel {
     this.submissions.sweep(nowMs);
     if (this.isLeader) this.#record.leaderProof.askAgain();
     this.visible.sweep(nowMs);
-    this.#carryOnIfDue(nowMs);
+    this.#scheduleTurnIfNeeded(nowMs);
     if (this.#isIdle) this.quiescence.begin(this.#raft.quietTicks);
   }
 
   readonly #sendHeartbeat = (to: MemberId, commit: Index): void =>
     this.#host.sendHeartbeat(to, commit);
 
-  /** Sends at once the messages that need no write; everything else needs a turn. */
-  #carryOnIfDue(nowMs: number): void {
+  /**
+   * Sends messages that need no disk write immediately, and schedules a turn for any other work.
+   */
+  #scheduleTurnIfNeeded(nowMs: number): void {
     if (this.#isFailed()) return;
     if (this.#raft.hasOnlyMessages) {
       for (const message of this.#raft.takeMessages()) this.#host.send(message);
@@ -274,7 +288,10 @@ export class Channel {
     if (this.#hasWork(nowMs)) this.#host.markDirty();
   }
 
-  /** Handles what only shows that its sender is active; false: `receive` has to handle it. */
+  /**
+   * Fast path for heartbeats that only show that the sender is alive. Returns false if the
+   * heartbeat must go through `receive` instead.
+   */
   hearQuietHeartbeat(from: MemberId, heartbeat: Heartbeat): boolean {
     if (!this.takesPart) return false;
     if (heartbeat.type === 'heartbeat') {
@@ -284,7 +301,7 @@ export class Channel {
         heartbeat.commit as Index,
       );
       if (!isQuiet) return false;
-      // The election timeout starts again with this heartbeat.
+      // This heartbeat resets the election timeout.
       this.quiescence.takeMissedTicks();
       if (this.quiescence.isQuiescent) this.quiescence.begin(this.#raft.quietTicks);
     } else if (heartbeat.probe !== 0) return false;
@@ -293,16 +310,20 @@ export class Channel {
     return true;
   }
 
-  /** Why no honest member can have sent this message; null if one can. Checked before everything else. */
+  /**
+   * Returns the reason why no honest member could have sent this message, or null if the message is
+   * plausible. This check runs before any other processing.
+   */
   faultOf(message: Message): MessageFault | null {
     return faultOf(message, this.#raft, this.#termLimit.for(message));
   }
 
-  /** A message from an authenticated member. */
+  /** Handles a message from an authenticated member. */
   receive(message: Message): void {
-    // Until a message of one of them arrives, every member may have stopped, and this one serves its blocks.
+    // A failed replica serves shared reads until it hears from a live peer, because until then
+    // every other member may have stopped too.
     if (this.#record.state === 'failed') return this.#host.leaveSharedEndpoints();
-    // Without disk space the message counts as lost: its sender repeats it.
+    // When the disk is full, drop the message. The sender will retransmit it.
     if (this.#host.diskReserve.isSpent) return;
     if (message.type === 'append' && this.#appends.isHeld(message, this.#stepLater)) return;
     this.#step(message);
@@ -324,17 +345,23 @@ export class Channel {
       this.#host.keepEvidence(reason, evidence);
       this.fail({ code: reason, message: `Block refused: ${outcome.message}.` });
     }
-    this.#carryOnIfDue(nowMs);
+    this.#scheduleTurnIfNeeded(nowMs);
   }
 
-  /** An orderer wants its data directory to become a node. Only a leader can propose one. */
+  /**
+   * Handles an orderer's request to add its data directory as a node. Only the leader can propose
+   * this.
+   */
   receiveJoinRequest(from: string, request: JoinRequest): void {
     if (!this.isLeader) return;
     this.#joining.received(from, request);
     this.#host.markDirty();
   }
 
-  /** Another orderer reports a removal of this one. If a leader is known, only the log counts. */
+  /**
+   * Handles another orderer's report that this orderer was removed. The report is ignored while a
+   * leader is known, because the log is then authoritative.
+   */
   toldOfRemoval(from: string, block: number): void {
     const isWaiting =
       this.#record.state === 'failed' ? this.awaitsInvitation : this.leaderName === null;
@@ -344,7 +371,7 @@ export class Channel {
     this.#host.standingChanged();
   }
 
-  /** A member asks for this orderer's commit point, or answers with its own. */
+  /** Handles a member's request for this orderer's commit point, or its reply to such a request. */
   receiveCommitNotice(from: MemberId, notice: CommitNotice): void {
     if (this.#record.state === 'failed') return;
     const number = this.#forks.receive(from, notice);
@@ -354,18 +381,19 @@ export class Channel {
   }
 
   /**
-   * A member needs a block that has left this disk. Raft sends it nothing more until the block is here, and asks again at
-   * each heartbeat. It is told in the next turn, because it may be in the middle of a step.
+   * Fetches a pruned block that another member needs. Raft sends that member nothing more until the
+   * block is available, and asks again on each heartbeat. Raft is notified in the next turn because
+   * it may be in the middle of a step.
    */
   bringForMember(number: number): void {
     const done = (isFound: boolean): void => {
-      this.#areOldBlocksHere ||= isFound;
+      this.#hasFetchedOldBlocks ||= isFound;
       if (isFound) this.#host.markDirty();
     };
     this.old.bring(number, done, { user: MEMBERS });
   }
 
-  /** All writes up to `seq` are on disk. */
+  /** Called when all writes up to `seq` are on disk. */
   persisted(seq: number, hard: HardState | null): void {
     this.#replica.persisted(seq, hard);
     if (this.#record.state !== 'failed') {
@@ -377,7 +405,7 @@ export class Channel {
     this.#host.markDirty();
   }
 
-  /** The staged batch of the transaction index is on disk. */
+  /** Called when the staged batch of the id index is on disk. */
   indexed(): void {
     const { ids, backlog } = this.#record;
     for (const block of backlog.staged(this.#host.monotonicMs())) ids.remove(block);
@@ -396,7 +424,10 @@ export class Channel {
     this.#host.markDirty();
   }
 
-  /** Leader only: tells whether a majority still follows it, before an answer that only the one leader can give. */
+  /**
+   * Runs a quorum check to confirm that this orderer is still the leader. Call this on the leader
+   * before giving an answer that must be linearizable.
+   */
   proveLeadership(done: Proved): void {
     this.#record.leaderProof.whenProved(done);
     this.#host.markDirty();
@@ -409,7 +440,10 @@ export class Channel {
     this.#settings.receive(change, reply);
   }
 
-  /** Whether this orderer follows and acknowledges: the channel has not failed, and its disk can be written. */
+  /**
+   * Whether this orderer can replicate and acknowledge: the channel has not failed and the disk is
+   * writable.
+   */
   get takesPart(): boolean {
     return this.#record.state !== 'failed' && !this.#host.diskReserve.isSpent;
   }
@@ -430,13 +464,16 @@ export class Channel {
 
   // The turn.
 
-  /** Does everything that is possible now. The host merges the writes of all channels into one transaction. */
+  /**
+   * Does all work that is currently possible. The host merges the writes of all channels into one
+   * disk transaction.
+   */
   runTurn(): void {
     if (this.#record.state === 'failed') return;
     this.quiescence.wake(this.#raft);
     this.leadership.beginWhatIsDue();
-    if (this.#areOldBlocksHere) this.#raft.readable();
-    this.#areOldBlocksHere = false;
+    if (this.#hasFetchedOldBlocks) this.#raft.readable();
+    this.#hasFetchedOldBlocks = false;
     for (;;) {
       if (this.#mayPropose) {
         const isHandedOver = this.#proposer.isLeaving && this.leadership.transferToAny();
@@ -446,7 +483,7 @@ export class Channel {
       if (this.#isCommitWanted) this.#raft.persistCommit();
       if (this.isLeader) this.#record.leaderProof.prove();
       if (!this.#raft.hasEffects()) break;
-      this.#carryOut(this.#raft.take());
+      this.#runEffects(this.#raft.take());
       if (this.#isFailed()) return;
     }
     this.#writeIndexIfDue();
@@ -455,7 +492,10 @@ export class Channel {
     this.certification.advance();
   }
 
-  /** Whether a turn would do anything. Cheap, because every tick and heartbeat of an idle channel asks. */
+  /**
+   * Returns whether a turn would do anything. This must be cheap, because it runs on every tick and
+   * heartbeat of an idle channel.
+   */
   #hasWork(nowMs: number): boolean {
     return (
       this.#raft.hasEffects() ||
@@ -467,13 +507,16 @@ export class Channel {
     );
   }
 
-  /** Whether a reader waits for a committed block that the commit index on this disk does not cover yet. */
+  /**
+   * Whether a reader is waiting for a committed block that the persisted commit index does not
+   * cover yet.
+   */
   get #isCommitWanted(): boolean {
     if (!this.#replica.isCommitBehind) return false;
     return this.certification.isWanted || this.visible.isWantedBelow(this.height);
   }
 
-  /** Whether nothing but Raft waits for time to pass. */
+  /** Whether Raft is the only component that needs ticks. */
   get #isIdle(): boolean {
     return (
       !this.#replica.isCommitBehind &&
@@ -491,20 +534,23 @@ export class Channel {
     );
   }
 
-  /** A method, because the type checker does not see that `#carryOut` may change the state. */
+  /** This is a method so that TypeScript does not narrow the state across calls to `#runEffects`. */
   #isFailed(): boolean {
     return this.#record.state === 'failed';
   }
 
-  #carryOut(effects: Effects): void {
-    for (const event of effects.events) this.#notice(event);
+  #runEffects(effects: Effects): void {
+    for (const event of effects.events) this.#handleRaftEvent(event);
     for (const message of effects.send) this.#host.send(message);
     if (effects.write !== null) this.#replica.write(effects.write);
     if (effects.afterWrite.length > 0) this.#replica.sendAfterWrite(effects.afterWrite);
     if (effects.commit.length > 0) this.#apply(effects.commit);
   }
 
-  /** `handOut` of Raft's log returns only entries that are committed and on this disk. */
+  /**
+   * Applies entries. Raft's `handOut` returns only entries that are committed and on the local
+   * disk.
+   */
   #apply(entries: readonly Entry[]): void {
     const { backlog, blocks } = this.#record;
     const nowMs = this.#host.monotonicMs();
@@ -519,7 +565,8 @@ export class Channel {
           this.#applyConfig(state.config, before, index);
           this.#host.standingChanged();
         } else {
-          // A settings block can be dated like block 0, long before the data began to grow.
+          // Only data blocks count towards disk growth. A config block can have the timestamp of
+          // the genesis block, long before the data began to grow.
           this.#host.diskGrowth.committed(block.header.timestampMs, block.bytes.length);
         }
         if (this.#raft.isLeader) this.#host.publishEvent(blocks.eventOf(block));
@@ -541,19 +588,19 @@ export class Channel {
     this.membership.applied(config, index);
   }
 
-  /** Writes a batch of the transaction index together with a commit index that covers it. */
+  /** Writes a batch of the id index together with a commit index that covers the batch. */
   #writeIndexIfDue(): void {
     const { backlog } = this.#record;
     if (!backlog.isDue(this.#host.monotonicMs())) return;
     if (this.#replica.isCommitBehind) {
       this.#raft.persistCommit();
-      if (this.#raft.hasEffects()) this.#carryOut(this.#raft.take());
+      if (this.#raft.hasEffects()) this.#runEffects(this.#raft.take());
     }
     const batch = backlog.stage(this.#host.crypto);
     this.#replica.writeIndex({ ...batch, roots: this.certification.tree.stage(batch.mark) });
   }
 
-  #notice(event: RaftEvent): void {
+  #handleRaftEvent(event: RaftEvent): void {
     this.leadership.notice(event);
     if (event.type === 'leader' && event.to !== NO_MEMBER) {
       this.membership.leaderKnown();
@@ -568,22 +615,22 @@ export class Channel {
     this.#host.leadershipChanged(false);
   }
 
-  /** Called at each tick of a stall of the disk and once after it. */
+  /** Called on every tick while the disk is stalled, and once after it recovers. */
   diskStalled(isStalled: boolean): void {
     if (this.#record.state === 'failed') return;
     this.leadership.diskStalled(isStalled);
     if (isStalled && !this.isLeader) this.submissions.endAll('NOT_LEADER');
   }
 
-  // Ends.
+  // Shutdown.
 
-  /** Starts to hand leadership over; true once this orderer does not lead. */
+  /** Starts a leadership transfer. Returns true once this orderer has no leadership to transfer. */
   prepareToStop(): boolean {
     if (this.#record.state === 'active') this.#record.state = 'stopping';
     return !this.isLeader || !this.leadership.transferToAny();
   }
 
-  /** Ends everything but reads of visible blocks. */
+  /** Ends all pending requests. Visible blocks can still be read afterwards. */
   endAll(code: StoppedCode | 'STOPPING' = 'STOPPING'): void {
     this.#proposer.stop();
     this.#settings.end();
@@ -592,23 +639,26 @@ export class Channel {
     this.certification.end();
   }
 
-  /** Stops the channel on this orderer: no votes, no acknowledgements; it still serves its blocks. */
+  /**
+   * Stops the channel on this orderer. It stops voting and acknowledging, but still serves its
+   * blocks.
+   */
   fail(problem: ChannelProblem): void {
     if (this.#record.state === 'failed') return;
     this.#record.problem = problem;
     this.#host.logger.error({ code: problem.code }, problem.message);
-    this.#endHere(this.#stoppedCode);
+    this.#shutDown(this.#stoppedCode);
     if (problem.code === 'CHANNEL_FORKED') this.#host.leaveSharedEndpoints();
   }
 
-  /** This orderer is about to delete the channel. */
+  /** Stops the channel before this orderer deletes it. */
   leave(): void {
     if (this.#record.state === 'failed') return;
     this.#host.logger.info({ term: this.#raft.term }, `This orderer leaves channel ${this.name}`);
-    this.#endHere('STOPPING');
+    this.#shutDown('STOPPING');
   }
 
-  #endHere(code: StoppedCode | 'STOPPING'): void {
+  #shutDown(code: StoppedCode | 'STOPPING'): void {
     this.#record.state = 'failed';
     this.endAll(code);
     this.#host.leadershipChanged(false);

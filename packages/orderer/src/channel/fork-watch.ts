@@ -1,12 +1,15 @@
 /**
- * Detects that this orderer has committed another history than the channel's majority.
+ * Detects a fork: this orderer has committed a different history than the majority of the channel.
  *
- * A leader's log holds everything that is committed. So an append that contradicts a committed entry
- * shows a fork, or a broken or hostile sender, and one message does not show which. The append is
- * dropped, and every voter is asked for its commit point. Invariants:
- *   - the channel stops here only if a majority of voters, each for itself, contradicts this orderer;
- *   - the fork is recorded on disk: a restart does not bring the channel back (`start`).
- * The majority's side never stops for a fork: a minority's committed entries cannot elect a leader.
+ * A leader's log contains every committed entry. An append that contradicts a committed entry
+ * therefore indicates either a fork or a faulty or malicious sender, and a single message cannot
+ * distinguish the two. The append is dropped, and every voter is asked for its commit point.
+ *
+ * Invariants:
+ * - The channel stops only if a majority of voters independently contradicts this orderer.
+ * - The fork is recorded on disk, so the channel stays stopped after a restart (see `start`).
+ *
+ * The majority side never stops because of a fork, since a minority cannot elect a leader.
  */
 import { equalBytes } from '@cairn/ledger';
 import { type MemberId, toIndex } from '@cairn/raft';
@@ -15,7 +18,7 @@ import type { CommitNotice, CommittedPoint } from '../frames/index.ts';
 import type { ChannelProblem } from '../record/problem.ts';
 import type { ChannelRecord } from '../record/record.ts';
 
-/** Minimum time between questions, because a leader repeats its append with every heartbeat. */
+/** Minimum interval between queries. The leader retransmits its append on every heartbeat. */
 const ASK_EVERY_MS = 200;
 
 export class ForkWatch {
@@ -28,13 +31,15 @@ export class ForkWatch {
     this.#channel = channel;
   }
 
-  /** The fork on disk for which the channel must not start again; null if there is none. */
+  /**
+   * The fork recorded on disk that prevents the channel from starting, or null if there is none.
+   */
   get problemOnDisk(): ChannelProblem | null {
     const number = this.#channel.store.forkedAt();
     return number === null ? null : forkedAt(number);
   }
 
-  /** The leader's append contradicts what is committed here. */
+  /** Called when the leader's append contradicts a locally committed entry. */
   suspect(conflict: Conflict): void {
     const { raft, host } = this.#channel;
     this.#conflict = conflict;
@@ -48,8 +53,8 @@ export class ForkWatch {
   }
 
   /**
-   * A member asks what is committed here, or answers that question. Returns the number from which on a majority has other
-   * blocks, once that is known.
+   * Handles a member's query for the local commit point, or its reply to our query. Once a majority
+   * is known to disagree, returns the number of the first block that differs.
    */
   receive(from: MemberId, notice: CommitNotice): number | null {
     if (notice.kind === 'question') {
@@ -57,10 +62,10 @@ export class ForkWatch {
       this.#channel.host.sendCommitNotice(from, answer);
       return null;
     }
-    return this.#conflict === null ? null : this.#judge(from, notice, this.#conflict);
+    return this.#conflict === null ? null : this.#recordAnswer(from, notice, this.#conflict);
   }
 
-  #judge(from: MemberId, theirs: CommittedPoint, conflict: Conflict): number | null {
+  #recordAnswer(from: MemberId, theirs: CommittedPoint, conflict: Conflict): number | null {
     if (theirs.index > this.#channel.log.base.index) return null;
     const own = this.#pointAt(theirs.index);
     if (own.term === theirs.term && equalBytes(own.hash, theirs.hash)) {
@@ -87,7 +92,7 @@ export class ForkWatch {
     return [voters, outgoing];
   }
 
-  /** Keeps two blocks that contradict each other. Throws if that of this orderer is damaged. */
+  /** Saves the two conflicting blocks as evidence. Throws if the local block is damaged. */
   keepEvidence(number: number): void {
     const { blocks, host } = this.#channel;
     const keep = (block: Uint8Array): void => host.keepEvidence('CHANNEL_FORKED', block);
@@ -97,7 +102,7 @@ export class ForkWatch {
     });
   }
 
-  /** The newest committed point at or below a log index. */
+  /** Returns the latest committed point at or below a log index. */
   #pointAt(index: number): CommittedPoint {
     const { raft, log, blocks } = this.#channel;
     const { base } = log;

@@ -1,19 +1,22 @@
 /**
- * Founding: how a channel is created in this data directory, and how it is deleted. Administrators
- * do this by commands, never by settings.
+ * Creates and deletes channels in this data directory. Both are triggered by an administrator's
+ * command, never by the orderer's configuration.
  *
- * Creation has two steps. Step 1 stores block 0 on every member: the channel is *prepared*, and
- * inactive. Step 2 begins it. No member begins before all are prepared. So a member without the
- * channel has lost its data if another member has begun. It must not begin again, because it no
- * longer knows what it promised.
+ * Creation has two phases. The first stores the genesis block on every member, which leaves the
+ * channel *prepared* but inactive. The second starts the channel. No member starts until all are
+ * prepared, so if any member has started, a member without the channel must have lost its data.
+ * That member must not start from the genesis block again, because it has forgotten its votes and
+ * acknowledgements.
  *
- * - An orderer never creates block 0. It begins a channel that is not prepared on its disk only
- *   if the channel's leader invites it (`peers/invitations.ts`): as a node without a vote, in a
- *   data directory that no configuration names. `invited-channels.ts` says which invitations are believed.
- * - Steps of one channel run one after the other; each is answered when it is durable, and can be repeated.
- * - An orderer that has left a channel no longer knows what it promised there. If it is invited
- *   again, its data gets a new number (`store.ts`), and no vote until a configuration names that
- *   number.
+ * - An orderer never creates a genesis block. It starts a channel that is not prepared on its disk
+ *   only when the leader invites it (`peers/invitations.ts`), and then as a non-voting node whose
+ *   data directory is in no configuration. `invited-channels.ts` decides which invitations to
+ *   accept.
+ * - The steps for one channel run sequentially. Each is idempotent and is answered once it is
+ *   durable.
+ * - An orderer that leaves a channel forgets its votes and acknowledgements there. If it is invited
+ *   again, its data gets a new directory number (`store.ts`) and cannot vote until a configuration
+ *   lists that number.
  */
 import {
   type Approval,
@@ -40,14 +43,17 @@ import { InvitedChannels, type InvitedNeeds } from './invited-channels.ts';
 import { otherKeyIn } from './membership.ts';
 
 export interface FoundingNeeds extends InvitedNeeds {
-  /** Channels created before this time may have been here, and must not begin anew; null: nothing was lost. */
+  /**
+   * When this orderer lost data, or null if it never did. Channels created before this time may
+   * have existed here and must not be bootstrapped again.
+   */
   readonly dataLostMs: number | null;
-  /** Code of the problem that keeps a channel from working here, if there is one. */
+  /** Returns the code of the problem that keeps a channel from running here, if there is one. */
   readonly problemOf: (channel: string) => string | undefined;
-  /** Creates the channel on this disk and opens it; calls `done` once the channel takes part. */
+  /** Creates the channel on disk and opens it. Calls `done` once the channel is running. */
   readonly begin: (genesis: Genesis, done: () => void) => void;
   readonly open: (store: ChannelStore) => void;
-  /** Stops the channel here; calls `done` once nothing reads or writes it. */
+  /** Stops the channel on this orderer. Calls `done` once all reads and writes have finished. */
   readonly end: (channel: string, done: () => void) => void;
 }
 
@@ -57,9 +63,9 @@ export interface StepRefusal {
 }
 
 export interface EndedLedger {
-  /** In hex. */
+  /** The channel id in hex. */
   readonly channelId: string;
-  /** Of this orderer's own settings with `removed`, sorted by key. */
+  /** Approvals of this orderer's current settings with `removed` set, sorted by key. */
   readonly approvals: readonly Approval[];
 }
 
@@ -69,7 +75,7 @@ const ignore = (): void => {};
 
 export class Founding {
   readonly #needs: FoundingNeeds;
-  /** Channels with a step under way, each with the steps that wait for its end. */
+  /** Maps each channel with a step in progress to the steps queued behind it. */
   readonly #busy = new Map<string, (() => void)[]>();
   readonly #invited: InvitedChannels;
 
@@ -86,13 +92,17 @@ export class Founding {
     return [...this.#needs.store.prepared().keys()];
   }
 
-  #standing(channel: string): JoinReply {
+  #statusOf(channel: string): JoinReply {
     const { store, identity } = this.#needs;
     const open = this.#needs.channel(channel);
     const { ordererName: orderer, publicKey: key, directory } = identity;
     const left = store.left().filter(({ name }) => name === channel);
     const known = {
-      ...({ status: 200, orderer, key, directory, channel } as const),
+      status: 200 as const,
+      orderer,
+      key,
+      directory,
+      channel,
       channels: store.channels().length + store.prepared().size,
       removed: open?.membership.isChannelRemoved === true,
       left: left.map(({ channelId }) => toHex(channelId)),
@@ -111,14 +121,15 @@ export class Founding {
     return { ...known, state: 'prepared', height: null, ...identityOf(channelId, genesis) };
   }
 
-  /** Answers once no step of the channel is under way. */
+  /** Reports the channel's state once no step is in progress for it. */
   ask(channel: string, done: (outcome: StepOutcome) => void): void {
-    this.step(channel, done, (end) => end(this.#standing(channel)));
+    this.step(channel, done, (end) => end(this.#statusOf(channel)));
   }
 
   /**
-   * Step 1. `instead` is the id of the prepared channel that this one replaces, null for none. So
-   * if two administrators create a channel of the same name at the same time, one is refused.
+   * Phase 1: stores the genesis block. `instead` is the id of the prepared channel to replace, or
+   * null if there is none. This compare-and-swap ensures that when two administrators create a
+   * channel with the same name concurrently, one of them is rejected.
    */
   prepare(bytes: Uint8Array, instead: string | null, done: (outcome: StepOutcome) => void): void {
     const { crypto, identity, store, dataLostMs } = this.#needs;
@@ -134,37 +145,43 @@ export class Founding {
       return done({ code: 'NOT_ALLOWED', message });
     }
     this.step(name, done, (end) => {
-      const standing = this.#standing(name);
+      const standing = this.#statusOf(name);
       if (standing.channelId === toHex(genesis.block.hash)) end(standing);
       else if (store.hasLeft(genesis.block.hash)) end(hasLeft(standing));
       else if (standing.state === 'active' || standing.channelId !== instead) end(exists(standing));
-      else store.prepareChannel(toCreate(genesis), () => end(this.#standing(name)));
+      else store.prepareChannel(toCreate(genesis), () => end(this.#statusOf(name)));
     });
   }
 
-  /** Step 2. The answer's state says whether the channel takes part: it does not if it was not prepared. */
+  /**
+   * Phase 2: starts the channel if it was prepared. The `state` in the reply shows whether it
+   * started.
+   */
   begin(name: string, channelId: string, done: (outcome: StepOutcome) => void): void {
     this.step(name, done, (end) => {
       const prepared = this.#needs.store.prepared().get(name);
-      const answer = (): void => end(this.#standing(name));
+      const answer = (): void => end(this.#statusOf(name));
       if (prepared === undefined || !equalBytes(prepared.channelId, fromHex(channelId))) answer();
       else this.#needs.begin(this.#genesisOf(prepared), answer);
     });
   }
 
-  /** Deletes a channel here that does not need this orderer's blocks. */
+  /** Deletes the local copy of a channel, unless the channel still needs this orderer's blocks. */
   leave(name: string, ended: EndedLedger | null, done: (outcome: StepOutcome) => void): void {
     const { store, end: stop } = this.#needs;
     this.step(name, done, (end) => {
       const held = store.channels().find((place) => place.name === name);
-      if (held === undefined) return end(this.#standing(name));
+      if (held === undefined) return end(this.#statusOf(name));
       const message = this.#whyNeeded(name, ended);
       if (message !== null) return end({ code: 'STILL_A_MEMBER', message });
-      stop(name, () => store.leaveChannel(held.channelId, () => end(this.#standing(name))));
+      stop(name, () => store.leaveChannel(held.channelId, () => end(this.#statusOf(name))));
     });
   }
 
-  /** Null if this orderer's data is not needed. `ended`: an administrator says that it is over. */
+  /**
+   * Returns why this orderer's data is still needed, or null if it can be deleted. `ended` is an
+   * administrator's statement that the channel was removed.
+   */
   #whyNeeded(name: string, ended: EndedLedger | null): string | null {
     const channel = this.#needs.channel(name);
     if (channel === undefined) return UNOPENED;
@@ -174,9 +191,9 @@ export class Founding {
   }
 
   /**
-   * Makes this orderer join again as a new node, because its data of the channel is unusable. An
-   * older copy keeps its blocks; damaged data is deleted and fetched again from the channel's
-   * leader. Not before the leader has shown that it can send them all: the damaged copy may be the last.
+   * Rejoins the channel as a new node because the local data is unusable. A stale copy keeps its
+   * blocks. Damaged data is deleted and fetched again from the leader, but only after the leader
+   * has shown that it can send every block, because the damaged copy may be the last one.
    */
   renew(name: string, leader: string): void {
     const { store, end: stop, problemOf } = this.#needs;
@@ -188,7 +205,7 @@ export class Founding {
         return this.renumber(name, channelId, () => null, finish);
       }
       this.#needs.fetchBlock({ orderer: leader, channel: name, number: OLD_BLOCK }, (answer) => {
-        if (answer === null || !this.#hasAll(answer)) return finish();
+        if (answer === null || !this.#canServeAllBlocks(answer)) return finish();
         stop(name, () =>
           store.leaveChannel(channelId, () => {
             finish();
@@ -199,16 +216,20 @@ export class Founding {
     });
   }
 
-  /** Whether an orderer that was asked for `OLD_BLOCK` answers so has all blocks. Other refusals say nothing of them. */
-  #hasAll(answer: Uint8Array): boolean {
+  /**
+   * Returns whether a reply to a request for `OLD_BLOCK` shows that the sender can serve every
+   * block. Errors other than BLOCK_NOT_FOUND prove nothing.
+   */
+  #canServeAllBlocks(answer: Uint8Array): boolean {
     if (refusedWith(answer) === 'BLOCK_NOT_FOUND') return true;
     const block = decodeBlock(this.#needs.crypto, answer);
     return !(block instanceof LedgerError) && block.header.number === OLD_BLOCK;
   }
 
   /**
-   * Gives this orderer's data of a channel another number, because the votes under the present one no
-   * longer count. Writes what `updateFor` returns before the channel opens again.
+   * Assigns a new directory number to this orderer's data of a channel, because votes cast under
+   * the current number must stop counting. Writes the update that `updateFor` returns before
+   * reopening the channel.
    */
   renumber(
     name: string,
@@ -231,7 +252,10 @@ export class Founding {
     );
   }
 
-  /** A member that sends Raft messages has begun, which proves that all members were prepared. */
+  /**
+   * Starts a prepared channel on a Raft message from one of its members. The sender has started,
+   * which proves that all members were prepared.
+   */
   heardOf(from: Pick<Member, 'key'> & { readonly name: string }, channelId: Uint8Array): void {
     for (const prepared of this.#needs.store.prepared().values()) {
       if (!equalBytes(prepared.channelId, channelId)) continue;
@@ -243,15 +267,18 @@ export class Founding {
     }
   }
 
-  /** An administrator adds this orderer to a channel: its leader will invite it. */
+  /**
+   * Records that an administrator is adding this orderer to a channel, so an invitation will
+   * follow.
+   */
   expect(channel: string, channelId: string, done: (outcome: StepOutcome) => void): void {
     this.#invited.expect(channelId);
     this.ask(channel, done);
   }
 
   /**
-   * The leader of a channel that is not here asks this orderer to become a node of it. `isCredible`:
-   * nothing here speaks against it that `orderer` has sent the invitation.
+   * Handles an invitation from the leader of a channel that is not on this disk. `isCredible` is
+   * true if nothing known locally casts doubt on `orderer` being the sender.
    */
   invited(orderer: string, channel: string, channelId: Uint8Array, isCredible: boolean): void {
     const { store, begin } = this.#needs;
@@ -270,7 +297,10 @@ export class Founding {
     return orThrow(decodeGenesis(this.#needs.crypto, genesis));
   }
 
-  /** Runs `work` when no other step of the channel is under way; `done` gets what it ends with. */
+  /**
+   * Runs `work` once no other step is in progress for the channel, and passes its outcome to
+   * `done`.
+   */
   step<Outcome>(
     name: string,
     done: (outcome: Outcome) => void,
@@ -291,7 +321,9 @@ export class Founding {
   }
 }
 
-/** One of those that leave the disks first. A channel without it has all its blocks there. */
+/**
+ * One of the first blocks to be pruned. A channel that is too short to have it has pruned nothing.
+ */
 const OLD_BLOCK = 128;
 
 const UNOPENED =
@@ -306,7 +338,10 @@ const identityOf = (channelId: Uint8Array, genesis: Uint8Array | null) => ({
   genesis: genesis === null ? null : toBase64(genesis),
 });
 
-/** Why this orderer may not found the channel; null if block 0 names it, its key and its data. */
+/**
+ * Returns why this orderer may not bootstrap the channel, or null if the genesis block lists its
+ * name, key and data directory.
+ */
 function whyNotNamed(own: Identity, { config }: Genesis): string | null {
   const { ordererName, publicKey } = own;
   const { channel, members } = config;
@@ -344,11 +379,12 @@ function exists({ orderer, channel, state, channelId }: JoinReply): StepRefusal 
 }
 
 /**
- * Why the data of a ledger must stay that has ended without this orderer, as a sentence; null if it may be deleted.
+ * Returns why the data of a channel that was removed without this orderer's knowledge must be kept,
+ * or null if it may be deleted.
  *
- * An orderer that was restored from an older copy may hold a channel that its members have removed
- * since. No member is left that could tell it. An administrator does, with the signatures that a
- * removal needs; a majority of voters that answers proves that the ledger has not ended.
+ * An orderer restored from an old backup may hold a channel that has since been removed, with no
+ * member left to report that. An administrator reports it instead, with the approvals that a
+ * removal requires. If a majority of voters is still responding, the channel has not been removed.
  */
 function whyNotEnded(
   crypto: Crypto,

@@ -1,9 +1,9 @@
 /**
- * Decides whether an invitation to a channel that is not on this disk is believed.
+ * Decides whether to accept an invitation to a channel that is not on this disk.
  *
- * An invitation needs a confirmation: an administrator has announced the channel, or another voter names
- * this orderer. The word of a credible sender is enough if the directory is new or has held the channel
- * before.
+ * An invitation needs confirmation: either an administrator has announced the channel, or a second
+ * voter lists this orderer as a member. A credible sender needs no confirmation if the data
+ * directory is new or has held the channel before.
  */
 import {
   type ChannelConfig,
@@ -22,14 +22,14 @@ import type { Store } from '@cairn/store';
 import type { Identity } from '../record/record.ts';
 import type { Channel } from './channel.ts';
 
-/** Channels to which one orderer may invite this one before they name its data directory. */
+/** Maximum number of channels per inviting orderer that do not list this data directory yet. */
 export const INVITED_MAX = 16;
 const EXPECTED_MAX = 1_000;
 
 export interface BlockSource {
   readonly orderer: string;
   readonly channel: string;
-  /** `config`: the newest config block. A tile has the hashes of many. */
+  /** A block number, `config` for the latest config block, or a tile of block hashes. */
   readonly number: number | 'config' | `tile/${string}`;
 }
 
@@ -42,19 +42,19 @@ export interface InvitedNeeds {
 }
 
 interface Invitation {
-  /** Who claims to lead the channel. */
+  /** The orderer that claims to lead the channel. */
   readonly orderer: string;
   readonly channel: string;
   readonly channelId: Uint8Array;
-  /** Nothing here speaks against it that `orderer` has sent it. */
+  /** True if nothing known locally casts doubt on `orderer` being the sender. */
   readonly isCredible: boolean;
 }
 
 export class InvitedChannels {
   readonly #needs: InvitedNeeds;
-  /** By channel, the orderer whose invitation is being judged, or was believed. */
+  /** Maps each channel to the orderer whose invitation is being checked or was accepted. */
   readonly #invitedBy = new Map<string, string>();
-  /** Ids of channels, in hex, that administrators have announced. */
+  /** Hex ids of the channels that administrators have announced. */
   readonly #expected = new Set<string>();
 
   constructor(needs: InvitedNeeds) {
@@ -70,7 +70,7 @@ export class InvitedChannels {
     return this.#waitingFor(orderer) < INVITED_MAX;
   }
 
-  /** Calls `done` with block 0 of the channel, or with null if the invitation is not believed. */
+  /** Calls `done` with the channel's genesis block, or with null if the invitation is rejected. */
   judge(invitation: Invitation, done: (genesis: Genesis | null) => void): void {
     const { orderer, channel, channelId, isCredible } = invitation;
     const { store } = this.#needs;
@@ -98,16 +98,16 @@ export class InvitedChannels {
     const { crypto, fetchBlock } = this.#needs;
     fetchBlock(from, (bytes) => {
       const genesis = bytes === null ? null : decodeGenesis(crypto, bytes);
-      const isIt =
+      const isExpected =
         genesis !== null &&
         !(genesis instanceof LedgerError) &&
         genesis.config.channel === from.channel &&
         equalBytes(genesis.block.hash, channelId);
-      done(isIt ? genesis : null);
+      done(isExpected ? genesis : null);
     });
   }
 
-  /** Whether another voter than `from`, who claims to lead, says that this orderer is a member. */
+  /** Checks whether a voter other than the claimed leader `from` lists this orderer as a member. */
   #confirm(from: BlockSource, channelId: Hash, done: (isConfirmed: boolean) => void): void {
     const { ordererName, publicKey } = this.#needs.identity;
     this.#configFrom(from, channelId, (claimed) => {
@@ -129,7 +129,7 @@ export class InvitedChannels {
     });
   }
 
-  /** The newest configuration that another orderer has; its signatures are not verified. */
+  /** Fetches another orderer's latest configuration, without verifying its signatures. */
   #configFrom(
     from: BlockSource,
     channelId: Hash,
@@ -146,7 +146,9 @@ export class InvitedChannels {
     });
   }
 
-  /** Number of channels to which `orderer` invited this one and that do not name its data yet. */
+  /**
+   * Counts the channels that `orderer` invited us to and that do not list our data directory yet.
+   */
   #waitingFor(orderer: string): number {
     let count = 0;
     for (const [channel, by] of this.#invitedBy) {

@@ -1,14 +1,16 @@
 /**
- * How a data directory becomes a node of a channel: for a new member, or in place of a lost
+ * Adds a data directory to a channel as a node, either for a new member or to replace a lost
  * directory.
  *
- * Its orderer was invited (`peers/invitations.ts`), and signs its request with its own key. The leader
- * proposes the node, which gets its vote once it has caught up (`proposer.ts`).
+ * The invited orderer (`peers/invitations.ts`) signs a join request with its own key. The leader
+ * proposes the node, which becomes a voter once it has caught up (`proposer.ts`).
+ *
  * Invariants:
- *   - a node is replaced only by its own orderer, and only while its former directory is silent.
- *     Otherwise two processes with the same key would replace each other in turn;
- *   - a request proves only that its orderer signed it. The leader judges it by the configuration
- *     in force, and the followers judge the block in the same way.
+ * - A node is replaced only at the request of its own orderer, and only while its previous
+ *   directory is inactive. Otherwise, two processes with the same key would keep replacing each
+ *   other.
+ * - A request proves only that its orderer signed it. The leader validates it against the current
+ *   configuration, and followers validate the resulting block in the same way.
  */
 import {
   type Approval,
@@ -25,7 +27,9 @@ import {
 import type { MemberId } from '@cairn/raft';
 import type { ChannelRecord } from '../record/record.ts';
 
-/** An orderer wants its data directory to become a node, in place of node `replaced`; 0 for none. */
+/**
+ * A request to add a data directory as a node. `replaced` is the node it replaces, or 0 for none.
+ */
 export interface JoinRequest {
   readonly directory: number;
   readonly replaced: number;
@@ -37,7 +41,7 @@ interface ApprovedNode {
   readonly approval: Approval;
 }
 
-/** On a leader: the directories that ask to become a node, at most one for each member. */
+/** The leader's pending join requests, at most one per member. */
 export class JoiningNodes {
   readonly #channel: ChannelRecord;
   readonly #byName = new Map<string, ApprovedNode>();
@@ -50,7 +54,10 @@ export class JoiningNodes {
     return this.#byName.size > 0;
   }
 
-  /** `name` comes from the subject, `directory` from the frame. A request that cannot be granted is forgotten. */
+  /**
+   * Records a join request, or drops it if it is invalid. `name` comes from the NATS subject and
+   * `directory` from the frame.
+   */
   received(name: string, { directory, replaced, signature }: JoinRequest): void {
     const { channelId, crypto, log } = this.#channel;
     const { config } = log.configAt;
@@ -62,7 +69,7 @@ export class JoiningNodes {
     this.#byName.set(name, { node: { name: member.name, directory }, approval });
   }
 
-  /** The next configuration with one of them, and the approval of its orderer. */
+  /** Returns the next configuration that adds one pending node, with that orderer's approval. */
   next() {
     const { log, peers } = this.#channel;
     const { config } = log.configAt;
@@ -70,11 +77,11 @@ export class JoiningNodes {
       this.#byName.delete(name);
       const before = nodeOf(config, name);
       const isMember = config.members.some((member) => member.name === name);
-      // Only a silent directory is replaced.
+      // Only an inactive directory may be replaced.
       const isSilent = before === undefined || !peers.isActive(before.id as MemberId);
       if (!isMember || !isSilent || before?.directory === request.node.directory) continue;
       const next = attempt(() => addNode(config, request.node));
-      // The configuration may name the directory already: that must not stop the leader.
+      // The configuration may already list the directory. That error must not stop the leader.
       if (!(next instanceof LedgerError)) return { config: next, approval: request.approval };
     }
     return null;

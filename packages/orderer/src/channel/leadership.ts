@@ -1,41 +1,46 @@
 /**
- * The part of this orderer in who leads a channel: it campaigns when the leader's process has
- * ended, and hands leadership over when another voter can lead better.
+ * This orderer's role in choosing a channel's leader. It campaigns early when the leader's process
+ * exits, and transfers leadership when another voter is better placed to lead.
  *
- * Raft decides every election. This part only says when to begin one, and whom a leader proposes.
+ * Raft decides every election. This module only decides when to start one and which successor a
+ * leader picks.
  */
 import type { OrdererName } from '@cairn/ledger';
 import { type MemberId, majorityOf, NO_MEMBER, type RaftEvent, type RaftStatus } from '@cairn/raft';
 import type { ChannelRecord } from '../record/record.ts';
 import { type Membership, UNNAMED } from './membership.ts';
 
-/** A leader hands over because of damaged data, a full disk or draining at most this often. */
+/**
+ * Minimum interval between leadership transfers caused by damaged data, a full disk or draining.
+ */
 const HAND_OVER_EVERY_MS = 10_000;
-/** A voter that is at most this many entries behind takes over within a turn or two. */
+/** A voter that is at most this many entries behind can take over within a turn or two. */
 const CAUGHT_UP_ENTRIES = 16;
 /** A drained orderer campaigns only after this many election timeouts without a leader. */
 const OTHERS_FIRST_ELECTIONS = 4;
-/** When their leader's process ends, voters campaign at random times within this span. */
+/** After the leader's process exits, each voter campaigns at a random time within this window. */
 const EARLY_CAMPAIGN_MS = 100;
-/** Early campaigns after the end of a leader; then Raft's election timeout decides. */
+/**
+ * Number of early campaigns after the leader exits, before falling back to the election timeout.
+ */
 const EARLY_ROUNDS = 5;
 
 export class Leadership {
   readonly #channel: ChannelRecord;
   readonly #membership: Membership;
   #leaderSinceMs = 0;
-  /** By the monotonic clock, because the other one can be set back. */
+  /** Uses the monotonic clock, because the wall clock can jump backwards. */
   #leaderKnownAtMs: number | null = null;
-  #mayHandOverAtMs = 0;
-  #mayRestAtMs = 0;
+  #nextTransferAtMs = 0;
+  #nextDrainTransferAtMs = 0;
   #heardLeaderAtMs: number;
   #isStalled = false;
-  #isResting = false;
+  #isYielding = false;
   #isHandOverDue = false;
   #isCampaignDue = false;
-  /** The leader hands over to this orderer. */
-  #isAsked = false;
-  /** Term of the newest leader that this orderer has known since it started; 0: none yet. */
+  /** Whether the leader is transferring leadership to this orderer. */
+  #isTransferTarget = false;
+  /** Term of the latest leader known since this orderer started, or 0 if none has been known. */
   #leaderTerm = 0;
 
   constructor(channel: ChannelRecord, membership: Membership) {
@@ -46,7 +51,7 @@ export class Leadership {
 
   // The leader.
 
-  /** False for a failed channel, whatever Raft's role was when it failed. */
+  /** Always false for a failed channel, regardless of its Raft role when it failed. */
   get isLeader(): boolean {
     return this.#channel.state !== 'failed' && this.#channel.raft.isLeader;
   }
@@ -61,7 +66,7 @@ export class Leadership {
     return led && !this.isLeader ? null : nodes.nameOf(raft.leader);
   }
 
-  /** Wall-clock time at which the current leader became known; 0 while there is none. */
+  /** Wall-clock time at which the current leader became known, or 0 if there is no leader. */
   get leaderSinceMs(): number {
     return this.#leaderSinceMs;
   }
@@ -85,7 +90,7 @@ export class Leadership {
     return this.#channel.host.spread.isDrained;
   }
 
-  /** Whether less than a majority of the voters has disk space, or this leader cannot write. */
+  /** Whether fewer than a majority of voters have disk space, or this leader cannot write. */
   get isGroupOutOfSpace(): boolean {
     const { host, raft } = this.#channel;
     const { diskReserve } = host;
@@ -99,7 +104,7 @@ export class Leadership {
   notice(event: RaftEvent): void {
     const { host, raft, counters } = this.#channel;
     if (event.type === 'trace') {
-      // The text may be older than the configuration that gave this directory its number.
+      // The text may predate the configuration that assigned this directory its node id.
       const self = raft.id === UNNAMED ? 'this new node' : `${raft.id}`;
       const text = event.text.replaceAll(`${UNNAMED}`, self);
       host.logger[event.level]({ term: raft.term }, text);
@@ -111,19 +116,22 @@ export class Leadership {
     this.#leaderSinceMs = isKnown ? host.wallMs() : 0;
     this.#leaderKnownAtMs = isKnown ? host.monotonicMs() : null;
     if (!isKnown) return;
-    // A term has one leader: to find the same one again is no change.
+    // Each term has one leader, so rediscovering the leader of the same term is not a change.
     if (this.#leaderTerm !== 0 && raft.term > this.#leaderTerm) counters.leaderChanges += 1;
     this.#leaderTerm = raft.term;
     if (event.to === raft.id) {
-      if (this.#isAsked) counters.handovers += 1;
+      if (this.#isTransferTarget) counters.handovers += 1;
       this.#channel.time.elected();
     }
-    this.#isAsked = false;
+    this.#isTransferTarget = false;
   }
 
   // Campaigns.
 
-  /** The process of the leader has ended: the election begins now, not after its timeout. */
+  /**
+   * Called when the leader's process has exited. Starts an election without waiting for the
+   * timeout.
+   */
   leaderEnded(): void {
     const { host, raft, quiescence, state } = this.#channel;
     if (state !== 'active') return;
@@ -135,7 +143,10 @@ export class Leadership {
     this.#campaignSoon({ leader, term: raft.term }, 0, EARLY_ROUNDS);
   }
 
-  /** Again if the votes were split, or other voters had not noticed the end of the leader yet. */
+  /**
+   * Campaigns after a random delay. Retries in case the vote was split or other voters had not yet
+   * noticed that the leader exited.
+   */
   #campaignSoon(
     former: { readonly leader: MemberId; readonly term: number },
     pauseMs: number,
@@ -145,7 +156,7 @@ export class Leadership {
     const { term } = raft;
     host.after(pauseMs + host.random.below(EARLY_CAMPAIGN_MS), () => {
       const { leader } = raft;
-      // The former leader may have restarted and lead again in a newer term.
+      // The former leader may have restarted and been re-elected in a later term.
       const isFormer = leader === former.leader && raft.term === former.term;
       const isLed = leader !== NO_MEMBER && !isFormer;
       if (isLed || rounds === 0 || this.#channel.state !== 'active') return;
@@ -158,20 +169,23 @@ export class Leadership {
     });
   }
 
-  /** Lets an orderer that is stalled, drained or cannot write leave elections to the others. */
+  /** Keeps this orderer from campaigning while it is stalled, drained or unable to write. */
   #holdBack(): void {
     const { host, raft } = this.#channel;
-    raft.holdBack(this.#isStalled || this.#isResting || host.diskReserve.isSpent);
+    raft.holdBack(this.#isStalled || this.#isYielding || host.diskReserve.isSpent);
   }
 
-  /** A leader asks a drained orderer only if no other can lead, or an administrator wants it. */
+  /**
+   * Accepts a leadership transfer even while drained. A leader picks a drained orderer only if no
+   * other voter can lead or an administrator asked for it.
+   */
   wakeToLead(): void {
-    this.#isAsked = true;
-    this.#isResting = false;
+    this.#isTransferTarget = true;
+    this.#isYielding = false;
     this.#holdBack();
   }
 
-  // Handing over.
+  // Leadership transfer.
 
   beginWhatIsDue(): void {
     if (this.#isHandOverDue) {
@@ -185,35 +199,40 @@ export class Leadership {
   }
 
   /**
-   * Hands leadership over because data that a leader needs is damaged or cannot be written here. This
-   * happens in the next turn, because Raft may be in the middle of a step; and at most every ten
-   * seconds, because the next leader's data may be damaged elsewhere.
+   * Requests a leadership transfer because data that the leader needs is damaged or cannot be
+   * written. The transfer starts in the next turn, because Raft may be in the middle of a step. It
+   * happens at most every ten seconds, because the next leader may have damaged data too.
    */
   requestHandOver(): void {
     const { host } = this.#channel;
     const nowMs = host.monotonicMs();
-    if (!this.isLeader || nowMs < this.#mayHandOverAtMs) return;
-    this.#mayHandOverAtMs = nowMs + HAND_OVER_EVERY_MS;
+    if (!this.isLeader || nowMs < this.#nextTransferAtMs) return;
+    this.#nextTransferAtMs = nowMs + HAND_OVER_EVERY_MS;
     this.#isHandOverDue = true;
     host.markDirty();
   }
 
-  /** Notes damaged data that a leader needs, and requests another leader. Rethrows other errors: they are bugs. */
+  /**
+   * Records damaged data and requests a leadership transfer. Any other error is a bug and is
+   * rethrown.
+   */
   noteDamage(error: unknown): void {
     if (this.#channel.damage.note(error) === null) throw error;
     this.requestHandOver();
   }
 
-  /** Called at each tick: another voter leads while only this one's disk is full. */
+  /**
+   * Called on every tick. Transfers leadership if this disk is full but a majority still has space.
+   */
   leaveFullDisk(): void {
     this.#holdBack();
     if (this.isOutOfSpace && !this.isGroupOutOfSpace) this.requestHandOver();
   }
 
-  /** Transfers leadership to the best successor; false if there is none. */
+  /** Transfers leadership to the best successor. Returns false if there is no other voter. */
   transferToAny(): boolean {
     const { status } = this.#channel.raft;
-    // A transfer is under way: a second candidate would compete with the first.
+    // A transfer is in progress, and a second candidate would compete with the first.
     if (status.transferee !== NO_MEMBER) return true;
     const target = bestSuccessor(status, this.#successor);
     if (target !== null) this.#giveTo(target);
@@ -237,15 +256,21 @@ export class Leadership {
     this.transferTo(member);
   }
 
-  /** False if no voter that leads at most `leadsMax` channels can take it without a pause. */
+  /**
+   * Transfers leadership to a caught-up voter that leads at most `leadsMax` channels. Returns false
+   * if there is no such voter.
+   */
   relieve(leadsMax: number): boolean {
-    const target = this.#reliever(leadsMax);
+    const target = this.#caughtUpSuccessor(leadsMax);
     if (target !== null) this.#giveTo(target);
     return target !== null;
   }
 
-  /** The best voter without a burden that has nearly all entries; null if there is none. */
-  #reliever(leadsMax: number): MemberId | null {
+  /**
+   * Returns the best caught-up voter that is neither drained nor out of space, or null if there is
+   * none.
+   */
+  #caughtUpSuccessor(leadsMax: number): MemberId | null {
     const { raft, state, peers } = this.#channel;
     const { status } = raft;
     const { conf, last, transferee } = status;
@@ -265,21 +290,22 @@ export class Leadership {
 
   /** Whether another voter that is not drained could lead the channel now. */
   get isRelievable(): boolean {
-    return this.#reliever(Number.POSITIVE_INFINITY) !== null;
+    return this.#caughtUpSuccessor(Number.POSITIVE_INFINITY) !== null;
   }
 
-  /** Called every 100 ms while this orderer is drained, and once after it. */
+  /** Called every 100 ms while this orderer is drained, and once when draining ends. */
   rest(isDrained: boolean): void {
     const { host, raft, peers, state } = this.#channel;
     if (state === 'failed') return;
     const nowMs = host.monotonicMs();
     const { leader } = raft;
     if (leader !== NO_MEMBER && peers.isActive(leader)) this.#heardLeaderAtMs = nowMs;
-    const patienceMs = OTHERS_FIRST_ELECTIONS * peers.electionTimeoutMs;
-    this.#isResting = isDrained && nowMs - this.#heardLeaderAtMs <= patienceMs;
+    const yieldForMs = OTHERS_FIRST_ELECTIONS * peers.electionTimeoutMs;
+    this.#isYielding = isDrained && nowMs - this.#heardLeaderAtMs <= yieldForMs;
     this.#holdBack();
-    if (!isDrained || !this.isLeader || nowMs < this.#mayRestAtMs) return;
-    if (this.relieve(Number.POSITIVE_INFINITY)) this.#mayRestAtMs = nowMs + HAND_OVER_EVERY_MS;
+    if (!isDrained || !this.isLeader || nowMs < this.#nextDrainTransferAtMs) return;
+    if (this.relieve(Number.POSITIVE_INFINITY))
+      this.#nextDrainTransferAtMs = nowMs + HAND_OVER_EVERY_MS;
   }
 
   diskStalled(isStalled: boolean): void {
@@ -288,7 +314,10 @@ export class Leadership {
     if (isStalled && this.isLeader) this.transferToAny();
   }
 
-  /** To the best other voter if `name` is null. Returns why that is impossible, otherwise null. */
+  /**
+   * Transfers leadership to `name`, or to the best other voter if `name` is null. Returns an error
+   * code, or null on success.
+   */
   transfer(name: string | null): 'NOT_LEADER' | 'NOT_A_VOTER' | null {
     const { raft } = this.#channel;
     if (!this.isLeader) return 'NOT_LEADER';
@@ -307,7 +336,9 @@ export class Leadership {
   }
 }
 
-/** Whether `test` holds for a majority of the voters; in a joint configuration, of both sets. */
+/**
+ * Returns whether `test` holds for a majority of voters (of both sets in a joint configuration).
+ */
 function hasMajorities({ conf }: RaftStatus, test: (id: MemberId) => boolean): boolean {
   return [conf.voters, conf.outgoing].every(
     (ids) => ids.length === 0 || ids.filter(test).length >= majorityOf(ids.length),
@@ -320,7 +351,7 @@ interface Succession {
   readonly progress: readonly Pick<RaftStatus['progress'][number], 'id' | 'match' | 'active'>[];
 }
 
-/** Reasons against a successor, the worst last. */
+/** Penalties for choosing a successor. Higher is worse. */
 export const burdens = { none: 0, drained: 1, diskFull: 2 } as const;
 
 export interface Successor {
@@ -329,8 +360,8 @@ export interface Successor {
 }
 
 /**
- * The active voter with the smallest burden. Among equals, the one with the longest known log, then
- * the one that leads the fewest channels, then the one with the lowest id.
+ * Returns the active voter with the lowest penalty. Ties are broken by the longest known log, then
+ * by the fewest channels led, then by the lowest id.
  */
 export function bestSuccessor(
   { id: self, progress, conf }: Succession,

@@ -1,10 +1,10 @@
 /**
- * The node by which this orderer takes part in a channel: the one that has its data directory.
+ * Tracks which node of a channel this orderer is. A node is identified by its data directory.
  *
- * A configuration names the nodes. A directory that none names yet receives the blocks and asks for a node
- * (`joining.ts`); until then it has no id, never votes and never campaigns. A node that was removed serves
- * its blocks under its own name, refuses submissions as a follower does, and answers vote requests,
- * because their sender may not know yet that the vote is no longer needed.
+ * The configuration lists the nodes. A directory that is not listed yet receives blocks and asks to
+ * join (`joining.ts`). Until then it has no id, and never votes or campaigns. A removed node still
+ * serves reads addressed to it by name and rejects submissions as a follower does. It also answers
+ * vote requests, because the candidate may not know yet that this vote is not needed.
  */
 import { type ChannelConfig, type ConfigAt, nodeOf } from '@cairn/ledger';
 import { type Index, type MemberId, NO_MEMBER, toIndex, toMemberId } from '@cairn/raft';
@@ -12,10 +12,10 @@ import type { FrameSender } from '../blocks/chain-log.ts';
 import { StartError } from '../errors.ts';
 import { type ChannelRecord, type Identity, ownNodeIn } from '../record/record.ts';
 
-/** Stands for the id of a node that no configuration names. Greater than every real id. */
+/** Placeholder id for a node that no configuration lists. It is greater than every real id. */
 export const UNNAMED = toMemberId(0xffff_ffff);
 
-/** By this time after a start, members that know of a removal have answered a vote request. */
+/** Time after startup by which members that know of a removal will have answered a vote request. */
 const CONFIRMED_AFTER_MS = 300;
 
 export class Membership {
@@ -31,17 +31,19 @@ export class Membership {
 
   // This orderer.
 
-  /** The number by which configurations name this orderer's data of the channel. */
+  /** The number that identifies this orderer's data of the channel in configurations. */
   get directory(): number {
     return this.#channel.orderer.directory;
   }
 
-  /** Node id in the frames of this orderer; 0 while the applied configuration does not name it. */
+  /**
+   * The node id in this orderer's frames, or 0 while the applied configuration does not list it.
+   */
   get idInFrames(): number {
     return this.#idInFrames;
   }
 
-  /** Whether any configuration of this log, applied or not, names this orderer's directory. */
+  /** Whether the applied or the latest configuration in the log lists this orderer's directory. */
   get isNamed(): boolean {
     return this.isMember || ownNodeIn(this.#newest, this.#channel.orderer) !== null;
   }
@@ -50,37 +52,45 @@ export class Membership {
     return this.#channel.log.newest.state.config.config;
   }
 
-  /** False while the applied configuration does not name this orderer's directory: not yet, or no longer. */
+  /**
+   * Whether the applied configuration lists this orderer's directory. False before it joins and
+   * after it is removed.
+   */
   get isMember(): boolean {
     return ownNodeIn(this.#channel.log.config, this.#channel.orderer) !== null;
   }
 
-  /** Another orderer reports that this one was removed, and no leader has been known since. */
+  /** Whether another orderer has reported this orderer's removal, with no leader known since. */
   get isOutdated(): boolean {
     return this.#isOutdated;
   }
 
-  /** Whether administrators named this orderer, whatever its data directory. */
+  /**
+   * Whether the channel's members include this orderer's name, regardless of its data directory.
+   */
   get isInMembers(): boolean {
     const { log, orderer } = this.#channel;
     return log.config.members.some(({ name }) => name === orderer.ordererName);
   }
 
-  /** Whether this orderer has a part in the channel, as far as it knows. */
+  /** Whether this orderer is still a member of the channel, as far as it knows. */
   get isCurrent(): boolean {
     return this.isMember && !this.#isOutdated && !this.isChannelRemoved;
   }
 
   /**
-   * Whether this orderer may answer reads in the name of all members. It may have been removed
-   * while it was down, so after a start it waits until it knows a leader or `CONFIRMED_AFTER_MS`
-   * have passed.
+   * Whether this orderer may serve reads on the subjects that all members share. It may have been
+   * removed while it was down, so after startup it waits until it knows a leader or
+   * `CONFIRMED_AFTER_MS` has passed.
    */
   get isConfirmed(): boolean {
     return this.#isConfirmed && !this.#isOutdated;
   }
 
-  /** Administrators named it a voter, but its data has no vote yet, or only an incoming one. */
+  /**
+   * Whether this orderer has the voter role but its node cannot vote yet, or votes only in the
+   * incoming half of a joint configuration.
+   */
   get lacksVote(): boolean {
     const { log, orderer } = this.#channel;
     const { members, nodes, outgoing } = log.config;
@@ -92,17 +102,20 @@ export class Membership {
     return node?.votes !== true || (outgoing.length > 0 && !outgoing.includes(node.id));
   }
 
-  /** True only once the block that removes it is visible, so that a restart cannot undo it. */
+  /**
+   * True only once the block that removes the channel is visible, so that a restart cannot undo it.
+   */
   get isChannelRemoved(): boolean {
     const { log, visible } = this.#channel;
     return log.config.removed === true && visible.height > log.configAt.number;
   }
 
   /**
-   * Why this orderer may not delete the channel; null if it may. An orderer that missed its removal
-   * still finds itself in its configuration, and may delete the channel when another orderer has
-   * reported the removal. One that was just added may not know yet that it is a member, but then it
-   * receives blocks from a leader.
+   * The reason why this orderer may not delete the channel, or null if it may.
+   *
+   * An orderer that missed its own removal still appears in its local configuration, so it may
+   * delete the channel once another orderer reports the removal. A newly added orderer may not know
+   * yet that it is a member, but in that case it is receiving blocks from a leader.
    */
   get whyNeeded(): string | null {
     const { orderer, log, raft, peers } = this.#channel;
@@ -116,7 +129,7 @@ export class Membership {
     return `${ordererName} still receives blocks of ${channel}: repeat this in a few seconds.`;
   }
 
-  /** The channel starts: reads in the name of all members follow soon. */
+  /** Called when the channel starts. Enables shared reads, after a delay if one is needed. */
   confirmSoon(): void {
     const { host, log } = this.#channel;
     // While block 0 is the only block, no member can have been removed.
@@ -139,7 +152,10 @@ export class Membership {
     host.logger.warn({ term: raft.term }, text);
   }
 
-  /** A leader is known, so this orderer learns of its removal from the log. */
+  /**
+   * Called when a leader becomes known. From then on, this orderer learns of a removal from the
+   * log.
+   */
   leaderKnown(): void {
     this.#isOutdated = false;
     this.#isConfirmed = true;
@@ -147,10 +163,10 @@ export class Membership {
   }
 
   /**
-   * Another orderer reports that a block removed this one from the channel. One report is enough:
-   * until a leader is known it moves reads to the members, and lets an administrator delete the
-   * channel here, who has asked the members. Returns false, and ignores the report, unless its
-   * sender has a newer configuration.
+   * Handles a report that a block removed this orderer from the channel. One report is enough,
+   * because its effects are limited: until a leader is known, shared reads go to the remaining
+   * members, and an administrator who has checked with the members can delete the local copy.
+   * Ignores the report and returns false unless the sender has a newer configuration.
    */
   toldOfRemoval(from: string, block: number): boolean {
     const { host, log, raft } = this.#channel;
@@ -161,13 +177,15 @@ export class Membership {
     return true;
   }
 
-  /** Runs before Raft applies the configuration, which may be the first with this node. */
+  /**
+   * Called before Raft applies a configuration, which may be the first one that lists this node.
+   */
   applied({ config }: ConfigAt, index: Index): void {
     const { orderer, host, raft } = this.#channel;
     const id = ownNodeIn(config, orderer);
     this.#idInFrames = id ?? 0;
     if (id === null || id === raft.id) return;
-    // Raft first applies the earlier configurations, which have removed its former node id.
+    // Raft must first apply the earlier configurations, which removed its previous node id.
     raft.applied(toIndex(index - 1));
     raft.takeId(id);
     host.logger.info({ term: raft.term }, `This data directory is node ${id} from now on`);
@@ -180,21 +198,24 @@ export class Membership {
     return node === undefined ? null : (node.id as MemberId);
   }
 
-  /** According to the newest configuration that names the orderer, applied or not. */
+  /** Returns an orderer's key from the latest configuration that lists it, applied or not. */
   keyOf(name: string): string | null {
     const { log, nodes } = this.#channel;
     return keyIn(this.#newest, name) ?? keyIn(log.config, name) ?? nodes.keyOfOrderer(name);
   }
 
-  /** A new object whenever results of `senderOf` and `keyOf` may change: a key for caches. */
+  /**
+   * A cache key. The object's identity changes whenever the results of `senderOf` or `keyOf` may
+   * change.
+   */
   get knownConfigs(): object {
     return this.#channel.log.known;
   }
 
   /**
-   * The node that a frame comes from; null if no node of the channel can have sent it. A node that
-   * this log does not name yet is accepted only if it leads or no leader is active, because an
-   * active leader soon sends the configuration that names the node.
+   * Returns the node that sent a frame, or null if no node of the channel could have sent it. A
+   * node that is not in the local log yet is accepted only if it is the leader or no leader is
+   * active, because an active leader will soon send the configuration that lists the node.
    */
   senderOf(sender: FrameSender): MemberId | null {
     const { log, raft, nodes, peers } = this.#channel;
@@ -206,7 +227,10 @@ export class Membership {
     return id;
   }
 
-  /** Whether a frame for several receivers is for this node, which may not have applied the block that names it. */
+  /**
+   * Returns whether a multicast frame is addressed to this node, even if the block that adds the
+   * node is not applied yet.
+   */
   isNamedBy(frame: { names(node: number): boolean }): boolean {
     const { orderer, raft } = this.#channel;
     const id = ownNodeIn(this.#newest, orderer);
@@ -214,15 +238,16 @@ export class Membership {
   }
 }
 
-/** The signing key of an orderer in one configuration; null if it does not name the orderer. */
+/** Returns an orderer's signing key in a configuration, or null if the orderer is not listed. */
 export const keyIn = ({ members, nodes }: ChannelConfig, name: string): string | null =>
   members.find((member) => member.name === name)?.key ??
   nodes.findLast((node) => node.name === name)?.key ??
   null;
 
 /**
- * This orderer's node according to the committed configurations, which are sorted oldest first: its last id, and the
- * config block that removed it, if one has. Throws `BAD_CONFIGURATION` if one has this directory under another name or key.
+ * Finds this orderer's node in the committed configurations, which are sorted oldest first. Returns
+ * its latest id and, if it was removed, the config block that removed it. Throws
+ * `BAD_CONFIGURATION` if the directory is listed under a different name or key.
  */
 export function ownNodeOf(own: Identity, committed: readonly ConfigAt[]) {
   const named = committed.findLastIndex(({ config }) => ownNodeIn(config, own) !== null);
@@ -238,7 +263,10 @@ export function ownNodeOf(own: Identity, committed: readonly ConfigAt[]) {
   return { id: ownNodeIn(config, own)!, removedBy: committed[named + 1]?.number ?? null };
 }
 
-/** The key with which a configuration names this orderer, if it is not the orderer's own; otherwise null. */
+/**
+ * Returns the key that a configuration lists for this orderer if it differs from the orderer's own
+ * key, and null otherwise.
+ */
 export function otherKeyIn(config: ChannelConfig, { ordererName, publicKey }: Identity) {
   const member = config.members.find(({ name }) => name === ordererName);
   return member === undefined || member.key === publicKey ? null : member.key;

@@ -1,8 +1,8 @@
 /**
- * Opens a channel: its record is rebuilt from the disk before it may campaign.
+ * Opens a channel by rebuilding its in-memory state from disk, before the channel may campaign.
  *
- * Invariant: after opening, `TransactionIds` holds exactly the ids of the blocks that the
- * transaction index does not cover. Otherwise a transaction could be ordered twice.
+ * Invariant: after opening, `TransactionIds` holds exactly the ids of the blocks that the id index
+ * does not cover. Otherwise, a transaction could be ordered twice.
  */
 import {
   type Block,
@@ -48,8 +48,8 @@ export interface OpenOptions {
 }
 
 /**
- * Throws `DATA_DAMAGED` if Raft's data cannot be read, and `BAD_CONFIGURATION` if a configuration
- * has this data directory under another name or key.
+ * Opens a channel. Throws `DATA_DAMAGED` if the Raft state cannot be read, and `BAD_CONFIGURATION`
+ * if a configuration lists this data directory under a different name or key.
  */
 export function openChannel({ store, identity: orderer, host }: OpenOptions): Channel {
   const { crypto } = host;
@@ -102,12 +102,14 @@ export function openChannel({ store, identity: orderer, host }: OpenOptions): Ch
     state: 'active',
     problem: null,
   });
-  // Mostly all hashes are there. If not, the rest is completed while the channel runs.
+  // The Merkle tree is usually complete. Any missing hashes are computed while the channel runs.
   channel.certification.complete((blocksRead) => blocksRead > 0);
   return channel;
 }
 
-/** Reads what must be in memory: the log's tail, and blocks that the index does not cover yet. */
+/**
+ * Loads the state that must be in memory: the log's tail and the blocks that are not indexed yet.
+ */
 function recover(
   store: ChannelStore,
   crypto: Crypto,
@@ -176,7 +178,7 @@ function readConfigs(
   return configs;
 }
 
-/** The blocks that recovered the channel after the loss of a majority. */
+/** Returns the blocks that recovered the channel after a loss of quorum. */
 function recoveriesIn(store: ChannelStore, crypto: Crypto, configs: readonly ConfigAt[]): Block[] {
   return configs
     .filter(({ config }) => config.outgoing.length > 0)
@@ -194,7 +196,7 @@ function damaged(what: string): StartError {
   return new StartError('DATA_DAMAGED', `The data directory is damaged: ${what}.`);
 }
 
-/** Raft's timing is the channel's; the options that protect data are always on. */
+/** Timing comes from the channel's configuration. Options that protect data are always enabled. */
 function raftOptions(
   id: MemberId,
   { raft }: ChannelConfig,

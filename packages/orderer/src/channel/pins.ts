@@ -1,8 +1,8 @@
 /**
  * Compares the channels in an orderer's configuration with those in its data directory.
  *
- * A pin says which block 0 a channel must have. It never creates or deletes a channel: differences
- * are reported, and the data directory decides.
+ * A pin specifies the genesis block that a channel must have. It never creates or deletes a
+ * channel: differences are reported, and the data directory takes precedence.
  */
 import { type Crypto, decodeGenesis, equalBytes, LedgerError } from '@cairn/ledger';
 import type { Store } from '@cairn/store';
@@ -15,20 +15,23 @@ export interface Pin {
   readonly genesis: Uint8Array;
 }
 
-interface Surroundings {
+interface PinContext {
   readonly store: Store;
   readonly crypto: Crypto;
   readonly identity: Identity;
 }
 
-/** Throws if a pin contradicts the disk; returns a sentence for each channel that only one of the two names. */
-export function checkPins(pins: readonly Pin[], surroundings: Surroundings): string[] {
+/**
+ * Returns a warning for each channel that is only pinned or only on disk. Throws if a pin
+ * contradicts the disk.
+ */
+export function checkPins(pins: readonly Pin[], context: PinContext): string[] {
   const named = new Set(pins.map(({ name }) => name));
-  const unnamed = surroundings.store
+  const unnamed = context.store
     .channels()
     .filter(({ name }) => pins.length > 0 && !named.has(name));
   return [
-    ...pins.map((pin) => whyMissing(pin, surroundings)).filter((why) => why !== null),
+    ...pins.map((pin) => whyMissing(pin, context)).filter((why) => why !== null),
     ...unnamed.map(
       ({ name }) =>
         `This data directory holds channel ${name}, which the configuration does not name: it is served anyway.`,
@@ -36,10 +39,10 @@ export function checkPins(pins: readonly Pin[], surroundings: Surroundings): str
   ];
 }
 
-/** Null if the data directory holds the pinned channel. */
+/** Returns a warning if the pinned channel is not in the data directory, and null if it is. */
 function whyMissing(
   { name, genesis: bytes }: Pin,
-  { store, crypto, identity }: Surroundings,
+  { store, crypto, identity }: PinContext,
 ): string | null {
   const genesis = decodeGenesis(crypto, bytes);
   if (genesis instanceof LedgerError) throw badGenesis(genesis.message);
@@ -54,7 +57,8 @@ function whyMissing(
     const missing = `The configuration names channel ${name}, but this data directory does not contain it. A configuration never creates a channel.`;
     const key = otherKeyIn(config, identity);
     if (key === null) return missing;
-    // The key may have been replaced since block 0: then the other members send the channel.
+    // The key may have been rotated since block 0, in which case the other members send the
+    // channel.
     return `${missing} Its block 0 has this orderer with the key ${key}, and the signing seed here belongs to ${identity.publicKey}: unless the key was replaced, give the orderer its own seed.`;
   }
   if (equalBytes(block.hash, held.channelId)) return null;

@@ -1,14 +1,15 @@
 /**
- * Proposes blocks on a leader: transactions cut from its queue, new settings, and the changes of
- * nodes that follow from them.
+ * Proposes blocks on the leader: batches of queued transactions, new settings, and the membership
+ * changes that follow from new settings.
  *
  * Invariants:
- *   - a block is chained on the newest block in this leader's log, so that several can be in flight;
- *   - while the log holds a config block that is not applied, no other block is proposed (the
- *     fence). So limits and members never come from a configuration that may still be truncated;
- *   - a block has the channel's time (`time.ts`), or the last block's if that is later: times never fall;
- *   - nothing is proposed that the other members would have to refuse: neither a transaction over its limit, nor a
- *     configuration that may not follow, nor one without its approvals.
+ * - Each block is chained to the latest block in the leader's log, so several can be in flight.
+ * - No block is proposed while the log holds an unapplied config block (the *fence*). Limits and
+ *   members therefore never come from a configuration that could still be truncated.
+ * - A block's timestamp is the channel time (`time.ts`) or the previous block's timestamp,
+ *   whichever is later, so timestamps never decrease.
+ * - The leader proposes nothing that followers would reject: no oversized transaction, no invalid
+ *   configuration change, and no configuration without its approvals.
  */
 import {
   type Approval,
@@ -42,10 +43,10 @@ export interface ProposerNeeds {
   readonly certification: Certification;
 }
 
-/** So close to the commit index a node may get its vote: the rest arrives in a turn or two. */
+/** A node this close to the commit index may be promoted. The rest arrives within a turn or two. */
 const CAUGHT_UP_ENTRIES = 16;
 
-/** Interval at which a leader checks whether it knows the clocks of the other voters. */
+/** Interval at which a leader checks whether it has clock readings from the other voters. */
 const CLOCK_POLL_MS = 2;
 
 type Accepted = Extract<ProposeResult, { ok: true }>;
@@ -54,7 +55,7 @@ export class Proposer {
   readonly #channel: ChannelRecord;
   readonly #needs: ProposerNeeds;
   #timer: Cancellable | null = null;
-  /** The newest configuration that was found to need no further change of its nodes. */
+  /** The latest configuration known to need no further membership change. */
   #complete: ConfigAt | null = null;
 
   constructor(channel: ChannelRecord, needs: ProposerNeeds) {
@@ -62,7 +63,7 @@ export class Proposer {
     this.#needs = needs;
   }
 
-  /** Whether there may be something to propose beside the queue. Called at every tick. */
+  /** Whether there may be anything to propose besides queued transactions. Read on every tick. */
   get isPending(): boolean {
     const { config } = this.#channel.log.newest.state;
     if (config === this.#complete) return this.#needs.joining.isAny;
@@ -71,17 +72,18 @@ export class Proposer {
   }
 
   proposeWhatIsDue(): void {
-    // Raft refuses proposals during a leadership transfer: building a block would be wasted.
+    // Raft rejects proposals during a leadership transfer, so building a block would be wasted
+    // work.
     if (this.#isFenced || this.#channel.raft.isTransferring) return;
     if (this.#proposeNodes()) return;
     while (this.#mayCut() && this.#cut()) {
-      // One block after the other, as long as the rules and the pipeline allow.
+      // Keep cutting blocks as long as the batching rules and the pipeline allow.
     }
   }
 
   /**
-   * Whether this leader loses its vote at the end of the present exchange of voters. A voter that
-   * keeps its vote must finish the exchange.
+   * Whether this leader loses its vote when the current membership change completes. If so, a voter
+   * that keeps its vote must complete the change.
    */
   get isLeaving(): boolean {
     const { log, raft } = this.#channel;
@@ -90,7 +92,10 @@ export class Proposer {
     return !votersOf(config).some(({ id }) => id === raft.id);
   }
 
-  /** Proposes the next change towards the nodes that the members call for; false if there is none. */
+  /**
+   * Proposes the next step that brings the nodes in line with the members. Returns false if there
+   * is none.
+   */
   #proposeNodes(): boolean {
     const { log } = this.#channel;
     const { joining, certification } = this.#needs;
@@ -106,7 +111,7 @@ export class Proposer {
     return next !== null && certification.mayPropose(next) && this.proposeConfig(next);
   }
 
-  /** Whether the node lacks only as many entries as are usually on their way to a follower. */
+  /** Returns whether the node lags by no more entries than are normally in flight to a follower. */
   #hasCaughtUp({ id }: Node): boolean {
     const { raft } = this.#channel;
     const progress = raft.status.progress.find((each) => each.id === id);
@@ -118,7 +123,7 @@ export class Proposer {
     this.#timer = null;
   }
 
-  /** The fence: a config block stands in the log and is not applied. */
+  /** Whether the log holds a config block that is not applied yet. */
   get #isFenced(): boolean {
     const { newest, base } = this.#channel.log;
     return newest.state.config.number > base.state.config.number;
@@ -158,7 +163,10 @@ export class Proposer {
     });
   }
 
-  /** False if Raft takes no proposals now; the transactions then go back to the queue. */
+  /**
+   * Cuts and proposes a block. Returns false and requeues the transactions if Raft rejects the
+   * proposal.
+   */
   #cut(): boolean {
     const { log, host, counters } = this.#channel;
     const { submissions } = this.#needs;
@@ -181,7 +189,10 @@ export class Proposer {
     return true;
   }
 
-  /** Proposes a configuration that may follow the one in force; false if Raft does not take it now. */
+  /**
+   * Proposes a valid successor of the current configuration. Returns false if it cannot be proposed
+   * now.
+   */
   proposeConfig(config: ChannelConfig, approvals: readonly Approval[] = []): boolean {
     const { channelId, crypto, host, log, counters } = this.#channel;
     assert(!this.#isFenced, 'one configuration at a time');
@@ -205,7 +216,10 @@ export class Proposer {
     return nextBlock({ crypto, signer: host.signer, term, proposer, wallMs }, state, content);
   }
 
-  /** Null, without any effect, if Raft refuses: for instance because a configuration is pending. */
+  /**
+   * Returns null, with no side effects, if Raft rejects the proposal, for example because a
+   * configuration change is pending.
+   */
   #propose(block: Block): Accepted | null {
     const { host, raft, log, counters } = this.#channel;
     const { kind, number } = block.header;

@@ -1,18 +1,20 @@
 /**
- * Lets one orderer continue alone in a channel whose majority is lost for good. Started by an
- * administrator with `cairn recover`.
+ * Lets one orderer continue a channel alone after its quorum is permanently lost. An administrator
+ * starts this with `cairn recover`.
  *
- * An election and an exchange of voters can no longer take place, so the orderer itself appends the
- * entries that they would have written:
+ * No election or membership change is possible without a quorum, so the orderer directly appends
+ * the entries that they would have written:
  *
- *   no-op            of the next term
- *   end of exchange  only if voters were being exchanged: the config block that ends this
- *   recovery         a config block, marked as such, that gives this orderer's new node the only vote
- *   end of exchange  the config block that a leader would propose next
+ * 1. A no-op in the next term.
+ * 2. If a membership change was in progress, the config block that completes it.
+ * 3. A config block, marked as a recovery, that makes this orderer's new node the only voter.
+ * 4. The config block that completes this membership change, as a leader would propose it.
  *
- * All that its log holds is committed with them, because some of it may have been acknowledged:
- * administrators choose the orderer whose log is longest. Invariant: earlier votes and
- * acknowledgements of this orderer belong to its former node, which no longer has a vote.
+ * These entries commit the entire local log, because any part of it may have been acknowledged.
+ * Administrators should therefore choose the orderer with the longest log.
+ *
+ * Invariant: this orderer's earlier votes and acknowledgements belong to its previous node, which
+ * loses its vote.
  */
 import {
   type Approval,
@@ -52,35 +54,40 @@ interface Survivor {
   readonly ports: Pick<Ports, 'clock'>;
 }
 
-/** An administrator's wish, with `approvals` of administrators if the channel has any. */
+/** An administrator's recovery request. It needs `approvals` if the channel has administrators. */
 export interface RecoveryWish {
   readonly channel: string;
-  /** Of the newest block that the administrator saw here; null only asks for the state of the log. */
+  /**
+   * Hash of the latest block that the administrator saw on this orderer. If null, the request only
+   * queries the state of the log.
+   */
   readonly hash: string | null;
   readonly approvals: readonly Approval[];
 }
 
-/** What a recovery continues. */
+/** The state that a recovery builds on. */
 interface Continuation {
-  /** The end of the log here. */
+  /** The end of the local log. */
   readonly newest: LogPoint;
-  /** Of the entries that are appended. */
+  /** The term of the appended entries. */
   readonly term: Term;
-  /** The end of an exchange of voters, if there was one. */
+  /** The block that completes a pending membership change, if there is one. */
   readonly blocks: readonly Block[];
-  /** The chain after them. */
+  /** The chain state after `blocks`. */
   readonly state: ChainState;
 }
 
 type Done = (outcome: RecoverReply | StepRefusal) => void;
 
-/** Lets this orderer continue alone in a channel, or only describes its log. */
-export function recover(survivor: Survivor, wish: RecoveryWish, done: Done): void {
+/**
+ * Recovers a channel on this orderer alone, or only describes its log if the request has no hash.
+ */
+export function recover(survivor: Survivor, request: RecoveryWish, done: Done): void {
   const { founding, ordererName } = survivor;
-  founding.step(wish.channel, done, (end) => {
-    const channel = founding.channel(wish.channel);
-    if (channel !== undefined) return recoverOpen(survivor, channel, wish, end);
-    end({ code: 'NOT_FOUNDED', message: notFounded(ordererName, wish.channel) });
+  founding.step(request.channel, done, (end) => {
+    const channel = founding.channel(request.channel);
+    if (channel !== undefined) return recoverOpen(survivor, channel, request, end);
+    end({ code: 'NOT_FOUNDED', message: notFounded(ordererName, request.channel) });
   });
 }
 
@@ -104,8 +111,9 @@ function recoverOpen(
 }
 
 /**
- * Throws `CONFIG_CHANGE` if this orderer cannot continue alone. `directory`: the number that its data of the channel has
- * now, which no configuration names.
+ * Builds the entries that recover the channel. `directory` is the new number of this orderer's
+ * data, which no configuration lists yet. Throws `CONFIG_CHANGE` if this orderer cannot continue
+ * alone.
  */
 function recoveryUpdate(
   { crypto, signer, ordererName: name, ports }: Survivor,
@@ -123,7 +131,7 @@ function recoveryUpdate(
   );
   const recoveredState = stepOver(state, recovery);
   const end = nextBlock({ ...origin, proposer: own }, recoveredState, (number) =>
-    configBlockPart(number, afterExchange(recovered)),
+    configBlockPart(number, afterMembershipChange(recovered)),
   );
   const blocks = [...ended, recovery, end];
   const at = (offset: number): Index => toIndex(newest.index + offset);
@@ -146,8 +154,8 @@ function recoveryUpdate(
 }
 
 /**
- * If voters were being exchanged, that ends with one more block. Its time and term are known before it is written, because
- * administrators sign its hash.
+ * Completes a pending membership change with one more block. That block's timestamp and term must
+ * be known before it is written, because administrators sign its hash.
  */
 function continuationOf({ crypto, signer, ordererName }: Survivor, channel: Channel): Continuation {
   const { newest } = channel.log;
@@ -157,17 +165,22 @@ function continuationOf({ crypto, signer, ordererName }: Survivor, channel: Chan
   if (config.outgoing.length === 0) return { newest, term, blocks: [], state };
   const proposer = formerNodeOf(config, ordererName);
   const origin = { crypto, signer, term, wallMs: 0, proposer };
-  const end = nextBlock(origin, state, (number) => configBlockPart(number, afterExchange(config)));
+  const end = nextBlock(origin, state, (number) =>
+    configBlockPart(number, afterMembershipChange(config)),
+  );
   return { newest, term, blocks: [end], state: stepOver(state, end) };
 }
 
-/** Id of the node that signs for this orderer until it has its new one: a voter if possible. */
+/**
+ * Returns the id of the node that signs for this orderer until it has a new one, preferring a
+ * voter.
+ */
 function formerNodeOf(config: ChannelConfig, name: string): number {
   const isOwn = (node: Node): boolean => node.name === name;
   return (proposersOf(config).find(isOwn) ?? config.nodes.find(isOwn))?.id ?? 0;
 }
 
-/** The state of this orderer's log, which administrators compare before they choose an orderer. */
+/** Describes this orderer's log. Administrators compare these descriptions to choose an orderer. */
 function recoverReply(
   { ordererName: orderer }: Survivor,
   { identity }: Channel,
@@ -214,4 +227,5 @@ function refusalOfRecovery(
   return { code: 'NOT_ALLOWED', message };
 }
 
-const afterExchange = (config: ChannelConfig): ChannelConfig => nextNodes(config, () => false)!;
+const afterMembershipChange = (config: ChannelConfig): ChannelConfig =>
+  nextNodes(config, () => false)!;

@@ -1,15 +1,17 @@
 /**
- * This orderer's copy of the log: Raft's entries, the chain of blocks in them, and what is on disk.
+ * This orderer's copy of the log: the Raft entries, the chain of blocks in them, and their state on
+ * disk.
  *
- * Raft decides which entries the log has. The chain says what each entry means, and the id table
- * which transaction ids it holds.
+ * Raft decides which entries are in the log. The chain interprets each entry, and the id table
+ * tracks the transaction ids in it.
+ *
  * Invariants:
- *   - when a call returns, the chain ends at the last entry of Raft's log;
- *   - an entry of another member reaches Raft only after it was verified as a link of this chain;
- *   - the ids of a block are known from its append until its truncation;
- *   - a message that promises something about this disk leaves only after `persisted`;
- *   - an entry is written as it stands in the chain, where it was verified before;
- *   - `commitOnDisk` is never ahead of the disk: visible blocks rest on it.
+ * - Whenever a method returns, the chain ends at the last entry of the Raft log.
+ * - An entry from another member reaches Raft only after it is verified to extend this chain.
+ * - The ids in a block are known from the time it is appended until it is truncated.
+ * - A message that depends on durable state is sent only after `persisted`.
+ * - Entries are written from the chain, where they have already been verified.
+ * - `commitOnDisk` is never ahead of the disk, because block visibility depends on it.
  */
 import {
   type Entry,
@@ -25,27 +27,32 @@ import { assert } from '../errors.ts';
 import type { ChannelRecord } from '../record/record.ts';
 import { countReason } from '../telemetry.ts';
 
-/** What stops the channel or asks the other members; null if Raft has the message, or it was dropped. */
+/**
+ * A violation stops the channel, and a conflict is checked with the other members. Null means that
+ * the message was passed to Raft or dropped.
+ */
 type Finding = Extract<AppendVerdict, { readonly kind: 'conflict' | 'violation' }> | null;
 
 export class Replica {
   readonly #channel: ChannelRecord;
   #commitOnDisk: Index;
-  /** Numbers of the newest writes that were handed to the disk, and that are on it. */
+  /** Sequence numbers of the latest issued write and the latest durable write. */
   #issuedSeq = 0;
   #persistedSeq = 0;
-  /** Messages that promise something about this disk, until the write of that number is on it. */
+  /** Messages that are held back until the write with the given sequence number is durable. */
   readonly #held: { readonly seq: number; readonly messages: readonly Message[] }[] = [];
 
   constructor(channel: ChannelRecord) {
     this.#channel = channel;
-    // The channel was just opened: Raft knows what the disk has.
+    // The channel was just opened, so Raft's commit index is the one on disk.
     this.#commitOnDisk = channel.raft.commit;
   }
 
   // The log.
 
-  /** Steps Raft with a message and keeps the chain in step. An append that breaks a rule is counted and dropped. */
+  /**
+   * Passes a message to Raft and keeps the chain in sync. An invalid append is counted and dropped.
+   */
   step(message: Message): Finding {
     if (message.type === 'append') return this.#stepAppend(message);
     this.#channel.raft.step(message);
@@ -74,13 +81,13 @@ export class Replica {
     for (const entry of fresh) this.append(entry);
     assert(log.newest.index === raft.lastIndex, 'chain and Raft log end together');
     const newest = fresh.at(-1)!;
-    // Blocks that arrive during catch-up are old, which says nothing about clocks.
+    // Blocks received during catch-up are expected to be old, so they do not indicate clock skew.
     if (newest.index > leaderCommit) this.#checkClock(newest);
   }
 
   /**
-   * Appends the no-op of a new leader to the chain. This happens at once: by the end of the turn a
-   * proposal may follow it, or another leader's term may have begun.
+   * Appends a new leader's no-op to the chain. This cannot wait until the end of the turn, because
+   * by then a proposal may follow the no-op or another leader's term may have begun.
    */
   chainNoop(): void {
     const { raft, log } = this.#channel;
@@ -91,7 +98,7 @@ export class Replica {
     this.append(log.entryAfter(log.newest, noop, null));
   }
 
-  /** Adds an entry that Raft's log already has: a leader's own, or one that was judged. */
+  /** Adds an entry that is already in the Raft log: either the leader's own or a verified one. */
   append(entry: LogEntry): void {
     const { log, ids } = this.#channel;
     log.append(entry);
@@ -105,7 +112,10 @@ export class Replica {
     }
   }
 
-  /** Such blocks are counted, never refused, because no guarantee depends on clocks. */
+  /**
+   * Counts blocks with skewed timestamps. They are never rejected, because no guarantee depends on
+   * clocks.
+   */
   #checkClock(entry: LogEntry): void {
     const { host, counters } = this.#channel;
     const skewMs = Math.abs(entry.state.timestampMs - host.wallMs());
@@ -135,7 +145,9 @@ export class Replica {
     });
   }
 
-  /** No message waits for a batch of the transaction index, so it shares the number of the last write. */
+  /**
+   * Writes a batch of the id index. No message waits for it, so it reuses the last sequence number.
+   */
   writeIndex(index: IndexBatch): void {
     const { host, store } = this.#channel;
     host.write(this.#issuedSeq, {
@@ -147,7 +159,7 @@ export class Replica {
     });
   }
 
-  /** Sends the messages once everything that was issued is on disk. */
+  /** Sends the messages once all writes issued so far are on disk. */
   sendAfterWrite(messages: readonly Message[]): void {
     if (this.#persistedSeq >= this.#issuedSeq) this.#send(messages);
     else this.#held.push({ seq: this.#issuedSeq, messages });
@@ -157,7 +169,9 @@ export class Replica {
     for (const message of messages) this.#channel.host.send(message);
   }
 
-  /** Everything up to this write is on disk; `hard` is the last hard state among it, if there is one. */
+  /**
+   * Called when all writes up to `seq` are on disk. `hard` is the last hard state in them, if any.
+   */
   persisted(seq: number, hard: HardState | null): void {
     assert(seq >= this.#persistedSeq, 'writes become durable in order');
     this.#persistedSeq = seq;

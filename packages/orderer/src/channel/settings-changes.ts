@@ -1,19 +1,21 @@
 /**
- * Changes of settings, as administrators send them to the leader.
+ * Handles the settings changes that administrators send to the leader.
  *
- * Administrators sign the new settings together with the hash of the block that settled the
- * previous ones (`ledger/approvals.ts`).
+ * Administrators sign the new settings together with the hash of the block that introduced the
+ * previous settings (`ledger/approvals.ts`).
+ *
  * Invariants:
- *   - a change that is in the chain already is answered with its receipt, so that repeating one is safe;
- *   - a change is answered when its block is committed and on this disk;
- *   - a leader that will not learn the outcome of a change answers `OUTCOME_UNKNOWN`: the next
- *     leader knows it;
- *   - a field that older releases do not know waits until all members understand it: an orderer that
- *     cannot read the configuration would stop.
+ * - A change that is already in the chain is answered with its receipt, so retries are safe.
+ * - A change is answered once its block is committed and on the local disk.
+ * - A leader that will not learn the outcome of a change answers `OUTCOME_UNKNOWN`. The next leader
+ *   knows the outcome.
+ * - A field that older releases do not support cannot be set until all members support it, because
+ *   an orderer that cannot parse the configuration would stop.
  *
- * An exchange of voters waits for signatures (`certify/handovers.ts`), and nothing else can be changed
- * meanwhile. Sent again with `force`, the settings in force let it go on without them. No block says
- * so, because every release has to read the blocks; a new leader has to be told again.
+ * A membership change waits for handover signatures (`certify/handovers.ts`) and blocks all other
+ * changes meanwhile. Resending the current settings with `force` lets it proceed without the
+ * signatures. This override is not recorded in a block, because every release must be able to read
+ * the blocks, so it has to be sent again after a leader change.
  */
 import {
   type Approval,
@@ -45,12 +47,12 @@ export interface SettingsChange {
   readonly settings: ChannelSettings;
   /** Sorted by key. */
   readonly approvals: readonly Approval[];
-  /** Hash in hex of the block that settled the settings before these. */
+  /** Hex hash of the block that introduced the previous settings. */
   readonly settledBy: string;
   readonly dryRun: boolean;
   /**
-   * Accepts the change even if too few of the resulting voters are up. If the settings are in force
-   * already, their exchange of voters no longer waits for its handover.
+   * Accepts the change even if too few of the resulting voters are up. If these settings are
+   * already in effect, their membership change stops waiting for its handover.
    */
   readonly force: boolean;
 }
@@ -68,9 +70,9 @@ export class SettingsChanges {
   readonly #channel: ChannelRecord;
   readonly #certification: Certification;
   readonly #proposer: Proposer;
-  /** Configurations that changed the settings, by the hash that administrators signed. */
+  /** Configurations that changed the settings, keyed by the hash that administrators signed. */
   readonly #known = new Map<string, ConfigAt>();
-  /** The configuration that brought the settings in force. */
+  /** The configuration that introduced the current settings. */
   #settled: ConfigAt | null = null;
   #awaited: { readonly change: string; readonly reply: ReplyToChange } | null = null;
 
@@ -81,22 +83,22 @@ export class SettingsChanges {
     for (const config of channel.configs) this.#note(config);
   }
 
-  /** Call this only on a leader that takes submissions. */
+  /** Handles a change. Call this only on a leader that is accepting submissions. */
   receive(change: SettingsChange, reply: ReplyToChange): void {
     const key = this.#keyOf(fromHex(change.settledBy) as Hash, change.settings);
     const known = this.#known.get(key);
     if (known !== undefined) return reply(this.#receiptOf(known, true));
     if (this.#isRepeated(change)) return reply(this.#force(change));
-    const judged = this.#judge(change);
-    if ('code' in judged) return reply(judged);
+    const validated = this.#validate(change);
+    if ('code' in validated) return reply(validated);
     if (change.dryRun) return reply('wouldBeAccepted');
-    if (this.#awaited !== null || !this.#proposer.proposeConfig(judged, change.approvals)) {
+    if (this.#awaited !== null || !this.#proposer.proposeConfig(validated, change.approvals)) {
       return reply({ code: 'CHANGE_IN_PROGRESS' });
     }
     this.#awaited = { change: key, reply };
   }
 
-  /** Whether these are the settings in force, sent again because their exchange of voters hangs. */
+  /** Returns whether the change resends the current settings to force a stuck membership change. */
   #isRepeated({ settings, settledBy, force }: SettingsChange): boolean {
     const { config, settledBy: present } = this.#channel.log.configAt;
     const isInForce = settledBy === toHex(present) && sameSettings(config, settings);
@@ -113,7 +115,7 @@ export class SettingsChanges {
     return this.#receiptOf(this.#settled!, true);
   }
 
-  /** A config block is committed and on this disk. */
+  /** Called when a config block is committed and on the local disk. */
   applied(config: ConfigAt): void {
     const key = this.#note(config);
     if (key === null || this.#awaited?.change !== key) return;
@@ -122,7 +124,7 @@ export class SettingsChanges {
     reply(this.#receiptOf(config, false));
   }
 
-  /** This orderer no longer leads, or stops. */
+  /** Called when this orderer loses leadership or stops. */
   end(): void {
     const awaited = this.#awaited;
     this.#awaited = null;
@@ -130,7 +132,9 @@ export class SettingsChanges {
     awaited?.reply({ code: 'OUTCOME_UNKNOWN', message });
   }
 
-  /** The key of the change; null if the block did not change the settings. */
+  /**
+   * Records a configuration. Returns the key of its change, or null if the settings did not change.
+   */
   #note(config: ConfigAt): string | null {
     const before = this.#settled;
     if (before !== null && toHex(before.settledBy) === toHex(config.settledBy)) return null;
@@ -146,15 +150,20 @@ export class SettingsChanges {
     return toHex(crypto.sha256(settingsSigningBytes(crypto, { channelId, settledBy }, settings)));
   }
 
-  #judge({ settings, approvals, settledBy, force }: SettingsChange): ChannelConfig | ChangeRefusal {
+  #validate({
+    settings,
+    approvals,
+    settledBy,
+    force,
+  }: SettingsChange): ChannelConfig | ChangeRefusal {
     const { crypto, channelId, log, host } = this.#channel;
     const before = log.configAt;
     if (settledBy !== toHex(before.settledBy)) return { code: 'CONFIG_STALE' };
     if (sameSettings(before.config, settings)) return { code: 'NO_CHANGE' };
-    // The previous change is not finished yet: its block is not applied, or voters are still being
-    // exchanged.
+    // The previous change is still in progress: either its block is not applied yet, or its
+    // membership change has not completed.
     if (log.newest.state.config !== before || before.config.outgoing.length > 0) {
-      return { code: 'CHANGE_IN_PROGRESS', message: this.#whyHanging };
+      return { code: 'CHANGE_IN_PROGRESS', message: this.#delayMessage };
     }
     const next = attempt(() => changeSettings(before.config, settings));
     if (next instanceof LedgerError) {
@@ -164,18 +173,21 @@ export class SettingsChanges {
     if (tooOld !== null) return { code: 'ORDERER_TOO_OLD', message: tooOld };
     const unapproved = checkApprovals(crypto, channelId, before, { config: next, approvals });
     if (unapproved !== null) return notApproved(unapproved);
-    const risk = force ? null : this.#riskOf(next);
+    const risk = force ? null : this.#describeQuorumRisk(next);
     return risk === null ? next : { code: 'QUORUM_AT_RISK', message: risk };
   }
 
-  get #whyHanging(): string | undefined {
+  get #delayMessage(): string | undefined {
     const delay = this.#certification.delay();
     if (delay === null) return undefined;
     return `${delay.message} Nothing else can be changed until it ends. If they will not sign, repeat the last change of members with --force.`;
   }
 
-  /** Null if enough voters would be up. Nodes get a vote only once they have caught up. */
-  #riskOf(next: ChannelConfig): string | null {
+  /**
+   * Describes the risk to the quorum, or returns null if enough voters would be up. New nodes are
+   * not counted, because they vote only after catching up.
+   */
+  #describeQuorumRisk(next: ChannelConfig): string | null {
     const voters = votersOf(nextNodes(next, () => false) ?? next);
     const down = voters.filter(({ id }) => !this.#channel.peers.takesPart(id as MemberId));
     if (voters.length - down.length >= majorityOf(voters.length)) return null;

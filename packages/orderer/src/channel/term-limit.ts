@@ -1,32 +1,36 @@
 /**
- * The highest term that a message may name in one channel.
+ * Limits the term that a message may carry in one channel.
  *
- * A receiver enters the term that a message names, and terms never fall on disk, so one false
- * number would last for ever. Below `termsExplained`, the number of elections that fit the time
- * since 1970, the message of a single member is enough. Time is the channel's own: all members
- * agree on it, and one wrong clock does not move it, so a term that one member accepts is accepted
- * by the others.
+ * A receiver adopts the term in a message, and persisted terms never decrease, so one bogus term
+ * would be permanent. A single member is trusted up to `termsExplained`, the number of elections
+ * that could have taken place since 1970. The limit uses channel time, which all members agree on
+ * and one wrong clock cannot move, so a term that one member accepts is also accepted by the
+ * others.
  *
- * A group that ran an older version may have a term beyond that limit. This voter accepts such
- * terms once it knows that a majority of the voters has reached them. Invariant: whatever terms
- * members send, a group always has terms left for its next elections.
+ * A group that ran an older version may already be beyond that limit. This voter accepts such terms
+ * once it knows that a majority of voters has reached them.
+ *
+ * Invariant: no matter which terms members send, the group never runs out of terms for elections.
  */
 import { type Message, majorityOf, termsExplained, termsExplainedMax, votersOf } from '@cairn/raft';
 import type { ChannelRecord } from '../record/record.ts';
 
-/** Older versions accepted terms up to this one from any member. */
+/** Older versions accepted terms up to this value from any member. */
 const RAISED_MAX = 2 ** 52;
 
 export class TermLimit {
   readonly #channel: ChannelRecord;
-  /** Names of the members whose newest message named a term beyond all clocks. */
+  /** Names of the members whose latest message had a term that no clock reading can justify. */
   readonly #beyond = new Set<string>();
 
   constructor(channel: ChannelRecord) {
     this.#channel = channel;
   }
 
-  /** Costs one comparison unless the term is one that no honest group reaches. */
+  /**
+   * Returns the limit for a message. This costs one comparison for any term that an honest group
+   * reaches.
+   */
   for({ from, term }: Message): number {
     const always = termsExplained(0);
     if (term <= always && this.#beyond.size === 0) return always;
@@ -42,8 +46,8 @@ export class TermLimit {
   #isGroupBeyond(): boolean {
     if (this.#beyond.size === 0) return false;
     const { raft, nodes } = this.#channel;
-    // Voters count by name, because an orderer whose directory was lost has two node ids for a
-    // while.
+    // Count voters by name, because an orderer that lost its directory temporarily has two node
+    // ids.
     const voters = new Set(votersOf(raft.status.conf).map((id) => nodes.nameOf(id)));
     const own = nodes.nameOf(raft.id);
     const isBeyond = (name: string | null): boolean =>

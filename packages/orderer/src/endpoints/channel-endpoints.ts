@@ -1,15 +1,17 @@
 /**
- * The endpoints of one channel, as NATS services.
+ * Exposes one channel's endpoints as NATS services.
  *
- * The reading endpoints are one service, served while the channel is open. `submit` and `batch` are a
- * second service, served only while this orderer leads: NATS then routes submissions to the leader,
- * and "no responders" shows at once that there is none. Under its own name, each orderer always takes
- * submissions, and refuses them if it does not lead.
+ * The read endpoints form one service, which runs while the channel is open. `submit` and `batch`
+ * form a second service, which runs only on the leader. NATS therefore routes submissions to the
+ * leader, and "no responders" immediately shows that there is none. Each orderer also always
+ * listens for submissions addressed to it by name, and rejects them if it is not the leader.
+ *
  * Invariants:
- *   - an orderer that the applied configuration does not name leaves the shared queue groups,
- *     because it receives no new blocks. It still answers under its own name with the blocks it has;
- *   - a request for another ledger is refused before anything in it is read or ordered. A channel can be
- *     removed and created again under its name, so senders that know the channel id send it along.
+ * - An orderer that is not in the applied configuration leaves the shared queue groups, because it
+ *   receives no new blocks. It still serves its existing blocks when addressed by name.
+ * - A request for a different channel id is rejected before anything is read or ordered. A channel
+ *   can be removed and re-created under the same name, so clients that know the channel id include
+ *   it.
  */
 import { CONFIG_BYTES_MAX } from '@cairn/ledger';
 import {
@@ -34,10 +36,10 @@ import { respondRefusal } from './replies.ts';
 import { readBatch, readSubmit } from './submit.ts';
 import { handleTransaction } from './transaction.ts';
 
-/** A configuration with the signatures of its administrators. */
+/** Large enough for a configuration plus its administrators' signatures. */
 export const CONFIGURE_BYTES_MAX = 2 * CONFIG_BYTES_MAX;
 
-/** The reason that readers of streams and waiting fetches get. */
+/** The reason given to open streams and waiting fetches. */
 const NO_MEMBER = 'This orderer is no longer a member of the channel. Its members serve it.';
 
 const HAS_STOPPED = 'The channel has stopped on this orderer. Other members serve it.';
@@ -61,13 +63,15 @@ export class ChannelEndpoints {
     const context = { ...services, askLeader };
     this.#context = context;
     this.#deliver = new DeliverEndpoint(context);
-    this.#isShared = this.#isNamed;
+    this.#isShared = this.#shouldShare;
     this.#readers = this.#serveReaders();
   }
 
-  // The way of a request.
+  // Request handling.
 
-  /** Handles the request in the turn of its sender. An error ends only the request that caused it. */
+  /**
+   * Handles a request in its sender's time slice. An error fails only the request that caused it.
+   */
   #receive(request: ServiceRequest, handle: Handle): void {
     const { channel, slices } = this.#context;
     const work = (): void =>
@@ -79,7 +83,7 @@ export class ChannelEndpoints {
     if (slices.mayAnswerRefusal()) respondRefusal(request, channel.identity, 'THROTTLED');
   }
 
-  /** False if the request is for another ledger, and was refused. */
+  /** Rejects the request and returns false if it specifies a different channel id. */
   #isForThisLedger(request: ServiceRequest): boolean {
     const { name, identity, counters } = this.#context.channel;
     const wanted = request.header(headerNames.channelId) ?? '';
@@ -96,9 +100,9 @@ export class ChannelEndpoints {
   }
 
   /**
-   * Handles submissions, and logs those that belong to a trace. An error while a request is read
-   * ends only that request. An error while it enters the queue stops the channel here, because the
-   * channel's state may be half changed.
+   * Creates a submission handler that also logs traced requests. An error while parsing fails only
+   * that request. An error while enqueuing stops the channel on this orderer, because its state may
+   * be partially updated.
    */
   #submission(read: typeof readBatch): Pick<ServiceEndpoint, 'payloadBytesMax' | 'handle'> {
     const { channel, traces, bus, guard } = this.#context;
@@ -108,17 +112,19 @@ export class ChannelEndpoints {
       if (admit === null || guard(admit)) return;
       respondRefusal(request, channel.identity, 'INTERNAL');
     };
-    // `read` refuses what is too large, and names the limit.
+    // `read` rejects oversized requests itself, with a message that includes the limit.
     return { payloadBytesMax: Number.POSITIVE_INFINITY, handle };
   }
 
-  /** For requests by name that NATS delivered to the orderer's own endpoint. */
+  /**
+   * Answers an `info` request for this channel that NATS delivered to the orderer-wide endpoint.
+   */
   answerInfo(request: ServiceRequest): true {
     handleInfoHere(this.#context, request);
     return true;
   }
 
-  /** Why clients should ask another orderer; null if this one is in the shared queue groups. */
+  /** Why clients should use another orderer, or null if this one is in the shared queue groups. */
   get #whyAskAnother(): string | null {
     if (this.#hasLeft) return HAS_STOPPED;
     return this.#isShared ? null : NO_MEMBER;
@@ -126,7 +132,10 @@ export class ChannelEndpoints {
 
   // The endpoints.
 
-  /** Endpoints in queue groups that all members share: one of them answers. */
+  /**
+   * Returns the endpoints in the queue groups that all members share. One member answers each
+   * request.
+   */
   #sharedEndpoints(subjects: Subjects): ServiceEndpoint[] {
     const { channel } = this.#context;
     const { name } = channel;
@@ -167,14 +176,17 @@ export class ChannelEndpoints {
       handle: (request) => handleConfigure(channel, request),
     };
     return [
-      // Only administrators use `configure`, and they have no share of their own.
+      // Only administrators use `configure`, and they do not use per-user subjects.
       ...(subjects.user === null ? [configure] : []),
       { name: 'submit', subject: subjects.submit(name), ...this.#submission(readSubmit) },
       { name: 'batch', subject: subjects.batch(name), ...this.#submission(readBatch) },
     ];
   }
 
-  /** Serves each endpoint twice: for requests without a user token, and for those of users. */
+  /**
+   * Registers each endpoint twice: once for subjects without a user token and once for per-user
+   * subjects.
+   */
   #serve(
     description: string,
     endpointsOn: (subjects: Subjects) => readonly ServiceEndpoint[],
@@ -203,25 +215,29 @@ export class ChannelEndpoints {
     ]);
   }
 
-  // When it is served.
+  // Lifecycle.
 
-  /** This orderer may have been removed from the channel, or added again. */
+  /** Called when this orderer may have been removed from the channel or added again. */
   standingChanged(): void {
-    if (this.#readers !== null && !this.#hasLeft && this.#isNamed !== this.#isShared)
-      this.#setShared(this.#isNamed);
+    if (this.#readers !== null && !this.#hasLeft && this.#shouldShare !== this.#isShared)
+      this.#setShared(this.#shouldShare);
   }
 
   /**
    * Whether this orderer belongs in the shared queue groups. A new data directory joins them when
-   * it has nearly caught up, because only then has it applied a configuration that names it. A
-   * removed member may miss the end of its removal, so it leaves them when the removal begins.
+   * it has nearly caught up, because only then has it applied a configuration that lists it. A
+   * member that is being removed leaves them as soon as the removal starts, because it may never
+   * see it complete.
    */
-  get #isNamed(): boolean {
+  get #shouldShare(): boolean {
     const { isMember, isConfirmed, isInMembers } = this.#context.channel.membership;
     return isMember && isConfirmed && isInMembers;
   }
 
-  /** The channel has stopped here and other members continue: they serve the shared subjects. */
+  /**
+   * Leaves the shared queue groups because the channel has stopped here and other members are
+   * running.
+   */
   leave(): void {
     this.#hasLeft = true;
     if (this.#isShared) this.#setShared(false);
@@ -230,7 +246,8 @@ export class ChannelEndpoints {
   #setShared(isShared: boolean): void {
     this.#isShared = isShared;
     const before = this.#readers;
-    // The new service starts before the old one ends, so that this orderer's own subjects always answer.
+    // Start the new service before closing the old one, so that this orderer's own subjects always
+    // respond.
     this.#readers = this.#serveReaders();
     before?.close();
     if (isShared) this.#deliver.open();

@@ -1,5 +1,6 @@
 /**
- * The endpoint `configure`: other settings for a channel, from its administrators. The leader answers.
+ * The `configure` endpoint, through which administrators change a channel's settings. Only the
+ * leader serves it.
  */
 import {
   type ChannelConfig,
@@ -25,17 +26,17 @@ const requestSchema = z.strictObject({
   force: z.boolean().default(false),
 });
 
-const SENTENCE =
+const USAGE =
   'The request is JSON {"config", "approvals", "settledBy", "dryRun", "force"}; settledBy is a block hash in hex, as `info` names it.';
 
-/** Limit of new keys in one change, because checking a new key takes most of a millisecond. */
+/** Maximum number of new keys in one change. Validating a key takes most of a millisecond. */
 const NEW_KEYS_MAX = 32;
 const LEVELS_MAX = 100;
 
 export function handleConfigure(channel: Channel, request: ServiceRequest): void {
   const { identity } = channel;
   const text = utf8Decode(request.payload) ?? '';
-  const body = isDeep(text) ? null : parseJson(text);
+  const body = isTooDeep(text) ? null : parseJson(text);
   const change = hasTooManyKeys(body, channel.config)
     ? `A change brings at most ${NEW_KEYS_MAX} new keys of orderers and administrators: make several of it.`
     : readChange(body);
@@ -53,8 +54,11 @@ export function handleConfigure(channel: Channel, request: ServiceRequest): void
   });
 }
 
-/** A change has a handful of levels. Thousands would exhaust the stack of what reads them. */
-function isDeep(text: string): boolean {
+/**
+ * Returns whether the JSON is nested too deeply. Thousands of levels would overflow the parser's
+ * stack.
+ */
+function isTooDeep(text: string): boolean {
   let depth = 0;
   for (const [bracket] of text.matchAll(/[[\]{}]/g)) {
     depth += bracket === '[' || bracket === '{' ? 1 : -1;
@@ -63,22 +67,26 @@ function isDeep(text: string): boolean {
   return false;
 }
 
-/** Runs before the documents are read, so any text that looks like a key counts. */
+/**
+ * Counts new keys before the documents are parsed, so any text that looks like a key is counted.
+ */
 function hasTooManyKeys(body: unknown, config: ChannelConfig): boolean {
   const known = keysIn(config);
   return [...keysIn(body)].filter((key) => !known.has(key)).length > NEW_KEYS_MAX;
 }
 
-/** Without writers: only the spelling of their keys is checked. */
+/**
+ * Returns the keys in a document, except for writers' keys, which get only a cheap syntax check.
+ */
 function keysIn(document: unknown): ReadonlySet<string> {
   const text = JSON.stringify(document, (name, value) => (name === 'writers' ? null : value));
   return new Set(text?.match(/U[A-Z2-7]{55}/g));
 }
 
-/** The change in the request, or a sentence that says what is wrong with it. */
+/** Parses the request. Returns the change, or an error message. */
 function readChange(body: unknown): SettingsChange | string {
   const found = requestSchema.safeParse(body);
-  if (!found.success) return SENTENCE;
+  if (!found.success) return USAGE;
   const { config, approvals: given, ...rest } = found.data;
   const settings = readSettings(config);
   if (settings instanceof LedgerError) return sentenceOf(settings.message);

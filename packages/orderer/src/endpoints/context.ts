@@ -1,4 +1,4 @@
-/** What the endpoints of one channel share. */
+/** The context shared by a channel's endpoints. */
 import {
   type Allowance,
   type Bus,
@@ -14,44 +14,50 @@ import type { Clock } from '../ports.ts';
 import type { RequestSlices } from './request-slices.ts';
 import type { Traces } from './traces.ts';
 
-/** What the orderer gives them. */
+/** The services that the orderer provides to a channel's endpoints. */
 export interface ChannelServices {
   readonly channel: Channel;
   readonly ordererName: string;
   readonly version: string;
   readonly bus: Bus;
   readonly clock: Clock;
-  /** For requests without a user token. */
+  /** The subjects for requests without a user token. */
   readonly subjects: Subjects;
   readonly slices: RequestSlices;
   readonly traces: Traces;
-  /** Open streams of all channels, shared by users. */
+  /** The limit on open streams across all channels, shared fairly between users. */
   readonly streams: Allowance;
-  /** Messages of all streams that their readers have not acknowledged, by user. */
+  /** Counts each user's unacknowledged messages across all streams. */
   readonly unacknowledged: Allowance;
-  /** Runs `work`; an error in it stops the channel on this orderer, and is answered with false. */
+  /** Runs `work`. If it throws, the channel fails on this orderer and this returns false. */
   readonly guard: (work: () => void) => boolean;
-  /** Called with an error of a read that is not about damage: a bug, which ends only this request. */
+  /**
+   * Reports a read error other than damaged data. Such an error is a bug and fails only that
+   * request.
+   */
   readonly readFailed: (error: unknown) => void;
   readonly diskOutlook: () => DiskOutlook;
-  /** Where the old blocks of the channel are. */
+  /** Reports which of the channel's blocks are pruned and archived. */
   readonly oldBlocks: () => Pick<InfoReply, 'kept' | 'archivedHeight' | 'staying'>;
 }
 
-/** What the leader says of the channel, once a majority has confirmed it. */
+/** The channel's state according to the leader, after a quorum check. */
 export interface LeaderAnswer {
   /** Number of committed blocks. */
   readonly height: number;
-  /** With those that the leader has only proposed. */
+  /** Number of blocks including those that are proposed but not committed. */
   readonly logHeight: number;
-  /** The newest committed config block. */
+  /** The number of the latest committed config block. */
   readonly configNumber: number;
-  /** Its answer to `info`; null if this orderer leads. */
+  /** The leader's `info` reply, or null if this orderer is the leader. */
   readonly info: Uint8Array | null;
 }
 
 export interface EndpointContext extends ChannelServices {
-  /** Calls `done` with null if nobody can know: see `leader-questions.ts`. */
+  /**
+   * Gets the leader's state. `done` receives null if no leader is confirmed (see
+   * `leader-questions.ts`).
+   */
   readonly askLeader: (
     request: ServiceRequest,
     user: string,
@@ -59,21 +65,27 @@ export interface EndpointContext extends ChannelServices {
   ) => void;
 }
 
-/** The user who asks for something in a block, and how the request came. */
+/** The user who is reading from a block, and how the request was addressed. */
 export interface Reader {
   readonly user: string;
-  /** Whether the request was sent to any orderer; false if it names this one. */
+  /** True if the request was sent to any orderer, and false if it was addressed to this one. */
   readonly isShared: boolean;
 }
 
 /** How long a request may wait for its block. */
 export interface Patience extends Reader {
   readonly waitMs: number;
-  /** Why another orderer has to be asked for new blocks; null if this one receives them. */
+  /**
+   * Returns why another orderer must be used for new blocks, or null if this one still receives
+   * them.
+   */
   readonly whyLeft: () => string | null;
 }
 
-/** The NATS server vouches for the user in the subject; the reply subject proves nothing. */
+/**
+ * Returns the user from the subject, which the NATS server enforces. The reply subject proves
+ * nothing.
+ */
 export function senderOf({ subject }: ServiceRequest): string {
   return userIn(subject) ?? UNNAMED_USER;
 }

@@ -1,6 +1,4 @@
-/**
- * The endpoint `info`: the state of the channel.
- */
+/** The `info` endpoint, which reports the state of a channel. */
 import { type ChannelConfig, type Member, nodeOf, toHex, votersOf } from '@cairn/ledger';
 import type { MemberId, Role } from '@cairn/raft';
 import {
@@ -18,11 +16,12 @@ import { type EndpointContext, senderOf } from './context.ts';
 import { respondJson, respondRefusal } from './replies.ts';
 
 /**
- * A request to any orderer gets the answer of the leader, because the others may lack blocks and do not know which
- * members are active. Without a leader, `leader` is null, and the rest is what this orderer has.
+ * Answers a request sent to any orderer with the leader's state, because followers may be behind
+ * and do not know which members are active. If there is no leader, `leader` is null and the other
+ * fields are local.
  */
 export function handleInfo(context: EndpointContext, request: ServiceRequest): void {
-  if (isAtOnce(request)) return respondInfo(context, request);
+  if (allowsStale(request)) return respondInfo(context, request);
   context.askLeader(request, senderOf(request), (answer) => {
     if (answer === null) respondInfo(context, request, { leader: null });
     else if (answer.info === null) respondInfo(context, request);
@@ -32,16 +31,23 @@ export function handleInfo(context: EndpointContext, request: ServiceRequest): v
   });
 }
 
-/** What this orderer has. It says that it leads only once a majority has confirmed it. */
+/**
+ * Answers with this orderer's local state. It reports itself as the leader only after a quorum
+ * check.
+ */
 export function handleInfoHere(context: EndpointContext, request: ServiceRequest): void {
-  if (!context.channel.isLeader || isAtOnce(request)) return respondInfo(context, request);
+  if (!context.channel.isLeader || allowsStale(request)) return respondInfo(context, request);
   context.askLeader(request, senderOf(request), (answer) =>
     respondInfo(context, request, answer === null ? { leader: null } : {}),
   );
 }
 
-/** For callers that need the time, or a hint who leads, rather than the truth. */
-const isAtOnce = (request: ServiceRequest): boolean => request.header(headerNames.waitMs) === '0';
+/**
+ * Returns whether the caller accepts a possibly stale answer, for example to get the time or a
+ * leader hint.
+ */
+const allowsStale = (request: ServiceRequest): boolean =>
+  request.header(headerNames.waitMs) === '0';
 
 function respondInfo(
   context: EndpointContext,
@@ -53,7 +59,10 @@ function respondInfo(
   respondJson(request, channel.identity, info, headersOf(context));
 }
 
-/** The headers are about this orderer, its clock and its disk; the body is about the channel. */
+/**
+ * Returns headers that describe this orderer, its clock and its disk. The body describes the
+ * channel.
+ */
 function headersOf({ channel, clock, diskOutlook }: EndpointContext): HeaderRecord {
   const { isDrained, leaderForMs } = channel.leadership;
   return {
@@ -65,7 +74,10 @@ function headersOf({ channel, clock, diskOutlook }: EndpointContext): HeaderReco
   };
 }
 
-/** Why the channel has stopped here, or what is wrong with its data or disk; null: nothing is. */
+/**
+ * Returns why the channel has stopped here or what is wrong with its data or disk, or null if it is
+ * healthy.
+ */
 export function problemIn({ problem, damage, leadership }: Channel): InfoProblem | null {
   if (problem !== null) return problem;
   const { summary } = damage;
@@ -80,7 +92,7 @@ export function problemIn({ problem, damage, leadership }: Channel): InfoProblem
 export const stateOf = (role: Role): RaftState =>
   role === 'preCandidate' ? 'pre-candidate' : role;
 
-/** The members, sorted by node id. A member without a node has id 0 and comes last. */
+/** Returns the members sorted by node id. A member without a node has id 0 and comes last. */
 function membersByNode(config: ChannelConfig): (Member & { readonly id: number })[] {
   const members = config.members.map((member) => ({
     ...member,

@@ -1,12 +1,15 @@
 /**
- * What the channel has now, for answers that would deny a receipt if blocks were missing: that a transaction or
- * a block does not exist, which block is the newest, how high the chain is.
+ * Linearizable reads of a channel's height. They back the answers that would contradict a receipt
+ * if this orderer were behind: that a transaction or block does not exist, which block is the
+ * latest, and how long the chain is.
  *
- * Only a leader that a majority has confirmed after the question knows it (`record/leader-proof.ts`). Every other
- * orderer asks it, by its `info`. Questions that arrive meanwhile share the next request, because what the leader
- * said of an earlier moment may be too little for them.
- * Invariant: an answer contains every block of which a receipt was given before the question. `null` if nobody
- * can know: there is no leader, or no majority confirms it.
+ * Only the leader can answer, after a quorum check that starts after the query
+ * (`record/leader-proof.ts`). Every other orderer asks the leader through its `info` endpoint.
+ * Queries that arrive while a request is in flight share the next request, because the pending
+ * reply may already be too old for them.
+ *
+ * Invariant: an answer covers every block whose receipt was issued before the query. The answer is
+ * `null` if there is no leader or no quorum confirms it.
  */
 import {
   Allowance,
@@ -22,57 +25,62 @@ import { answerOrBring } from './block-reads.ts';
 import type { ChannelServices, LeaderAnswer } from './context.ts';
 import { respondRefusal, TOO_MANY } from './replies.ts';
 
-/** Shorter than an attempt of the client library, which then asks another orderer. */
+/** Shorter than the client library's per-attempt timeout, after which it tries another orderer. */
 const LEADER_TIMEOUT_MS = 500;
-/** Questions that wait for the leader at a time, shared equally by users. */
+/** Maximum number of queries waiting for the leader, shared equally between users. */
 export const WAITING_QUESTIONS_MAX = 4_000;
 
-type Take = (answer: LeaderAnswer | null) => void;
+type OnAnswer = (answer: LeaderAnswer | null) => void;
 
 export class LeaderQuestions {
   readonly #context: ChannelServices;
   readonly #shares = new Allowance(WAITING_QUESTIONS_MAX);
-  #waiting: Take[] = [];
-  /** The leader that is asked just now. */
+  #waiting: OnAnswer[] = [];
+  /** The leader to which a request is in flight. */
   #asked: string | null = null;
 
   constructor(context: ChannelServices) {
     this.#context = context;
   }
 
-  /** Calls `done` in the turn of the user, unless too many questions wait: then the request is refused. */
-  ask(request: ServiceRequest, user: string, done: Take): void {
+  /**
+   * Calls `done` in the user's time slice, or rejects the request if too many queries are waiting.
+   */
+  ask(request: ServiceRequest, user: string, done: OnAnswer): void {
     const { channel, slices } = this.#context;
     if (!this.#shares.take(user)) {
       const code = this.#shares.refusalFor(user);
       return respondRefusal(request, channel.identity, code, { message: TOO_MANY });
     }
     request.release();
-    const take: Take = (answer) => {
+    const onAnswer: OnAnswer = (answer) => {
       this.#shares.giveBack(user);
       slices.goOn(user, () => answerOrBring(this.#context, request, null, () => done(answer)));
     };
-    this.#put([take]);
+    this.#dispatch([onAnswer]);
   }
 
-  #put(takes: readonly Take[]): void {
+  #dispatch(callbacks: readonly OnAnswer[]): void {
     const { channel } = this.#context;
     const { isLeader, leaderName } = channel;
     const tell = (answer: LeaderAnswer | null): void => {
-      for (const take of takes) take(answer);
+      for (const onAnswer of callbacks) onAnswer(answer);
     };
     if (isLeader)
       channel.proveLeadership((isProved) => (isProved ? this.#answerHere(tell) : tell(null)));
     else if (leaderName === null) tell(null);
     else {
-      this.#waiting.push(...takes);
-      // A new leader is asked at once, although the one before it may still owe an answer.
+      this.#waiting.push(...callbacks);
+      // Ask a new leader immediately, even if a request to the previous one is still pending.
       if (this.#asked !== leaderName) this.#askLeader(leaderName);
     }
   }
 
-  /** Once this leader has applied all that was committed when a majority confirmed it. */
-  #answerHere(tell: Take): void {
+  /**
+   * Answers once this leader has applied everything that was committed at the time of the quorum
+   * check.
+   */
+  #answerHere(tell: OnAnswer): void {
     const { channel } = this.#context;
     const { committedHeight, visible } = channel;
     if (channel.height >= committedHeight) return tell(answerOf(channel));
@@ -95,8 +103,8 @@ export class LeaderQuestions {
       if (this.#asked === leader) this.#asked = null;
       const next = this.#asked === null ? this.#waiting.splice(0) : [];
       if (isReplaced) next.push(...asking);
-      if (next.length > 0) this.#put(next);
-      if (!isReplaced) for (const take of asking) take(answer);
+      if (next.length > 0) this.#dispatch(next);
+      if (!isReplaced) for (const onAnswer of asking) onAnswer(answer);
     });
     bus.flush();
   }
@@ -109,7 +117,10 @@ const answerOf = ({ height, log, configAt }: Channel): LeaderAnswer => ({
   info: null,
 });
 
-/** Null unless the answer is that of the leader of this ledger, which names itself only once it is confirmed. */
+/**
+ * Parses an `info` reply. Returns null unless it comes from this channel's confirmed leader. A
+ * leader reports itself only after a quorum check.
+ */
 function answerIn(message: BusMessage, { identity, term }: Channel): LeaderAnswer | null {
   const info = Object(jsonIn(message)) as Readonly<Record<string, unknown>>;
   const { height, configNumber, state, leader, channelId } = info;

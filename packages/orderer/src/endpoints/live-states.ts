@@ -1,8 +1,8 @@
 /**
- * Shows the elections of watched channels, and how their next blocks fill.
+ * Publishes the live state of watched channels: their elections and how full the next block is.
  *
- * Invariants: a channel without viewers costs nothing; a viewer costs at most ten messages a
- * second, whatever happens in the channel; the channel never waits for a viewer.
+ * Invariants: an unwatched channel costs nothing, a viewer costs at most ten messages a second
+ * regardless of activity, and the channel never waits for a viewer.
  */
 import type { MemberId, RaftEvent } from '@cairn/raft';
 import {
@@ -20,13 +20,19 @@ import { stateOf } from './info.ts';
 
 interface Watched {
   untilMs: number;
-  shownAtMs: number;
-  /** The last message without its times and steps: the next one is sent early if it differs. */
-  shown: string;
+  publishedAtMs: number;
+  /**
+   * The last message, without its timestamp and steps. If the state differs, the next message is
+   * sent early.
+   */
+  published: string;
   steps: LiveStep[];
 }
 
-/** Steps in one message; an election has a few for each member. The oldest are dropped first. */
+/**
+ * Maximum number of steps per message. An election has a few per member. The oldest are dropped
+ * first.
+ */
 const STEPS_MAX = 200;
 
 export class LiveStates {
@@ -53,7 +59,7 @@ export class LiveStates {
     const name = subject.split('.')[1]!;
     if (this.#channelNamed(name) === undefined) return;
     const untilMs = this.#orderer.ports.clock.monotonicMs() + WATCHED_MS;
-    const fresh = (): Watched => ({ untilMs, shownAtMs: 0, shown: '', steps: [] });
+    const fresh = (): Watched => ({ untilMs, publishedAtMs: 0, published: '', steps: [] });
     getOrMake(this.#watched, name, fresh).untilMs = untilMs;
   }
 
@@ -72,12 +78,12 @@ export class LiveStates {
     for (const [name, watched] of this.#watched) {
       const channel = this.#channelNamed(name);
       if (channel === undefined || nowMs > watched.untilMs) this.#watched.delete(name);
-      else this.#showIfNew(channel, watched, nowMs);
+      else this.#publishIfChanged(channel, watched, nowMs);
     }
     if (this.#watched.size > 0) this.#orderer.ports.bus.flush();
   }
 
-  #showIfNew(channel: Channel, watched: Watched, nowMs: number): void {
+  #publishIfChanged(channel: Channel, watched: Watched, nowMs: number): void {
     const { ports, subjects, ordererName } = this.#orderer;
     const state = {
       role: stateOf(channel.standing.role),
@@ -86,13 +92,13 @@ export class LiveStates {
       height: channel.height,
       fill: channel.isLeader ? fillOf(channel, nowMs) : null,
     };
-    const shown = JSON.stringify(state);
-    const isNew = shown !== watched.shown || watched.steps.length > 0;
-    if (!isNew && nowMs - watched.shownAtMs < LIVE_STATE_EVERY_MS) return;
+    const published = JSON.stringify(state);
+    const isNew = published !== watched.published || watched.steps.length > 0;
+    if (!isNew && nowMs - watched.publishedAtMs < LIVE_STATE_EVERY_MS) return;
     const message: LiveState = { atMs: ports.clock.wallMs(), ...state, steps: watched.steps };
     watched.steps = [];
-    watched.shown = shown;
-    watched.shownAtMs = nowMs;
+    watched.published = published;
+    watched.publishedAtMs = nowMs;
     const payload = Buffer.from(JSON.stringify(message));
     ports.bus.publish(subjects.state(channel.name, ordererName), payload);
   }

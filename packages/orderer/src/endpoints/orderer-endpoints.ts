@@ -1,15 +1,14 @@
 /**
- * The endpoints under an orderer's own name, which do not depend on its channels. For
- * administrators:
+ * The endpoints addressed to an orderer by name, independent of its channels. Administrators use
+ * these:
  *
- *   join, leave                creates a channel here, or deletes it
- *   transfer, drain, undrain   moves leadership
- *   backup, recover            copies the data; continues alone after the loss of a majority
+ *   join, leave                create or delete a channel on this orderer
+ *   transfer, drain, undrain   move leadership
+ *   backup, recover            copy the data, or continue alone after a loss of quorum
  *
- * And `info` for a channel that it does not hold.
- *
- * NATS delivers a request that fits several subscriptions of one queue group to one of them: so `info` for a channel that
- * is open is passed on to that channel.
+ * The orderer also answers `info` for channels that it does not hold. When several subscriptions in
+ * a queue group match a request, NATS picks any one of them, so an `info` request for an open
+ * channel is forwarded to that channel.
  */
 
 import {
@@ -45,23 +44,31 @@ export type BackupOutcome = { readonly path: string } | { readonly fault: string
 
 export interface OrdererEndpointsNeeds extends OrdererRecord {
   readonly version: string;
-  /** Hands a channel to the named member, or to the best one. Returns why that is impossible, or null. */
+  /**
+   * Transfers leadership to the named member, or to the best one. Returns an error code, or null on
+   * success.
+   */
   readonly transfer: (channel: string, to: string | null) => ErrorCode | null;
-  /** Lets other voters lead this orderer's channels where they can, or ends that. */
+  /** Starts or stops draining, which moves leadership to other voters where possible. */
   readonly drain: (isDrained: boolean) => DrainReply;
-  /** Copies the data directory; null: it cannot be copied. */
+  /** Copies the data directory. Null if backups are not supported. */
   readonly backUp: ((done: (outcome: BackupOutcome) => void) => void) | null;
-  /** Answers for a channel that is open here; false if it is not. */
+  /**
+   * Answers for a channel that is open on this orderer. Returns false if the channel is not open.
+   */
   readonly answerInfo: (channel: string, request: ServiceRequest) => boolean;
 }
 
-/** Block 0 in base64, with room for the fields around it. */
+/** Large enough for a base64 genesis block and the surrounding fields. */
 export const JOIN_BYTES_MAX = 2 * CONFIG_BYTES_MAX;
 
 const nameSchema = z.string().refine(isName);
 const channelIdSchema = z.string().regex(/^[0-9a-f]{64}$/);
 
-/** What the ledger package reads from a value, or throws or returns as an error. */
+/**
+ * Adapts a ledger parser to a Zod transform. An error, whether thrown or returned, becomes a Zod
+ * issue.
+ */
 const readWith =
   <In, Out>(read: (value: In) => Out | LedgerError) =>
   (value: In, context: z.RefinementCtx): Out => {
@@ -100,7 +107,7 @@ const recoverSchema = z.strictObject({
 
 const transferSchema = z.strictObject({ channel: nameSchema, to: nameSchema.nullable() });
 
-const sentences = {
+const usage = {
   join: 'join takes JSON {"step": "ask", "channel"}, {"step": "prepare", "genesis", "instead"}, {"step": "begin", "channel", "channelId"} or {"step": "expect", "channel", "channelId"}.',
   leave:
     'leave takes JSON {"channel"}, and {"ended": {"channelId", "approvals"}} for a ledger that its members have removed.',
@@ -116,15 +123,15 @@ export function serveOrderer(needs: OrdererEndpointsNeeds): Subscription {
     subject: subjects.admin(orderer, name),
     handle,
   });
-  /** An endpoint whose requests have the form of the schema. */
-  const reading = <Wish>(
-    verb: keyof typeof sentences,
-    schema: z.ZodType<Wish>,
-    handle: (wish: Wish, request: ServiceRequest) => void,
+  /** Creates an endpoint whose requests are validated against a schema. */
+  const jsonEndpoint = <Body>(
+    verb: keyof typeof usage,
+    schema: z.ZodType<Body>,
+    handle: (body: Body, request: ServiceRequest) => void,
   ): ServiceEndpoint => ({
     ...endpoint(verb, (request) => {
       const { data } = schema.safeParse(parseJson(utf8Decode(request.payload) ?? ''));
-      if (data === undefined) refuse(request, 'MALFORMED_REQUEST', sentences[verb]);
+      if (data === undefined) refuse(request, 'MALFORMED_REQUEST', usage[verb]);
       else handle(data, request);
     }),
     payloadBytesMax: JOIN_BYTES_MAX,
@@ -136,18 +143,20 @@ export function serveOrderer(needs: OrdererEndpointsNeeds): Subscription {
     description: 'Cairn: an orderer, independent of its channels',
     metadata: { orderer },
     endpoints: [
-      reading('join', joinSchema, (wish, request) => join(founding, wish, answerTo(request))),
-      reading('leave', leaveSchema, ({ channel, ended }, request) =>
+      jsonEndpoint('join', joinSchema, (body, request) => join(founding, body, answerTo(request))),
+      jsonEndpoint('leave', leaveSchema, ({ channel, ended }, request) =>
         founding.leave(channel, ended ?? null, answerTo(request)),
       ),
       endpoint('drain', drain(true)),
       endpoint('undrain', drain(false)),
-      reading('recover', recoverSchema, (wish, request) => recover(needs, wish, answerTo(request))),
+      jsonEndpoint('recover', recoverSchema, (body, request) =>
+        recover(needs, body, answerTo(request)),
+      ),
       endpoint('backup', (request) => handleBackup(needs, request)),
-      reading('transfer', transferSchema, (wish, request) => {
-        const code = needs.transfer(wish.channel, wish.to);
-        // The answer only confirms that the transfer has begun; `info` shows the result.
-        if (code === null) respond(request, { status: 200, orderer, ...wish });
+      jsonEndpoint('transfer', transferSchema, (body, request) => {
+        const code = needs.transfer(body.channel, body.to);
+        // The reply confirms only that the transfer has started. `info` shows the result.
+        if (code === null) respond(request, { status: 200, orderer, ...body });
         else refuse(request, code);
       }),
       ...[subjects, subjectsOf(subjects.prefix, EVERY_USER)].map((asked, at) => ({
@@ -161,12 +170,12 @@ export function serveOrderer(needs: OrdererEndpointsNeeds): Subscription {
 
 function join(
   founding: Founding,
-  wish: z.output<typeof joinSchema>,
+  body: z.output<typeof joinSchema>,
   answer: (outcome: StepOutcome) => void,
 ): void {
-  if (wish.step === 'ask') founding.ask(wish.channel, answer);
-  else if (wish.step === 'prepare') founding.prepare(wish.genesis, wish.instead, answer);
-  else founding[wish.step](wish.channel, wish.channelId, answer);
+  if (body.step === 'ask') founding.ask(body.channel, answer);
+  else if (body.step === 'prepare') founding.prepare(body.genesis, body.instead, answer);
+  else founding[body.step](body.channel, body.channelId, answer);
 }
 
 const answerTo =

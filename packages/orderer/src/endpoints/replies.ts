@@ -1,5 +1,6 @@
 /**
- * Replies of the endpoints: JSON or canonical bytes, and refusals with the two service headers.
+ * Helpers for endpoint replies: JSON, canonical bytes, and errors with the two NATS service
+ * headers.
  */
 import { utf8 } from '@cairn/ledger';
 import {
@@ -26,7 +27,9 @@ export function respondRefusal(
 export const TOO_MANY =
   'Too many requests are waiting for new blocks. Retry, or follow the channel.';
 
-/** The outcome of a single transaction: a refusal says so in its headers too. */
+/**
+ * Responds with the outcome of a single transaction. A rejection is also reported in the headers.
+ */
 export function respondOutcome(
   request: ServiceRequest,
   identity: ChannelIdentity,

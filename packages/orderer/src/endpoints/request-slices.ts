@@ -1,78 +1,83 @@
 /**
- * Work that users ask for, done in slices of time, so that ticks, heartbeats and the disk never
- * wait for long.
+ * Runs client requests in time slices, so that ticks, heartbeats and disk writes never wait long.
  *
- * A request is handled as it arrives while the slice lasts. The rest waits for the next slices: in
- * order of arrival for one user, and the user with the least time so far comes first. Waiting
- * requests are limited by number and by memory, each an allowance that users share.
+ * While the current slice lasts, requests are handled as they arrive. The rest wait for later
+ * slices. Each user's requests run in arrival order, and the user who has consumed the least time
+ * goes first. Waiting requests are limited by count and by memory, and users share both limits
+ * fairly.
  *
- * HTTP requests have `RequestTurns` (in `gateway`), because their routes run in promise callbacks.
- * No promise may decide the order of events in an orderer.
+ * HTTP requests use `RequestTurns` in the gateway instead, because their routes run in promise
+ * callbacks and no promise may determine the order of events in an orderer.
  */
 import { Allowance } from '@cairn/transport';
 import { getOrMake } from '../get-or-make.ts';
 import type { Clock } from '../ports.ts';
 
-/** After a slice everything else that is due has its turn. One request may take longer. */
+/** After each slice, all other pending work gets to run. A single request may overrun the slice. */
 export const SLICE_MS = 10;
 /**
- * When a slice is full, the user with the most time so far rests for this many turns of the event
- * loop. Each turn reads one buffer of the socket. With fewer turns, a flood would be read more
- * slowly than it arrives, and the requests of all users would wait behind it at the NATS server.
+ * When a slice is used up, the heaviest user is paused for this many event loop iterations. Each
+ * iteration reads one socket buffer. With fewer iterations, a flood would be read more slowly than
+ * it arrives, and every user's requests would queue behind it at the NATS server.
  */
-const TURNS_OF_REST = 16;
-/** Limit of refusals that are answered in one turn of the event loop. */
+const PAUSE_TURNS = 16;
+/** Maximum number of rejections that get a reply in one event loop iteration. */
 const REFUSALS_MAX = 50;
 export const WAITING_REQUESTS_MAX = 20_000;
 export const WAITING_REQUEST_BYTES_MAX = 32 * 1024 * 1024;
 
 interface Waiting {
-  /** Null for later work of an accepted request, which is limited elsewhere. */
+  /** Null for follow-up work on an accepted request, which is limited elsewhere. */
   readonly bytes: number | null;
   readonly work: () => void;
 }
 
-interface Line {
+interface Lane {
   waiting: Waiting[];
   head: number;
   /**
-   * Time spent on this user. It starts at the value of the user served last: otherwise a new user
-   * would come before all others for a long time.
+   * Time spent on this user. It starts at the value of the most recently served user, because
+   * otherwise a new user would take priority over all others for a long time.
    */
   servedMs: number;
-  /** The turn of the event loop from which on the user is served again. */
-  restsUntil: number;
+  /** The event loop iteration in which the user is served again. */
+  pausedUntil: number;
 }
 
 export class RequestSlices {
   readonly #clock: Clock;
   readonly #count = new Allowance(WAITING_REQUESTS_MAX);
   readonly #bytes = new Allowance(WAITING_REQUEST_BYTES_MAX);
-  /** Waiting work by user. A line is deleted when it is empty. */
-  readonly #lines = new Map<string, Line>();
+  /** Waiting work by user. A lane is deleted when it becomes empty. */
+  readonly #lanes = new Map<string, Lane>();
   #endsAtMs = 0;
   #isScheduled = false;
   #turn = 0;
   #refusals = 0;
-  /** `servedMs` of the user that was served last, before that service. */
+  /** The `servedMs` of the most recently served user, before that user was served. */
   #servedMs = 0;
   #isClosed = false;
-  /** Memory of the last request. Requests that were read from the socket together share it. */
+  /** The last request's backing buffer. Requests read from the socket together share one buffer. */
   #lastMemory: ArrayBufferLike | null = null;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Whether one more refusal is answered. Each costs as much as reading some messages, and a flood needs no answers. */
+  /**
+   * Returns whether another rejection may get a reply. Each reply costs as much as reading several
+   * messages, and a flood does not need them.
+   */
   mayAnswerRefusal(): boolean {
     this.#refusals += 1;
     return this.#refusals <= REFUSALS_MAX;
   }
 
-  /** Runs the work now or later; or never, and returns false, if too much of this user waits. */
+  /**
+   * Runs the work now or queues it. Returns false and drops it if the user has too much waiting.
+   */
   run(user: string, payload: Uint8Array, work: () => void): boolean {
-    if (this.#beginSlice() && this.#lines.size === 0) {
+    if (this.#beginSlice() && this.#lanes.size === 0) {
       work();
       return true;
     }
@@ -86,24 +91,27 @@ export class RequestSlices {
     return true;
   }
 
-  /** As `run`, for later work of an accepted request, which is never refused. */
+  /** Like `run`, but for follow-up work on an accepted request, which is never rejected. */
   goOn(user: string, work: () => void): void {
-    if (this.#beginSlice() && this.#lines.size === 0) work();
+    if (this.#beginSlice() && this.#lanes.size === 0) work();
     else this.#enqueue(user, { bytes: null, work });
   }
 
   #enqueue(user: string, waiting: Waiting): void {
-    const line = (): Line => ({ waiting: [], head: 0, servedMs: this.#servedMs, restsUntil: 0 });
-    getOrMake(this.#lines, user, line).waiting.push(waiting);
+    const lane = (): Lane => ({ waiting: [], head: 0, servedMs: this.#servedMs, pausedUntil: 0 });
+    getOrMake(this.#lanes, user, lane).waiting.push(waiting);
   }
 
-  /** Drops all waiting requests; their senders ask another orderer. */
+  /** Drops all waiting requests. Their senders will retry with another orderer. */
   close(): void {
     this.#isClosed = true;
-    this.#lines.clear();
+    this.#lanes.clear();
   }
 
-  /** The first request after everything else had its turn begins a slice. False once it is over. */
+  /**
+   * Starts a slice on the first request of an event loop iteration. Returns false once the slice is
+   * over.
+   */
   #beginSlice(): boolean {
     const nowMs = this.#clock.monotonicMs();
     if (!this.#isScheduled) {
@@ -113,7 +121,10 @@ export class RequestSlices {
     return nowMs < this.#endsAtMs;
   }
 
-  /** The first request read into a buffer keeps all of it, the others only their payload. */
+  /**
+   * Returns the memory charged to a request: the whole buffer for the first request in it, and only
+   * the payload for the others.
+   */
   #memoryOf({ buffer, length }: Uint8Array): number {
     const isShared = buffer === this.#lastMemory;
     this.#lastMemory = buffer;
@@ -129,49 +140,52 @@ export class RequestSlices {
     this.#isScheduled = false;
     this.#lastMemory = null;
     this.#refusals = 0;
-    if (this.#lines.size === 0 || this.#isClosed) return;
+    if (this.#lanes.size === 0 || this.#isClosed) return;
     this.#continueSoon();
     this.#turn += 1;
     let nowMs = this.#clock.monotonicMs();
     this.#endsAtMs = nowMs + SLICE_MS;
     for (let next = this.#next(); next !== null; next = this.#next()) {
-      const [user, line] = next;
+      const [user, lane] = next;
       const startedAtMs = nowMs;
-      this.#servedMs = line.servedMs;
-      this.#serve(user, line);
+      this.#servedMs = lane.servedMs;
+      this.#serve(user, lane);
       nowMs = this.#clock.monotonicMs();
-      line.servedMs += nowMs - startedAtMs;
+      lane.servedMs += nowMs - startedAtMs;
       if (nowMs < this.#endsAtMs) continue;
-      this.#restHeaviest();
+      this.#pauseHeaviest();
       return;
     }
   };
 
-  /** Not the user served last: its request may have taken long on a busy processor. */
-  #restHeaviest(): void {
-    let heaviest: Line | null = null;
-    for (const line of this.#lines.values()) {
-      if (heaviest === null || line.servedMs > heaviest.servedMs) heaviest = line;
+  /**
+   * Pauses the heaviest user rather than the last one, whose request may only have been slow
+   * because the CPU was busy.
+   */
+  #pauseHeaviest(): void {
+    let heaviest: Lane | null = null;
+    for (const lane of this.#lanes.values()) {
+      if (heaviest === null || lane.servedMs > heaviest.servedMs) heaviest = lane;
     }
-    if (heaviest !== null) heaviest.restsUntil = this.#turn + TURNS_OF_REST;
+    if (heaviest !== null) heaviest.pausedUntil = this.#turn + PAUSE_TURNS;
   }
 
-  /** Of the users that do not rest, the one that has had the least time. */
-  #next(): readonly [string, Line] | null {
-    let next: readonly [string, Line] | null = null;
-    for (const each of this.#lines) {
-      const [, { restsUntil, servedMs }] = each;
-      if (restsUntil <= this.#turn && (next === null || servedMs < next[1].servedMs)) next = each;
+  /** Returns the unpaused user who has consumed the least time. */
+  #next(): readonly [string, Lane] | null {
+    let next: readonly [string, Lane] | null = null;
+    for (const each of this.#lanes) {
+      const [, { pausedUntil, servedMs }] = each;
+      if (pausedUntil <= this.#turn && (next === null || servedMs < next[1].servedMs)) next = each;
     }
     return next;
   }
 
-  #serve(user: string, line: Line): void {
-    const { bytes, work } = line.waiting[line.head++]!;
-    if (line.head === line.waiting.length) this.#lines.delete(user);
-    else if (line.head * 2 > line.waiting.length) {
-      line.waiting = line.waiting.slice(line.head);
-      line.head = 0;
+  #serve(user: string, lane: Lane): void {
+    const { bytes, work } = lane.waiting[lane.head++]!;
+    if (lane.head === lane.waiting.length) this.#lanes.delete(user);
+    else if (lane.head * 2 > lane.waiting.length) {
+      lane.waiting = lane.waiting.slice(lane.head);
+      lane.head = 0;
     }
     if (bytes !== null) {
       this.#count.giveBack(user);

@@ -1,5 +1,6 @@
 /**
- * The endpoints `submit` and `batch`: one bare payload, or a frame of transactions in block-body form.
+ * The `submit` and `batch` endpoints, which accept one raw payload or a frame of transactions in
+ * block body encoding.
  */
 import { attempt, encodeBodyTransaction, LedgerError, parseTxId, utf8 } from '@cairn/ledger';
 import {
@@ -25,7 +26,9 @@ import { senderOf } from './context.ts';
 import { respondOutcome, respondRefusal } from './replies.ts';
 import type { Answered } from './traces.ts';
 
-/** Puts the checked transactions into the queue; null if the request was already refused. */
+/**
+ * A function that enqueues the validated transactions, or null if the request was already rejected.
+ */
 export type Admission = (() => void) | null;
 
 export function readSubmit(
@@ -37,7 +40,7 @@ export function readSubmit(
   const timeoutMs = timeoutMsOf(request);
   const encoded = timeoutMs === null ? badTimeout : encodeBare(channel, request);
   if (!(encoded instanceof Uint8Array)) {
-    // The id as it was sent, so that the client can match the answer to its request.
+    // Echo the id as sent, so that the client can match the reply to its request.
     const id = request.header(headerNames.transactionId) || undefined;
     return refuse(channel, request, answered, encoded.code, { message: encoded.message, id });
   }
@@ -58,7 +61,7 @@ export function readSubmit(
   return () => channel.submit(frame, timeoutMs!, reply, user);
 }
 
-/** One answer for the whole request, because none of its `count` transactions was examined. */
+/** Rejects the whole request with one reply, without examining any of its `count` transactions. */
 function refuse(
   { counters, identity }: Channel,
   request: ServiceRequest,
@@ -89,7 +92,10 @@ function encodeBare(channel: Channel, request: ServiceRequest): Uint8Array | Req
   return encoded instanceof LedgerError ? refusalOf(encoded) : encoded;
 }
 
-/** `payloadBytesMax` limits every NATS message, and so the answer too. */
+/**
+ * Parses a batch. `payloadBytesMax` is the NATS message size limit, which also applies to the
+ * reply.
+ */
 export function readBatch(
   channel: Channel,
   request: ServiceRequest,
@@ -118,14 +124,18 @@ export function readBatch(
   return () => channel.submit({ ...frame, sentWithinMs }, timeoutMs!, reply, user);
 }
 
-/** The answer does not fit if the server's `max_payload` was lowered since the request. */
+/**
+ * Sends a batch's reply. It may not fit if the server's `max_payload` was lowered after the
+ * request.
+ */
 function respondAll(
   { identity }: Channel,
   request: ServiceRequest,
   form: 'line' | 'range',
   parts: readonly Part[],
 ): void {
-  // The library of release 0.1 gives the lines to programs as they are, which may compare the names of the fields.
+  // Omit timestamps from lines. The 0.1 client library passes lines to applications unchanged, and
+  // they may depend on the exact set of fields.
   const text = form === 'line' ? linesOf(identity, parts, false) : rangesOf(identity, parts);
   if (request.respond(utf8(text))) return;
   const message =
@@ -133,7 +143,10 @@ function respondAll(
   respondRefusal(request, identity, 'OUTCOME_UNKNOWN', { message });
 }
 
-/** A frame whose answer would not fit is refused before anything in it is ordered. */
+/**
+ * Decodes a frame. If the reply would not fit, the frame is rejected before anything in it is
+ * ordered.
+ */
 function frameIn(payload: Uint8Array, countMax: number): SubmittedFrame | RequestProblem {
   const frame = decodeBatch(payload);
   if ('code' in frame) return frame;

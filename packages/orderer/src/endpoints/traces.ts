@@ -1,10 +1,11 @@
 /**
- * Log lines for the requests of a trace, on every orderer that took part.
+ * Logs traced requests on every orderer involved.
  *
- *   the orderer that was asked   "Received ...", and "Answered ..." with the block and the duration, or the refusal
- *   the other members            "Block [n] holds ...", once they have the block: the leader notifies them
+ * The orderer that receives the request logs "Received ..." and then "Answered ...", with the block
+ * and duration or the rejection. The leader notifies the other members, which log "Block [n]
+ * contains ..." once they have the block.
  *
- * Without the header `traceparent` this costs one lookup for each request. An unsampled trace is logged
+ * Without a `traceparent` header, this costs one lookup per request. An unsampled trace is logged
  * at debug level, and the other members are not notified.
  */
 import {
@@ -26,14 +27,17 @@ export interface TracesNeeds {
   notify(channel: Channel, notice: TraceNotice): void;
 }
 
-/** How long a member waits for the block of a notice. */
+/** How long a member waits for the block that a notice refers to. */
 const WAIT_MS = 10_000;
-/** Blocks waited for at a time, of all channels: a flood of notices must not fill the memory. */
+/**
+ * Maximum number of awaited blocks across all channels, so that a flood of notices cannot exhaust
+ * memory.
+ */
 const WAITING_MAX = 1_000;
-/** Lines written in a second for notices of other members: a flood must not fill the log. */
+/** Maximum number of notices logged per second, so that a flood cannot fill the log. */
 const NOTICES_MAX = 100;
 
-/** Called with the outcome of a request, or the reason why it was refused as a whole. */
+/** Called with a request's outcome, or with the error code if the whole request was rejected. */
 export type Answered = (outcome: readonly Part[] | ErrorCode) => void;
 
 const untraced = (): void => {};
@@ -56,13 +60,13 @@ export class Traces {
     return (outcome) => {
       const tookMs = Math.round(this.#needs.monotonicMs() - startedMs);
       const answer = summaryOf(outcome);
-      this.#write(channel, trace, { ...answer, tookMs }, sentenceOf(answer));
+      this.#write(channel, trace, { ...answer, tookMs }, describeAnswer(answer));
       if (!trace.isSampled) return;
       for (const block of answer.blocks) this.#needs.notify(channel, { block, trace });
     };
   }
 
-  /** A notice of the leader: a block holds a transaction of a trace. */
+  /** Handles the leader's notice that a block contains a traced transaction. */
   receive(channel: Channel, { block, trace }: TraceNotice): void {
     if (this.#waiting >= WAITING_MAX || this.#isFlooded()) return;
     this.#waiting += 1;
@@ -104,7 +108,7 @@ function summaryOf(outcome: Parameters<Answered>[0]) {
   return { committed, refused: [...refused], blocks: [...blocks] };
 }
 
-function sentenceOf({ committed, blocks, refused }: ReturnType<typeof summaryOf>): string {
+function describeAnswer({ committed, blocks, refused }: ReturnType<typeof summaryOf>): string {
   const places = blocks.map((block) => `[${block}]`).join(', ');
   const done = `committed ${committed} in block ${places}`;
   const not = `refused with ${refused.join(', ')}`;

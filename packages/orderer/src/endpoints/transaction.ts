@@ -1,10 +1,11 @@
 /**
- * The endpoint `transaction`: the place of one transaction.
+ * The `transaction` endpoint, which looks up a transaction's position by id.
  *
- * Invariant: neither `unknown` nor `pending` is ever the answer to the id of a transaction whose receipt was given
- * before the question. Only the leader knows that, once a majority has confirmed it (`leader-questions.ts`). So this
- * orderer first waits until it shows as many blocks as the leader has in its log. A leader that cannot decide in
- * time about its newest blocks says `pending`, which is true: their receipts are still to come.
+ * Invariant: the answer is never `unknown` or `pending` for a transaction whose receipt was issued
+ * before the query. Only the leader can guarantee that, after a quorum check
+ * (`leader-questions.ts`), so this orderer first waits until it has as many blocks as the leader's
+ * log. If the leader's latest blocks do not commit in time, the answer is `pending`, which is
+ * correct because their receipts have not been issued yet.
  */
 import { checkTxId, LedgerError, utf8, utf8Decode } from '@cairn/ledger';
 import type { ErrorCode, ServiceRequest, TransactionReply } from '@cairn/transport';
@@ -15,7 +16,10 @@ import { answerOrBring } from './block-reads.ts';
 import { type EndpointContext, type LeaderAnswer, senderOf } from './context.ts';
 import { respondJson, respondRefusal, TOO_MANY } from './replies.ts';
 
-/** Together with the question to the leader shorter than an attempt of the client library, which then asks another orderer. */
+/**
+ * This wait plus the query to the leader must be shorter than the client library's per-attempt
+ * timeout.
+ */
 const WAIT_MS = 1_000;
 
 export function handleTransaction(context: EndpointContext, request: ServiceRequest): void {
@@ -36,7 +40,10 @@ export function handleTransaction(context: EndpointContext, request: ServiceRequ
   });
 }
 
-/** Calls `done` in the turn of the user, once this orderer shows what the leader has, or the time is over. */
+/**
+ * Calls `done` in the user's time slice once this orderer has caught up with the leader, or on
+ * timeout.
+ */
 function whenCaughtUp(
   context: EndpointContext,
   { request, user }: { readonly request: ServiceRequest; readonly user: string },
@@ -66,7 +73,10 @@ function transactionReply(channel: Channel, id: string): TransactionReply {
   return { ...base, state: 'committed', block, index, blockHash, ...dated };
 }
 
-/** The place of a committed transaction; `pending` if it is queued or proposed; null if it is unknown. */
+/**
+ * Returns a committed transaction's position, `pending` if it is queued or proposed, or null if it
+ * is unknown.
+ */
 function placeOf({ blocks, submissions }: Channel, id: string): DatedPlace | 'pending' | null {
   const found = blocks.find(id);
   if (found?.kind === 'committed') return found;

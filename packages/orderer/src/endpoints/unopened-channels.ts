@@ -1,10 +1,13 @@
 /**
- * The channels in the data directory that cannot be opened, because data needed for that is damaged.
+ * Tracks the channels in the data directory that cannot be opened because their data is damaged.
  *
- * The orderer serves its other channels, and answers for these under its own name alone: `info` says
- * what is wrong, everything else is refused. It neither votes nor acknowledges there.
- * If a record of the store itself is damaged, any name may belong to such a channel. It is refused
- * as damaged then. Otherwise an administrator could create the channel again.
+ * The orderer keeps serving its other channels. For a damaged channel, it neither votes nor
+ * acknowledges, and it responds only to requests addressed to it by name: `info` reports the
+ * problem and everything else is rejected.
+ *
+ * If one of the store's own records is damaged, any name could belong to such a channel, so unknown
+ * names are also reported as damaged. Otherwise, an administrator could create the channel a second
+ * time.
  */
 import { toHex, utf8 } from '@cairn/ledger';
 import type { ChannelPlace } from '@cairn/store';
@@ -39,12 +42,12 @@ export class UnopenedChannels {
     return [...this.#byName.keys()];
   }
 
-  /** Why the channel of this name cannot be opened; undefined if none is known. */
+  /** Returns why the named channel cannot be opened, or undefined if no such channel is known. */
   problemOf(name: string): ChannelProblem | undefined {
     return this.#byName.get(name)?.problem;
   }
 
-  /** As `problemOf`, for a name that may belong to a record that cannot be read. */
+  /** Like `problemOf`, but also covers names that could belong to an unreadable store record. */
   whyMissing(name: string): ChannelProblem | undefined {
     const [unreadable] = this.#orderer.store.unreadable;
     return this.problemOf(name) ?? (unreadable && problemOf(unreadable));
@@ -77,7 +80,7 @@ export class UnopenedChannels {
     return this.#byName.delete(name);
   }
 
-  /** False if nothing speaks against a channel of this name. */
+  /** Answers `info` for a damaged channel. Returns false if no problem is known for this name. */
   answerInfo(name: string, request: ServiceRequest): boolean {
     const channel = this.#byName.get(name);
     const why = this.whyMissing(name);

@@ -1,13 +1,13 @@
 /**
- * Reading and writing the fixed layouts of frames: big-endian, bounds-checked.
+ * Bounds-checked, big-endian readers and writers for the fixed layouts of frames.
  *
- * The reader never throws: the first rule that is broken is kept in `fault`, and everything read
- * afterwards is zero or empty, so a decoder reads straight through and looks at `fault` once.
+ * The reader never throws. It records the first error in `fault` and returns zeros or empty arrays
+ * from then on, so a decoder can read all fields and check `fault` once at the end.
  */
 import { ByteWriter, readU32, readU64, viewOf } from '@cairn/ledger';
 import type { Pieces } from '@cairn/transport';
 
-/** Reasons for rejecting a frame. Stable, because metrics count them by name. */
+/** Reasons for rejecting a frame. These names are stable because they are used as metric labels. */
 export const frameFaults = [
   'truncated',
   'trailingBytes',
@@ -37,7 +37,7 @@ export class ByteReader {
     return this.length - this.offset;
   }
 
-  /** Keeps the first fault only: the later ones follow from it. */
+  /** Records only the first fault, because later ones are consequences of it. */
   fail(fault: FrameFault): void {
     this.fault ??= fault;
   }
@@ -62,7 +62,7 @@ export class ByteReader {
     return readU32(this.bytes, this.offset - 4);
   }
 
-  /** A u64 that must be a safe integer. */
+  /** Reads a u64, which must be a safe integer. */
   u64(): number {
     if (!this.has(8)) return 0;
     this.offset += 8;
@@ -72,14 +72,14 @@ export class ByteReader {
     return 0;
   }
 
-  /** A view of the next bytes, not a copy. */
+  /** Returns a view of the next bytes without copying them. */
   take(length: number): Uint8Array {
     if (!this.has(length)) return empty;
     this.offset += length;
     return viewOf(this.bytes, this.offset - length, this.offset);
   }
 
-  /** Call last: remaining bytes make the frame invalid. */
+  /** Call this after the last field. Trailing bytes make the frame invalid. */
   end(): void {
     if (this.remaining > 0) this.fail('trailingBytes');
   }
@@ -92,10 +92,12 @@ export class ByteReader {
   }
 }
 
-/** Fewer are copied: a separate piece would cost more (`npm run bench -- frames`). */
+/**
+ * Smaller arrays are copied, which is cheaper than a separate piece (`npm run bench -- frames`).
+ */
 const lentBytesMin = 32 * 1024;
 
-/** How many of these bytes `lend` copies. */
+/** Returns how many of these bytes `lend` copies. */
 export const copiedBytesOf = ({ length }: Uint8Array): number =>
   length < lentBytesMin ? length : 0;
 
@@ -103,13 +105,16 @@ export class FrameWriter extends ByteWriter {
   /** Byte arrays that `lend` has not copied, each with the position where it is inserted. */
   readonly #lent: { readonly offset: number; readonly bytes: Uint8Array }[] = [];
 
-  /** As `put`, but a long byte array becomes a piece of the result and must not change. */
+  /**
+   * Like `put`, but a large array is referenced instead of copied, so it must not be modified
+   * afterwards.
+   */
   lend(bytes: Uint8Array): void {
     if (bytes.length < lentBytesMin) this.put(bytes);
     else this.#lent.push({ offset: this.length, bytes });
   }
 
-  /** The written bytes in as few pieces as possible. */
+  /** Returns the written bytes in as few pieces as possible. */
   finishInPieces(): Pieces {
     const written = this.finish();
     if (this.#lent.length === 0) return [written];

@@ -1,16 +1,17 @@
 /**
- * Authentication codes of frames: one for each receiver, under a key that only it and the sender
- * can compute.
+ * Message authentication codes (MACs) for frames. A frame has one MAC per receiver, under a key
+ * that only the sender and that receiver can derive.
  *
- *   coded frame := frame | question u64 | answer u64 | start u32 | count u64 | a code for each receiver
- *                  `question` and `answer` only in `heartbeats`
- *   code        := first 16 bytes of HMAC-SHA256(key, digest)
- *   digest      := SHA-256 of the frame up to the codes, without the bodies of blocks
- *   key         := HKDF-SHA256(X25519(own, other), "cairn-mac-v1\0" | sender's key | receiver's key)
+ *   authenticated frame := frame | question u64 | answer u64 | start u32 | count u64
+ *                        | one MAC per receiver
+ *   MAC    := first 16 bytes of HMAC-SHA256(key, digest)
+ *   digest := SHA-256 of everything before the MACs, excluding block bodies
+ *   key    := HKDF-SHA256(X25519(own, other), "cairn-mac-v1" 0x00 | sender key | receiver key)
  *
- * `start` is the number that the sender's process drew, `count` numbers its frames. A receiver that
- * accepts a frame must verify the bodies of its blocks, which the covered headers contain the roots
- * of. docs/internals/design-decisions.md says why. Nothing here throws for bytes that have arrived.
+ * `question` and `answer` appear only in `heartbeats` frames. `start` is the random id of the
+ * sending process, and `count` is its frame counter. The MAC covers block headers, which contain
+ * the Merkle roots of the bodies, so a receiver must verify the body of every block that it
+ * accepts. docs/reasons.md explains why. No function here throws on received bytes.
  */
 import {
   BODY_OFFSET,
@@ -34,13 +35,13 @@ const greetingBytes = 8 + 8;
 /** Term, previous index and term, commit index, and number of entries. */
 const appendBytes = 4 * 8 + 4;
 
-/** HMAC-SHA256 under one key, for messages of 32 bytes. */
+/** HMAC-SHA256 with a fixed key, for 32-byte messages. */
 export class CodeKey {
   readonly #crypto: Crypto;
-  /** Padded key and message, of the inner and of the outer hash. Reused for every code. */
+  /** The inputs of the inner and outer hash (padded key, then message), reused for every MAC. */
   readonly #inner = new Uint8Array(padBytes + hashBytes).fill(0x36, 0, padBytes);
   readonly #outer = new Uint8Array(padBytes + hashBytes).fill(0x5c, 0, padBytes);
-  readonly #code = new Uint8Array(hashBytes);
+  readonly #mac = new Uint8Array(hashBytes);
 
   constructor(crypto: Crypto, key: Uint8Array) {
     this.#crypto = crypto;
@@ -50,12 +51,12 @@ export class CodeKey {
     }
   }
 
-  /** Valid until the next call. */
+  /** Computes a MAC. The result is valid only until the next call. */
   codeOf(digest: Uint8Array): Uint8Array {
     this.#inner.set(digest, padBytes);
     this.#crypto.sha256Into(this.#inner, this.#outer, padBytes);
-    this.#crypto.sha256Into(this.#outer, this.#code, 0);
-    return this.#code;
+    this.#crypto.sha256Into(this.#outer, this.#mac, 0);
+    return this.#mac;
   }
 }
 
@@ -64,7 +65,7 @@ export interface CodeKeys {
   readonly receiving: CodeKey;
 }
 
-/** The keys between the owner of a key pair and that of another signing key. */
+/** Derives the MAC keys between the owner of a key pair and the owner of another signing key. */
 export function codeKeysOf(crypto: Crypto, own: KeyPair, other: Uint8Array): CodeKeys {
   // HKDF (RFC 5869) without a salt; one block is enough for 32 bytes.
   const secret = hmac(crypto, new Uint8Array(hashBytes), own.agree(other));
@@ -82,25 +83,28 @@ function hmac(crypto: Crypto, key: Uint8Array, message: Uint8Array): Uint8Array 
   return crypto.sha256(concatBytes(padded(0x5c), inner));
 }
 
-/** Says which frame of which process this is. */
+/** Identifies a frame by its sending process and that process's frame counter. */
 export interface FrameNumbers {
   readonly start: number;
   readonly count: number;
 }
 
-/** In heartbeat frames; see `orderer/src/peers/arrivals.ts`. */
+/** The challenge and response in heartbeat frames (see `peers/arrivals.ts`). */
 export interface Greeting {
-  /** A number that the receiver has to return. */
+  /** A challenge that the receiver must echo. */
   readonly question: number;
-  /** The newest number of the receiver that the sender has heard; 0 for none. */
+  /** The latest challenge that the sender has received from the receiver, or 0 for none. */
   readonly answer: number;
 }
 
-/** Bytes by which a frame for so many receivers grows. */
+/** Returns the maximum number of bytes that authentication adds to a frame. */
 export const codesBytes = (receivers: number): number =>
   greetingBytes + numbersBytes + receivers * codeBytes;
 
-/** Large pieces are not copied. The keys have the order of the receivers in the frame. */
+/**
+ * Appends the MACs without copying large pieces. `keys` must be in the order of the frame's
+ * receivers.
+ */
 export function addCodes(
   crypto: Crypto,
   frame: Payload,
@@ -126,22 +130,22 @@ export function addCodes(
   return written();
 }
 
-/** A frame with codes that has arrived. Which of its senders' keys fits is not known yet. */
+/** A received frame whose MACs have not been verified yet. */
 export class CodedFrame implements FrameNumbers, Greeting {
-  /** The frame without everything that follows its body. A view. */
+  /** A view of the frame up to the end of its body. */
   readonly frame: Uint8Array;
   readonly start: number;
   readonly count: number;
   readonly question: number;
   readonly answer: number;
   readonly #bytes: Uint8Array;
-  readonly #codesAt: number;
+  readonly #macsAt: number;
 
-  constructor(bytes: Uint8Array, codesAt: number, frameBytes: number) {
+  constructor(bytes: Uint8Array, macsAt: number, frameBytes: number) {
     this.#bytes = bytes;
-    this.#codesAt = codesAt;
+    this.#macsAt = macsAt;
     this.frame = bytes.subarray(0, frameBytes);
-    const numbersAt = codesAt - numbersBytes;
+    const numbersAt = macsAt - numbersBytes;
     this.start = readU32(bytes, numbersAt);
     this.count = readU64(bytes, numbersAt + 4);
     const isGreeting = frameBytes < numbersAt;
@@ -149,45 +153,50 @@ export class CodedFrame implements FrameNumbers, Greeting {
     this.answer = isGreeting ? readU64(bytes, frameBytes + 8) : 0;
   }
 
-  /** The key among these under which a code was made for this receiver; undefined: none. */
+  /**
+   * Returns the owner whose key verifies one of the frame's MACs, or undefined if there is none.
+   */
   keyAmong<Owner extends { readonly receiving: CodeKey }>(
     crypto: Crypto,
     owners: readonly Owner[],
   ): Owner | undefined {
-    if (owners.length === 0 || !digestInto(crypto, [this.#bytes.subarray(0, this.#codesAt)])) {
+    if (owners.length === 0 || !digestInto(crypto, [this.#bytes.subarray(0, this.#macsAt)])) {
       return undefined;
     }
-    return owners.find(({ receiving }) => this.#hasCode(receiving.codeOf(digest)));
+    return owners.find(({ receiving }) => this.#hasMac(receiving.codeOf(digest)));
   }
 
-  #hasCode(code: Uint8Array): boolean {
-    for (let from = this.#codesAt; from < this.#bytes.length; from += codeBytes) {
-      // Takes the same time wherever the codes differ.
+  #hasMac(mac: Uint8Array): boolean {
+    for (let from = this.#macsAt; from < this.#bytes.length; from += codeBytes) {
+      // Compare in constant time.
       let difference = 0;
-      for (let at = 0; at < codeBytes; at++) difference |= this.#bytes[from + at]! ^ code[at]!;
+      for (let at = 0; at < codeBytes; at++) difference |= this.#bytes[from + at]! ^ mac[at]!;
       if (difference === 0) return true;
     }
     return false;
   }
 }
 
-/** Reads the end of a frame of any version with codes. */
+/** Parses the authentication trailer of a frame of any version. */
 export function readCodes(bytes: Uint8Array): CodedFrame | FrameFault {
   const envelope = envelopeOf(bytes);
   if (typeof envelope === 'string') return envelope;
   const { kind, receivers } = envelope;
-  const codesAt = bytes.length - receivers * codeBytes;
-  const frameBytes = codesAt - numbersBytes - (kind === 'heartbeats' ? greetingBytes : 0);
+  const macsAt = bytes.length - receivers * codeBytes;
+  const frameBytes = macsAt - numbersBytes - (kind === 'heartbeats' ? greetingBytes : 0);
   if (frameBytes < envelopeBytesOf(bytes)) return 'truncated';
-  const coded = new CodedFrame(bytes, codesAt, frameBytes);
-  const { count, question, answer } = coded;
-  return [count, question, answer].includes(Number.NaN) ? 'unsafeInteger' : coded;
+  const parsed = new CodedFrame(bytes, macsAt, frameBytes);
+  const { count, question, answer } = parsed;
+  return [count, question, answer].includes(Number.NaN) ? 'unsafeInteger' : parsed;
 }
 
-/** The result of `digestInto`: valid until its next call. */
+/** The output of `digestInto`, valid until its next call. */
 const digest = new Uint8Array(hashBytes);
 
-/** False if the frame is an append whose entries do not fit into it. */
+/**
+ * Computes a frame's digest. Returns false if the frame is an append that is too short for its
+ * entries.
+ */
 function digestInto(crypto: Crypto, pieces: Pieces): boolean {
   const isAppend = kindOf(pieces[0]!) === 'append';
   const covered = isAppend ? withoutBodies(pieces) : whole(pieces);
@@ -196,17 +205,19 @@ function digestInto(crypto: Crypto, pieces: Pieces): boolean {
   return true;
 }
 
-/** Used for one append at a time. */
+/** A scratch buffer, reused for each append. */
 const covered = new ByteWriter();
 
 /**
- * An append without the bodies of its blocks, but with their lengths. Valid until the next call.
- * Null if it is too short for its entries.
+ * Returns an append with its block bodies removed but their lengths kept, or null if it is too
+ * short for its entries. The result is valid until the next call.
  */
 function withoutBodies(pieces: Pieces): Uint8Array | null {
   covered.length = 0;
   let [piece, offset, newestU32] = [0, 0, 0];
-  /** Passes over bytes, which may go on in the next piece. False if fewer are left. */
+  /**
+   * Advances by `count` bytes, crossing pieces as needed. Returns false if too few bytes remain.
+   */
   const pass = (count: number, isCovered: boolean): boolean => {
     for (let left = count; left > 0; ) {
       const bytes = pieces[piece];

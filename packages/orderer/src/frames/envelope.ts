@@ -1,15 +1,16 @@
 /**
- * The envelope of all frames between orderers, as docs/reference/nats.md lays it out. Only this module writes
- * and opens it. The subject names the sender, which NATS permissions bind to the login key.
+ * The envelope of every frame between orderers, as specified in docs/reference/nats.md. Only this
+ * module reads and writes it. The sender's name is in the subject, which NATS permissions bind to
+ * the login key.
  *
- * Frames are written in version 5, without codes: `code bytes` is 0. `codes.ts` makes one of version 6
- * of it, with 16. Both have the same layout up to the end of the body.
+ * Frames are first written as version 5, with a MAC length of 0. `codes.ts` converts them to
+ * version 6, with 16-byte MACs. The two versions have the same layout up to the end of the body.
  */
 import { readU32, readU64, viewOf } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';
 import { ByteReader, type FrameFault, FrameWriter } from './bytes.ts';
 
-/** A kind's byte is its position here, counted from 1. */
+/** A kind is encoded as its 1-based position in this list. */
 const kinds = [
   'vote',
   'voteResponse',
@@ -37,16 +38,16 @@ const byteOf = Object.fromEntries(kinds.map((kind, at) => [kind, at + 1])) as Re
 >;
 
 export const channelIdBytes = 32;
-/** A frame for more members is sent as several. */
+/** A message for more members than this is sent as several frames. */
 export const frameMembersMax = 255;
 
-/** The first byte of each frame. `orderer/src/release.ts` says which versions an orderer reads. */
+/** The first byte of each frame. `release.ts` lists the versions that an orderer reads. */
 export const frameVersion = 5;
 export const codedVersion = 6;
 export const codeBytes = 16;
 const versionAt = 0;
 const kindAt = 1;
-const codeBytesAt = 2;
+const macBytesAt = 2;
 const memberCountAt = 3;
 const nodeAt = 4;
 const directoryAt = nodeAt + 4;
@@ -54,18 +55,20 @@ const channelIdAt = directoryAt + 8;
 const membersAt = channelIdAt + channelIdBytes;
 const memberBytes = 4;
 
-/** Length of the envelope of a frame that names no members. */
+/** Length of an envelope with no member list. */
 export const envelopeBytes = membersAt;
 
 export interface FrameOrigin {
-  /** 32 bytes: the hash of block 0; zeros in frames that are about several channels. */
+  /** The 32-byte hash of block 0, or zeros in frames that several channels share. */
   readonly channelId: Uint8Array;
-  /** The sender's node in this channel; 0: its log names none, or there are several channels. */
+  /**
+   * The sender's node id in this channel. It is 0 if the sender has no node or the frame is shared.
+   */
   readonly node: number;
   readonly directory: number;
 }
 
-/** The channel id in frames that are about several channels. */
+/** The channel id in frames that several channels share. */
 export const noChannel: Uint8Array = new Uint8Array(channelIdBytes);
 
 const noMembers: readonly MemberId[] = [];
@@ -91,35 +94,38 @@ export function envelopeBytesOf(frame: Uint8Array): number {
   return bodyAtOf(frame[memberCountAt]!);
 }
 
-/** As `frameWriter`, for a fragment of `frame`: its envelope differs in the kind alone. */
+/** Like `frameWriter`, but for a fragment of `frame`. Its envelope differs only in the kind. */
 export function fragmentWriter(frame: Uint8Array): FrameWriter {
   const afterKind = frame.subarray(kindAt + 1, envelopeBytesOf(frame));
   return new FrameWriter().put(frame.subarray(0, kindAt)).u8(byteOf.fragment).put(afterKind);
 }
 
-/** The kind of a frame that was written here, or whose envelope was read. */
+/** Returns the kind of a frame that was written locally or whose envelope has been validated. */
 export const kindOf = (frame: Uint8Array): FrameKind => kinds[frame[kindAt]! - 1]!;
 
 export const isHeartbeatFrame = (frame: Uint8Array): boolean => frame[kindAt] === byteOf.heartbeats;
 
-/** Says in the envelope that codes follow the body. */
+/** Marks the envelope to indicate that MACs follow the body. */
 export function withCodes(frame: Uint8Array, version: number): void {
   frame[versionAt] = version;
-  frame[codeBytesAt] = codeBytes;
+  frame[macBytesAt] = codeBytes;
 }
 
-/** What the end of a frame with codes depends on. The version is not checked. */
+/**
+ * Returns the envelope fields that determine the layout of the MAC trailer. The version is not
+ * checked.
+ */
 export function envelopeOf(
   bytes: Uint8Array,
 ): { readonly kind: FrameKind; readonly receivers: number } | FrameFault {
   if (bytes.length < envelopeBytes) return 'truncated';
   const kind = kinds[bytes[kindAt]! - 1];
   if (kind === undefined) return 'unknownKind';
-  if (bytes[codeBytesAt] !== codeBytes) return 'badField';
+  if (bytes[macBytesAt] !== codeBytes) return 'badField';
   return { kind, receivers: Math.max(1, bytes[memberCountAt]!) };
 }
 
-/** True if two frames differ in nothing but version, kind and body. */
+/** Returns whether two frames have the same envelope, ignoring version and kind. */
 export function hasSameEnvelope(a: Frame, b: Frame): boolean {
   const length = bodyAtOf(a.memberCount);
   for (let at = memberCountAt; at < length; at++) {
@@ -132,7 +138,7 @@ export function hasSameEnvelope(a: Frame, b: Frame): boolean {
 export class Frame {
   readonly kind: FrameKind;
   readonly bytes: Uint8Array;
-  /** 0 if the subject names the receiver. */
+  /** Number of listed receivers, or 0 if the subject identifies the receiver. */
   readonly memberCount: number;
 
   constructor(kind: FrameKind, bytes: Uint8Array) {
@@ -167,26 +173,29 @@ export class Frame {
     return false;
   }
 
-  /** Starts at the body. Call `end` after the last field. */
+  /** A reader positioned at the start of the body. Call `end` on it after the last field. */
   get body(): ByteReader {
     return new ByteReader(this.bytes, bodyAtOf(this.memberCount));
   }
 }
 
-/** Whether the frame is about several channels, and for the receiver in its subject alone. */
+/** Returns whether the frame is shared by several channels and addressed only by its subject. */
 export const isOfNoChannel = (frame: Frame): boolean =>
   frame.memberCount === 0 && frame.node === 0 && frame.isOfChannel(noChannel);
 
 const bodyAtOf = (memberCount: number): number => membersAt + memberCount * memberBytes;
 
-/** Never throws, whatever the bytes are. Codes were taken off; the body is not checked. */
+/**
+ * Validates the envelope of a frame whose MACs have been removed. Never throws, and does not check
+ * the body.
+ */
 export function openFrame(bytes: Uint8Array): Frame | FrameFault {
-  const isCoded = bytes[versionAt] === codedVersion;
-  if (!isCoded && bytes[versionAt] !== frameVersion) return 'unknownVersion';
+  const hasMacs = bytes[versionAt] === codedVersion;
+  if (!hasMacs && bytes[versionAt] !== frameVersion) return 'unknownVersion';
   if (bytes.length < envelopeBytes) return 'truncated';
   const kind = kinds[bytes[kindAt]! - 1];
   if (kind === undefined) return 'unknownKind';
-  if (bytes[codeBytesAt] !== (isCoded ? codeBytes : 0)) return 'badField';
+  if (bytes[macBytesAt] !== (hasMacs ? codeBytes : 0)) return 'badField';
   if (Number.isNaN(readU64(bytes, directoryAt))) return 'unsafeInteger';
   return bytes.length >= bodyAtOf(bytes[memberCountAt]!) ? new Frame(kind, bytes) : 'truncated';
 }

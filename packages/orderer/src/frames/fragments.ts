@@ -1,13 +1,13 @@
 /**
- * Splits frames that are larger than a NATS message, and puts them together again.
+ * Splits frames that are larger than a NATS message, and reassembles them.
  *
  *   body := frame id u32 | crc32 of the frame u32 | frame bytes u32 | chunk bytes u32
  *         | position u16 | chunk
  *
- * Every fragment has the envelope of its frame, so that a message is checked before any part of it
- * is kept. All chunks but the last have `chunk bytes`. Fragments may be lost, repeated and
- * interleaved. An incomplete frame is forgotten after some ticks, and the memory used for one peer
- * is bounded. Lost fragments are not sent again, because Raft retries.
+ * Every fragment carries its frame's envelope, so each message is validated before any part of it
+ * is stored. All chunks except the last are `chunk bytes` long. Fragments may be lost, duplicated
+ * and interleaved. An incomplete frame expires after a number of ticks, and memory use per peer is
+ * bounded. Lost fragments are not retransmitted, because Raft retries the whole message.
  */
 
 import { crc32 } from 'node:zlib';
@@ -21,10 +21,13 @@ import {
 } from './envelope.ts';
 
 const fieldBytes = 4 + 4 + 4 + 4 + 2;
-/** Limits the chunks of a frame, because each costs its receiver more memory than its bytes. */
+/** Limits the chunks per frame, because each chunk has memory overhead at the receiver. */
 const chunksMax = 4096;
 
-/** The frame itself if it fits, otherwise its fragments. The sender increments `frameId`, a u32. */
+/**
+ * Returns the frame itself if it fits, and its fragments otherwise. The sender increments
+ * `frameId`, a u32.
+ */
 export function splitFrame(
   frame: Uint8Array,
   frameId: number,
@@ -51,13 +54,13 @@ export function splitFrame(
 
 export interface ReassemblyLimits {
   readonly frameBytesMax: number;
-  /** Unfinished frames kept per peer; a new one beyond it drives out the oldest. */
+  /** Maximum number of incomplete frames per peer. Beyond this, the oldest is evicted. */
   readonly partialFramesMax: number;
   readonly ageTicksMax: number;
 }
 
 export type Reassembly =
-  /** A complete frame: it came in one message, or its last missing fragment has arrived. */
+  /** A complete frame: either it was not fragmented, or its last missing fragment has arrived. */
   | { readonly kind: 'frame'; readonly frame: Frame }
   | { readonly kind: 'partial' }
   | { readonly kind: 'refused'; readonly fault: FrameFault | 'frameTooLarge' | 'checksum' };
@@ -72,7 +75,9 @@ interface Fragment {
 }
 
 interface PartialFrame {
-  /** By position. Only what has arrived uses memory: a fragment can announce a huge frame. */
+  /**
+   * Chunks by position. Nothing is preallocated, because a fragment can claim a huge frame size.
+   */
   readonly chunks: Map<number, Uint8Array>;
   ageTicks: number;
 }
@@ -84,7 +89,7 @@ export function createReassembler({
   partialFramesMax,
   ageTicksMax,
 }: ReassemblyLimits) {
-  /** The unfinished frames of each peer, the oldest first. */
+  /** Each peer's incomplete frames, oldest first. */
   const peers = new Map<string, Map<string, PartialFrame>>();
   return {
     accept(peer: string, frame: Frame): Reassembly {
@@ -94,9 +99,11 @@ export function createReassembler({
       const partials = peers.get(peer) ?? new Map<string, PartialFrame>();
       peers.set(peer, partials);
       const whole = addFragment(partials, fragment, partialFramesMax);
-      return whole === null ? { kind: 'partial' } : judgeWhole(frame, whole, fragment.checksum);
+      return whole === null
+        ? { kind: 'partial' }
+        : validateReassembled(frame, whole, fragment.checksum);
     },
-    /** One step of the caller's clock. Returns how many unfinished frames were forgotten. */
+    /** Advances time by one tick. Returns the number of incomplete frames that expired. */
     tick(): number {
       let forgotten = 0;
       for (const [peer, partials] of peers) {
@@ -142,13 +149,13 @@ function isConsistent({ frameBytes, chunkBytes, position, chunk }: Fragment): bo
   );
 }
 
-/** All bytes of the frame, or null while some are missing. */
+/** Stores a fragment. Returns the complete frame, or null while fragments are missing. */
 function addFragment(
   partials: Map<string, PartialFrame>,
   { frameId, checksum, frameBytes, chunkBytes, position, chunk }: Fragment,
   partialFramesMax: number,
 ): Uint8Array | null {
-  // A restarted sender counts frame ids from the beginning, so an id alone names no frame.
+  // A restarted sender reuses frame ids, so the id alone does not identify a frame.
   const name = [frameId, checksum, frameBytes, chunkBytes].join(' ');
   const partial = partials.get(name) ?? { chunks: new Map<number, Uint8Array>(), ageTicks: 0 };
   if (!partials.has(name) && partials.size >= partialFramesMax) {
@@ -156,7 +163,7 @@ function addFragment(
   }
   partials.set(name, partial);
   const { chunks } = partial;
-  // A copy: the chunk is a view of a buffer that may hold much more.
+  // Copy the chunk, because it is a view of a possibly much larger buffer.
   if (!chunks.has(position)) chunks.set(position, new Uint8Array(chunk));
   if (chunks.size < Math.ceil(frameBytes / chunkBytes)) return null;
   partials.delete(name);
@@ -165,11 +172,13 @@ function addFragment(
   return frame;
 }
 
-/** The frame must have the envelope that was checked when its fragments arrived. */
-function judgeWhole(fragment: Frame, bytes: Uint8Array, checksum: number): Reassembly {
+/**
+ * Validates a reassembled frame. Its envelope must match the one that was checked on its fragments.
+ */
+function validateReassembled(fragment: Frame, bytes: Uint8Array, checksum: number): Reassembly {
   if (crc32(bytes) !== checksum) return { kind: 'refused', fault: 'checksum' };
   const frame = openFrame(bytes);
   if (typeof frame === 'string') return { kind: 'refused', fault: frame };
-  const isWhole = frame.kind !== 'fragment' && hasSameEnvelope(frame, fragment);
-  return isWhole ? { kind: 'frame', frame } : { kind: 'refused', fault: 'badField' };
+  const isValid = frame.kind !== 'fragment' && hasSameEnvelope(frame, fragment);
+  return isValid ? { kind: 'frame', frame } : { kind: 'refused', fault: 'badField' };
 }

@@ -1,9 +1,10 @@
 /**
- * Signed heads of channels: what a voter has applied, for any number of channels in one frame.
+ * Encodes signed tree heads, which state what a voter has applied. One frame holds the heads of any
+ * number of channels and belongs to none of them.
  *
  *   body := count u16 | count x { channel id 32 | size u64 | root 32 | time u64 | signature 64 }
  *
- * A head with the time 0 asks for that of the receiver. The frame belongs to no channel. Decoding is total.
+ * A head with time 0 is a request for the receiver's head. Decoding never throws.
  */
 import type { FrameFault } from './bytes.ts';
 import {
@@ -21,16 +22,16 @@ const headBytes = channelIdBytes + 8 + rootBytes + 8 + signatureBytes;
 const headsMax = 0xffff;
 
 export interface Head {
-  /** 32 bytes; a view of the payload when decoded, as `root` and `signature`. */
+  /** 32 bytes. After decoding, this field, `root` and `signature` are views of the payload. */
   readonly channelId: Uint8Array;
   readonly size: number;
   readonly root: Uint8Array;
-  /** In seconds since 1970. */
+  /** Unix time in seconds. */
   readonly time: number;
   readonly signature: Uint8Array;
 }
 
-/** As few frames as possible, of at most `payloadBytesMax`. */
+/** Packs the heads into as few frames as possible, each at most `payloadBytesMax` long. */
 export function encodeHeads(
   directory: number,
   heads: readonly Head[],

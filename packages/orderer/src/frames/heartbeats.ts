@@ -1,20 +1,21 @@
 /**
- * The heartbeats of all channels between two orderers in as few messages as possible, with the
- * sender's clock.
+ * Packs the heartbeats of all channels between two orderers into as few messages as possible,
+ * together with the sender's clock.
  *
- *   body     := flags u8 | sender's wall clock in ms u64 | channels it leads u16
- *             | sender's start | receiver's start | count u16 | count heartbeats
- *   flags    := bit 0: the sender's disk has less free space than its reserve
- *             | bit 1: the sender asks for the receiver's clock
- *             | bit 2: the sender is drained; all others 0
- *   start    := starts of the data directory u32 | number of the start u32 | seal 8
- *               the receiver's: the newest that the sender has on its disk; zeros for none
+ *   body      := flags u8 | sender's wall clock in ms u64 | channels it leads u16
+ *              | sender's start | receiver's start | count u16 | count heartbeats
+ *   flags     := bit 0: the sender's free disk space is below its reserve
+ *              | bit 1: the sender requests the receiver's clock
+ *              | bit 2: the sender is drained; all other bits are 0
+ *   start     := start count of the data directory u32 | nonce u32 | seal 8
  *   heartbeat := channel id 32 | 1 | sender's node id u32 | term u64 | commit u64 | probe u64
- *              | channel id 32 | 2 | sender's node id u32 | term u64 | probe u64        the answer to one
+ *              | channel id 32 | 2 | sender's node id u32 | term u64 | probe u64   (response)
  *
- * A hundred idle channels cost one message per peer and interval instead of a hundred. A frame
- * without heartbeats carries the clock and the flags alone, and only such a frame asks for a
- * clock. Decoding is total.
+ * The receiver's start is the latest one that the sender has stored, or zeros if there is none.
+ *
+ * A hundred idle channels thus cost one message per peer and interval instead of a hundred. A frame
+ * without heartbeats carries only the sender's state, and only such a frame may request a clock.
+ * Decoding never throws.
  */
 import { ByteWriter } from '@cairn/ledger';
 import type { ByteReader, FrameFault } from './bytes.ts';
@@ -29,7 +30,7 @@ import {
 import { sealBytes } from './raft-messages.ts';
 
 const startBytes = 4 + 4 + sealBytes;
-/** Where the channel id of the first heartbeat begins. */
+/** Offset of the first heartbeat's channel id. */
 export const firstHeartbeatAt = envelopeBytes + 1 + 8 + 2 + 2 * startBytes + 2;
 
 const belowDiskReserveFlag = 1;
@@ -39,35 +40,38 @@ const knownFlags = belowDiskReserveFlag | asksForClockFlag | drainedFlag;
 const kinds = { heartbeat: 1, heartbeatResponse: 2 } as const;
 const beatsMax = 0xffff;
 const leadsMax = 0xffff;
-/** Enough for some thirty channels. */
+/** Initial buffer size, enough for about thirty channels. */
 const firstBytes = 2048;
 const nothing: readonly Uint8Array[] = [];
 
 export interface StartMark {
-  /** Counter of the data directory, raised at each start and while the orderer runs. */
+  /**
+   * The data directory's start counter, raised at each start and periodically while the orderer
+   * runs.
+   */
   readonly starts: number;
-  /** Random number drawn at the start; 0 means no start. */
+  /** A random number generated at startup. Zero means that there is no start. */
   readonly nonce: number;
-  /** Lets the orderer recognise its own mark when another orderer sends it back. */
+  /** Lets the orderer recognize its own mark when another orderer echoes it. */
   readonly seal: Uint8Array;
 }
 
 export const NO_START: StartMark = { starts: 0, nonce: 0, seal: new Uint8Array(sealBytes) };
 
 export interface SenderState {
-  /** The sender's wall clock when the frame leaves, in milliseconds since 1970. */
+  /** The sender's wall clock when the frame is sent, in Unix milliseconds. */
   readonly wallMs: number;
   readonly isBelowDiskReserve: boolean;
-  /** Number of channels that the sender leads; in the frame at most 65,535. */
+  /** Number of channels that the sender leads, capped at 65,535 in the frame. */
   readonly leads: number;
   readonly isDrained: boolean;
   readonly own: StartMark;
-  /** The receiver's newest start that the sender has on its disk. */
+  /** The latest start of the receiver that the sender has stored on disk. */
   readonly known: StartMark;
 }
 
 interface HeartbeatBase {
-  /** 32 bytes; a view of the payload when decoded. */
+  /** 32 bytes. After decoding, this is a view of the payload. */
   readonly channelId: Uint8Array;
   /** The sender's node id, as in the envelope of other frames. */
   readonly node: number;
@@ -90,7 +94,10 @@ interface Beats {
   readonly writer: ByteWriter;
 }
 
-/** Collects the heartbeats for one receiver, encoded at once: a process may have thousands. */
+/**
+ * Collects the heartbeats for one receiver. They are encoded immediately, because there may be
+ * thousands.
+ */
 export class HeartbeatFrameWriter {
   readonly #directory: number;
   #frames: Beats[] = [];
@@ -99,7 +106,7 @@ export class HeartbeatFrameWriter {
     this.#directory = directory;
   }
 
-  /** No frame will be larger than `payloadBytesMax`. */
+  /** Adds a heartbeat, starting a new frame if the current one would exceed `payloadBytesMax`. */
   add(heartbeat: Heartbeat, payloadBytesMax: number): void {
     const { channelId, type, node, term, probe } = heartbeat;
     if (channelId.length !== channelIdBytes) {
@@ -118,7 +125,10 @@ export class HeartbeatFrameWriter {
     writer.u64(probe);
   }
 
-  /** The frames of all heartbeats added since the last call; none for no heartbeats. */
+  /**
+   * Returns the frames for all heartbeats added since the last call, or no frames if there were
+   * none.
+   */
   take(senderNow: () => SenderState): readonly Uint8Array[] {
     // Called at the end of every turn, and in most turns there are no frames.
     if (this.#frames.length === 0) return nothing;
@@ -148,10 +158,12 @@ export class HeartbeatFrameWriter {
   }
 }
 
-/** Never throws. Refuses a frame with more than `countMax` heartbeats before reading them. */
+/**
+ * Decodes a heartbeat frame without throwing. More than `countMax` heartbeats are rejected unread.
+ */
 export function decodeHeartbeats(frame: Frame, countMax = beatsMax): HeartbeatFrame | FrameFault {
   if (frame.kind !== 'heartbeats') return 'unknownKind';
-  // The frame names no receivers, so that clock and heartbeats have fixed positions.
+  // The frame must list no receivers, so that the clock and heartbeats are at fixed offsets.
   if (!isOfNoChannel(frame)) return 'badField';
   const reader = frame.body;
   const flags = reader.u8();

@@ -1,6 +1,6 @@
 /**
- * All frames between orderers: their bytes, their codes, and how long ones are cut into parts.
- * docs/reference/nats.md says who sends each to whom, what answers it, and what its receiver remembers.
+ * Encoding, authentication and fragmentation of all frames between orderers. docs/reference/nats.md
+ * lists each frame's sender, receiver and reply, and the state that the receiver keeps.
  */
 
 export * from './bytes.ts';

@@ -1,11 +1,11 @@
 /**
- * Notices between members besides Raft's messages. A notice alone decides nothing: the receiver
- * compares it with its own data, or waits until a majority sends the same.
+ * Encodes the notices that members exchange outside Raft. A notice alone decides nothing: the
+ * receiver checks it against its own data, or waits until a majority reports the same.
  *
- *   invitation      := id of the node that is to be replaced u32, 0 for none
+ *   invitation      := id of the node to replace u32, or 0 for none
  *   joinRequest     := the same id u32 | the orderer's signature 64 (`nodeSigningBytes`)
- *   removed         := number of the newest config block u64
- *   acknowledged    := member u32 | directory u64 | term u64 | index u64 | the member's own seal 8
+ *   removed         := number of the latest config block u64
+ *   acknowledged    := member u32 | directory u64 | term u64 | index u64 | the member's seal 8
  *   commitQuestion  := index u64
  *   commitAnswer    := index u64 | term u64 | block hash 32
  *   trace           := block number u64 | traceparent, 55 bytes of ASCII
@@ -20,7 +20,7 @@ const hashBytes = 32;
 const signatureBytes = 64;
 const traceparentBytes = 55;
 
-/** The log up to `index` was on the disk of a member in this term, in this data directory. */
+/** States that a member had persisted the log up to `index`, in this term and data directory. */
 export interface SealedAcknowledgement {
   readonly directory: number;
   readonly member: number;
@@ -29,7 +29,7 @@ export interface SealedAcknowledgement {
   readonly seal: Uint8Array;
 }
 
-/** An orderer without a node may send and get them, too. */
+/** Notices that even an orderer without a node may send and receive. */
 export type MemberNotice =
   | { readonly kind: 'invitation'; readonly replaced: number }
   | { readonly kind: 'joinRequest'; readonly replaced: number; readonly signature: Uint8Array }
@@ -49,7 +49,10 @@ export function encodeMemberNotice(origin: FrameOrigin, notice: MemberNotice): U
   return writer.finish();
 }
 
-/** The compiler demands a row for each kind, and a kind with a row reaches `Inbound` as a member notice. */
+/**
+ * The type requires a reader for every kind. `Inbound` treats every kind listed here as a member
+ * notice.
+ */
 const memberNoticeReaders: {
   readonly [Kind in MemberNotice['kind']]: (body: ByteReader) => MemberNotice & { kind: Kind };
 } = {
@@ -74,17 +77,19 @@ export const isMemberNotice = (kind: FrameKind): kind is MemberNotice['kind'] =>
   Object.hasOwn(memberNoticeReaders, kind);
 
 export function decodeMemberNotice({ kind, body }: Frame): MemberNotice | FrameFault {
-  return isMemberNotice(kind) ? whole(body, memberNoticeReaders[kind](body)) : 'unknownKind';
+  return isMemberNotice(kind) ? finish(body, memberNoticeReaders[kind](body)) : 'unknownKind';
 }
 
 export interface CommittedPoint {
   readonly index: number;
   readonly term: number;
-  /** Hash of the newest block at or below the index. */
+  /** Hash of the latest block at or below the index. */
   readonly hash: Uint8Array;
 }
 
-/** Asks a member for its newest committed log index at or below `index`, or answers. */
+/**
+ * A query for a member's latest committed log position at or below `index`, or the answer to it.
+ */
 export type CommitNotice =
   | { readonly kind: 'question'; readonly index: number }
   | ({ readonly kind: 'answer' } & CommittedPoint);
@@ -98,9 +103,9 @@ export function encodeCommitNotice(origin: FrameOrigin, notice: CommitNotice): U
 export function decodeCommitNotice({ kind, body }: Frame): CommitNotice | FrameFault {
   if (kind !== 'commitQuestion' && kind !== 'commitAnswer') return 'unknownKind';
   const index = body.u64();
-  if (kind === 'commitQuestion') return whole(body, { kind: 'question', index });
-  // A copy: the answer may be kept longer than the message.
-  return whole(body, {
+  if (kind === 'commitQuestion') return finish(body, { kind: 'question', index });
+  // Copy the hash, because the answer may outlive the message.
+  return finish(body, {
     kind: 'answer',
     index,
     term: body.u64(),
@@ -108,7 +113,7 @@ export function decodeCommitNotice({ kind, body }: Frame): CommitNotice | FrameF
   });
 }
 
-/** A leader tells the other members that a block holds a transaction of a trace. */
+/** Sent by the leader to tell the other members that a block contains a traced transaction. */
 export interface TraceNotice {
   readonly block: number;
   readonly trace: Trace;
@@ -125,11 +130,11 @@ export function decodeTraceNotice({ kind, body }: Frame): TraceNotice | FrameFau
   const block = body.u64();
   const text = utf8Decode(body.take(traceparentBytes)) ?? '';
   const trace = text.startsWith('00-') ? parseTraceparent(text) : null;
-  return trace === null ? (body.fault ?? 'badField') : whole(body, { block, trace });
+  return trace === null ? (body.fault ?? 'badField') : finish(body, { block, trace });
 }
 
-/** The notice, or a fault if the body is too short or too long for it. */
-function whole<Notice>(body: ByteReader, notice: Notice): Notice | FrameFault {
+/** Returns the notice, or a fault if the body was too short or too long. */
+function finish<Notice>(body: ByteReader, notice: Notice): Notice | FrameFault {
   body.end();
   return body.fault ?? notice;
 }

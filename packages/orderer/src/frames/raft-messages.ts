@@ -1,23 +1,24 @@
 /**
- * Raft messages as bodies of frames.
+ * Encodes Raft messages as frame bodies.
  *
- *   body  := term u64 | fields of the kind
- *   entry := term u64 | kind u8 | length u32 | bytes        index: previous index + 1, + 2, ...
+ *   body  := term u64 | fields that depend on the kind
+ *   entry := term u64 | kind u8 | length u32 | bytes
  *
- * An accepted append ends with a seal of its sender, by which the sender can recognise its own
- * acknowledgement later. Heartbeats of all channels share frames of their own (`heartbeats.ts`). A
- * large block is not copied into its frame, but becomes a separate piece of it.
+ * Entry indexes are implicit and count up from the previous index. The response to an accepted
+ * append ends with a seal, which lets the sender recognize its own acknowledgement later.
+ * Heartbeats use separate, shared frames (`heartbeats.ts`). A large block is not copied into its
+ * frame but becomes a separate piece of it.
  *
- * Reading never throws: the result is a message, or the name of the first rule that the bytes break.
- * Nothing is copied: entries are views of the frame. Only the form is checked here, not whether the
- * sender may send the message.
+ * Decoding never throws: it returns a message or the name of the first violated rule. It also
+ * copies nothing, so entries are views of the frame. This module checks only the format, not
+ * whether the sender may send the message.
  */
 import type { ConfState, Entry, EntryKind, Index, MemberId, Message, Term } from '@cairn/raft';
 import type { Pieces } from '@cairn/transport';
 import { type ByteReader, copiedBytesOf, type FrameFault, type FrameWriter } from './bytes.ts';
 import { type Frame, type FrameKind, type FrameOrigin, frameWriter } from './envelope.ts';
 
-/** A Raft message that has a frame of its own. */
+/** A Raft message that is sent in its own frame. */
 export type FramedMessage = Exclude<Message, { type: 'heartbeat' | 'heartbeatResponse' }>;
 export type AppendMessage = Extract<Message, { type: 'append' }>;
 
@@ -29,7 +30,7 @@ const entryKinds: readonly EntryKind[] = ['noop', 'data', 'config'];
 
 export interface RaftMessageOptions {
   readonly members?: readonly MemberId[];
-  /** Only for an accepted append, and opaque to this module. Without it the field is zero. */
+  /** The seal for an accepted append, opaque to this module. It defaults to zeros. */
   readonly seal?: Uint8Array;
 }
 
@@ -83,11 +84,14 @@ export interface MessageAddress {
 
 export interface DecodedMessage {
   readonly message: FramedMessage;
-  /** The seal of an accepted append; null for all other messages. */
+  /** The seal of an accepted append, or null for all other messages. */
   readonly seal: Uint8Array | null;
 }
 
-/** Never throws. `address` comes from the subject and the channel's configuration. */
+/**
+ * Decodes a message without throwing. The address comes from the subject and the channel's
+ * configuration.
+ */
 export function decodeRaftMessage(
   frame: Frame,
   { from, to }: MessageAddress,
@@ -146,7 +150,7 @@ const readTerm = (reader: ByteReader): Term => reader.u64() as Term;
 
 const bitsOf = (first: boolean, second: boolean): number => (first ? 1 : 0) | (second ? 2 : 0);
 
-/** Two booleans; every bit outside `mask` must be 0. */
+/** Reads two flags. Every bit outside `mask` must be 0. */
 function readBits(reader: ByteReader, mask: 1 | 3): readonly [boolean, boolean] {
   const bits = reader.u8();
   reader.expect((bits & ~mask) === 0, 'badField');
@@ -157,7 +161,7 @@ function writeEntries(writer: FrameWriter, { prevIndex, entries }: AppendMessage
   const copiedBytes = entries.reduce((sum, { data }) => sum + copiedBytesOf(data), 0);
   writer.reserve(4 + entries.length * entryHeaderBytes + copiedBytes).u32(entries.length);
   entries.forEach(({ index, term, kind, data }, position) => {
-    // The index is not in the frame, so an entry out of place would arrive with another index.
+    // Indexes are not transmitted, so an entry out of sequence would arrive with the wrong index.
     const expected = prevIndex + 1 + position;
     if (index !== expected) {
       throw new RangeError(`entry ${index} stands where entry ${expected} belongs`);
@@ -202,7 +206,9 @@ function readConf(reader: ByteReader): ConfState {
   };
 }
 
-/** Ids are strictly ascending and never 0, so that one configuration has one encoding. */
+/**
+ * Ids must be nonzero and strictly ascending, so that each configuration has exactly one encoding.
+ */
 function readMembers(reader: ByteReader): readonly MemberId[] {
   const count = reader.u16();
   const members: MemberId[] = [];
@@ -214,7 +220,10 @@ function readMembers(reader: ByteReader): readonly MemberId[] {
   return members;
 }
 
-/** Equal to the byte but for the receiver. Data is compared by reference: entries are immutable. */
+/**
+ * Returns whether two appends are identical except for the receiver. Entries are immutable, so
+ * their data is compared by reference.
+ */
 export function isSameAppend(a: AppendMessage, b: AppendMessage): boolean {
   return (
     a.term === b.term &&

@@ -1,13 +1,13 @@
 /**
- * How late the tasks of the event loop begin, under the names of `prom-client`.
+ * Measures event loop lag and exports it under the metric names of `prom-client`.
  *
- * The library would measure it with a timer of its own, which wakes an idle process a hundred times a
- * second. Here the timer that comes anyway says how late it is.
+ * The library's own measurement uses a timer that wakes an idle process a hundred times a second.
+ * This module uses the lateness of the orderer's existing timer instead.
  */
 import { createHistogram, type RecordableHistogram } from 'node:perf_hooks';
 import { collectDefaultMetrics, Gauge, type Registry } from 'prom-client';
 
-/** By the middle of the metric's name. */
+/** Keyed by the statistic as it appears in the metric name. */
 const VALUES: Readonly<Record<string, (lags: RecordableHistogram) => number>> = {
   min: (lags) => lags.min,
   max: (lags) => lags.max,
@@ -18,7 +18,7 @@ const VALUES: Readonly<Record<string, (lags: RecordableHistogram) => number>> = 
   p99: (lags) => lags.percentile(99),
 };
 const NANOSECONDS = 1e9;
-/** The library's timer never fires. */
+/** An interval so long that the library's timer never fires. */
 const NEVER_MS = 2 ** 31 - 1;
 
 export class EventLoopLag {
@@ -28,7 +28,10 @@ export class EventLoopLag {
     this.#lags.record(Math.max(1, Math.round(lateMs * 1e6)));
   }
 
-  /** Registers the library's metrics, with these values. Each scrape shows the time since the last. */
+  /**
+   * Registers the library's default metrics with these lag values. Each scrape covers the time
+   * since the last.
+   */
   register(registry: Registry): void {
     collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: NEVER_MS });
     let shown = createHistogram();

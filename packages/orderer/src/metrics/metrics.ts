@@ -1,9 +1,9 @@
 /**
- * The metrics of one orderer process, in a registry of their own.
+ * The metrics registry of one orderer process.
  *
- * The core counts in plain numbers; a scrape reads them. Only distributions are observed as they
- * happen, in histograms that take a whole request or block at once. All of Cairn's own metrics come
- * from the one table in `metrics/table.ts`.
+ * The core keeps plain counters, which are read at scrape time. Only distributions are recorded as
+ * events happen, in histograms that accept a whole request or block in one call. All Cairn-specific
+ * metrics are defined in `metrics/table.ts`.
  */
 import type { Bus, DropReason } from '@cairn/transport';
 import { type Metric, Registry } from 'prom-client';
@@ -75,13 +75,13 @@ export class Metrics {
     this.#read = () => ({ orderer, bus, surroundings, busDropped, channels: channelsNow() });
   }
 
-  /** Everything in Prometheus' text format. */
+  /** Returns all metrics in the Prometheus text format. */
   async text(): Promise<string> {
     this.#source = this.#read();
     return this.#registry.metrics();
   }
 
-  /** The registry only ever asks a metric for its name and its values. */
+  /** Registers a minimal metric object. The registry uses only a metric's name and values. */
   #register(name: MetricName): void {
     const row: MetricRow = metricTable[name];
     const valuesOf = (): readonly Sample[] => {
@@ -99,7 +99,7 @@ export class Metrics {
     ).flat();
   }
 
-  /** The histogram of a channel, or of the whole process for ''. */
+  /** Returns a channel's histogram, or the process-wide one if `channel` is the empty string. */
   #histogram(name: HistogramName, channel: string): WeightedHistogram {
     const { buckets, labels } = metricTable[name];
     assert((labels.length === 0) === (channel === ''), `${name} is labelled as its table row says`);

@@ -1,10 +1,10 @@
 /**
- * One page of metrics for all simultaneous scrapes: with many channels a page takes long, and the event
- * loop does nothing else meanwhile.
+ * Shares one rendered metrics page between concurrent scrapes. With many channels, rendering is
+ * slow and blocks the event loop.
  *
- * Each page is followed by a pause of nine times its duration, but at most a second. So scrapes
- * take about a tenth of the process's time unless pages take very long. A scrape during the pause
- * waits for the next page: its values are never older than the scrape.
+ * Each rendering is followed by a pause of nine times its duration, up to one second, so scrapes
+ * normally use at most about a tenth of the process's time. A scrape that arrives during the pause
+ * waits for the next page, so its values are never older than the request.
  */
 import { setImmediate, setTimeout } from 'node:timers/promises';
 
@@ -12,26 +12,26 @@ const PAUSE_FACTOR = 9;
 export const PAGE_PAUSE_MS_MAX = 1_000;
 
 export class SharedPage {
-  readonly #make: () => Promise<string>;
+  readonly #render: () => Promise<string>;
   #next: Promise<string> | null = null;
   #pause: Promise<unknown> = Promise.resolve();
 
-  constructor(make: () => Promise<string>) {
-    this.#make = make;
+  constructor(render: () => Promise<string>) {
+    this.#render = render;
   }
 
   text(): Promise<string> {
-    this.#next ??= this.#makeNext();
+    this.#next ??= this.#renderNext();
     return this.#next;
   }
 
-  async #makeNext(): Promise<string> {
+  async #renderNext(): Promise<string> {
     await this.#pause;
-    // Scrapes that have arrived together share the page.
+    // Let scrapes that arrived together share the page.
     await setImmediate();
     this.#next = null;
     const startedAtMs = performance.now();
-    const page = this.#make();
+    const page = this.#render();
     const pause = () => {
       const pauseMs = PAUSE_FACTOR * (performance.now() - startedAtMs);
       return setTimeout(Math.min(pauseMs, PAGE_PAUSE_MS_MAX), undefined, { ref: false });

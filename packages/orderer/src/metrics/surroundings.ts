@@ -1,6 +1,6 @@
 /**
- * Metrics of the process's surroundings: free space on the disk that holds its data, and when the
- * credentials and certificates of its connection to NATS expire.
+ * Metrics about the process's environment: free space on the data disk, and the expiry times of the
+ * NATS credentials and certificates.
  */
 import { freeBytesAt } from '@cairn/store/free-space';
 import {
@@ -16,9 +16,9 @@ export interface Surroundings {
   diskFreeBytes(): number;
   /** The size that the data file cannot exceed, however large the disk is. */
   readonly fileLimitBytes?: number;
-  /** Unix time; `Infinity` for credentials that do not expire. */
+  /** Unix time, or `Infinity` for credentials that do not expire. */
   readonly credentialsExpireSeconds: number;
-  /** Unix time by kind; a kind is absent if there is no such certificate, or none is known yet. */
+  /** Unix time by kind of certificate. A kind is absent if it is not used or not known yet. */
   readonly certificatesExpireSeconds: Readonly<Partial<Record<'server' | 'client', number>>>;
 }
 
@@ -27,7 +27,10 @@ export interface NatsPlace {
   readonly tls?: NatsTls | undefined;
 }
 
-/** The certificate of a server can be renewed while connections to it last. */
+/**
+ * Certificates are checked periodically, because a server's can be renewed while connections stay
+ * open.
+ */
 const LOOK_EVERY_MS = 3_600_000;
 
 export function surroundingsOf(
@@ -52,7 +55,10 @@ export function surroundingsOf(
   };
 }
 
-/** Connections outlive the expiry, so that nobody would notice it before the next restart. */
+/**
+ * Lists the upcoming expiries. Connections outlive them, so they would otherwise go unnoticed until
+ * a restart.
+ */
 export function endingsOf(surroundings: Surroundings): readonly Ending[] {
   const { server = Infinity, client = Infinity } = surroundings.certificatesExpireSeconds;
   const remedy = '"cairn doctor" names the file.';
@@ -63,7 +69,10 @@ export function endingsOf(surroundings: Surroundings): readonly Ending[] {
   ].map(([what, seconds]) => ({ what, expiresMs: seconds * 1000, remedy }));
 }
 
-/** The first to expire, as of the newest look. Scrapes begin looks, so no timer has to end. */
+/**
+ * Returns a getter for the earliest server certificate expiry as of the last check. Scrapes trigger
+ * the checks, so there is no timer to stop.
+ */
 function servedCertificates({ servers, tls }: NatsPlace): () => number | null {
   let expiresMs: number | null = null;
   let lookedAtMs = Number.NEGATIVE_INFINITY;

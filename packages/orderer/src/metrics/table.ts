@@ -1,10 +1,10 @@
 /**
- * Every metric of Cairn's own: name, labels, meaning and value. The registry and the reference page
- * derive from this table.
+ * Defines every Cairn-specific metric: its name, labels, help text and value. The registry and the
+ * reference page are generated from this table.
  *
- * Names are `cairn_<part>_<what>_<unit>`; only counters end in `_total`, and no label carries an
- * id. Gauges and counters are read from the core at a scrape, and nothing is kept here, so a metric
- * cannot disagree with what the orderer is. Histograms are observed by the core.
+ * Names have the form `cairn_<part>_<what>_<unit>`. Only counters end in `_total`, and no label
+ * contains an id. Gauges and counters are read from the core at scrape time and never cached, so
+ * they cannot disagree with the orderer's state. The core records histograms directly.
  */
 import { proposalRefusals, type RaftStatus } from '@cairn/raft';
 import {
@@ -25,13 +25,13 @@ import type { Sample } from './weighted-histogram.ts';
 
 interface ChannelSnapshot {
   readonly channel: Channel;
-  /** Undefined: its blocks stay on this disk. */
+  /** Undefined if pruning is disabled. */
   readonly cuts: ChannelCuts | undefined;
   readonly status: RaftStatus;
   readonly blocksBehind: number;
 }
 
-/** Read in one turn of the event loop, so that all values of a scrape are of the same moment. */
+/** Captured in one event loop iteration, so that all values in a scrape are consistent. */
 export interface Source {
   readonly orderer: Orderer;
   readonly bus: Pick<Bus, 'connected'>;
@@ -42,7 +42,7 @@ export interface Source {
 
 interface Row {
   readonly labels: readonly string[];
-  /** One line; what Prometheus shows as HELP. */
+  /** One line, shown by Prometheus as HELP. */
   readonly help: string;
 }
 
@@ -73,7 +73,7 @@ const perChannel = (help: string, read: (snapshot: ChannelSnapshot) => number): 
     channels.map((each) => ofChannel(each.channel.name, read(each))),
   );
 
-/** As `perChannel`, with a value for channels whose data is too damaged to open them. */
+/** Like `perChannel`, but also reports a fixed value for channels that are too damaged to open. */
 const perHeldChannel = (
   help: string,
   read: (snapshot: ChannelSnapshot) => number,
@@ -119,13 +119,9 @@ const histogram = (help: string, buckets: readonly number[]): Histogram => ({
   buckets,
 });
 
-const secondsBuckets = [
-  ...[0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25],
-  ...[0.5, 1, 2.5, 5, 10, 30],
-];
+const secondsBuckets = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30];
 const shortSecondsBuckets = [
-  ...[0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05],
-  ...[0.1, 0.2, 0.5, 1, 5, 30],
+  0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 5, 30,
 ];
 const transactionsBuckets = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000];
 const kibibytes = [1, 4, 16, 32, 64, 128, 256, 384, 512, 640];
@@ -416,7 +412,7 @@ export function metricType(name: MetricName): 'counter' | 'gauge' | 'histogram' 
   return name.endsWith('_total') ? 'counter' : 'gauge';
 }
 
-/** A channel that failed here neither leads nor follows, whatever its Raft remembers. */
+/** A failed channel is neither leader nor follower, regardless of its last Raft state. */
 function leads({ channel }: ChannelSnapshot): boolean {
   return channel.isLeader && channel.state !== 'failed';
 }
@@ -426,7 +422,10 @@ function clusterSize({ channel, status }: ChannelSnapshot): number {
   return channel.membership.isCurrent ? status.conf.voters.length : 0;
 }
 
-/** Only voters notice in Raft that their leader is gone, because only they start elections. */
+/**
+ * Only voters detect a lost leader through Raft, because only they start elections. Others check
+ * the leader's activity.
+ */
 function leaderId({ channel, status }: ChannelSnapshot): number {
   const { leader, conf } = status;
   const isKnown =
@@ -436,7 +435,10 @@ function leaderId({ channel, status }: ChannelSnapshot): number {
   return channel.state !== 'failed' && isKnown ? leader : 0;
 }
 
-/** Only a leader receives messages of all members. Without one, each counts those it hears. */
+/**
+ * Only the leader receives messages from all members. Without a leader, each member counts those it
+ * hears.
+ */
 function activeNodes(each: ChannelSnapshot): number {
   const { channel } = each;
   if (leads(each)) return channel.peers.activeVoters;
@@ -445,10 +447,10 @@ function activeNodes(each: ChannelSnapshot): number {
 }
 
 /**
- * One value for each orderer. An orderer that was started on an empty directory has two nodes until
- * the new one has its vote: the newer one is what it runs. A leader does not know what a member has
- * that has acknowledged nothing to it: one that is down since before the election, or has just come
- * back.
+ * Returns one lag per orderer. An orderer that was restarted on an empty directory has two nodes
+ * until the new one is promoted, and the newer node is the one that it runs. Members that have
+ * acknowledged nothing to this leader, because they have been down since before the election or
+ * have only just returned, are omitted.
  */
 function followerLags(each: ChannelSnapshot): ReadonlyMap<string, number> {
   const { channel, status } = each;
@@ -464,8 +466,9 @@ function followerLags(each: ChannelSnapshot): ReadonlyMap<string, number> {
 }
 
 /**
- * The counts with every listed reason in them, 0 where nothing was counted. A counter that first appears with its first
- * event hides that event from `rate` and `increase`, so an alert on something rare would miss the one time it happens.
+ * Returns the counts with a zero for every reason that has not occurred. A counter that first
+ * appears with its first event hides that event from `rate` and `increase`, so an alert would miss
+ * a rare event.
  */
 function withZeros<Reason extends string>(
   counts: ReasonCounts<Reason>,
@@ -474,7 +477,7 @@ function withZeros<Reason extends string>(
   return new Map([...reasons.map((reason): [Reason, number] => [reason, 0]), ...counts]);
 }
 
-/** `notSent` is left out, because the bus counts the same messages by their reason. */
+/** `notSent` is omitted, because the bus counts the same messages under a more specific reason. */
 function dropped({ orderer, busDropped }: Source): readonly Sample[] {
   const counts = withZeros<string>(busDropped, [...dropReasons, ...linkDropReasons]);
   for (const [reason, value] of orderer.traffic.dropped) {

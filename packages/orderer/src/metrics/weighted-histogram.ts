@@ -1,13 +1,13 @@
 /**
- * A histogram that takes many equal observations at once.
+ * A histogram that records many identical observations in one call.
  *
- * At 50,000 transactions a second a histogram must cost next to nothing: `observe(value, weight)`
- * is one walk over a dozen bounds for a whole request or block. Its samples are those of
- * prom-client's own histogram: cumulative buckets up to `+Inf`, sum and count.
+ * At 50,000 transactions a second, a histogram must be nearly free. `observe(value, weight)` scans
+ * a dozen bounds once for a whole request or block. The samples match those of prom-client's
+ * histogram: cumulative buckets up to `+Inf`, a sum and a count.
  */
 
 export interface Sample {
-  /** For a histogram the metric's name with `_bucket`, `_sum` or `_count`. */
+  /** For a histogram, the metric name with the suffix `_bucket`, `_sum` or `_count`. */
   readonly metricName?: string;
   readonly labels: Readonly<Record<string, string | number>>;
   readonly value: number;
@@ -15,7 +15,9 @@ export interface Sample {
 
 export class WeightedHistogram {
   readonly #bounds: readonly number[];
-  /** The weight in each bucket, not cumulative; that of values above all bounds is last. */
+  /**
+   * The non-cumulative weight of each bucket. The last bucket holds the values above all bounds.
+   */
   readonly #weights: number[];
   #sum = 0;
   #count = 0;

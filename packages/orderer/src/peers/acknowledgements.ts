@@ -1,7 +1,7 @@
 /**
- * The seal of an acknowledgement, which only the orderer that gave it can make and check.
- * Invariant: a peer can prove only what this orderer has acknowledged. `lost-data.ts` says what
- * for.
+ * Seals for acknowledgements. A seal is a keyed hash that only the acknowledging orderer can create
+ * or verify, so a peer can prove only what this orderer really acknowledged. `lost-data.ts` uses
+ * these proofs to detect lost data.
  */
 import { type Crypto, equalBytes, type Signer, utf8, writeU32, writeU64 } from '@cairn/ledger';
 import type { Message, MessageOf } from '@cairn/raft';
@@ -16,13 +16,17 @@ const MEMBER_AT = DIRECTORY_AT + 8;
 const TERM_AT = MEMBER_AT + 4;
 const INDEX_AT = TERM_AT + 8;
 
-/** Seals and checks this orderer's own acknowledgements. A seal is the start of a keyed hash. */
+/** Seals and verifies this orderer's own acknowledgements. A seal is a truncated keyed hash. */
 export class AcknowledgementSeal {
   readonly #crypto: Crypto;
-  /** Input of the hash: the key, then the fields of an acknowledgement. Reused for every seal. */
+  /**
+   * The hash input: the key followed by the acknowledgement's fields. It is reused for every seal.
+   */
   readonly #bytes = new Uint8Array(INDEX_AT + 8);
 
-  /** The key follows from the signing seed alone: it outlives the data directory. */
+  /**
+   * The key is derived only from the signing seed, so it survives the loss of the data directory.
+   */
   constructor(crypto: Crypto, signer: Signer) {
     this.#crypto = crypto;
     this.#bytes.set(crypto.sha256(signer.sign(utf8('cairn-acknowledgement-v1\0'))));
@@ -44,7 +48,9 @@ export class AcknowledgementSeal {
 
 export type AcceptedAppend = Extract<MessageOf<'appendResponse'>, { reject: false }>;
 
-/** Index 0 acknowledges nothing: it only informs a stale leader of the newer term. */
+/**
+ * A response with index 0 is not an acknowledgement. It only tells a stale leader the current term.
+ */
 export function isAcknowledgement(message: Message): message is AcceptedAppend {
   return message.type === 'appendResponse' && !message.reject && message.index > 0;
 }

@@ -1,10 +1,10 @@
 /**
- * Appends that wait until they leave: the same one for several members is one frame, and one that only
- * says what is committed may not be needed.
+ * Buffers outgoing appends. Identical appends for several members are merged into one frame, and
+ * commit notifications are delayed in case they become redundant.
  *
- * After entries comes an append without any, which only says that they are committed. The next append to
- * the same members says it, too, and so long the first one waits for it: where transactions come one after
- * the other, it need not be sent.
+ * After its entries commit, the leader sends an empty append that carries only the new commit
+ * index. The next append to the same members carries that index too, so the notification is held
+ * briefly. If transactions arrive back to back, it is never sent.
  */
 import type { MemberId } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
@@ -19,36 +19,39 @@ export interface Append {
   readonly members: MemberId[];
 }
 
-const NEWS_HELD_MS = 2;
+const COMMIT_DELAY_MS = 2;
 
 export class Appends {
   readonly #clock: Pick<Clock, 'after'>;
   readonly #publish: (appends: readonly Append[]) => void;
   #ready: Append[] = [];
-  /** Those that only say what is committed. A timer runs while there are any. */
-  #news: Append[] = [];
-  /** Members that were sent entries, and not yet that these are committed. */
+  /** Held commit notifications. A timer is running whenever this is not empty. */
+  #commitOnly: Append[] = [];
+  /** Members that have been sent entries but have not been told that those are committed. */
   readonly #unaware = new WeakMap<Channel, Set<MemberId>>();
 
-  /** `publish` gets the news that had to be sent after all. */
+  /** `publish` receives the commit notifications that no later append made redundant. */
   constructor(clock: Pick<Clock, 'after'>, publish: (appends: readonly Append[]) => void) {
     this.#clock = clock;
     this.#publish = publish;
   }
 
-  /** An orderer with a replaced directory has two nodes for a while, and is sent appends twice. */
+  /**
+   * Adds an append. An orderer whose directory was replaced temporarily has two nodes, so it is
+   * sent each append twice.
+   */
   add(channel: Channel, message: AppendMessage): void {
     const { to, entries } = message;
-    for (const { channel: about, members } of this.#news) {
+    for (const { channel: about, members } of this.#commitOnly) {
       if (about === channel && members.includes(to)) members.splice(members.indexOf(to), 1);
     }
     const unaware = getOrMake(this.#unaware, channel, () => new Set<MemberId>());
     if (entries.length > 0) unaware.add(to);
-    const isNews = entries.length === 0 && unaware.delete(to);
-    if (isNews && this.#news.length === 0) {
-      this.#clock.after(NEWS_HELD_MS, () => this.#publishNews());
+    const isCommitOnly = entries.length === 0 && unaware.delete(to);
+    if (isCommitOnly && this.#commitOnly.length === 0) {
+      this.#clock.after(COMMIT_DELAY_MS, () => this.#publishCommitOnly());
     }
-    const appends = isNews ? this.#news : this.#ready;
+    const appends = isCommitOnly ? this.#commitOnly : this.#ready;
     const same = appends.find(
       (each) => each.channel === channel && isSameAppend(each.message, message),
     );
@@ -56,13 +59,13 @@ export class Appends {
     else if (!same.members.includes(to)) same.members.push(to);
   }
 
-  #publishNews(): void {
-    const news = this.#news.filter(({ members }) => members.length > 0);
-    this.#news = [];
-    if (news.length > 0) this.#publish(news);
+  #publishCommitOnly(): void {
+    const held = this.#commitOnly.filter(({ members }) => members.length > 0);
+    this.#commitOnly = [];
+    if (held.length > 0) this.#publish(held);
   }
 
-  /** Those that leave at the end of this turn. */
+  /** Removes and returns the appends to send at the end of this turn. */
   take(): readonly Append[] {
     const ready = this.#ready;
     if (ready.length > 0) this.#ready = [];

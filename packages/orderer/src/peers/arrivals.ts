@@ -1,15 +1,19 @@
 /**
- * Accepts each frame of another orderer's present process once, and no frame of an earlier process.
+ * Replay protection: accepts each frame from a peer's current process once, and no frame from an
+ * earlier process.
  *
- * A code proves who made a frame, not when. So each process asks every other one a question: a number
- * that it draws. Heartbeat frames carry the question, and the answer to the receiver's newest one.
+ * A MAC proves who created a frame, but not when. Each process therefore sends every peer a random
+ * challenge (`question`). Heartbeat frames carry the sender's challenge and its response (`answer`)
+ * to the receiver's latest one.
+ *
  * Invariants:
- *   - frames of a process count only after it has answered, so a frame that was sent before this
- *     process began, or by an earlier process of the sender, never counts;
- *   - each question is answered once: then another one is drawn;
- *   - a frame counts once.
- * Nothing of this is on a disk, so an orderer on an empty, restored or renumbered data directory is
- * accepted like any other.
+ * - A process's frames are accepted only after it has answered the challenge. Frames sent before
+ *   this process started, or by an earlier process of the sender, are therefore never accepted.
+ * - Each challenge is used once, and then a new one is generated.
+ * - Each frame is accepted at most once.
+ *
+ * None of this state is stored on disk, so an orderer with an empty, restored or renumbered data
+ * directory is accepted like any other.
  */
 import { readU64 } from '@cairn/ledger';
 import type { FrameNumbers, Greeting } from '../frames/index.ts';
@@ -17,54 +21,54 @@ import type { Random } from '../ports.ts';
 
 export type Arrival =
   | 'accepted'
-  /** Accepted, and the first frame of a process that counts. */
+  /** Accepted, and the first accepted frame from this peer process. */
   | 'opened'
-  /** As `opened`, and the process was running before this one. */
+  /** Like `opened`, but the peer process was already running when this process started. */
   | 'answered'
   | 'repeated'
-  /** Its process has not answered. */
+  /** The sending process has not answered the challenge. */
   | 'unproven';
 
-/** Frames are numbered for all receivers together, and the broker may reorder them. */
+/** Size of the replay window. One counter covers all receivers, and NATS may reorder frames. */
 const WINDOW = 1_024;
 
 export class Arrivals {
   readonly #random: Pick<Random, 'bytes'>;
-  /** The number of the process whose frames count; null: none has answered yet. */
+  /** The id of the peer process whose frames are accepted, or null if none has answered yet. */
   #start: number | null = null;
-  /** The newest process from which a frame has come that did not count. */
+  /** The id of the latest peer process that sent a frame without having answered. */
   #unproven: number | null = null;
-  /** Whether that process was running before this one. */
+  /** Whether that process was already running when this one started. */
   #wasRunning = false;
   #newest = 0;
-  /** A bit for each of the newest counts, at its remainder. */
+  /** A bitmap of the frames seen in the window, indexed by the frame counter modulo `WINDOW`. */
   readonly #seen = new Uint32Array(WINDOW / 32);
   #question: number;
   #answer = 0;
 
   constructor(random: Pick<Random, 'bytes'>) {
     this.#random = random;
-    this.#question = this.#draw();
+    this.#question = this.#newChallenge();
   }
 
-  /** Whether a process of the other orderer has answered. */
+  /** Whether any process of the peer has answered the challenge. */
   get isOpen(): boolean {
     return this.#start !== null;
   }
 
-  /** For the next heartbeat frame to the other orderer. */
+  /** The challenge and response for the next heartbeat frame to the peer. */
   get greeting(): Greeting {
     return { question: this.#question, answer: this.#answer };
   }
 
-  /** Judges a frame whose code fits. */
+  /** Classifies a frame whose MAC is valid. */
   judge({ start, count, question, answer }: FrameNumbers & Greeting): Arrival {
     if (start !== this.#start) {
       if (question !== 0) this.#answer = question;
       const isNew = start !== this.#unproven;
       this.#unproven = start;
       if (answer !== this.#question) {
-        // A process that has just begun answers nothing yet, and sends nothing but heartbeat frames.
+        // A process that has just started has no response yet and sends only heartbeat frames.
         const isFresh = answer === 0 && question !== 0;
         if (isNew) this.#wasRunning = this.#start === null && !isFresh;
         return 'unproven';
@@ -79,9 +83,9 @@ export class Arrivals {
 
   #begin(start: number, count: number): void {
     this.#start = start;
-    this.#question = this.#draw();
+    this.#question = this.#newChallenge();
     this.#newest = count;
-    // Frames that were sent earlier may be repetitions, so all of them count as seen.
+    // Earlier frames could be replays, so mark all of them as seen.
     this.#seen.fill(0xffffffff);
   }
 
@@ -107,8 +111,8 @@ export class Arrivals {
     else this.#seen[at >>> 5]! &= ~(1 << (at & 31));
   }
 
-  /** 53 bits, so that no frame answers by chance; never 0. */
-  #draw(): number {
+  /** Returns a nonzero 53-bit challenge, which is too large for a frame to match by chance. */
+  #newChallenge(): number {
     const bytes = this.#random.bytes(8);
     bytes[0] = 0;
     bytes[1]! &= 0x1f;

@@ -1,16 +1,16 @@
 /**
- * How many bytes of committed blocks may be in flight to one member.
+ * Limits the bytes of committed blocks in flight to one member, across all channels.
  *
- * If a member hangs, they wait in the NATS server. Above 64 MiB it closes the member's connection, and
- * above half of that it delays everybody who publishes for this member: then a leader's messages to
- * healthy members are late, too. All channels of a member share its connection, and their leaders are
- * on several orderers.
+ * If a member hangs, these bytes queue up in the NATS server. Above 64 MiB, the server closes the
+ * member's connection. Above half of that, it throttles everyone who publishes to that member,
+ * which also delays a leader's messages to healthy members. All of a member's channels share one
+ * connection, and their leaders are spread over several orderers.
  *
- * Raft begins with a sixteenth. With 4 MiB at most, a member that was away stayed behind as long as others were sent
- * 70 MB a second.
+ * Raft starts with a sixteenth of this limit. A limit of 4 MiB is too low for a member to catch up
+ * while the others receive 70 MB/s.
  */
 const ALL_CHANNELS_BYTES = 16 * 1024 * 1024;
-/** A channel with less would need too many round trips. */
+/** With a smaller share, a channel would need too many round trips. */
 const CHANNEL_BYTES_MIN = 16 * 1024;
 
 export function catchUpBytesOf(channels: number): number {

@@ -1,9 +1,9 @@
 /**
- * Tells the other orderers the clock of this one, and asks for theirs.
+ * Exchanges wall clock readings with the other orderers.
  *
- * The clocks are in the frames of heartbeats. Orderers that have none for each other send an empty one
- * once a second. These frames also show which versions of frames an orderer reads, and by them a new
- * process proves that it is no repetition (`arrivals.ts`).
+ * Clock readings travel in heartbeat frames. Orderers that have no heartbeats for each other send
+ * an empty frame once a second. These frames also advertise the frame versions that an orderer
+ * reads, and carry the challenge and response that protect against replays (`arrivals.ts`).
  */
 import type { Channel } from '../channel/channel.ts';
 import type { HeartbeatSender } from './heartbeat-sender.ts';
@@ -64,7 +64,10 @@ export class ClockExchange {
     this.#orderer.turns.endSoon();
   }
 
-  /** Removed members that still have a node count until their votes are replaced. */
+  /**
+   * Returns the peers in these channels, including removed members whose nodes are still
+   * configured.
+   */
   #peersIn(channels: readonly Channel[]): ReadonlySet<Peer> {
     return new Set(
       channels.flatMap((channel) => {

@@ -1,9 +1,10 @@
 /**
- * Sends heartbeat frames. The heartbeats of all channels for one orderer share frames, which leave at the
- * end of a turn.
+ * Sends heartbeat frames. The heartbeats of all channels for the same orderer share frames, which
+ * are sent at the end of a turn.
  *
- * Each of these frames also says what this orderer is like: its clock, its disk and its start. So a frame
- * without heartbeats serves to tell the clock, and to greet a process that has not answered yet.
+ * Every heartbeat frame also carries this orderer's state: its clock, its disk status and its start
+ * mark. A frame with no heartbeats is therefore used to send the clock, and to challenge a process
+ * that has not answered yet.
  */
 import type { Channel } from '../channel/channel.ts';
 import { type Heartbeat, HeartbeatFrameWriter, type SenderState } from '../frames/index.ts';
@@ -15,7 +16,7 @@ import type { PeerVersions } from './peer-versions.ts';
 import type { Publisher } from './publisher.ts';
 import type { Starts } from './starts.ts';
 
-/** Answers in a tick to processes of one orderer that have not answered. */
+/** Maximum number of challenges sent to one orderer per tick. */
 const GREETINGS_MAX = 5;
 
 interface Beats {
@@ -32,11 +33,11 @@ export class HeartbeatSender {
   readonly #orderer: OrdererRecord;
   readonly #publisher: Publisher;
   readonly #needs: HeartbeatSenderNeeds;
-  /** By receiver, and by directory number if it is not the store's. */
+  /** Keyed by receiver, plus the directory number if it differs from the store's. */
   readonly #collected = new Map<string, Beats>();
-  /** Orderers to which a heartbeat frame has left since `takeReached`. */
+  /** Orderers that have been sent a heartbeat frame since the last `takeReached`. */
   #reached = new Set<Peer>();
-  /** How often a process was asked in this tick that had not answered. */
+  /** Number of challenges sent to each orderer in this tick. */
   readonly #greeted = new Map<Peer, number>();
 
   constructor(orderer: OrdererRecord, publisher: Publisher, needs: HeartbeatSenderNeeds) {
@@ -56,18 +57,21 @@ export class HeartbeatSender {
     }
   }
 
-  /** Sends this orderer's clock at once, in a frame without heartbeats. */
+  /** Sends this orderer's clock immediately, in a frame without heartbeats. */
   sendClock(to: Peer, asksForClock: boolean): void {
     this.#publish(to, this.#clockFrame(to, asksForClock));
   }
 
-  /** Shows an orderer that is sent the older version that this one reads the newer, too. */
+  /** Advertises the newer frame version to an orderer that is currently sent the older one. */
   offerNewest(to: Peer): void {
     const { versions } = this.#needs;
     if (versions.versionFor(to) !== versions.newest) this.#greet(to, versions.newest);
   }
 
-  /** Repeated frames of an earlier process lead here, too, so the number of answers is limited. */
+  /**
+   * Challenges a process that has not answered. Replayed frames also trigger this, so it is
+   * rate-limited.
+   */
   ask(to: Peer, version: FrameVersion): void {
     const count = this.#greeted.get(to) ?? 0;
     if (count < GREETINGS_MAX) {
@@ -77,7 +81,7 @@ export class HeartbeatSender {
     this.#orderer.turns.endSoon();
   }
 
-  /** The orderers to which a heartbeat frame has left since the last call. */
+  /** Returns the orderers that have been sent a heartbeat frame since the last call. */
   takeReached(): ReadonlySet<Peer> {
     const reached = this.#reached;
     this.#reached = new Set();
@@ -97,7 +101,7 @@ export class HeartbeatSender {
     this.#reached.add(to);
   }
 
-  /** Nearly all channels have the store's directory number, so their heartbeats share frames. */
+  /** Almost all channels use the store's directory number, so their heartbeats share frames. */
   #beatsFor(to: Peer, directory: number): HeartbeatFrameWriter {
     const key = directory === this.#orderer.store.directory ? to.id : `${to.id}/${directory}`;
     const begin = (): Beats => ({ to, writer: new HeartbeatFrameWriter(directory) });

@@ -1,9 +1,10 @@
 /**
- * Votes that their receivers would not accept yet (`peer.ts`). They are not repeated, so they wait here;
- * acknowledgements are repeated, and are dropped instead.
+ * Holds vote messages that their receivers would not accept yet (`peer.ts`). Raft does not
+ * retransmit votes, so they wait here. It does retransmit acknowledgements, so those are simply
+ * dropped.
  *
- * Votes are dropped after two ticks, and pre-votes sooner: otherwise old requests of several orderers
- * would arrive together and split the votes.
+ * Votes expire after two ticks, and pre-votes sooner. Otherwise, stale requests from several
+ * orderers would arrive together and split the vote.
  */
 import type { Message } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
@@ -18,12 +19,12 @@ export interface HeldVote {
   readonly sinceMs: number;
 }
 
-/** By channel and type: the newest one counts. */
+/** The latest held message for each channel and message type. */
 type Votes = Map<string, HeldVote>;
 
 /**
- * Longer than two processes on a local network take to answer each other. An orderer that starts later
- * requests pre-votes itself, and those of all others would split the votes.
+ * Longer than a handshake between two processes on a local network. An orderer that starts later
+ * than this requests pre-votes itself, and held requests from the others would split the vote.
  */
 const PRE_VOTE_HELD_MS = 20;
 
@@ -47,7 +48,10 @@ export class HeldVotes {
     votes.set(`${channel.name}/${message.type}`, { channel, message, sinceMs });
   }
 
-  /** Those that may still leave for it. `wasRunning`: its process began before this one. */
+  /**
+   * Removes a peer's held votes and returns those that may still be sent. `wasRunning` is true if
+   * the peer's process started before this one.
+   */
   take(to: Peer, wasRunning: boolean): readonly HeldVote[] {
     const held = [this.#ofLastTick, this.#ofThisTick].flatMap((all) => [
       ...(all.get(to)?.values() ?? []),
@@ -62,9 +66,9 @@ export class HeldVotes {
 }
 
 /**
- * Whether other members rely on the message: a vote, a request for votes, which implies the
- * candidate's own vote, or an acknowledgement. A pre-vote commits to nothing, so it needs no stored
- * start.
+ * Returns whether a message is a *promise*, which other members rely on: a vote, a vote request
+ * (which implies the candidate's own vote) or an acknowledgement. A pre-vote promises nothing, so
+ * it does not have to wait until the receiver has stored this orderer's start.
  */
 export function isPromise(message: Message): boolean {
   if (message.type === 'vote' || message.type === 'voteResponse') return !message.pre;

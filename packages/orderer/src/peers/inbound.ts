@@ -1,16 +1,17 @@
 /**
- * Receives the messages of other orderers; `outbound.ts` sends.
+ * Receives messages from other orderers. `outbound.ts` sends them.
  *
- * Delivery is best effort: lost and repeated messages are normal. Each message passes four steps before
- * any part of it is stored, and the first one that refuses it says why:
+ * Delivery is best effort, so lost and duplicate messages are normal. Each message passes four
+ * checks before any part of it is stored. The first check that fails determines the drop reason.
  *
- *   subject   is it for this orderer? Its last token names the sender (`#open`)
- *   frame     does a code prove the sender, and is it no repetition? (`#check`)
- *   channel   do name, key, node id and data directory agree with the channel's configuration?
- *   content   can a correct member have sent it?
+ * 1. Subject: is the message for this orderer? The last token is the sender's name (`#open`).
+ * 2. Frame: does the MAC authenticate the sender, and is the frame not a replay (`#check`)?
+ * 3. Channel: do the name, key, node id and data directory match the channel's configuration?
+ * 4. Content: could a correct member have sent the message?
  *
- * Notices of a member that has lost its data name no node, and an invitation to a channel that is not here
- * may come without a known code: `invited-channels.ts` judges it.
+ * There are two exceptions. Notices from a member that has lost its data carry no node id. An
+ * invitation to a channel that is not on this orderer may have no verifiable MAC, and
+ * `invited-channels.ts` decides whether to accept it.
  */
 import { equalBytes, readU32 } from '@cairn/ledger';
 import type { Index, MemberId, Message, Term } from '@cairn/raft';
@@ -56,19 +57,19 @@ import type { Starts } from './starts.ts';
 
 interface CheckedFrame {
   readonly frame: Frame;
-  /** As it came, without its codes. */
+  /** The frame as received, without its MACs. */
   readonly bytes: Uint8Array;
   readonly version: FrameVersion;
   /** The sender. */
   readonly peer: Peer;
-  /** The first frame of a process that counts; null: a later one. */
+  /** Set for the first accepted frame from a peer process, and null for later frames. */
   readonly first: 'answered' | 'opened' | null;
 }
 
-/** How a message that was not delivered to a channel is counted; null: it was, or it is not counted. */
+/** Why a message was dropped. Null if it was delivered, or if dropping it is not counted. */
 type Refusal = LinkDropReason | null;
 
-/** The rules that follow from what arrives. */
+/** The components that react to incoming messages. */
 export interface InboundNeeds {
   readonly versions: PeerVersions;
   readonly table: PeerTable;
@@ -81,7 +82,7 @@ export interface InboundNeeds {
   readonly newerConfigs: Pick<NewerConfigs, 'doubted'>;
 }
 
-/** Heartbeats accepted in one frame, in addition to four for each open channel. */
+/** Maximum number of heartbeats per frame, in addition to four for each open channel. */
 const HEARTBEATS_MAX = 1024;
 const REASSEMBLY = { frameBytesMax: 2 * 1024 * 1024, partialFramesMax: 16, ageTicksMax: 50 };
 
@@ -89,8 +90,8 @@ export class Inbound {
   readonly #orderer: OrdererRecord;
   readonly #needs: InboundNeeds;
   readonly #byName = new Map<string, Channel>();
-  /** By the first four bytes of the id, because a frame may name a thousand channels. */
-  readonly #byIdStart = new Map<number, readonly Channel[]>();
+  /** Channels by the first four bytes of their id. One frame may require a thousand lookups. */
+  readonly #byIdPrefix = new Map<number, readonly Channel[]>();
   readonly #reassembler: Reassembler = createReassembler(REASSEMBLY);
   readonly #subscriptions: readonly Subscription[];
 
@@ -103,7 +104,7 @@ export class Inbound {
       ports.memberBus.subscribe(subjects.raftFor('*', ordererName), receive),
       ports.memberBus.subscribe(subjects.raftForMembers('*'), receive),
       ports.memberBus.subscribe(subjects.heartbeatFor(ordererName), (message) =>
-        this.#drop(this.#receiveForAll(message)),
+        this.#drop(this.#receiveShared(message)),
       ),
     ];
   }
@@ -111,21 +112,21 @@ export class Inbound {
   add(channel: Channel): void {
     this.#byName.set(channel.name, channel);
     const start = readU32(channel.channelId, 0);
-    this.#byIdStart.set(start, [...(this.#byIdStart.get(start) ?? []), channel]);
+    this.#byIdPrefix.set(start, [...(this.#byIdPrefix.get(start) ?? []), channel]);
   }
 
   remove({ name, channelId }: Channel): void {
     this.#byName.delete(name);
     const start = readU32(channelId, 0);
-    const others = this.#byIdStart.get(start)?.filter((channel) => channel.name !== name);
-    this.#byIdStart.set(start, others ?? []);
+    const others = this.#byIdPrefix.get(start)?.filter((channel) => channel.name !== name);
+    this.#byIdPrefix.set(start, others ?? []);
   }
 
   close(): void {
     for (const subscription of this.#subscriptions) subscription.close();
   }
 
-  /** One tick: forgets old incomplete frames. */
+  /** Called on every tick to discard expired partial frames. */
   tick(): void {
     const forgotten = this.#reassembler.tick();
     if (forgotten > 0) this.#orderer.traffic.drop('incompleteFrame', forgotten);
@@ -135,13 +136,13 @@ export class Inbound {
     if (reason !== null) this.#orderer.traffic.drop(reason);
   }
 
-  /** An error in `work` stops only that channel. */
-  #work(channel: Channel, work: () => void): null {
+  /** Runs `work`. If it throws, only that channel fails. */
+  #guard(channel: Channel, work: () => void): null {
     this.#orderer.turns.guard(channel, work);
     return null;
   }
 
-  /** The first two steps. `peers`: those that the sender may be. */
+  /** Runs the subject and frame checks. `peers` are the possible senders. */
   #open(
     { to, from }: PeerAddress,
     payload: Uint8Array,
@@ -151,14 +152,14 @@ export class Inbound {
     const { ordererName } = this.#orderer;
     const isForSeveral = to === MEMBERS;
     if (!isForSeveral && to !== ordererName) return 'otherReceiver';
-    // Some buses deliver a message for several members to its sender too.
+    // Some buses also deliver a multicast message to its sender.
     if (from === ordererName) return isForSeveral ? null : 'ownName';
     const checked = this.#check(from, payload, peers);
     if (typeof checked !== 'string') {
       return isForSeveral && checked.frame.memberCount === 0 ? 'otherReceiver' : checked;
     }
     if (isForSeveral && checked === 'badCode' && channel !== undefined) {
-      // A common frame has no code for members that it does not name.
+      // A multicast frame has no MAC for members that it is not addressed to.
       const frame = openFrame(payload);
       if (typeof frame !== 'string' && !channel.membership.isNamedBy(frame)) return null;
     }
@@ -167,8 +168,8 @@ export class Inbound {
   }
 
   /**
-   * Decides whose frame it is. It counts if one of the given peers has made its code, and only once
-   * (`arrivals.ts`).
+   * Authenticates a frame. It is accepted if one of the given peers created its MAC and it is not a
+   * replay (`arrivals.ts`).
    */
   #check(from: string, payload: Uint8Array, peers: readonly Peer[]): CheckedFrame | LinkDropReason {
     const { crypto } = this.#orderer;
@@ -192,7 +193,7 @@ export class Inbound {
     return { frame, bytes: coded.frame, version, peer, first };
   }
 
-  /** A frame of unproven origin, which is only a hint. */
+  /** Decodes a frame without authenticating it. The result may be used only as a hint. */
   #unchecked(from: string, payload: Uint8Array): Frame | LinkDropReason {
     const version = this.#needs.versions.versionOf(from, payload);
     if (version === null) return 'unknownVersion';
@@ -208,7 +209,7 @@ export class Inbound {
       channel === undefined
         ? this.#receiveUnopened(address, payload)
         : this.#receiveIn(channel, address, payload);
-    // Messages for all members also reach orderers outside the channel, where they are no fault.
+    // Multicast messages also reach orderers outside the channel. That is not an error.
     const isForeign = address.to === MEMBERS && channel?.membership.isCurrent !== true;
     return isForeign ? null : refusal;
   }
@@ -228,21 +229,23 @@ export class Inbound {
       invitations.strangerSpoke(channel, address.from);
       return 'notMember';
     }
-    // A sender numbers its frames across channels, so all its incomplete frames share one limit.
+    // A sender numbers its frames across channels, so all of its partial frames share one limit.
     const reassembly = this.#reassembler.accept(peer!.id, frame);
     if (reassembly.kind === 'refused') return reassembly.fault;
-    return reassembly.kind === 'frame' ? this.#receiveWhole(channel, from, reassembly.frame) : null;
+    return reassembly.kind === 'frame'
+      ? this.#receiveComplete(channel, from, reassembly.frame)
+      : null;
   }
 
   /**
-   * The channel may be prepared here, and the other members have started it; or its data may be
-   * damaged. Where nothing of it is on this disk, other channels may give the sender a key.
-   * Otherwise an invitation is only a hint.
+   * Handles a frame for a channel that is not open. The channel may be prepared here and already
+   * started by the other members, or its local data may be damaged. If it is not on this disk at
+   * all, other channels may provide the sender's key. Without a key, an invitation is only a hint.
    */
   #receiveUnopened(address: RaftAddress, payload: Uint8Array): Refusal {
     const { store, founding } = this.#orderer;
     const { channel, from, to } = address;
-    // Common frames of channels in which this orderer has no part.
+    // Ignore multicast frames of channels that this orderer is not in.
     if (to === MEMBERS) return null;
     const peers = this.#needs.table.named(from);
     const isHeld =
@@ -267,10 +270,12 @@ export class Inbound {
   }
 
   /**
-   * An invitation to a channel that is not open here. `peer` is null if no key that is known here
-   * proves who has sent it. Damaged data is given up only if the channel's own configurations name
-   * the sender's key. A new channel needs more than the sender's word if other channels here give its
-   * name a key, and that key has not made the code.
+   * Handles an invitation to a channel that is not open. `peer` is null if no known key
+   * authenticates the sender.
+   *
+   * Damaged data is discarded only if the channel's own configurations list the sender's key. For a
+   * new channel, the invitation needs independent confirmation if other local channels list a key
+   * for the sender's name and that key did not create the MAC.
    */
   #receiveInvitation(
     channel: string,
@@ -290,14 +295,14 @@ export class Inbound {
     }
   }
 
-  #receiveWhole(channel: Channel, from: MemberId, frame: Frame): Refusal {
+  #receiveComplete(channel: Channel, from: MemberId, frame: Frame): Refusal {
     const { traffic, traces } = this.#orderer;
     const { length } = frame.bytes;
     if (frame.kind === 'commitQuestion' || frame.kind === 'commitAnswer') {
       const notice = decodeCommitNotice(frame);
       if (typeof notice === 'string') return notice;
       traffic.count('commit', 'in', length);
-      return this.#work(channel, () => channel.receiveCommitNotice(from, notice));
+      return this.#guard(channel, () => channel.receiveCommitNotice(from, notice));
     }
     if (frame.kind === 'trace') {
       const notice = decodeTraceNotice(frame);
@@ -331,28 +336,28 @@ export class Inbound {
         invitations.received(channel, from, notice.replaced);
         return null;
       case 'removed':
-        return this.#work(channel, () => channel.toldOfRemoval(from, notice.block));
+        return this.#guard(channel, () => channel.toldOfRemoval(from, notice.block));
       case 'joinRequest': {
         const request = { ...notice, directory: frame.directory };
-        return this.#work(channel, () => channel.receiveJoinRequest(from, request));
+        return this.#guard(channel, () => channel.receiveJoinRequest(from, request));
       }
     }
   }
 
-  /** Gives a message to its channel if a correct member can have sent it. */
+  /** Delivers a message to its channel if a correct member could have sent it. */
   #deliver(channel: Channel, message: Message): Refusal {
     const fault = channel.faultOf(message);
     if (fault !== null) return fault;
     this.#needs.lostData.judge(channel, message);
-    this.#work(channel, () => channel.receive(message));
+    this.#guard(channel, () => channel.receive(message));
     if (message.type === 'vote' && message.pre) this.#needs.probes.doubt();
     this.#orderer.catchUp.received(channel, message);
     return null;
   }
 
-  /** Heartbeats and heads of several channels in one frame. */
-  #receiveForAll({ subject, payload }: BusMessage): Refusal {
-    // An empty message is a probe (`probes.ts`), which needs no answer.
+  /** Handles a frame that carries the heartbeats or tree heads of several channels. */
+  #receiveShared({ subject, payload }: BusMessage): Refusal {
+    // An empty message is a liveness probe (`probes.ts`) and needs no reply.
     if (payload.length === 0) return null;
     const address = this.#orderer.subjects.parseHeartbeat(subject);
     if (address === null) return 'badSubject';
@@ -371,14 +376,14 @@ export class Inbound {
     return null;
   }
 
-  /** What the sender says about itself. */
+  /** Records the state that the sender reports about itself. */
   #receiveState({ peer: from, version, bytes, first }: CheckedFrame, state: HeartbeatFrame): void {
     const { diskReserve, spread } = this.#orderer;
     const { versions, starts, outbound, clocks } = this.#needs;
     versions.heard(from, version, bytes, state.own.nonce);
     diskReserve.heard(from.id, state.isBelowDiskReserve);
     spread.heard(from.id, state);
-    // Answers first: the other process accepts nothing else before.
+    // Answer the challenge first, because the peer accepts nothing else until then.
     clocks.received(from, state.wallMs, state.asksForClock);
     starts.received(from, state);
     if (first !== null) outbound.release(from, first === 'answered');
@@ -392,7 +397,7 @@ export class Inbound {
       const channel = this.#channelOf(head.channelId);
       if (channel === undefined) this.#drop('unknownChannel');
       else if (this.#needs.table.of(channel, sender.name) !== sender) this.#drop('badCode');
-      else this.#work(channel, () => channel.certification.receive(sender.name, head));
+      else this.#guard(channel, () => channel.certification.receive(sender.name, head));
     }
     return null;
   }
@@ -404,12 +409,12 @@ export class Inbound {
       this.#orderer.founding.heardOf(sender, channelId);
       return 'unknownChannel';
     }
-    // The channel may give its name another key.
+    // This channel may list the sender's name with a different key.
     if (this.#needs.table.of(channel, sender.name) !== sender) return 'badCode';
     const { membership } = channel;
     const from = membership.senderOf({ name: sender.name, node, directory });
     if (from === null) return 'notMember';
-    // Cheap, because a thousand idle channels send nothing else.
+    // This fast path matters because a thousand idle channels send nothing but heartbeats.
     if (!channel.hearQuietHeartbeat(from, heartbeat)) {
       return this.#deliver(channel, messageOf(heartbeat, from, channel.nodeId));
     }
@@ -425,7 +430,7 @@ export class Inbound {
   }
 
   #channelOf(channelId: Uint8Array): Channel | undefined {
-    const channels = this.#byIdStart.get(readU32(channelId, 0));
+    const channels = this.#byIdPrefix.get(readU32(channelId, 0));
     return channels?.find((channel) => equalBytes(channel.channelId, channelId));
   }
 }
@@ -435,7 +440,7 @@ function opened(bytes: Uint8Array, version: FrameVersion): Frame | FrameFault {
   return typeof read === 'string' ? read : openFrame(read);
 }
 
-/** An orderer without a node may send them too, so they are judged by their content. */
+/** Converts a heartbeat from a shared frame to a Raft message. */
 function messageOf(heartbeat: Heartbeat, from: MemberId, to: MemberId): Message {
   const address = { from, to, term: heartbeat.term as Term };
   return heartbeat.type === 'heartbeat'

@@ -1,18 +1,17 @@
 /**
- * How leaders and orderers without a node find each other, and how an orderer learns that it was
- * removed.
+ * Connects leaders with orderers that have no node, and tells removed orderers about their removal.
  *
- * A silent member was added, has lost its data directory, or is down. It is invited in each case, and
- * `channel/joining.ts` decides about its answer.
+ * A silent member may be newly added, may have lost its data directory, or may be down. The leader
+ * invites it in every case, and `channel/joining.ts` handles its reply.
  *
- * An orderer that was removed while it was down still asks for votes, and is told. Until it knows a
- * leader, it then leaves reads to the members, because they may have more blocks. An orderer whose
- * data has no vote asks for none, so it sends a question instead.
+ * An orderer that was removed while it was down still requests votes, and is told of its removal in
+ * reply. Until it knows a leader, it then leaves shared reads to the members, which may have more
+ * blocks. A non-voting orderer requests no votes, so it sends a commit query instead.
  *
- * An orderer that can no longer use its data of a channel gives them up and joins again. Invariant:
- * only while the channel continues without them. A leader stays leader only with a majority, to
- * which a stopped member does not belong. So a leader that invites again and again has all
- * committed blocks. If the majority is lost, no leader invites, and damaged data is kept.
+ * An orderer whose data for a channel is unusable discards the data and rejoins, but only while the
+ * channel is running without it. A leader stays in power only with a majority, which cannot include
+ * the stopped member, so a leader that keeps sending invitations must have every committed block.
+ * If the quorum is lost, no invitations are sent and the damaged data is kept.
  */
 import { nodeOf, nodeSigningBytes } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';
@@ -21,10 +20,13 @@ import { isDataLost } from '../record/problem.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import type { Outbound } from './outbound.ts';
 
-/** Ticks of 100 ms between two invitations. */
+/** Interval between invitations, in 100 ms ticks. */
 const EVERY_TICKS = 10;
-/** Invitations in a row, which take longer than a leader without a majority leads. */
-const RENEWED_AFTER = 5;
+/**
+ * Consecutive invitations required before rejoining. They span longer than a leader lasts without a
+ * quorum.
+ */
+const INVITATIONS_TO_REJOIN = 5;
 const PAUSE_MS_MAX = 3_000;
 
 interface Invited {
@@ -37,9 +39,12 @@ export class Invitations {
   readonly #orderer: OrdererRecord;
   readonly #outbound: Outbound;
   #ticks = 0;
-  /** Answered in this tick: a signature for each frame of a flood would cost too much. */
+  /**
+   * Channels answered in this tick. Signing a reply to every frame of a flood would be too
+   * expensive.
+   */
   readonly #answered = new Set<Channel>();
-  /** By channel. */
+  /** The current run of invitations, by channel name. */
   readonly #invited = new Map<string, Invited>();
 
   constructor(orderer: OrdererRecord, outbound: Outbound) {
@@ -57,7 +62,10 @@ export class Invitations {
     }
   }
 
-  /** Asks questions that only members are answered; others hear that they were removed. */
+  /**
+   * Sends a commit query to every node. Members get an answer, and others are told they were
+   * removed.
+   */
   #askAll(channel: Channel): void {
     const question = { kind: 'question', index: channel.standing.applied } as const;
     for (const { name, id } of channel.config.nodes) {
@@ -78,7 +86,10 @@ export class Invitations {
     }
   }
 
-  /** No node has the directory of `from`: it was removed, unless it is a member to be invited. */
+  /**
+   * Handles a frame from a directory that no node has. The sender is told that it was removed,
+   * unless it is a member that is about to be invited.
+   */
   strangerSpoke(channel: Channel, from: string): void {
     const isMember = channel.config.members.some(({ name }) => name === from);
     if (isMember || !channel.membership.isMember) return;
@@ -86,9 +97,10 @@ export class Invitations {
   }
 
   /**
-   * Answers an invitation by the leader `from`. `replaced` is the present node of this member. If
-   * that is this very node, the leader has just not received its messages yet. If this orderer was
-   * removed and added again while it was down, its log still names an older node.
+   * Answers an invitation from the leader `from`. `replaced` is this member's current node
+   * according to the leader. If that is this very node, the leader simply has not received its
+   * messages yet. If this orderer was removed and added again while it was down, its log still
+   * lists an older node.
    */
   received(channel: Channel, from: string, replaced: number): void {
     this.receivedForData(channel.name, from);
@@ -102,7 +114,7 @@ export class Invitations {
     this.#outbound.notify(channel, from, { kind: 'joinRequest', replaced, signature });
   }
 
-  /** Gives data up that cannot be used, after enough invitations of the same leader. */
+  /** Discards unusable data after enough consecutive invitations from the same leader. */
   receivedForData(channel: string, from: string): void {
     const { ports, problemOf, founding } = this.#orderer;
     if (!isDataLost(problemOf(channel))) return;
@@ -111,7 +123,7 @@ export class Invitations {
     const isNext = before?.from === from && atMs - before.atMs <= PAUSE_MS_MAX;
     const count = isNext ? before.count + 1 : 1;
     this.#invited.set(channel, { from, atMs, count });
-    if (count < RENEWED_AFTER) return;
+    if (count < INVITATIONS_TO_REJOIN) return;
     this.#invited.delete(channel);
     founding.renew(channel, from);
   }

@@ -1,12 +1,15 @@
 /**
- * Stops channels on an orderer whose data directory is older than what the orderer acknowledged.
+ * Stops the channels of an orderer whose data directory is missing entries that it acknowledged.
  *
- * Such a member could help to elect a leader without committed blocks. It cannot detect the loss
- * itself, for example after it was restored from a copy. So other members remember what it has
- * acknowledged, and show it. Invariants:
- *   a channel stops only for an acknowledgement that this orderer has sealed, not for a mere claim;
- *   the process continues and serves reads; a stopped channel neither votes nor acknowledges until
- *   its data has another number (`invitations.ts`).
+ * Such a member could help elect a leader that lacks committed blocks. It cannot detect the loss by
+ * itself, for example after being restored from a backup, so the other members remember its latest
+ * acknowledgement and send it back as proof.
+ *
+ * Invariants:
+ * - A channel stops only for an acknowledgement with this orderer's own seal, never for an unproven
+ *   claim.
+ * - The process keeps running and serving reads. A stopped channel neither votes nor acknowledges
+ *   until its data has a new directory number (`invitations.ts`).
  */
 import type { MemberId, Message } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
@@ -28,7 +31,7 @@ export class LostData {
   readonly #orderer: OrdererRecord;
   readonly #seal: AcknowledgementSeal;
   readonly #outbound: Outbound;
-  /** The newest acknowledgement of each member, kept while this process runs. */
+  /** The latest acknowledgement from each member, kept for the lifetime of this process. */
   readonly #newest = new WeakMap<Channel, Map<MemberId, Remembered>>();
 
   constructor(orderer: OrdererRecord, seal: AcknowledgementSeal, outbound: Outbound) {
@@ -37,7 +40,9 @@ export class LostData {
     this.#outbound = outbound;
   }
 
-  /** Changes the entry in place, because every follower acknowledges every block. */
+  /**
+   * Records an acknowledgement. Updates in place, because every follower acknowledges every block.
+   */
   acknowledged(
     channel: Channel,
     { from, term, index }: AcceptedAppend,
@@ -55,7 +60,9 @@ export class LostData {
     newest.seal.set(seal);
   }
 
-  /** Sends a member its own newest acknowledgement if its message shows that it has lost data. */
+  /**
+   * Sends a member its own latest acknowledgement if its message suggests that it has lost data.
+   */
   judge(channel: Channel, message: Message): void {
     const newest = this.#newest.get(channel)?.get(message.from);
     if (newest === undefined || !hasForgotten(newest, message)) return;
@@ -64,14 +71,15 @@ export class LostData {
   }
 
   /**
-   * Another member returns an acknowledgement of this orderer. Terms never fall on a disk, and
-   * within a term no acknowledged entry is ever truncated. So a log that ends before it has lost
-   * data. The proof is about the directory, so it holds for all channels in it.
+   * Handles one of this orderer's own acknowledgements, sent back by another member. Persisted
+   * terms never decrease, and an acknowledged entry is never truncated within its term, so a log
+   * that ends before the acknowledgement has lost data. The proof concerns the whole directory, so
+   * all of its channels stop.
    */
   shown(channel: Channel, notice: SealedAcknowledgement): void {
     const { traffic } = this.#orderer;
     if (!this.#seal.isOwn(channel.channelId, notice)) return traffic.drop('badSeal');
-    // What another directory acknowledged says nothing about this one.
+    // An acknowledgement from a different directory proves nothing about this one.
     if (notice.directory !== channel.membership.directory) return;
     const { term, last } = channel.standing;
     if (term > notice.term || (term === notice.term && last >= notice.index)) return;
@@ -81,7 +89,10 @@ export class LostData {
     );
   }
 
-  /** The data directory is an older copy: the same orderer has used a newer state of it. */
+  /**
+   * Stops all channels because this orderer is known to have run on a newer state of the data
+   * directory.
+   */
   outdated(): void {
     this.#failAll('The data directory is an older copy: this orderer used a newer one since.');
   }
@@ -93,9 +104,9 @@ export class LostData {
 }
 
 /**
- * A member has lost data if its log at a pre-vote is shorter than what it acknowledged, or if it
- * rejects what it acknowledged in the same term. A rejection that was only late does no harm: the
- * member compares the reminder with its log.
+ * Returns whether a member appears to have lost data: its pre-vote shows a shorter log than it
+ * acknowledged, or it rejects entries that it acknowledged in the same term. A merely delayed
+ * rejection is harmless, because the member checks the returned acknowledgement against its log.
  */
 function hasForgotten(newest: SealedAcknowledgement, message: Message): boolean {
   if (message.type === 'appendResponse' && message.reject) {

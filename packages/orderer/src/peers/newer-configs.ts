@@ -1,10 +1,10 @@
 /**
- * Learns the keys of orderers that joined a channel while this one was away.
+ * Learns the keys of orderers that joined a channel while this orderer was offline.
  *
- * Their frames cannot be checked, because no configuration on this disk names them. So this orderer
- * asks them for the newest config block, walks back to a configuration that it has, and verifies
- * forward from there, as clients do. The result is used for keys alone: blocks still arrive through
- * Raft.
+ * Their frames cannot be authenticated, because no local configuration lists them. This orderer
+ * therefore fetches their latest config block, walks back to a configuration that it knows, and
+ * verifies forward from there, as clients do. The result is used only for keys. Blocks still arrive
+ * through Raft.
  */
 import {
   type Block,
@@ -23,15 +23,18 @@ import type { BlockSource } from '../channel/invited-channels.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { ORDERERS_MAX, type PeerTable } from './peer-table.ts';
 
-/** Asks another orderer for the canonical bytes of a block; null if it does not give them. */
+/**
+ * Fetches a block's canonical bytes from another orderer. `done` receives null if the request
+ * fails.
+ */
 export type FetchBlock = (from: BlockSource, done: (bytes: Uint8Array | null) => void) => void;
 
-/** Ticks of 100 ms between two questions to one orderer. */
+/** Minimum interval between queries to the same orderer, in 100 ms ticks. */
 const PAUSE_TICKS = 10;
-/** Bounds what an orderer that sends false blocks can cost. */
+/** Bounds the bytes that an orderer serving forged blocks can make this one process. */
 const PATH_BYTES_MAX = 32 * 1024 * 1024;
 
-interface Place {
+interface ChannelRef {
   readonly name: string;
   readonly channelId: Uint8Array;
 }
@@ -40,7 +43,7 @@ export class NewerConfigs {
   readonly #orderer: OrdererRecord;
   readonly #table: PeerTable;
   readonly #fetchBlock: FetchBlock;
-  /** Ticks until an orderer may be asked again. */
+  /** Ticks remaining until each orderer may be queried again. */
   readonly #pauses = new Map<string, number>();
   readonly #waiting = new Set<string>();
   #isAsking = false;
@@ -51,7 +54,7 @@ export class NewerConfigs {
     this.#fetchBlock = fetchBlock;
   }
 
-  /** No key that a configuration here gives this orderer fits its frame. */
+  /** Called when no locally known key of an orderer authenticates its frame. */
   doubted(orderer: string): void {
     const count = this.#pauses.size + this.#waiting.size;
     if (this.#pauses.has(orderer) || count >= ORDERERS_MAX) return;
@@ -71,7 +74,7 @@ export class NewerConfigs {
     if (this.#isAsking) return;
     for (const orderer of this.#waiting) {
       this.#waiting.delete(orderer);
-      const places = this.#placesWithoutLeader();
+      const places = this.#leaderlessChannels();
       if (places.length === 0) continue;
       this.#isAsking = true;
       this.#ask(orderer, places, () => {
@@ -82,8 +85,10 @@ export class NewerConfigs {
     }
   }
 
-  /** A leader that is known here sends the newer blocks by itself. */
-  #placesWithoutLeader(): readonly Place[] {
+  /**
+   * Returns the channels without a working leader. A known leader sends the newer blocks anyway.
+   */
+  #leaderlessChannels(): readonly ChannelRef[] {
     const channels = this.#orderer.channels();
     const open = channels.filter(({ leaderName, problem }) => leaderName === null || problem);
     const names = new Set(channels.map(({ name }) => name));
@@ -91,12 +96,13 @@ export class NewerConfigs {
     return [...open, ...unopened];
   }
 
-  #ask(orderer: string, places: readonly Place[], done: () => void): void {
+  #ask(orderer: string, places: readonly ChannelRef[], done: () => void): void {
     const [place, ...others] = places;
     if (place === undefined) return done();
     const next = (): void => this.#ask(orderer, others, done);
     const channel = this.#orderer.channels().find(({ name }) => name === place.name);
-    // Of a channel whose data cannot be read here, the id proves block 0.
+    // If the channel's local data is unreadable, start from block 0, which the channel id
+    // authenticates.
     if (channel === undefined) return this.#walk(orderer, place, null, next);
     let known: ChainState | null = null;
     this.#orderer.turns.guard(channel, () => {
@@ -107,8 +113,8 @@ export class NewerConfigs {
   }
 
   /**
-   * The chain after the applied config block. Its hash is known even if the block is damaged here, and
-   * times and terms do not matter for keys.
+   * Returns the chain state after the applied config block. Its hash is known even if the local
+   * block is damaged, and timestamps and terms are irrelevant for keys.
    */
   #stateOf({ configAt: config, blocks, channelId }: Channel): ChainState {
     const { number } = config;
@@ -116,8 +122,10 @@ export class NewerConfigs {
     return { channelId, number, hash, timestampMs: 0, term: 0, config };
   }
 
-  /** Fetches what the walk from the newest config block asks for, and learns where it leads. */
-  #walk(orderer: string, place: Place, known: ChainState | null, done: () => void): void {
+  /**
+   * Fetches and verifies the config blocks leading up to the latest one, and records the result.
+   */
+  #walk(orderer: string, place: ChannelRef, known: ChainState | null, done: () => void): void {
     const { crypto } = this.#orderer;
     const { name: channel, channelId } = place;
     let pathBytes = 0;
@@ -152,7 +160,7 @@ export class NewerConfigs {
     });
   }
 
-  /** Of a data block only the head is needed. */
+  /** Decodes a config block in full, but only the head of a data block. */
   #read(bytes: Uint8Array): WalkedBlock | null {
     const { crypto } = this.#orderer;
     const head = decodeBlockHead(crypto, bytes);

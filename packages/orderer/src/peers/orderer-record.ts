@@ -1,6 +1,6 @@
 /**
- * This orderer, as the rules about the others share it: its name and keys, its ports and disk, and
- * its channels.
+ * The orderer-wide state that the peer components share: this orderer's name, keys, ports, store
+ * and channels.
  */
 import type { Crypto, KeyPair } from '@cairn/ledger';
 import type { Store } from '@cairn/store';
@@ -26,9 +26,9 @@ export interface OrdererRecord {
   readonly founding: Founding;
   readonly turns: {
     readonly isIdle: boolean;
-    /** Runs `work` for a channel; an error in it stops only that channel. */
+    /** Runs `work` for a channel. If it throws, only that channel fails. */
     guard(channel: Channel, work: () => void): boolean;
-    /** Sends what waits, at the end of this turn of the event loop. */
+    /** Schedules queued messages to be sent at the end of this event loop iteration. */
     endSoon(): void;
   };
   readonly traffic: Traffic;
@@ -39,6 +39,6 @@ export interface OrdererRecord {
   channels(): readonly Channel[];
   /** Number of channels that this orderer leads. */
   leads(): number;
-  /** Code of the problem that keeps a channel from working here, if there is one. */
+  /** Returns the code of the problem that keeps a channel from running here, if there is one. */
   problemOf(channel: string): string | undefined;
 }

@@ -1,11 +1,12 @@
 /**
- * Decides whether and when a message leaves for another orderer: appends, heartbeats and heads at the end
- * of a turn, all others at once. `publisher.ts` puts the frames on the bus.
+ * Decides whether and when to send a message to another orderer. Appends, heartbeats and tree heads
+ * are sent at the end of a turn, and all other messages immediately. `publisher.ts` publishes the
+ * frames on the bus.
  *
- * Only votes are held for a peer that would not accept them yet, for two ticks at most (`held-votes.ts`).
- * The same append for several members is one frame, which the broker delivers to all of them. Every
- * receiver gets a frame of its own where they read different versions, because the common subject also
- * reaches those that read only the older one.
+ * If a peer would not accept a message yet, only votes are held, for at most two ticks
+ * (`held-votes.ts`). An identical append for several members is sent as one multicast frame. If the
+ * members read different frame versions, each gets its own frame, because the multicast subject
+ * also reaches those that read only the older version.
  */
 import type { Index, MemberId, Message } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
@@ -52,7 +53,7 @@ export class Outbound {
   readonly #publisher: Publisher;
   readonly #appends: Appends;
   readonly #heldVotes: HeldVotes;
-  /** Collected heads by receiver. */
+  /** Queued tree heads by receiver. */
   readonly #heads = new Map<Peer, Head[]>();
   /** Notices sent in this tick. */
   readonly #notified = new Set<string>();
@@ -94,7 +95,9 @@ export class Outbound {
     return this.#needs.seal.of(channelId, { directory, member, term, index });
   }
 
-  /** Null, and counted, if no known configuration names the node. */
+  /**
+   * Returns the peer for a node. Counts a drop and returns null if no known configuration lists it.
+   */
   #peerOf(channel: Channel, member: MemberId): Peer | null {
     const name = channel.nodes.nameOf(member);
     const peer = name === null ? null : this.#needs.table.of(channel, name);
@@ -103,8 +106,8 @@ export class Outbound {
   }
 
   /**
-   * The state of the receiver decides (`peer.ts`). Before it has answered, it would drop votes, which
-   * are not repeated.
+   * Returns whether the peer's state (`peer.ts`) requires a message to wait. A peer that has not
+   * completed the handshake would drop votes, which Raft does not retransmit.
    */
   #mustWait(to: Peer, message: Message): boolean {
     if (isPromise(message) && !this.#needs.starts.mayPromise(to)) return true;
@@ -112,12 +115,12 @@ export class Outbound {
   }
 
   /**
-   * Sends the votes held for it, or holds them again: called when its state has changed. `wasRunning`: its
-   * process began before this one.
+   * Called when a peer's state changes. Sends its held votes, or holds them again if it is still
+   * not ready. `wasRunning` is true if the peer's process started before this one.
    */
   release(to: Peer, wasRunning: boolean): void {
     for (const { channel, message } of this.#heldVotes.take(to, wasRunning)) {
-      // A channel that has failed since makes no promises.
+      // A channel that has failed in the meantime must not vote.
       if (channel.state !== 'failed') this.send(channel, message);
     }
   }
@@ -131,13 +134,16 @@ export class Outbound {
     this.heartbeats.add(to, channel, heartbeat);
   }
 
-  /** Adds a head that the next `flush` sends, with those of other channels. */
+  /** Queues a tree head. The next `flush` sends it together with those of other channels. */
   addHead(channel: Channel, to: string, head: Head): void {
     const peer = this.#needs.table.of(channel, to);
     if (peer !== null) getOrMake(this.#heads, peer, () => []).push(head);
   }
 
-  /** One a tick for each member and kind, so that a flood of frames causes none of notices. */
+  /**
+   * Sends a notice, at most once per tick for each member and kind, so that a flood of frames
+   * cannot cause a flood of notices.
+   */
   notify(channel: Channel, to: string, notice: MemberNotice): void {
     const peer = this.#needs.table.of(channel, to);
     if (peer === null || !this.#isFirst(channel, to, notice.kind)) return;
@@ -149,7 +155,7 @@ export class Outbound {
     );
   }
 
-  /** Sends at most one question and one answer a tick to each member. */
+  /** Sends at most one query and one answer per tick to each member. */
   sendCommitNotice(channel: Channel, to: MemberId, notice: CommitNotice): void {
     const peer = this.#isFirst(channel, to, notice.kind) ? this.#peerOf(channel, to) : null;
     if (peer === null) return;
@@ -168,7 +174,9 @@ export class Outbound {
     return isFirst;
   }
 
-  /** Sends the notice to every other member. Only log lines depend on it, so it may be lost. */
+  /**
+   * Sends a trace notice to every other member. It affects only logging, so losing it is harmless.
+   */
   sendTraceNotice(channel: Channel, notice: TraceNotice): void {
     const bytes = encodeTraceNotice(originOf(channel), notice);
     for (const peer of this.#othersIn(channel))
@@ -195,7 +203,8 @@ export class Outbound {
 
   #publishAppend({ channel, message, members }: Append): void {
     const origin = originOf(channel);
-    // Also those that a common frame does not name have to read it.
+    // A multicast frame also reaches members that it is not addressed to, so all must be able to
+    // read it.
     const version =
       members.length === 1 ? null : this.#needs.versions.versionForAll(this.#othersIn(channel));
     const frame = version === null ? encodeRaftMessage(origin, message) : null;

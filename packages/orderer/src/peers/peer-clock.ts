@@ -1,22 +1,27 @@
 /**
- * The wall clock of another orderer, so that a new leader knows it before it is elected.
+ * Estimates another orderer's wall clock, so that a new leader already knows it when elected.
  *
- * The estimate is the distance between the other's wall clock and this process's monotonic clock, so
- * that a jump of the own wall clock does not change it, and the clock of an orderer that is down stays
- * known. Invariant: one frame never moves the estimate far, because it may have waited in a queue; a
- * clock that was set is followed after `JUMP_HOLDS_MS`.
+ * The estimate is the offset between the peer's wall clock and this process's monotonic clock. It
+ * is therefore unaffected by jumps of the local wall clock, and remains valid while the peer is
+ * down.
+ *
+ * Invariant: a single frame never moves the estimate far, because the frame may have been delayed
+ * in a queue. A real clock change is adopted after `JUMP_HOLDS_MS`.
  */
 import type { Clock } from '../ports.ts';
 
-/** Two frames agree if their clocks differ by at most this. */
+/** Two clock readings agree if they differ by at most this much. */
 const NEAR_MS = 1_000;
-/** Longer than it takes to read the frames that have queued up while this process was stopped. */
+/** Longer than it takes to drain the frames that queue up while this process is paused. */
 const JUMP_HOLDS_MS = 2_000;
 
 interface Estimate {
-  /** Its wall clock minus the monotonic clock here. Delays only lower it: the highest counts. */
+  /**
+   * The peer's wall clock minus the local monotonic clock. Delays only lower it, so the maximum is
+   * kept.
+   */
   offsetMs: number;
-  /** The offset after a jump of the clock, by the newest frames; null if there was none. */
+  /** The candidate offset after an apparent clock jump, or null if recent frames show no jump. */
   jump: { offsetMs: number; readonly sinceMs: number } | null;
 }
 
@@ -28,12 +33,12 @@ export class PeerClock {
     this.#clock = clock;
   }
 
-  /** What it shows now; null until a frame of the orderer has arrived. */
+  /** The peer's current wall clock, or null until a frame has arrived from it. */
   get wallMs(): number | null {
     return this.#estimate === null ? null : this.#estimate.offsetMs + this.#clock.monotonicMs();
   }
 
-  /** A frame that left the orderer when its clock showed `wallMs` has arrived. */
+  /** Records a frame that the peer sent when its clock read `wallMs`. */
   received(wallMs: number): void {
     const nowMs = this.#clock.monotonicMs();
     const offsetMs = wallMs - nowMs;

@@ -1,12 +1,13 @@
 /**
- * The other orderers, as configurations name them: by name and signing key.
+ * The other orderers, identified by name and signing key as in the channel configurations.
  *
- * A channel that gives a known name another key means another orderer. So frames, starts, clocks and
- * versions are kept for each pair of name and key, never for the name alone. In a channel, the key
- * counts that the newest configuration with the name gives it.
+ * A channel that lists a known name with a different key refers to a different orderer. Frames,
+ * starts, clocks and versions are therefore tracked per name and key, never by name alone. Within a
+ * channel, the key comes from the latest configuration that lists the name.
  *
- * Invariant: a configuration decides about its own channel alone. Otherwise a new channel that gives an
- * orderer's name another key would let the owner of that key speak as the orderer in every channel.
+ * Invariant: a configuration has authority only over its own channel. Otherwise, a new channel that
+ * lists an orderer's name with another key would let the holder of that key impersonate the orderer
+ * in every channel.
  */
 import { type ConfigAt, decodeGenesis, equalBytes, LedgerError } from '@cairn/ledger';
 import type { Channel } from '../channel/channel.ts';
@@ -20,7 +21,9 @@ type PeerTableNeeds = Pick<
   'ordererName' | 'crypto' | 'signer' | 'ports' | 'store' | 'channels'
 >;
 
-/** A name may belong to another ledger later, with other keys: so the id counts. */
+/**
+ * Includes the channel id, because the name may later be reused by a channel with different keys.
+ */
 interface Learned {
   readonly channelId: Uint8Array;
   readonly config: ConfigAt;
@@ -32,20 +35,25 @@ interface OfChannel {
   readonly byName: Map<string, Peer>;
 }
 
-/** Ticks of 100 ms after which a list of keys is made again. */
+/** Lifetime of the cached peer lists, in 100 ms ticks. */
 const LISTED_TICKS = 10;
-/** More than the orderers of a cluster. Bounds the memory if clients publish under many names. */
+/**
+ * Exceeds the number of orderers in a cluster. It bounds memory if clients publish under many
+ * names.
+ */
 export const ORDERERS_MAX = 1_000;
-/** More than a channel has voters; an orderer can send under any number of node ids. */
+/**
+ * Exceeds the number of voters in a channel. It is needed because an orderer can claim any node id.
+ */
 export const NODES_MAX = 64;
 
 export class PeerTable {
   readonly #orderer: PeerTableNeeds;
   readonly #byId = new Map<string, Peer>();
   readonly #byChannel = new WeakMap<Channel, OfChannel>();
-  /** The peers of each name, in all channels together. */
+  /** The peers with each name, across all channels. */
   readonly #byName = new Map<string, readonly Peer[]>();
-  /** Configurations that are newer than those on this disk, by name of the channel. */
+  /** Verified configurations that are newer than those on disk, by channel name. */
   readonly #learned = new Map<string, Learned>();
   #ticks = 0;
 
@@ -53,7 +61,10 @@ export class PeerTable {
     this.#orderer = orderer;
   }
 
-  /** The peer that counts in a channel; null if no configuration of it names the orderer. */
+  /**
+   * Returns the peer with this name in a channel, or null if none of its configurations lists the
+   * name.
+   */
   of(channel: Channel, name: string): Peer | null {
     const configs = channel.membership.knownConfigs;
     const learned = this.#learned.get(channel.name);
@@ -72,7 +83,7 @@ export class PeerTable {
     return found;
   }
 
-  /** Those of the names that are other orderers of the channel. */
+  /** Returns the channel's peers with the given names, excluding this orderer. */
   othersIn(channel: Channel, named: readonly { readonly name: string }[]): readonly Peer[] {
     const { ordererName } = this.#orderer;
     return named.flatMap(({ name }) =>
@@ -80,7 +91,7 @@ export class PeerTable {
     );
   }
 
-  /** Names the orderer in tables that are common to all channels. */
+  /** Returns an orderer's id in the tables that all channels share. */
   idOf(channel: Channel, name: string): string {
     return this.of(channel, name)?.id ?? name;
   }
@@ -94,7 +105,7 @@ export class PeerTable {
     return (isNewer ? keyIn(learned.config.config, name) : null) ?? channel.membership.keyOf(name);
   }
 
-  /** The peers of a name in all channels here: mostly one. */
+  /** Returns the peers with this name across all local channels. There is usually just one. */
   named(name: string): readonly Peer[] {
     return getOrMake(this.#byName, name, () => this.#listed(name), ORDERERS_MAX);
   }
@@ -105,7 +116,10 @@ export class PeerTable {
     return [...new Set([...inChannels, ...outside])];
   }
 
-  /** Keys in channels that are not open here: prepared ones, and those whose data is damaged. */
+  /**
+   * Yields the name's keys in channels that are not open because they are only prepared or are
+   * damaged.
+   */
   *#keysOutside(name: string): Generator<string> {
     const open = new Set(this.#orderer.channels().map((channel) => channel.name));
     for (const [channel, { config }] of this.#learned) {
@@ -119,13 +133,15 @@ export class PeerTable {
     }
   }
 
-  /** Whether the newest known configuration of an unopened channel gives the orderer this key. */
+  /**
+   * Returns whether the latest known configuration of an unopened channel lists this peer's key.
+   */
   isLearned(channel: string, { name, key }: Peer): boolean {
     const learned = this.#learned.get(channel);
     return learned !== undefined && keyIn(learned.config.config, name) === key;
   }
 
-  /** A configuration was verified that this disk does not have yet. */
+  /** Records a verified configuration that is not on disk yet. */
   learn(channel: string, channelId: Uint8Array, config: ConfigAt): void {
     const known = this.#learned.get(channel);
     const isSame = known !== undefined && equalBytes(known.channelId, channelId);
@@ -134,7 +150,7 @@ export class PeerTable {
     this.#byName.clear();
   }
 
-  /** Channels were opened or closed. */
+  /** Called when a channel is opened or closed. */
   changed(): void {
     this.#byName.clear();
   }

@@ -1,13 +1,13 @@
 /**
- * What the other orderers have shown of their releases: the versions of frames that they read, and the
- * fields of the configuration that they understand.
+ * Tracks what the other orderers support: the frame versions that they read and the configuration
+ * fields that they understand.
  *
  * Invariants:
- *   - an orderer is sent the older version until one of its heartbeat frames has had the newer one;
- *   - what an orderer has shown holds for that process alone, because it may return to the release
- *     before;
- *   - an orderer that has sent a frame of an unknown version counts as unread only if no frame of it
- *     can be read: one of the next release offers its newer version beside the common one.
+ * - An orderer is sent the older version until it has sent a heartbeat frame in the newer one.
+ * - Advertised support applies only to the process that advertised it, because the orderer may be
+ *   rolled back.
+ * - An orderer that sends an unknown version is reported as unreadable only if none of its frames
+ *   can be read, because the next release advertises its newer version alongside the common one.
  */
 import type { ChannelSettings, Member } from '@cairn/ledger';
 import type { Payload } from '@cairn/transport';
@@ -15,34 +15,34 @@ import type { FrameVersion, OtherReleases, Release, UnreadOrderer } from '../rel
 import { type Peer, peerIdOf } from './peer.ts';
 import { ORDERERS_MAX } from './peer-table.ts';
 
-interface Shown {
-  /** The random number of the start (`starts.ts`). */
+interface Advertised {
+  /** The nonce of the peer's start (`starts.ts`). */
   readonly nonce: number;
   readonly version: FrameVersion;
   readonly configFields: readonly string[];
 }
 
 interface Unread {
-  /** The oldest that it sends, because it also offers its newest. */
+  /** The oldest version that the peer sends. It also advertises its newest. */
   version: number;
-  /** When the first unknown frame came after the last readable one. */
+  /** The tick of the first unreadable frame since the last readable one. */
   readonly sinceTick: number;
   atTick: number;
 }
 
-/** Ticks of 100 ms. An orderer sends a heartbeat frame at least once a second. */
+/** In 100 ms ticks. Every orderer sends a heartbeat frame at least once a second. */
 const UNREAD_TICKS = 30;
 const FORGOTTEN_TICKS = 100;
 
 export class PeerVersions implements OtherReleases {
   readonly #release: Release;
   readonly #ordererName: string;
-  /** The version that every neighbouring release reads. */
+  /** The version that all adjacent releases can read. */
   readonly #common: FrameVersion;
   readonly newest: FrameVersion;
   readonly #configFields: readonly string[];
-  /** By `Peer.id`. */
-  readonly #shown = new Map<string, Shown>();
+  /** Keyed by `Peer.id`. */
+  readonly #advertised = new Map<string, Advertised>();
   readonly #unread = new Map<string, Unread>();
   #ticks = 0;
 
@@ -54,12 +54,12 @@ export class PeerVersions implements OtherReleases {
     this.#configFields = release.configFields.map(({ name }) => name);
   }
 
-  /** The version in which frames for this orderer are written. */
+  /** Returns the version to use for frames to this orderer. */
   versionFor({ id }: Pick<Peer, 'id'>): FrameVersion {
-    return this.#shown.get(id)?.version ?? this.#common;
+    return this.#advertised.get(id)?.version ?? this.#common;
   }
 
-  /** The version in which one frame can be written for all these orderers; null if there is none. */
+  /** Returns the version that is used for all of these orderers, or null if they differ. */
   versionForAll(peers: readonly Peer[]): FrameVersion | null {
     const [first = null, ...others] = peers.map((peer) => this.versionFor(peer));
     return others.every((version) => version === first) ? first : null;
@@ -69,7 +69,7 @@ export class PeerVersions implements OtherReleases {
     return version.write(frame, this.#configFields);
   }
 
-  /** The version of a frame; null if it cannot be read here. */
+  /** Returns a frame's version, or null if this orderer cannot read it. */
   versionOf(from: string, bytes: Uint8Array): FrameVersion | null {
     const number = bytes[0];
     if (number === this.newest.number) return this.newest;
@@ -88,17 +88,21 @@ export class PeerVersions implements OtherReleases {
     }
   }
 
-  /** A heartbeat frame counts. `bytes`: without its codes. */
+  /** Records an accepted heartbeat frame. `bytes` excludes the MACs. */
   heard({ id, name }: Peer, version: FrameVersion, bytes: Uint8Array, nonce: number): void {
     if (this.#unread.size > 0) this.#unread.delete(name);
-    const before = this.#shown.get(id);
-    // It may have been restarted. Frames of the older version may still be on their way.
+    const before = this.#advertised.get(id);
+    // Update only after a restart or for a newer version. Older-version frames may still be in
+    // flight.
     const isKnown = before?.version === version || before?.version === this.newest;
     if (before?.nonce === nonce && isKnown) return;
-    this.#shown.set(id, { nonce, version, configFields: version.configFieldsIn(bytes) });
+    this.#advertised.set(id, { nonce, version, configFields: version.configFieldsIn(bytes) });
   }
 
-  /** Members understand what is in force already. A new member may not have spoken yet. */
+  /**
+   * Existing members are assumed to support fields that are already set. A new member that has not
+   * sent anything yet is not rejected.
+   */
   whyTooOld(before: ChannelSettings, next: ChannelSettings): string | null {
     for (const { name: field, isIn } of this.#release.configFields) {
       if (!isIn(next)) continue;
@@ -106,8 +110,8 @@ export class PeerVersions implements OtherReleases {
       const isOld = ({ name, key }: Member): boolean => {
         const isNew = !before.members.some((member) => member.name === name);
         if (name === this.#ordererName || (wasIn && !isNew)) return false;
-        const shown = this.#shown.get(peerIdOf(name, key));
-        return shown === undefined ? !isNew : !shown.configFields.includes(field);
+        const advertised = this.#advertised.get(peerIdOf(name, key));
+        return advertised === undefined ? !isNew : !advertised.configFields.includes(field);
       };
       const names = next.members.filter(isOld).map(({ name }) => name);
       if (names.length > 0) return tooOld(field, names);
@@ -123,18 +127,18 @@ export class PeerVersions implements OtherReleases {
     }
   }
 
-  /** Those of the orderers whose frames this one cannot read. */
+  /** Returns those of the given orderers whose frames this orderer cannot read. */
   unreadAmong(orderers: Iterable<{ readonly name: string }>): readonly UnreadOrderer[] {
     if (this.#unread.size === 0) return [];
     return Array.from(orderers).flatMap(({ name }) => {
       const unread = this.#unread.get(name);
       if (unread === undefined || this.#ticks - unread.sinceTick < UNREAD_TICKS) return [];
       const { version } = unread;
-      return [{ name, version, message: this.#sentenceOn(name, version) }];
+      return [{ name, version, message: this.#describeMismatch(name, version) }];
     });
   }
 
-  #sentenceOn(name: string, version: number): string {
+  #describeMismatch(name: string, version: number): string {
     const known = this.#release.frames.map(({ number }) => number).join(' and ');
     const older = version > this.newest.number ? this.#ordererName : name;
     return `${name} sends frames of version ${version}, and ${this.#ordererName} reads only version ${known}: they cannot order together. Upgrade ${older}.`;

@@ -1,18 +1,21 @@
 /**
- * Another orderer: a name with a signing key, and what this process knows of it.
+ * Another orderer, identified by name and signing key, and what this process knows about it.
  *
- * Its state says which messages to it wait, and which of its frames count. It never goes back:
+ * The peer's state determines which outgoing messages must wait and which incoming frames are
+ * accepted. The state only moves forward:
  *
- *   state  | begins when                                | waits                  | counts
- *   ------ | ------------------------------------------ | ---------------------- | ---------------------
- *   silent | a configuration first names it             | pre-votes and promises | questions and answers
- *   open   | a process of it answers: `Arrivals.judge`  | promises               | each frame, once
- *   bound  | it has stored the start of this process,   | nothing                | each frame, once
- *          | and says so: `Starts.received`             |                        |
+ *   state  | entered when                          | must wait           | accepted
+ *   ------ | ------------------------------------- | ------------------- | ------------------------
+ *   silent | a configuration first lists the peer  | pre-votes, promises | challenges and responses
+ *   open   | the peer answers the challenge        | promises            | each frame, once
+ *          | (`Arrivals.judge`)                    |                     |
+ *   bound  | the peer confirms that it stored this | nothing             | each frame, once
+ *          | process's start (`Starts.received`)   |                     |
  *
- * A promise is what others rely on: a vote, a request for votes or an acknowledgement (`isPromise`).
- * `Outbound.#mustWait` asks for the state. Votes then wait for two ticks at most; acknowledgements are
- * dropped, because they are repeated. `Starts.mayPromise` has the one exception.
+ * A *promise* is a message that others rely on: a vote, a vote request or an acknowledgement
+ * (`isPromise`). `Outbound.#mustWait` checks the state. Votes are held for at most two ticks, and
+ * acknowledgements are dropped because Raft retransmits them. `Starts.mayPromise` describes the
+ * only exception.
  */
 import { type Crypto, decodeKey, type KeyPair, orThrow } from '@cairn/ledger';
 import { type CodeKey, type CodeKeys, codeKeysOf } from '../frames/index.ts';
@@ -28,21 +31,21 @@ interface PeerNeeds {
   readonly ports: Pick<Ports, 'clock' | 'random'>;
 }
 
-/** Name and key, where they are needed as one word. */
+/** Combines a name and a key into one string, for use as a map key. */
 export const peerIdOf = (name: string, key: string): string => `${name}/${key}`;
 
 export class Peer {
   readonly name: string;
-  /** In nkey spelling. */
+  /** The public signing key, encoded as an nkey. */
   readonly key: string;
-  /** Both, as `peerIdOf` writes them. */
+  /** The name and key, as combined by `peerIdOf`. */
   readonly id: string;
   readonly publicKey: Uint8Array;
   readonly arrivals: Arrivals;
   readonly clock: PeerClock;
-  /** The number of the data directory that it uses now; null before it has said so. */
+  /** The number of the peer's current data directory, or null until the peer has reported it. */
   directory: number | null = null;
-  /** Whether it has the start of this process on its disk. */
+  /** Whether the peer has stored this process's start on its disk. */
   hasStoredStart = false;
   readonly #needs: PeerNeeds;
   #codeKeys: CodeKeys | null = null;
@@ -70,7 +73,7 @@ export class Peer {
     return this.#keys.receiving;
   }
 
-  /** Expensive, so computed once they are needed. */
+  /** Derived lazily, because key agreement is expensive. */
   get #keys(): CodeKeys {
     const { crypto, signer } = this.#needs;
     this.#codeKeys ??= codeKeysOf(crypto, signer, this.publicKey);

@@ -1,10 +1,9 @@
 /**
- * How this orderer talks with the others: what it sends, what it receives, and what follows from it
- * for its channels.
+ * Wires together the components that communicate with other orderers.
  *
- * `inbound.ts` and `outbound.ts` know frames and channels; the other parts of this folder each watch
- * for one thing, such as a lost data directory. Here they are connected. What concerns a channel runs
- * inside `Turns.guard`, so a fault stops that channel alone.
+ * `inbound.ts` and `outbound.ts` route frames to and from channels. Each of the other modules in
+ * this folder handles one concern, such as detecting a lost data directory. Work on a channel runs
+ * inside `Turns.guard`, so a fault stops only that channel.
  */
 import { utf8 } from '@cairn/ledger';
 import { contentTypes, headerNames } from '@cairn/transport';
@@ -54,7 +53,7 @@ export class Peers {
       },
       known: (by) => outbound.release(by, false),
       outdated: () => {
-        // Messages that are ready leave first: a stopped channel sends none.
+        // Flush queued messages first, because a stopped channel sends nothing.
         outbound.flush();
         lostData.outdated();
       },
@@ -79,12 +78,12 @@ export class Peers {
     this.#repairs = new Repairs(orderer, fetchBlock);
   }
 
-  /** Writes down that this orderer has started, then says so to the others. */
+  /** Persists this orderer's start, then announces it to the other orderers. */
   begin(): void {
     this.#starts.begin(() => this.#clockExchange.askAll());
   }
 
-  /** From now on, a copy of the data directory that was made before counts as older. */
+  /** Ensures that any earlier copy of the data directory will be recognized as stale. */
   outdateCopies(done: () => void): void {
     this.#starts.raise(done);
   }
@@ -121,12 +120,18 @@ export class Peers {
     this.#inbound.close();
   }
 
-  /** The canonical bytes of another orderer's block; null if it does not give them. */
+  /**
+   * Fetches a block's canonical bytes from another orderer. `done` receives null if there is no
+   * reply.
+   */
   fetchBlock(from: BlockSource, done: (bytes: Uint8Array | null) => void): void {
     this.fetch(from.orderer, from.channel, `${from.number}`, done);
   }
 
-  /** What another orderer answers on `fetch`; null if it does not answer. */
+  /**
+   * Sends a `fetch` request to another orderer. `done` receives the reply, or null if there is
+   * none.
+   */
   fetch(
     orderer: string,
     channel: string,

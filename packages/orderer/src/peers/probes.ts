@@ -1,43 +1,56 @@
 /**
- * Early notice that the process of a leader has ended.
+ * Detects that a leader's process has exited without waiting for an election timeout.
  *
- * When a process dies, the NATS server drops its subscriptions, and answers a request to them with
- * "no responders" at once; a running process does not answer a probe, and NATS reports nothing. A
- * pause or a partition is not noticed here: that takes Raft's election timeout.
+ * When a process dies, the NATS server drops its subscriptions and immediately answers requests to
+ * them with "no responders". A running process ignores probes, and the server reports nothing.
+ * Probes do not detect a pause or a partition, which is left to Raft's election timeout.
+ *
  * Invariants:
- *   - a single "no responders" proves nothing, because subscriptions come and go: two in a row
- *     count, `AGAIN_MS` apart;
- *   - an orderer that has just connected sends no probes, because its NATS server may not know
- *     the subscriptions of the others yet.
+ * - A single "no responders" proves nothing, because subscriptions can disappear briefly. Two
+ *   consecutive ones, `REPROBE_MS` apart, are required.
+ * - An orderer that has just connected sends no probes, because its NATS server may not have
+ *   learned the other orderers' subscriptions yet.
  */
 import type { Cancellable } from '@cairn/platform';
 import type { OrdererRecord } from './orderer-record.ts';
 
-/** Ticks after this orderer has connected in which it sends no probes. */
+/** Number of ticks after connecting during which no probes are sent. */
 const CONNECTED_TICKS = 10;
-const ANSWERS = 2;
-const AGAIN_MS = 30;
-/** An idle orderer probes at every fourth tick, until a probe is answered. */
+const NO_RESPONDERS_REQUIRED = 2;
+const REPROBE_MS = 30;
+/** An idle orderer probes on every fourth tick, until a probe gets "no responders". */
 const IDLE_TICKS = 4;
 const LEADERS_TICKS = 10;
-/** "No responders" arrives at once: an orderer whose probe stays open so long is running. */
+/**
+ * "No responders" arrives immediately, so a probe that is pending this long found a running
+ * orderer.
+ */
 const ANSWER_TICKS = 10;
-/** Never reached: a timer that fires wakes an idle process for nothing. */
+/**
+ * Probes are cancelled before this timeout, because a timer firing would needlessly wake an idle
+ * process.
+ */
 const TIMEOUT_MS = 60_000;
 
-/** Too short for a frame: its receiver drops it, and only the server's answer counts. */
+/**
+ * An empty payload is too short to be a frame, so the receiver drops it. Only the server's reply
+ * matters.
+ */
 export const PROBE: Uint8Array = new Uint8Array(0);
 
 export class Probes {
   readonly #orderer: OrdererRecord;
-  /** Number of "no responders" in a row, by name of the orderer. */
+  /** Number of consecutive "no responders" replies, by orderer name. */
   readonly #answers = new Map<string, number>();
   #connectedTicks = 0;
   #ticks = 0;
-  #isDoubted = false;
-  /** Orderers that lead a channel. Null after a change, and once a second: names can change. */
+  #hasProbedOnSuspicion = false;
+  /**
+   * Cached names of the channels' leaders. Reset on a leader change, and once a second because
+   * names can change.
+   */
   #leaders: ReadonlySet<string | null> | null = null;
-  /** Probes that may still be answered, the oldest first. */
+  /** Pending probes, oldest first. */
   readonly #open: { readonly untilTick: number; readonly request: Cancellable }[] = [];
 
   constructor(orderer: OrdererRecord) {
@@ -52,7 +65,7 @@ export class Probes {
     const { ports, turns } = this.#orderer;
     this.#ticks += 1;
     if (this.#ticks % LEADERS_TICKS === 0) this.#leaders = null;
-    this.#isDoubted = false;
+    this.#hasProbedOnSuspicion = false;
     while (this.#open[0] !== undefined && this.#open[0].untilTick <= this.#ticks) {
       this.#open.shift()!.request.cancel();
     }
@@ -62,10 +75,13 @@ export class Probes {
     if (isDue || !turns.isIdle) this.#probeLeaders();
   }
 
-  /** Another voter misses its leader: an idle orderer looks at once, because both have to agree. */
+  /**
+   * Called when another voter has lost its leader. Probes immediately, even when idle, because an
+   * early election needs both voters to agree.
+   */
   doubt(): void {
-    if (this.#isDoubted || this.#connectedTicks <= CONNECTED_TICKS) return;
-    this.#isDoubted = true;
+    if (this.#hasProbedOnSuspicion || this.#connectedTicks <= CONNECTED_TICKS) return;
+    this.#hasProbedOnSuspicion = true;
     this.#probeLeaders();
   }
 
@@ -88,13 +104,13 @@ export class Probes {
     const request = ports.memberBus.request(subject, PROBE, options, ({ kind }) => {
       if (kind !== 'noResponders') return;
       this.#answers.set(name, before + 1);
-      if (before + 1 === ANSWERS) this.#ended(name);
-      else if (before === 0) ports.clock.after(AGAIN_MS, () => this.#probe(name));
+      if (before + 1 === NO_RESPONDERS_REQUIRED) this.#reportExit(name);
+      else if (before === 0) ports.clock.after(REPROBE_MS, () => this.#probe(name));
     });
     this.#open.push({ untilTick: this.#ticks + ANSWER_TICKS, request });
   }
 
-  #ended(name: string): void {
+  #reportExit(name: string): void {
     const { channels, turns } = this.#orderer;
     for (const channel of channels()) {
       if (channel.leaderName === name) turns.guard(channel, () => channel.leadership.leaderEnded());

@@ -1,6 +1,6 @@
 /**
- * Puts frames on the bus: under their subject, in a version that the receivers read, and with a code for
- * each of them. A frame of a channel that is too long for one message leaves in fragments.
+ * Publishes frames on the bus with the right subject, a version that the receivers read, and a MAC
+ * for each receiver. A channel's frame that exceeds the message size limit is sent in fragments.
  */
 import { readU32 } from '@cairn/ledger';
 import { bytesIn, type Payload, whole } from '@cairn/transport';
@@ -12,8 +12,8 @@ import type { Peer } from './peer.ts';
 import type { PeerVersions } from './peer-versions.ts';
 import type { TrafficKind } from './traffic.ts';
 
-/** Under which subject a frame leaves, and in which version. */
-interface Way {
+/** The subject, version and receivers of an outgoing frame. */
+interface Route {
   readonly subject: string;
   readonly version: FrameVersion;
   readonly receivers: readonly Peer[];
@@ -22,10 +22,10 @@ interface Way {
 export class Publisher {
   readonly #orderer: OrdererRecord;
   readonly #versions: PeerVersions;
-  /** The number of this process in its frames. */
+  /** The random id of this process, included in its frames. */
   readonly #start: number;
   #nextFrameId = 1;
-  /** Number of frames with codes that have left. */
+  /** Number of authenticated frames sent. */
   #count = 0;
 
   constructor(orderer: OrdererRecord, versions: PeerVersions) {
@@ -34,7 +34,7 @@ export class Publisher {
     this.#start = readU32(orderer.ports.random.bytes(4), 0);
   }
 
-  /** Sends a frame of a channel to one of its members. */
+  /** Sends a channel's frame to one of its members. */
   toMember(to: Peer, channel: Channel, kind: TrafficKind, frame: Payload): void {
     const { subjects, ordererName: from } = this.#orderer;
     const subject = subjects.raft({ channel: channel.name, to: to.name, from });
@@ -42,7 +42,10 @@ export class Publisher {
     this.#publish({ subject, version, receivers: [to] }, kind, frame);
   }
 
-  /** Sends one append for several members. All members of the channel receive it, so all must read `version`. */
+  /**
+   * Multicasts one append. Every member of the channel receives it, so all of them must read
+   * `version`.
+   */
   toMembers(
     receivers: readonly Peer[],
     channel: Channel,
@@ -54,7 +57,7 @@ export class Publisher {
     this.#publish({ subject, version, receivers }, 'append', frame);
   }
 
-  /** Sends a frame that channels share. It must not be longer than `frameBytesMax(1)`. */
+  /** Sends a frame that several channels share. It must not be longer than `frameBytesMax(1)`. */
   toOrderer(
     to: Peer,
     kind: TrafficKind,
@@ -66,21 +69,24 @@ export class Publisher {
     this.#publishOne({ subject, version, receivers: [to] }, kind, frame);
   }
 
-  /** The longest frame that fits into a message in every version, with its codes. */
+  /**
+   * Returns the size of the largest frame that fits in one message in any version, including its
+   * MACs.
+   */
   frameBytesMax(receivers: number): number {
     const { extraBytes } = this.#versions.newest;
     return this.#orderer.ports.memberBus.payloadBytesMax - extraBytes - codesBytes(receivers);
   }
 
-  #publish(way: Way, kind: TrafficKind, frame: Payload): void {
-    const bytesMax = this.frameBytesMax(way.receivers.length);
-    if (bytesIn(frame) <= bytesMax) return this.#publishOne(way, kind, frame);
+  #publish(route: Route, kind: TrafficKind, frame: Payload): void {
+    const bytesMax = this.frameBytesMax(route.receivers.length);
+    if (bytesIn(frame) <= bytesMax) return this.#publishOne(route, kind, frame);
     for (const part of splitFrame(whole(frame), this.#nextFrameId++, bytesMax)) {
-      this.#publishOne(way, kind, part);
+      this.#publishOne(route, kind, part);
     }
   }
 
-  #publishOne({ subject, version, receivers }: Way, kind: TrafficKind, frame: Payload): void {
+  #publishOne({ subject, version, receivers }: Route, kind: TrafficKind, frame: Payload): void {
     const { ports, traffic } = this.#orderer;
     const written = this.#versions.write(frame, version);
     const payload = this.#withCodes(written, version, receivers);

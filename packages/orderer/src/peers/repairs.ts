@@ -1,17 +1,17 @@
 /**
- * Finds damaged records on this disk, and has them replaced while other members still have the data.
+ * Scrubs the disk for damaged records, and repairs them while other members still have the data.
  *
- * Every committed record is read once a day, a few in each tick. Damage that a reader meets first
- * is repaired as well. Blocks are requested one at a time, from one member after the other.
+ * Every committed record is read once a day, a few per tick. Damage that a reader finds first is
+ * repaired too. Blocks are requested one at a time, trying each member in turn.
  */
 import type { ScrubStep } from '@cairn/store';
 import type { Channel } from '../channel/channel.ts';
 import type { FetchBlock } from './newer-configs.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 
-/** Ticks of 100 ms. */
+/** One day in 100 ms ticks. */
 const DAY_TICKS = 24 * 60 * 60 * 10;
-/** Small stores are read more often than once a day. */
+/** Because of this minimum, small stores are scrubbed more than once a day. */
 const RECORDS_PER_TICK_MIN = 2;
 const BYTES_PER_TICK_MIN = 128 * 1024;
 /** These bound how long one tick blocks the event loop. A larger store takes more than a day. */
@@ -19,9 +19,9 @@ const RECORDS_PER_TICK_MAX = 2_000;
 export const SCRUB_BYTES_PER_TICK_MAX = 2 * 1024 * 1024;
 /** A record counts as at least this many bytes, which is about what a small one takes on disk. */
 const RECORD_BYTES_MIN = 32;
-/** Length of the pause after no member could provide the remaining blocks. */
+/** Pause after no member could provide the remaining blocks. */
 const PAUSE_TICKS = 100;
-/** Length of the pause after no channel had damage: looking at a thousand of them takes its time. */
+/** Pause after finding no damage, because checking a thousand channels is not free. */
 const LOOK_AGAIN_TICKS = 10;
 
 interface Scrub {
@@ -42,7 +42,7 @@ export class Repairs {
   /** The bytes that the scrub may still read. It is negative after a large block. */
   #budgetBytes = 0;
   #isAsking = false;
-  /** Number of members that did not provide the block requested now. */
+  /** Number of members that have failed to provide the current block. */
   #refusals = 0;
   /** Blocks that no member could provide since the last pause. */
   readonly #refused = new Set<string>();
@@ -60,7 +60,8 @@ export class Repairs {
   }
 
   #read(): void {
-    // The records of a channel that was left are being deleted, and not missing.
+    // The records of a channel that this orderer has left are being deleted, so they are not
+    // missing.
     if (this.#scrub !== null && !this.#isOpen(this.#scrub.channel)) this.#scrub = null;
     this.#scrub ??= this.#next();
     if (this.#scrub === null) return;
@@ -86,7 +87,7 @@ export class Repairs {
     return this.#orderer.channels().includes(channel);
   }
 
-  /** Begins to read the next channel, in turn. */
+  /** Starts scrubbing the next channel, in round-robin order. */
   #next(): Scrub | null {
     const channels = this.#orderer.channels();
     const channel = channels[this.#scrubbed++ % Math.max(1, channels.length)];

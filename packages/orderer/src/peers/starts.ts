@@ -1,22 +1,25 @@
 /**
- * Recognises a data directory that was restored from an older copy, which lacks the votes and
- * acknowledgements given since.
+ * Detects a data directory that was restored from an older copy and therefore lacks the votes and
+ * acknowledgements issued since.
  *
- * Each directory counts its starts, and the count is raised by far more than one while the orderer
- * runs. Every start also draws a random number. Other orderers store the newest start that they
- * have seen, and report it in every heartbeat frame.
+ * Each directory counts its starts, and the count is also raised periodically by a large step while
+ * the orderer runs. Each start also has a random nonce. The other orderers store the latest start
+ * that they have seen and echo it in every heartbeat frame.
+ *
  * Invariants:
- *   - orderer A requests a vote from B, votes for it or acknowledges its entries only after B has stored
- *     the present start of A. So B, which relies on these promises, would recognise an older copy of A.
- *     A directory that is known to be such a copy need not wait, because it takes part only as a new node;
- *   - a start is announced only when it is on the own disk: a crash never makes a directory look
- *     like its own copy;
- *   - channels stop only for a start that this orderer has sealed, never for a mere claim of
- *     another orderer.
- * Orderers that do not know a newer start may already have accepted promises of a copy. Then it is
- * too late to stop the copy, because others rely on it, and `fork-watch.ts` detects a fork if there
- * is one. A copy that was made after the last raise is not recognised: `cairn orderer restore` gives it a
- * number of its own.
+ * - Orderer A requests a vote from B, votes for B or acknowledges B's entries only after B has
+ *   stored A's current start. B relies on these promises, so it must be able to recognize an older
+ *   copy of A. A directory already known to be a stale copy need not wait, because it participates
+ *   only as a new node.
+ * - A start is announced only after it is on the local disk, so a crash never makes a directory
+ *   look like a stale copy of itself.
+ * - Channels stop only for a start with this orderer's own seal, never for another orderer's
+ *   unproven claim.
+ *
+ * Orderers that never saw the newer start may already have accepted promises from a copy. It is
+ * then too late to stop the copy, because others rely on it, and `fork-watch.ts` detects any
+ * resulting fork. A copy taken after the last raise cannot be detected, so `cairn orderer restore`
+ * gives it a new directory number.
  */
 import { equalBytes } from '@cairn/ledger';
 import type { PeerStart, Store } from '@cairn/store';
@@ -27,18 +30,20 @@ import type { Peer } from './peer.ts';
 
 export interface StartsNeeds {
   readonly seal: AcknowledgementSeal;
-  /** Sends a heartbeat frame now. */
+  /** Sends a heartbeat frame immediately. */
   tell(orderer: Peer): void;
-  /** The other orderer has stored this start. */
+  /** Called when the other orderer has stored this start. */
   known(orderer: Peer): void;
-  /** Another orderer has shown that this directory is an older copy: all channels must stop. */
+  /**
+   * Called when another orderer proves that this directory is a stale copy. All channels must stop.
+   */
   outdated(): void;
 }
 
-/** Ticks of 100 ms after the start, and between two raises. */
+/** Delay until the first raise, and the interval between later raises, in 100 ms ticks. */
 const FIRST_RAISE_TICKS = 600;
 const RAISE_TICKS = 3_000;
-/** Large, so that a copy does not reach the count of its original by being started a few times. */
+/** Large enough that a copy cannot catch up with its original by being restarted a few times. */
 const RAISE = 1_000;
 const NUMBERS = 2 ** 32;
 /** No channel has this id. */
@@ -48,16 +53,19 @@ export class Starts {
   readonly #store: Store;
   readonly #needs: StartsNeeds;
   readonly #nonce: number;
-  /** The present start; `NO_START` until it is on disk. */
+  /** The current start, or `NO_START` until it is on disk. */
   #own: StartMark = NO_START;
   #ticks = 0;
   /**
-   * Set while this directory counts as an older copy: the newer count of starts, and the directory
-   * numbers that its channels had.
+   * Set while this directory is known to be a stale copy. Holds the newer start count and the
+   * directory numbers that its channels had.
    */
   #outdated: { readonly byStarts: number; readonly numbers: ReadonlySet<number> } | null = null;
   #hasPromised = false;
-  /** In this tick, because a flood of starts must not cause a flood of writes. */
+  /**
+   * Peers whose start was stored in this tick, so that a flood of starts cannot cause a flood of
+   * writes.
+   */
   readonly #noted = new Set<Peer>();
 
   constructor({ store, ports }: Pick<OrdererRecord, 'store' | 'ports'>, needs: StartsNeeds) {
@@ -66,7 +74,7 @@ export class Starts {
     this.#nonce = 1 + ports.random.below(NUMBERS - 1);
   }
 
-  /** Counts a start. Calls `done` once the start is on disk, so that it may be announced. */
+  /** Counts a start. Calls `done` once the start is on disk and may be announced. */
   begin(done: () => void): void {
     this.#raise(1, done);
   }
@@ -87,13 +95,16 @@ export class Starts {
   tick(): void {
     this.#ticks += 1;
     this.#noted.clear();
-    this.#returnIfRenewed();
+    this.#clearOutdatedIfRejoined();
     const sinceFirst = this.#ticks - FIRST_RAISE_TICKS;
     if (sinceFirst >= 0 && sinceFirst % RAISE_TICKS === 0) this.#raise(RAISE, () => {});
   }
 
-  /** Once all its former channels have new numbers, none can break an earlier promise. */
-  #returnIfRenewed(): void {
+  /**
+   * Clears the stale state once all channels have new directory numbers and cannot break an earlier
+   * promise.
+   */
+  #clearOutdatedIfRejoined(): void {
     if (this.#outdated === null) return;
     const { byStarts, numbers } = this.#outdated;
     if (this.#store.channels().some(({ directory }) => numbers.has(directory))) return;
@@ -101,17 +112,20 @@ export class Starts {
     this.#raise(byStarts + 1 - this.#own.starts, () => {});
   }
 
-  /** Call this after the data was copied, so that the copy counts as older. */
+  /** Call this after taking a backup, so that the backup is recognized as older. */
   raise(done: () => void): void {
     this.#raise(RAISE, done);
   }
 
-  /** The start marks in heartbeat frames to another orderer. */
+  /** Returns the start marks for heartbeat frames to another orderer. */
   marksFor(orderer: Peer): { readonly own: StartMark; readonly known: StartMark } {
     return { own: this.#own, known: this.#newestOf(orderer, orderer.directory ?? 0) ?? NO_START };
   }
 
-  /** Also in an outdated directory: only channels that have joined again are active there. */
+  /**
+   * Returns whether promises may be sent to a peer. A stale directory need not wait, because its
+   * only active channels are those that have rejoined as new nodes.
+   */
   mayPromise(orderer: Peer): boolean {
     const may = orderer.state === 'bound' || this.#outdated !== null;
     this.#hasPromised ||= may;
@@ -119,13 +133,13 @@ export class Starts {
   }
 
   received(from: Peer, frame: Pick<HeartbeatFrame, 'directory' | 'own' | 'known'>): void {
-    this.#judgeOwn(from, frame.known);
+    this.#checkOwnStart(from, frame.known);
     if (frame.own.nonce === 0) return;
     const seal = Uint8Array.from(frame.own.seal);
     this.#note(from, { ...frame.own, seal, directory: frame.directory, key: from.publicKey });
   }
 
-  #judgeOwn(from: Peer, { starts, nonce, seal }: StartMark): void {
+  #checkOwnStart(from: Peer, { starts, nonce, seal }: StartMark): void {
     if (nonce === 0 || this.#own.nonce === 0 || this.#outdated !== null) return;
     if (nonce === this.#nonce) {
       if (from.hasStoredStart) return;
@@ -133,7 +147,7 @@ export class Starts {
       this.#needs.known(from);
     } else if (starts >= this.#own.starts) {
       const at = { directory: this.#store.directory, member: nonce, term: starts, index: 0 };
-      // A mere claim stops nothing.
+      // An unsealed claim is ignored.
       if (this.#hasPromised || !this.#needs.seal.isOwn(NO_CHANNEL, { ...at, seal })) return;
       const numbers = new Set(this.#store.channels().map(({ directory }) => directory));
       this.#outdated = { byStarts: starts, numbers };
@@ -148,12 +162,14 @@ export class Starts {
     if (!isNewer || this.#noted.has(from)) return;
     this.#noted.add(from);
     this.#store.notePeerStart(from.name, start, () => {
-      // A new start is confirmed at once; a raised count can wait for the next frame.
+      // Confirm a new start immediately. A raised count can wait for the next frame.
       if (start.nonce !== newest?.nonce) this.#needs.tell(from);
     });
   }
 
-  /** A start that came without a code says nothing about an orderer that sends codes. */
+  /**
+   * Returns the peer's latest stored start. Starts that were received without a MAC are ignored.
+   */
   #newestOf({ name, publicKey }: Peer, directory: number): PeerStart | undefined {
     const isOwn = ({ key }: PeerStart): boolean => key !== null && equalBytes(key, publicKey);
     return this.#store.peerStarts(name).find((each) => each.directory === directory && isOwn(each));

@@ -1,12 +1,13 @@
 /**
- * Frames and bytes sent, received and dropped since the process started, for the metrics.
+ * Counts the frames and bytes sent, received and dropped since the process started, for the
+ * metrics.
  *
- * Each kind and direction has a counter of its own, so that counting a frame builds no key.
+ * Each kind and direction has its own counter, so counting a frame does not build a key.
  */
 import type { Message } from '@cairn/raft';
 import { countReason, type LinkDropReason, type ReasonCounts } from '../telemetry.ts';
 
-/** As metrics name them: the kinds of frames are more. */
+/** The kinds used as metric labels, which are coarser than the frame kinds. */
 export type TrafficKind = Message['type'] | 'notice' | 'trace' | 'commit' | 'heads';
 export type FrameDirection = 'in' | 'out';
 

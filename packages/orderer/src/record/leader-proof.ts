@@ -1,20 +1,30 @@
 /**
- * Proves that this orderer is the only leader, for all that may be said by such a leader alone: that an id
- * was never ordered, that a transaction is unknown, which block is the newest.
+ * Quorum checks that confirm this orderer is still the leader. They precede answers that must be
+ * linearizable: that an id was never ordered, that a transaction is unknown, or which block is the
+ * latest.
  *
- * Another leader may have been elected while this one was paused or cut off, and may have given receipts.
- * So the members are asked whether they still follow this one (`RaftCore.askMembers`), once for all that
- * wait, and again for those that came later.
- * Invariant: what is proved holds for a moment after the question. An older proof counts for nothing.
+ * While this orderer was paused or partitioned, another leader may have been elected and issued
+ * receipts. The leader therefore asks the members whether they still follow it
+ * (`RaftCore.askMembers`). All waiting callers share one round, and callers that arrive during a
+ * round wait for the next one.
+ *
+ * Invariant: a check confirms leadership at some moment after it was requested. An earlier
+ * confirmation is never reused.
  */
 import type { RaftCore } from '@cairn/raft';
 
-/** Told true if a majority has confirmed this leader since the call, false if it no longer leads. */
+/**
+ * Receives true if a majority has confirmed this leader since the call, or false if it lost
+ * leadership.
+ */
 export type Proved = (isLeader: boolean) => void;
 
 export class LeaderProof {
   readonly #raft: Pick<RaftCore, 'askMembers' | 'isConfirmed'>;
-  /** Those that wait for the answers to `#question`, and those that came after it was asked. */
+  /**
+   * Callers waiting for round `#question` (`#asked`), and callers that arrived after it began
+   * (`#added`).
+   */
   #asked: Proved[] = [];
   #added: Proved[] = [];
   #question = 0;
@@ -27,12 +37,18 @@ export class LeaderProof {
     return this.#added.length + this.#asked.length > 0;
   }
 
-  /** Only while this orderer leads. The caller requests a turn, and bounds how many wait. */
+  /**
+   * Requests a quorum check. Call this only on the leader. The caller must request a turn and limit
+   * the number of pending checks.
+   */
   whenProved(done: Proved): void {
     this.#added.push(done);
   }
 
-  /** Called at each turn of a leader: tells those whose question is answered, and asks for the others. */
+  /**
+   * Called on each of the leader's turns. Completes confirmed checks and starts a round for the
+   * rest.
+   */
   prove(): void {
     while (this.isWanted) {
       if (this.#asked.length === 0) {
@@ -45,12 +61,12 @@ export class LeaderProof {
     }
   }
 
-  /** Called at each tick of a leader, because question and answers may be lost. */
+  /** Called on each of the leader's ticks to retransmit the round, because messages may be lost. */
   askAgain(): void {
     if (this.#asked.length > 0) this.#question = this.#raft.askMembers();
   }
 
-  /** This orderer no longer leads, or stops. */
+  /** Fails all pending checks. Called when this orderer loses leadership or stops. */
   giveUp(): void {
     this.#asked.push(...this.#added);
     this.#added = [];

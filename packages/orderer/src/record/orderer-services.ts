@@ -1,6 +1,6 @@
 /**
- * The services that a channel gets from its orderer: clocks, randomness, disk and the other
- * members.
+ * The services that an orderer provides to each channel: clocks, randomness, the disk, and
+ * communication with other members.
  */
 import type { Crypto, Signer } from '@cairn/ledger';
 import type { Cancellable } from '@cairn/platform';
@@ -29,7 +29,10 @@ export interface PipelineLimits {
 export interface ChannelLimits {
   readonly queue: QueueLimits;
   readonly pipeline: PipelineLimits;
-  /** New blocks whose time differs by more than this from the orderer's clock are counted. */
+  /**
+   * New blocks whose timestamp differs from this orderer's clock by more than this are counted as
+   * skewed.
+   */
   readonly clockSkewMsMax: number;
 }
 
@@ -43,43 +46,49 @@ export interface ChannelHost {
   readonly spread: LeaderSpread;
   readonly versions: OtherReleases;
   readonly diskGrowth: DiskGrowth;
-  /** Where blocks are read that have left this disk. */
+  /** The sources of blocks that have been pruned from this disk. */
   readonly elsewhere: Omit<OldBlocksNeeds, 'store' | 'isBlock' | 'members'>;
   readonly logger: Logger;
   readonly observer: ChannelObserver;
   wallMs(): number;
   /**
-   * Another orderer's name in tables that are common to all channels (`diskReserve`, `spread`), because
-   * channels can give one name different keys.
+   * Returns another orderer's id in the tables that all channels share (`diskReserve`, `spread`). A
+   * name is not enough, because channels can list the same name with different keys.
    */
   peerIdOf(orderer: string): string;
   wallMsOf(orderer: string): number | null;
   monotonicMs(): number;
   after(delayMs: number, callback: () => void): Cancellable;
-  /** Requests a turn for the channel, which runs once all input that has arrived is handled. */
+  /** Requests a turn for the channel. The turn runs after all pending input has been handled. */
   markDirty(): void;
-  /** Requests a turn after the answers. */
+  /** Verifies signatures, and requests a turn once the results have been delivered. */
   readonly verifySignatures: Signatures['verify'];
   send(message: Message): void;
-  /** As `send` with a heartbeat of the channel's term and without a probe. */
+  /** Equivalent to `send` with a heartbeat that has the channel's current term and no probe. */
   sendHeartbeat(to: MemberId, commit: Index): void;
   sendCommitNotice(to: MemberId, notice: CommitNotice): void;
-  /** Sends what this orderer has applied; heads for one orderer share a frame. */
+  /** Sends this orderer's signed tree head. Heads for the same orderer share a frame. */
   sendHead(to: string, head: Head): void;
-  /** Committed bytes in flight to one member. Many channels get less, as they share connections. */
+  /**
+   * Returns the limit on committed bytes in flight to one member. The limit shrinks as the number
+   * of channels grows, because they share connections.
+   */
   catchUpBytesMax(): number;
   /** Queues a write; `persisted(seq)` follows once it is on disk. */
   write(seq: number, write: ChannelWrite): void;
   publishEvent(payload: Uint8Array): void;
-  /** Passes an event of Raft on to clients that watch the state of the channel. */
+  /** Forwards a Raft event to clients that are watching the channel's state. */
   noticed(event: RaftEvent): void;
   leadershipChanged(leads: boolean): void;
-  /** The channel has stopped here, and other members answer the requests to any orderer. */
+  /**
+   * Stops serving the subjects that all members share, because the channel has failed on this
+   * orderer.
+   */
   leaveSharedEndpoints(): void;
-  /** This orderer may have begun or ceased to answer in the name of all members. */
+  /** Called when this orderer's eligibility to serve the shared subjects may have changed. */
   standingChanged(): void;
   ticksChanged(tickMs: number): void;
   keepEvidence(reason: string, block: Uint8Array): void;
-  /** Keeps a text that proves that voters have signed contradictory blocks. */
+  /** Saves evidence that voters have signed conflicting blocks. */
   keepContradiction(evidence: string): void;
 }

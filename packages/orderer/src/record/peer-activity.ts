@@ -1,9 +1,9 @@
 /**
- * Which other members are active, and which take part: the one answer for the leader's checks, `info`
- * and the metrics.
+ * Tracks which other members are active and which are replicating. The leader's checks, `info` and
+ * the metrics all use this one source.
  *
- * Raft clears its own mark at every quorum check, so right after a check every member looks
- * inactive. This sliding window does not have that gap.
+ * Raft resets its own activity flags at every quorum check, so every member briefly looks inactive
+ * afterwards. The sliding window used here has no such gap.
  */
 import type { MemberId, Message, RaftCore } from '@cairn/raft';
 import type { ChainLog } from '../blocks/chain-log.ts';
@@ -11,7 +11,7 @@ import type { ChannelBlocks } from '../blocks/channel-blocks.ts';
 import type { KnownNodes } from '../blocks/known-nodes.ts';
 import type { ChannelHost } from './orderer-services.ts';
 
-/** The part of a channel's record that says who its members are, and what Raft knows of them. */
+/** The part of `ChannelRecord` that describes the members and Raft's view of them. */
 export interface RaftGroup {
   readonly host: ChannelHost;
   readonly raft: RaftCore;
@@ -20,20 +20,25 @@ export interface RaftGroup {
   readonly nodes: KnownNodes;
 }
 
-/** More than the voters of a channel. Bounds the memory if an orderer sends under many ids. */
+/**
+ * Exceeds the number of voters in any channel. It bounds memory if an orderer sends under many ids.
+ */
 const MEMBERS_MAX = 64;
 /**
- * A member that lacks committed blocks and acknowledges none for so many election timeouts takes no part:
- * its disk hangs, or the blocks do not reach it.
+ * A member that is behind and acknowledges nothing for this many election timeouts is not
+ * replicating: either its disk is stalled or the blocks are not reaching it.
  */
-const ACKNOWLEDGES_WITHIN = 5;
+const ACK_TIMEOUT_ELECTIONS = 5;
 
 export class PeerActivity {
   readonly #channel: RaftGroup;
-  /** Arrays instead of a map: a handful of members, each active several times a second. */
+  /**
+   * Parallel arrays are cheaper than a map for a few members that are updated several times a
+   * second.
+   */
   readonly #members: MemberId[] = [];
   readonly #activeAtMs: number[] = [];
-  /** When the member last acknowledged entries, or was heard again after a silence. */
+  /** When each member last acknowledged entries or became active again after a silence. */
   readonly #acknowledgedAtMs: number[] = [];
 
   constructor(channel: RaftGroup) {
@@ -50,14 +55,15 @@ export class PeerActivity {
 
   receivedMessage(message: Message, nowMs: number): void {
     const { type, from } = message;
-    // A member that asks a leader for its vote does not follow it: it may not be able to read its frames.
+    // A member that requests the leader's vote is not following it, and may be unable to read its
+    // frames.
     if (type === 'vote' && this.#channel.raft.isLeader) return;
     this.received(from, nowMs);
     if (type !== 'appendResponse' || message.reject) return;
     this.#acknowledgedAtMs[this.#members.indexOf(from)] = nowMs;
   }
 
-  /** The shortest time without a leader before a follower campaigns. */
+  /** The minimum time without a leader before a follower campaigns. */
   get electionTimeoutMs(): number {
     const { tickMs, electionTicks } = this.#channel.log.config.raft;
     return tickMs * electionTicks;
@@ -68,13 +74,19 @@ export class PeerActivity {
     return atMs !== undefined && host.monotonicMs() - atMs <= timeouts * this.electionTimeoutMs;
   }
 
-  /** True for this orderer itself. `timeouts`: how many election timeouts ago counts as now. */
+  /**
+   * Returns whether a member was heard from within `timeouts` election timeouts. Always true for
+   * this orderer.
+   */
   isActive(member: MemberId, timeouts = 1): boolean {
     if (member === this.#channel.raft.id) return true;
     return this.#isWithin(this.#activeAtMs[this.#members.indexOf(member)], timeouts);
   }
 
-  /** Whether the member is active and, if this orderer leads, acknowledges the blocks that it lacks. */
+  /**
+   * Returns whether a member is active. On the leader, the member must also be caught up or
+   * acknowledging entries.
+   */
   takesPart(member: MemberId): boolean {
     const { raft } = this.#channel;
     if (!this.isActive(member)) return false;
@@ -82,15 +94,18 @@ export class PeerActivity {
     const { progress, commit } = raft.status;
     const match = progress.find(({ id }) => id === member)?.match ?? 0;
     const acknowledgedAtMs = this.#acknowledgedAtMs[this.#members.indexOf(member)];
-    return match >= commit || this.#isWithin(acknowledgedAtMs, ACKNOWLEDGES_WITHIN);
+    return match >= commit || this.#isWithin(acknowledgedAtMs, ACK_TIMEOUT_ELECTIONS);
   }
 
-  /** Voters of the applied configuration that take part, this orderer included. */
+  /** Number of participating voters in the applied configuration, including this orderer. */
   get activeVoters(): number {
     return this.#channel.raft.status.conf.voters.filter((id) => this.takesPart(id)).length;
   }
 
-  /** While there is no leader, members exchange only votes, up to two election timeouts apart. */
+  /**
+   * Number of reachable voters. The window is wider because, without a leader, members exchange
+   * only vote messages, which can be two election timeouts apart.
+   */
   get votersInReach(): number {
     return this.#channel.raft.status.conf.voters.filter((id) => this.isActive(id, 3)).length;
   }

@@ -1,4 +1,4 @@
-/** Whether a channel works on this orderer, and what keeps it from working. */
+/** The state of a channel on this orderer, and the problems that can stop it. */
 import { RaftInvariantError } from '@cairn/raft';
 import { StoreError } from '@cairn/store';
 import { damageIn } from '../blocks/damage.ts';
@@ -12,7 +12,10 @@ export interface ChannelProblem {
   readonly message: string;
 }
 
-/** Whether the channel has stopped only because its data here is unusable: as a member, this orderer gets new data. */
+/**
+ * Returns whether the channel stopped only because its local data is unusable. A member recovers
+ * from this by receiving new data.
+ */
 export const isDataLost = (code: string | undefined): boolean =>
   code === 'DATA_DAMAGED' || code === 'DATA_OLDER_THAN_ACKNOWLEDGED';
 

@@ -1,31 +1,38 @@
 /**
- * Quiescent channels: the ticks of an idle channel are counted, and applied later all at once.
+ * Quiescence: the ticks of an idle channel are counted and later applied in one batch.
  *
- * Otherwise a thousand idle channels would spend most of an orderer's time on ticks without effect.
- * Invariants: a channel skips no tick that would have had an effect; before any other input it has
- * applied all ticks.
+ * Without this, a thousand idle channels would spend most of an orderer's CPU time on ticks that
+ * have no effect.
+ *
+ * Invariants: a channel never skips a tick that would have had an effect, and it applies all
+ * skipped ticks before handling any other input.
  */
 
 import type { RaftCore } from '@cairn/raft';
 
-/** The ticks of all channels of one phase, and the tick at which each quiescent channel is due again. */
+/**
+ * The tick counter shared by the channels of one phase, and the tick at which each is due again.
+ */
 export class TickCount {
   ticks = 0;
-  /** Number of the present tick since the orderer began; those that it has slept through count. */
+  /** The current tick's number since the orderer started, including ticks that it slept through. */
   number = 0;
   readonly woken: () => void;
-  /** The tick at which each channel is due, by its seat; 0 if the channel is not quiescent. */
+  /**
+   * The tick at which each channel is due, indexed by slot. It is 0 if the channel is not
+   * quiescent.
+   */
   readonly dueAt: number[] = [];
 
   constructor(woken: () => void) {
     this.woken = woken;
   }
 
-  isDue(seat: number): boolean {
-    return this.ticks >= this.dueAt[seat]!;
+  isDue(slot: number): boolean {
+    return this.ticks >= this.dueAt[slot]!;
   }
 
-  /** Ticks that come before the first one that any channel needs. */
+  /** Number of ticks before the next one that any channel needs. */
   get quietTicks(): number {
     let first = Number.POSITIVE_INFINITY;
     for (const dueAt of this.dueAt) if (dueAt < first) first = dueAt;
@@ -35,27 +42,30 @@ export class TickCount {
 
 export class Quiescence {
   #count = new TickCount(() => {});
-  #seat = 0;
+  #slot = 0;
   #applied = 0;
 
-  /** Gives up the seat for good, so that no tick is ever due there. */
+  /** Releases the slot permanently, so that it is never due again. */
   leave(): void {
-    this.#count.dueAt[this.#seat] = Number.POSITIVE_INFINITY;
+    this.#count.dueAt[this.#slot] = Number.POSITIVE_INFINITY;
   }
 
-  /** Joins a phase; returns the number of its seat there. */
+  /** Joins a phase and returns the channel's slot in it. */
   follow(count: TickCount): number {
     this.#count = count;
     this.#applied = count.ticks;
-    this.#seat = count.dueAt.push(0) - 1;
-    return this.#seat;
+    this.#slot = count.dueAt.push(0) - 1;
+    return this.#slot;
   }
 
   get isQuiescent(): boolean {
-    return this.#count.dueAt[this.#seat]! > 0;
+    return this.#count.dueAt[this.#slot]! > 0;
   }
 
-  /** Idle channels send heartbeats at the same ticks, to share frames and wake processes once. */
+  /**
+   * Returns the ticks until the next idle heartbeat. Idle channels align their heartbeats so that
+   * they share frames and wake the receivers only once.
+   */
   ticksToBeat(ticksMax: number): number {
     return ticksMax - (this.#count.number % ticksMax);
   }
@@ -67,21 +77,21 @@ export class Quiescence {
     return missed;
   }
 
-  /** Ends quiescence: the next tick is applied when it comes. */
+  /** Ends quiescence, so that the next tick is applied as soon as it occurs. */
   end(): void {
     if (!this.isQuiescent) return;
-    this.#count.dueAt[this.#seat] = 0;
+    this.#count.dueAt[this.#slot] = 0;
     this.#count.woken();
   }
 
-  /** Before any other input: applies the ticks skipped while quiescent, and ends that state. */
+  /** Applies the skipped ticks and ends quiescence. Call this before handling any other input. */
   wake(raft: Pick<RaftCore, 'passQuietTicks'>): void {
     raft.passQuietTicks(this.takeMissedTicks());
     this.end();
   }
 
-  /** Begins quiescence: the next `ticks` ticks have no effect, unless `end` is called before. */
+  /** Starts quiescence. The next `ticks` ticks are skipped unless `end` is called first. */
   begin(ticks: number): void {
-    this.#count.dueAt[this.#seat] = this.#count.ticks + ticks + 1;
+    this.#count.dueAt[this.#slot] = this.#count.ticks + ticks + 1;
   }
 }

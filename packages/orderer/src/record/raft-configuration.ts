@@ -1,6 +1,6 @@
 /**
- * Converts a channel's configuration to Raft's configuration. Raft's change is computed from the
- * config block and never sent separately.
+ * Converts a channel configuration to a Raft configuration. A Raft configuration change is derived
+ * from the config block and never sent separately.
  */
 import {
   type ChannelConfig,
@@ -30,7 +30,7 @@ export function confStateOf(config: ChannelConfig): ConfState {
   };
 }
 
-/** Tells the Raft core what a config entry changes in the configuration before it. */
+/** Returns a function that computes the Raft configuration change for a config entry. */
 export function confChangeReader(crypto: Crypto): (entry: Entry, current: ConfState) => ConfChange {
   return (entry, current) => {
     const config = orThrow(configOf(orThrow(decodeBlock(crypto, entry.data))));
@@ -39,10 +39,12 @@ export function confChangeReader(crypto: Crypto): (entry: Entry, current: ConfSt
 }
 
 /**
+ * Returns the change that leads from one Raft configuration to the next:
+ *
  *   current   target     change
- *   simple    simple     nodes without a vote come or go; or none does, because only settings changed
- *   simple    joint      enter: the difference of the two sets
- *   joint     simple     leave
+ *   simple    simple     add or remove learners, or nothing if only settings changed
+ *   simple    joint      enter the joint configuration, with the difference of the two sets
+ *   joint     simple     leave the joint configuration
  */
 export function confChangeBetween(current: ConfState, target: ConfState): ConfChange {
   if (target.outgoing.length > 0) {

@@ -1,8 +1,9 @@
 /**
- * One channel on this orderer: the record that all of its rules share.
+ * The state that all components of one channel share.
  *
- * `openChannel` fills it from the disk. A rule is given this record and the few other rules that it
- * asks; what only one rule remembers, it keeps itself. The record knows no rule.
+ * `openChannel` loads it from disk. Each component receives this record and the few other
+ * components that it calls. State that only one component needs stays in that component. The record
+ * does not refer to the components.
  */
 import type { Block, ChannelConfig } from '@cairn/ledger';
 import { type MemberId, toMemberId } from '@cairn/raft';
@@ -19,7 +20,7 @@ import type { ChannelTime } from './time.ts';
 
 export interface Identity {
   readonly ordererName: string;
-  /** The signing key in nkey spelling. */
+  /** The public signing key, encoded as an nkey. */
   readonly publicKey: string;
   readonly directory: number;
 }
@@ -37,9 +38,9 @@ export interface ChannelRecord extends ChainRecord, RaftGroup {
   readonly visible: VisibleBlocks;
   readonly leaderProof: LeaderProof;
   readonly authors: AuthorSignatures;
-  /** Secret, so that no client can choose ids that collide in the tables. */
+  /** A secret hash seed, so that clients cannot choose ids that collide in the id tables. */
   readonly idSeed: number;
-  /** The blocks that had recovered the channel after the loss of a majority when it was opened. */
+  /** The blocks that recovered the channel after a loss of quorum, as of when it was opened. */
   readonly recoveries: readonly Block[];
   /** Shared with the ticker. */
   readonly quiescence: Quiescence;

@@ -1,8 +1,10 @@
 /**
- * How often the channels of an orderer are signed: the first block in each window of time.
+ * Limits how often an orderer signs checkpoints: each channel signs the first block in each time
+ * window.
  *
- * A window grows while many channels are busy, so that signatures never cost more than 1% of a core.
- * Longer windows begin where shorter ones do, so orderers with different ones still sign common sizes.
+ * The window grows while many channels are busy, so that signing never costs more than 1% of a
+ * core. Longer windows are aligned with shorter ones, so orderers with different windows still sign
+ * some of the same tree sizes.
  */
 
 const WINDOW_MS = 50;

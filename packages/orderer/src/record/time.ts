@@ -1,11 +1,15 @@
 /**
- * The time of a channel: the median of its voters' wall clocks, by which the leader dates blocks.
+ * Channel time: the median of the voters' wall clocks, which the leader uses to timestamp blocks.
  *
- * Unknown clocks count as slow, and of two middle ones the slower is taken: the times of a chain never fall, so a block
- * dated ahead would hold back all that follow. Invariants:
- *   - while fewer than half of the voters' clocks are wrong, the time is not ahead of every right one;
- *   - it is behind every right clock only if the wrong and the unknown ones are half of the voters or more;
- *   - in a joint configuration the first of these holds for both sets of voters.
+ * Unknown clocks are treated as slow, and the lower median is used. Block timestamps never
+ * decrease, so one timestamp in the future would affect all following blocks.
+ *
+ * Invariants:
+ * - While fewer than half of the voters' clocks are wrong, channel time is not ahead of every
+ *   correct clock.
+ * - Channel time is behind every correct clock only if at least half of the voters' clocks are
+ *   wrong or unknown.
+ * - In a joint configuration, the first invariant holds for both sets of voters.
  */
 import { type ChannelConfig, TIMESTAMP_MS_MAX } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';
@@ -27,20 +31,23 @@ export class ChannelTime {
     this.#peers = peers;
   }
 
-  /** Milliseconds since 1970; null while the clocks of a majority are not known. */
+  /** Channel time in Unix milliseconds, or null until the clocks of a majority are known. */
   get nowMs(): number | null {
     const medians = this.#voterSets.map((ids) => medianClock(ids.map((id) => this.#clockOf(id))));
     if (medians.includes(null)) return null;
     return Math.min(TIMESTAMP_MS_MAX, ...medians.map((median) => Math.floor(median!)));
   }
 
-  /** How far the newest committed block is dated ahead of the channel's time; 0 if it is not. */
+  /**
+   * How far the latest committed block's timestamp is ahead of channel time, or 0 if it is not
+   * ahead.
+   */
   get aheadMs(): number {
     const { nowMs } = this;
     return nowMs === null ? 0 : Math.max(0, this.#channel.log.base.state.timestampMs - nowMs);
   }
 
-  /** This orderer's clock minus the channel's time; 0 while that time is not known. */
+  /** This orderer's clock minus channel time, or 0 while channel time is unknown. */
   get ownOffsetMs(): number {
     const { nowMs } = this;
     return nowMs === null ? 0 : this.#channel.host.wallMs() - nowMs;
@@ -51,9 +58,9 @@ export class ChannelTime {
   }
 
   /**
-   * The time by which a leader may date a block now. Null for a leader that has to wait: for the
-   * clocks of a majority, and for at most an election timeout after its election for those of the
-   * other active voters.
+   * The timestamp for a new block, or null if the leader must wait. The leader always waits for the
+   * clocks of a majority. For up to one election timeout after its election, it also waits for the
+   * clocks of the other active voters.
    */
   get datingMs(): number | null {
     const leadsForMs = this.#channel.host.monotonicMs() - this.#leadsSinceMs;
@@ -69,7 +76,10 @@ export class ChannelTime {
     return name === null ? null : host.wallMsOf(name);
   }
 
-  /** One set, or two in a joint configuration. Kept, because every block asks several times. */
+  /**
+   * The voters: one set, or two in a joint configuration. Cached because each block reads it
+   * several times.
+   */
   get #voterSets(): readonly (readonly MemberId[])[] {
     const { config } = this.#channel.log;
     if (this.#voters?.config !== config) {

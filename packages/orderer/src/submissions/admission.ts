@@ -1,7 +1,7 @@
 /**
- * Checks of a submission that need only its own bytes and the channel's rules.
+ * Admission checks that need only a transaction's bytes and the channel's rules.
  *
- * `submissions.ts` decides whether it is new and fits the queue.
+ * `submissions.ts` checks whether the transaction is new and fits in the queue.
  */
 import {
   type BrokenWriteRule,
@@ -39,7 +39,7 @@ const codes: Readonly<Record<TransactionFault, SubmissionCode>> = {
   TX_SIGNATURE: 'MALFORMED_TRANSACTION',
 };
 
-/** What a client is told of bytes that are no transaction. */
+/** Converts a transaction decoding error into the rejection that the client receives. */
 export const refusalOf = ({ code, message }: LedgerError) => ({
   code: codes[code as TransactionFault] ?? 'MALFORMED_TRANSACTION',
   message: sentenceOf(message),
@@ -47,7 +47,7 @@ export const refusalOf = ({ code, message }: LedgerError) => ({
 
 const CODE_OF_C = 'c'.charCodeAt(0);
 
-/** Null: it may be ordered. */
+/** Returns the problem with a transaction's encoding or id, or null if it is well-formed. */
 export function faultIn(request: SubmitRequest, position: number): Problem | null {
   const start = request.startOf(position) + TRANSACTION_PREFIX_BYTES;
   const end = request.endOf(position);
@@ -62,13 +62,13 @@ export function faultIn(request: SubmitRequest, position: number): Problem | nul
   return null;
 }
 
-/** The first letter is cheap, and few ids that are not reserved begin with it. */
+/** Checks the first letter before decoding the id. That is cheap and rules out most ids. */
 function isReserved(request: SubmitRequest, position: number): boolean {
   if (request.bytes[request.idStartOf(position)] !== CODE_OF_C) return false;
   return isReservedId(request.idOf(position));
 }
 
-/** The channel's rule that a transaction of the request breaks; null if the channel takes it. */
+/** Returns the channel rule that a transaction violates, or null if the channel accepts it. */
 export function brokenRuleIn(
   request: SubmitRequest,
   position: number,
@@ -80,7 +80,8 @@ export function brokenRuleIn(
     rules.policies.writers === undefined
       ? null
       : (...signed) => {
-          // What was admitted before the channel named its writers is verified now.
+          // A transaction admitted before the channel restricted its writers has not been verified
+          // yet.
           request.authentic[position] ??= isAuthentic(...signed);
           return request.authentic[position];
         };

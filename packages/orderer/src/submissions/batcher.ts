@@ -1,17 +1,17 @@
 /**
- * When a block is cut, as one pure function:
+ * A pure function that decides when to cut a block:
  *
- *   waiting  in flight           since first   | outcome
- *   -------  ------------------  ------------  | ---------------------------------------------
- *   none     any                 any           | wait for a submission
- *   some     pipeline full       any           | wait for a commit
- *   some     none                any           | cut at once
- *   some     some, room left     any           | cut if a full block waits
- *   some     some, room left     >= timeout    | cut what waits
- *   some     some, room left     <  timeout    | wait for the rest of the timeout
+ *   queued  in flight        oldest has waited | decision
+ *   ------  ---------------  ----------------- | --------------------------------
+ *   none    any              any               | wait for a submission
+ *   some    pipeline full    any               | wait for a commit
+ *   some    none             any               | cut immediately
+ *   some    some, not full   any               | cut if a full block is queued
+ *   some    some, not full   >= timeout        | cut a partial block
+ *   some    some, not full   <  timeout        | wait for the rest of the timeout
  *
- * A config block is a block of its own: `Proposer` checks that before. `countToCut` decides how many
- * transactions the block takes.
+ * Config blocks are not batched, and `Proposer` handles them first. `countToCut` decides how many
+ * transactions go into the block.
  */
 import type { BatchConfig } from '@cairn/ledger';
 import type { PipelineLimits } from '../record/orderer-services.ts';
@@ -26,7 +26,7 @@ export interface BatchSituation {
   readonly bytesInFlight: number;
 }
 
-/** Milliseconds until a block is cut: 0 is now, and infinity is not before something happens. */
+/** Returns the milliseconds until the next cut: 0 to cut now, or infinity to wait for an event. */
 export function decideBatch(
   situation: BatchSituation,
   batch: Omit<BatchConfig, 'maxTransactionBytes'>,
@@ -41,7 +41,10 @@ export function decideBatch(
   return Math.max(0, batch.timeoutMs - situation.waitedMs);
 }
 
-/** `sizes`: oldest first. A transaction over `preferredBytes` is a block of its own. */
+/**
+ * Returns how many transactions go into the next block, given their sizes, oldest first. A
+ * transaction larger than `preferredBytes` gets its own block.
+ */
 export function countToCut(sizes: Iterable<number>, batch: BlockRoom): number {
   let count = 0;
   let bytes = 0;

@@ -1,9 +1,12 @@
 /**
- * What becomes of a submission whose client no longer waits.
+ * Handles submissions whose deadline has passed.
  *
- * Several requests may wait for one queued transaction. It stays in the queue while any of them waits.
- * Invariant: DEADLINE_PASSED says "never ordered", so it is the answer only if the transaction is still
- * queued and no request waits for its id any more. Every other late submission ends as OUTCOME_UNKNOWN.
+ * Several requests may wait for the same queued transaction, which stays queued as long as any of
+ * them is waiting.
+ *
+ * Invariant: DEADLINE_PASSED means "never ordered", so it is returned only if the transaction is
+ * still queued and no other request is waiting for its id. Every other expired submission gets
+ * OUTCOME_UNKNOWN.
  */
 import { utf8 } from '@cairn/ledger';
 import type { Outcomes } from './outcomes.ts';
@@ -22,7 +25,9 @@ export class Deadlines {
     this.#outcomes = outcomes;
   }
 
-  /** Whether its own request, or one that joined it, still waits for the queued transaction. */
+  /**
+   * Returns whether the original request or a duplicate is still waiting for a queued transaction.
+   */
   isAwaited(request: SubmitRequest, position: number, nowMs: number): boolean {
     if (request.isAwaited(nowMs) && request.isOpen(position)) return true;
     return this.#waiters
@@ -30,7 +35,10 @@ export class Deadlines {
       .some((waiter) => waiter.request.isAwaited(nowMs));
   }
 
-  /** Answers what is open of a late request. `abandoned` keeps, by id, what this sweep has looked up. */
+  /**
+   * Answers the open transactions of an expired request. `abandoned` caches this sweep's lookups by
+   * id.
+   */
   end(request: SubmitRequest, nowMs: number, abandoned: Map<string, boolean>): void {
     const refuse = (transaction: Required<TransactionRef>, at: Waiter['at']): void => {
       const { id } = transaction;
@@ -44,7 +52,7 @@ export class Deadlines {
     }
   }
 
-  /** Whether the id is only queued, and nobody waits for it any more. */
+  /** Returns whether the id is still queued with no request waiting for it. */
   #isAbandoned(id: string, nowMs: number): boolean {
     const bytes = utf8(id);
     const queued = this.#queue.find(bytes, 0, bytes.length);

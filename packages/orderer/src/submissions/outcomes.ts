@@ -1,25 +1,26 @@
 /**
- * How a submission ends: with its place in the chain, or with a refusal that is counted.
+ * Completes submissions, either with a position in the chain or with a rejection, which is counted.
  *
- * Invariant: a transaction of a request is answered once; later outcomes are ignored.
+ * Invariant: each transaction of a request is answered once. Later outcomes are ignored.
  *
- * An earlier request may have had the same id, at another orderer or from another process, and its
- * block may still commit. So a refusal that names an id is true only as follows; otherwise the
- * answer is OUTCOME_UNKNOWN with the refusal as `cause`: this request orders nothing, an earlier one may.
- * The error table says it of each code, in `trueOfId`.
+ * An earlier request, sent to another orderer or by another process, may have used the same id, and
+ * its block may still commit. A rejection is therefore final for an id only under the conditions
+ * below, which the error table records for each code in `trueOfId`. Otherwise, the answer is
+ * OUTCOME_UNKNOWN with the rejection as its `cause`: this request orders nothing, but an earlier
+ * one might.
  *
- *   the refusal                                    is true
- *   ---------------------------------------------  ------------------------------------------------
- *   the bytes can never be in a block              always
- *   the id has other bytes in a block              always
- *   any, if this orderer made the id               always: no earlier request can have had it
- *   the leader does not order it (late, too        once a majority has confirmed, after the
- *   large, frozen, removed, no writer, no room)    refusal, that this leader is the only one
- *   this orderer does not lead, stops, or cannot   never
- *   read its index
+ *   rejection                                       final
+ *   ----------------------------------------------  ----------------------------------------
+ *   the bytes can never be in a block               always
+ *   the id is committed with different bytes        always
+ *   any, if this orderer generated the id           always: no earlier request had the id
+ *   the leader declines it (expired, too large,     after a quorum check that starts after
+ *   frozen, removed, not a writer, no space)        the rejection confirms the leader
+ *   this orderer is not the leader, is stopping,    never
+ *   or cannot read its id index
  *
- * A confirmed leader has every entry that may still commit in its own log, where it has looked for
- * the id (`record/leader-proof.ts`).
+ * A confirmed leader's log contains every entry that can still commit, and the leader has already
+ * searched that log for the id (`record/leader-proof.ts`).
  */
 import {
   errorRow,
@@ -36,11 +37,11 @@ import { countReason } from '../telemetry.ts';
 import { type Refused, refusedAs } from './reply-writer.ts';
 import type { SubmitRequest, TransactionRef, Waiter } from './request.ts';
 
-function isTrueOf({ request, id }: TransactionRef, code: SubmissionCode): TrueOfId {
+function finalityOf({ request, id }: TransactionRef, code: SubmissionCode): TrueOfId {
   return id === undefined || request.hasNewId ? 'always' : trueOfId(code);
 }
 
-/** What a refusal tells beside its code. The same message comes with the same pause. */
+/** Details that accompany a rejection code. A given message always has the same retry delay. */
 export interface RefusalReason {
   readonly message?: string;
   readonly retryAfterMs?: number;
@@ -51,10 +52,15 @@ export class Outcomes {
   readonly #leadership: { readonly leaderName: string | null };
   readonly #unprovedMax: number;
   #unproved = 0;
-  /** The last refusal, because a flood is refused for one reason. */
+  /**
+   * Caches the last rejection, because a flood of requests is usually rejected for the same reason.
+   */
   #last: { readonly reason: string; readonly refused: Refused } | null = null;
 
-  /** At most `unprovedMax` refusals wait for their proof, because a leader without a majority gets none. */
+  /**
+   * `unprovedMax` bounds the rejections that wait for a quorum check, because a leader that has
+   * lost its quorum never completes one.
+   */
   constructor(
     channel: Pick<ChannelRecord, 'leaderProof' | 'counters'>,
     leadership: { readonly leaderName: string | null },
@@ -65,14 +71,14 @@ export class Outcomes {
     this.#unprovedMax = unprovedMax;
   }
 
-  /** The answer is this refusal if it is true of the id, otherwise OUTCOME_UNKNOWN. */
+  /** Answers with this rejection if it is final for the id, and with OUTCOME_UNKNOWN otherwise. */
   refuse(transaction: TransactionRef, code: SubmissionCode, details: RefusalReason = {}): void {
     const { request, position } = transaction;
     if (!request.isOpen(position)) return;
     countReason(this.#channel.counters.refused, code);
-    const isTrue = isTrueOf(transaction, code);
-    if (isTrue === 'always') this.#end(transaction, code, details);
-    else if (isTrue === 'confirmed leader' && this.#unproved < this.#unprovedMax) {
+    const finality = finalityOf(transaction, code);
+    if (finality === 'always') this.#end(transaction, code, details);
+    else if (finality === 'confirmed leader' && this.#unproved < this.#unprovedMax) {
       request.refused(position);
       this.#endOnceProved(transaction, code, details);
     } else this.#endUnknown(transaction, code, details);
@@ -105,7 +111,10 @@ export class Outcomes {
     });
   }
 
-  /** The answer to a batch names no id, so it says nothing about earlier requests. */
+  /**
+   * Rejects a whole request. The answer to a batch contains no ids, so it makes no claim about
+   * earlier requests.
+   */
   refuseWhole(request: SubmitRequest, code: SubmissionCode, details: RefusalReason = {}): void {
     const { chosenId: id, count } = request;
     if (id !== undefined) return this.refuse({ request, position: 0, id }, code, details);
@@ -123,7 +132,10 @@ export class Outcomes {
     return this.#last.refused;
   }
 
-  /** `leafMark` is that of the place: other bytes under the same id are a conflict. */
+  /**
+   * Answers with the committed position, whose content `leafMark` identifies. Different bytes under
+   * the same id are a conflict.
+   */
   endWithPlace(waiter: Waiter, place: DatedPlace, leafMark: LeafMark): void {
     const { id, request, position } = waiter;
     const { block, index, blockHash, timestampMs } = place;

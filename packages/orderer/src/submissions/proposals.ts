@@ -1,4 +1,7 @@
-/** The blocks that this leader has proposed, with the requests in them, until their entries commit or leadership is lost. */
+/**
+ * Tracks the blocks that this leader has proposed, and the requests in them, until they commit or
+ * leadership is lost.
+ */
 import type { Block } from '@cairn/ledger';
 import type { Index, Term } from '@cairn/raft';
 import type { Run } from './queue.ts';
@@ -7,7 +10,7 @@ export interface Proposal {
   readonly index: Index;
   readonly term: Term;
   readonly block: Block;
-  /** In the order in which they stand in the block. */
+  /** The runs of transactions, in block order. */
   readonly runs: readonly Run[];
 }
 

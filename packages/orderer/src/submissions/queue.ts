@@ -1,13 +1,16 @@
 /**
- * Admitted transactions that are not in a block yet, bounded by count and bytes.
+ * The queue of admitted transactions that are not in a block yet, bounded by count and bytes.
  *
- * The queue holds runs: neighbours of one request, from admission to the cut. It is ordered by age
- * within a user, and users take turns, so a few transactions never wait behind the thousands of
- * another user. A single user may fill the queue; several users have equal shares, which the others
- * cannot take. So the queue exceeds its limits while one user holds more than a share.
- * Only a leader has queued transactions. Losing leadership empties the queue: its transactions were
- * never proposed, so they are refused and can be submitted again.
- * Invariants: an id is here at most once; `bytes` is the sum of the body sizes; no lane is empty.
+ * The queue holds *runs*: consecutive transactions from one request. Each user has a FIFO lane, and
+ * lanes are served round-robin, so a few transactions never wait behind thousands from another
+ * user. A single user may fill the queue. With several users, each is guaranteed an equal share, so
+ * the queue can exceed its limits while one user holds more than its share.
+ *
+ * Only the leader queues transactions. Losing leadership empties the queue. Those transactions were
+ * never proposed, so they are rejected and can be resubmitted.
+ *
+ * Invariants: an id is queued at most once, `bytes` is the sum of the body sizes, and no lane is
+ * empty.
  */
 import { TRANSACTIONS_MAX } from '@cairn/ledger';
 import { Lanes } from '@cairn/transport';
@@ -17,21 +20,24 @@ import type { QueueLimits } from '../record/orderer-services.ts';
 import { type BlockRoom, countToCut } from './batcher.ts';
 import type { SubmitRequest } from './request.ts';
 
-/** A user's share of a block before the next user's turn; at least one transaction. */
+/**
+ * How much one user may add to a block before the next user's turn. It is always at least one
+ * transaction.
+ */
 const TURN: BlockRoom = { maxTransactions: 50, preferredBytes: 64 * 1024 };
 
-/** Greater than every position in a request, so that both numbers of a place fit into one. */
+/** Exceeds every position in a request, so a request number and a position pack into one number. */
 const POSITIONS = 8192;
 assert(TRANSACTIONS_MAX <= POSITIONS, 'a position in a frame must fit its share of a packed place');
 
-/** Neighbours of one request: positions [from, to). */
+/** Consecutive transactions of one request, at positions [from, to). */
 export interface Run {
   readonly request: SubmitRequest;
   readonly from: number;
   readonly to: number;
 }
 
-/** A run in the queue. The newest one can still grow. */
+/** A queued run. The newest run can still be extended. */
 type OpenRun = { -readonly [Key in keyof Run]: Run[Key] };
 
 export class SubmissionQueue {
@@ -46,7 +52,7 @@ export class SubmissionQueue {
   #bytes = 0;
   #numbers = 0;
 
-  /** `seed` is a secret number, see `IdTable`. */
+  /** `seed` is the secret hash seed (see `IdTable`). */
   constructor(limits: QueueLimits, seed: number) {
     this.limits = limits;
     this.#places = new IdTable(seed, (place) => {
@@ -73,7 +79,7 @@ export class SubmissionQueue {
     return oldestAtMs;
   }
 
-  /** The queued transaction with the id at [start, start + length) of `bytes`. */
+  /** Finds the queued transaction whose id is at [start, start + length) in `bytes`. */
   find(
     bytes: Uint8Array,
     start: number,
@@ -85,7 +91,7 @@ export class SubmissionQueue {
     return { request: this.#requests.get((place - position) / POSITIONS)!, position };
   }
 
-  /** True if the queue has room, or `user` stays within an equal share. */
+  /** Returns true if the queue has room, or if `user` would stay within an equal share. */
   hasRoomFor(user: string, bytes: number, count = 1): boolean {
     const { transactionsMax, bytesMax } = this.limits;
     if (this.#count + count <= transactionsMax && this.#bytes + bytes <= bytesMax) return true;
@@ -96,9 +102,9 @@ export class SubmissionQueue {
   }
 
   /**
-   * Refuses a frame as a whole if it does not fit and its user has other transactions queued. This
-   * is cheap, whereas a lookup of each id would make a flood effective. Null if the transactions
-   * that fit should be admitted.
+   * Rejects a whole frame if it does not fit and its user already has transactions queued. This
+   * check is cheap, whereas looking up every id would let a flood of requests exhaust the CPU.
+   * Returns null if the transactions that fit should be admitted.
    */
   refusalOfFrame(
     user: string,
@@ -110,7 +116,10 @@ export class SubmissionQueue {
     return isTaken ? null : this.refusalFor(user);
   }
 
-  /** `OVERLOADED` if only this user has transactions here, otherwise `THROTTLED`. */
+  /**
+   * Returns `OVERLOADED` if this is the only user with queued transactions, and `THROTTLED`
+   * otherwise.
+   */
   refusalFor(user: string): 'OVERLOADED' | 'THROTTLED' {
     const isAlone = this.#lanes.size === 1 && this.#lanes.find(user) !== undefined;
     return isAlone ? 'OVERLOADED' : 'THROTTLED';
@@ -146,7 +155,10 @@ export class SubmissionQueue {
     if (request.queued === 0) this.#requests.delete(request.number);
   }
 
-  /** Takes the transactions of the next block: the oldest of each user in turn, until the block is full. */
+  /**
+   * Dequeues the next block's transactions, taking each user's oldest in turn until the block is
+   * full.
+   */
   takeFor(room: BlockRoom): Run[] {
     const taken: Run[] = [];
     let { maxTransactions, preferredBytes } = room;
@@ -164,7 +176,7 @@ export class SubmissionQueue {
     return taken;
   }
 
-  /** A single user may fill the block; several take turns. */
+  /** A single user may fill the block. Multiple users take turns. */
   #takeTurn(lane: UserLane, room: BlockRoom): Run[] {
     const turn = {
       maxTransactions: Math.min(room.maxTransactions, TURN.maxTransactions),
@@ -189,7 +201,10 @@ export class SubmissionQueue {
     }
   }
 
-  /** Removes the transactions that are not wanted, because all deadlines passed before the cut. */
+  /**
+   * Removes the transactions for which `isWanted` is false because every request for them has
+   * expired.
+   */
   removeAbandoned(isWanted: (request: SubmitRequest, position: number) => boolean): void {
     for (const [user, lane] of this.#lanes) {
       const parts = lane
@@ -218,7 +233,7 @@ export function partsOf(
   return parts;
 }
 
-/** The bytes of the runs, one slice each. */
+/** Returns one byte slice per run. */
 export function bodyParts(runs: readonly Run[]): Uint8Array[] {
   return runs.map(({ request, from, to }) =>
     request.bytes.subarray(request.startOf(from), request.endOf(to - 1)),
@@ -226,8 +241,8 @@ export function bodyParts(runs: readonly Run[]): Uint8Array[] {
 }
 
 /**
- * The transactions of one user, oldest first, as runs. Invariants: no run is empty; `count` and `bytes` are
- * those of the runs.
+ * One user's queued transactions, stored as runs, oldest first. No run is empty, and `count` and
+ * `bytes` are the totals over all runs.
  */
 class UserLane {
   #runs: OpenRun[] = [];
@@ -264,7 +279,7 @@ class UserLane {
       if (to === run.to) this.#head += 1;
       else this.#runs[this.#head] = { ...run, from: to };
     }
-    // Drops the taken front once it is the larger part, so that taking stays linear over time.
+    // Compact once the consumed prefix is half of the array, which keeps the amortized cost linear.
     if (this.#head * 2 >= this.#runs.length) {
       this.#runs = this.#runs.slice(this.#head);
       this.#head = 0;
@@ -286,7 +301,9 @@ export function transactionsIn(runs: readonly Run[]): number {
   return runs.reduce((sum, { from, to }) => sum + to - from, 0);
 }
 
-/** Bytes in body form. The transactions of a run are contiguous, so its two ends are enough. */
+/**
+ * Returns the size in block body encoding. A run is contiguous, so only its two ends are needed.
+ */
 function bytesIn(runs: readonly Run[]): number {
   return runs.reduce(
     (sum, { request, from, to }) => sum + request.endOf(to - 1) - request.startOf(from),

@@ -1,14 +1,14 @@
 /**
- * Outcomes of transactions, and the two forms in which a reply contains them: a line of JSON for each
- * transaction, or one range for consecutive transactions with the same outcome. Bare clients read
- * lines; the client library asks for ranges, which take a hundredth of the bytes.
+ * Encodes transaction outcomes in one of two reply formats: one JSON line per transaction, or one
+ * range per run of consecutive transactions with the same outcome. Plain NATS clients read lines.
+ * The client library requests ranges, which are about a hundredth of the size.
  */
 import { type ErrorCode, type RefusalDetails, refusal } from '@cairn/transport';
 import type { DatedPlace } from '../blocks/channel-blocks.ts';
 
 export interface ChannelIdentity {
   readonly channel: string;
-  /** Hex. */
+  /** The channel id in hex. */
   readonly channelId: string;
 }
 
@@ -16,22 +16,22 @@ export interface Refused {
   readonly code: ErrorCode;
   readonly status: number;
   readonly message: string;
-  /** The field `error` of the answer, as JSON. */
+  /** The reply's `error` field, serialized as JSON. */
   readonly error: string;
 }
 
-/** Where a transaction stands, or why it is refused. */
+/** A transaction's position in the chain, or the reason why it was rejected. */
 export type Verdict =
   | { readonly place: DatedPlace; readonly duplicate: boolean }
   | { readonly refused: Refused };
 
-/** Consecutive transactions of a request, from position `at` on, with the same outcome. */
+/** Consecutive transactions of a request that have the same outcome, starting at position `at`. */
 export interface Part {
   readonly at: number;
   readonly count: number;
-  /** Of committed transactions the place of the first; the others follow it. */
+  /** For committed transactions, this holds the position of the first one. The others follow it. */
   readonly verdict: Verdict;
-  /** Undefined if the bytes of the transaction contain no valid id. */
+  /** Returns a transaction's id, or undefined if its bytes contain no valid id. */
   readonly idAt: (offset: number) => string | undefined;
 }
 
@@ -44,7 +44,10 @@ export function refusedAs(code: ErrorCode, details: RefusalDetails = {}): Refuse
   return { code, status, message: error.message, error: JSON.stringify(error) };
 }
 
-/** One line for each transaction, in frame order, without a line feed at the end. `isDated`: with the times of blocks. */
+/**
+ * Returns one line per transaction, in frame order, with no trailing newline. Block timestamps are
+ * included if `isDated` is true.
+ */
 export function linesOf(
   { channel, channelId }: ChannelIdentity,
   parts: readonly Part[],
@@ -76,7 +79,7 @@ function placeText({ block, index, blockHash, timestampMs }: DatedPlace, offset 
   return `"block":${block},"index":${index + offset},"blockHash":"${blockHash}"${time}`;
 }
 
-/** A `RangesReply`. */
+/** Returns a serialized `RangesReply`. */
 export function rangesOf({ channel, channelId }: ChannelIdentity, parts: readonly Part[]): string {
   const ranges: string[] = [];
   for (let from = 0; from < parts.length; ) {
@@ -90,7 +93,10 @@ export function rangesOf({ channel, channelId }: ChannelIdentity, parts: readonl
   return `{"status":200,"channel":"${channel}","channelId":"${channelId}","ranges":[${ranges.join()}]}`;
 }
 
-/** Whether the outcome of `next` continues that of the `count` transactions from `first` on. */
+/**
+ * Returns whether `next` extends the range of `count` transactions that starts with the first
+ * argument.
+ */
 function continues({ verdict: before, idAt }: Part, count: number, next: Part): boolean {
   const { verdict } = next;
   if ('refused' in verdict) {

@@ -1,9 +1,10 @@
 /**
- * One request of a client: a frame of transactions, or a single one, and its one reply.
+ * One client request, containing a single transaction or a frame of them, and its reply.
  *
- * Each transaction ends exactly once, with a receipt or a refusal, and the reply follows the last one.
- * Most transactions are new and commit with their neighbours in one block, so no object is created for a
- * single one. A `Waiter` exists only for a transaction that depends on another request or on another leader.
+ * Each transaction completes exactly once, with a receipt or a rejection, and the reply is sent
+ * after the last one completes. Most transactions are new and commit in the same block as their
+ * neighbors, so no object is allocated per transaction. A `Waiter` exists only for a transaction
+ * that depends on another request or another leader.
  */
 import { concatBytes, readAscii, TRANSACTION_PREFIX_BYTES } from '@cairn/ledger';
 import type { Index, Term } from '@cairn/raft';
@@ -13,69 +14,84 @@ import type { LeafMark } from '../blocks/leaf-mark.ts';
 import { assert } from '../errors.ts';
 import type { Part, Verdict } from './reply-writer.ts';
 
-/** Consecutive transactions in body form. */
+/** Consecutive transactions in block body encoding. */
 export interface SubmittedFrame {
   readonly bytes: Uint8Array;
   /** The start of each transaction (at its length prefix), then the end of the last one. */
   readonly bounds: Uint32Array;
   /**
-   * Of a single transaction: whether its client chose the id, so that an earlier request may have
-   * had it, or this orderer made one. Undefined for a batch.
+   * For a single transaction, whether the client chose the id (so an earlier request may have used
+   * it) or this orderer generated it. Undefined for a batch.
    */
   readonly id?: 'chosen' | 'made';
-  /** Of a repeated request: its first attempt was sent within so many milliseconds. */
+  /** For a retry, the maximum number of milliseconds since the first attempt was sent. */
   readonly sentWithinMs?: number | undefined;
 }
 
 /** Receives the outcomes of all transactions, in frame order. */
 export type ReplyToRequest = (parts: readonly Part[]) => void;
 
-/** A transaction of a request; without `id` if its bytes contain no valid one. */
+/** Refers to one transaction of a request. `id` is absent if its bytes contain no valid id. */
 export interface TransactionRef {
   readonly request: SubmitRequest;
   readonly position: number;
   readonly id?: string;
 }
 
-/** A transaction that waits for the one that already has its id. */
+/** A transaction that is waiting for the outcome of another transaction with the same id. */
 export interface Waiter extends Required<TransactionRef> {
-  /** True if the id was known on arrival: this request waits for a transaction of another one. */
+  /** True if the id was already known on arrival, so the transaction came from another request. */
   readonly isDuplicate: boolean;
-  /** Of its own bytes. Others may commit under the same id: then the answer is 409. */
+  /**
+   * Identifies this transaction's bytes. If different bytes commit under the same id, the answer is
+   * 409.
+   */
   readonly leafMark: LeafMark;
-  /** The entry that may commit the id; null while this leader's queue or own proposal has it. */
+  /**
+   * The log entry that may commit the id, or null while the id is in this leader's queue or
+   * proposals.
+   */
   at: { readonly index: Index; readonly term: Term } | null;
 }
 
-/** States of a transaction: in the queue or a proposed block, a `Waiter`, refused until that is proved, answered. */
+/**
+ * Transaction states. OPEN: queued or proposed. WAITING: tracked by a `Waiter`. REJECTED: awaiting
+ * a quorum check. ENDED: answered.
+ */
 const OPEN = 0;
-const APART = 1;
-const REFUSED = 2;
+const WAITING = 1;
+const REJECTED = 2;
 const ENDED = 3;
 
-/** A frame with less than this share (1/n) queued is copied, so that a few transactions do not keep it in memory. */
+/**
+ * If less than 1/FRAME_SHARE of a frame is queued, that part is copied so that a few transactions
+ * do not keep the whole frame in memory.
+ */
 const FRAME_SHARE = 4;
 
 export class SubmitRequest {
   readonly user: string;
   readonly receivedAtMs: number;
   readonly deadlineAtMs: number;
-  /** Those of its transactions that wait for others. */
+  /** This request's transactions that are waiting for other transactions. */
   readonly apart: Waiter[] = [];
-  /** For each transaction whether its signature is valid; undefined: not verified. */
+  /** Whether each transaction's signature is valid, or undefined if it has not been verified. */
   readonly authentic: (boolean | undefined)[] = [];
-  /** Its number in the queue, and how many of its transactions are there. Only the queue changes them. */
+  /**
+   * The request's number in the queue, and its count of queued transactions. Only the queue changes
+   * these.
+   */
   number = 0;
   queued = 0;
   readonly #states: Uint8Array;
   readonly #parts: Part[] = [];
   readonly #reply: ReplyToRequest;
   readonly #idOrigin: SubmittedFrame['id'];
-  /** In the channel's time. */
+  /** When the first attempt was sent, in channel time. */
   readonly #firstSentAtMs: number;
   #bytes: Uint8Array;
   #bounds: Uint32Array;
-  /** Number of transactions that still may be ordered for this request. */
+  /** Number of transactions that may still be ordered for this request. */
   #openCount: number;
   #unanswered: number;
 
@@ -101,8 +117,8 @@ export class SubmitRequest {
   }
 
   /**
-   * Requests for `countMax` transactions each, in the same order; this one is answered once they have
-   * ended. Call this before anything else.
+   * Splits the request into requests of at most `countMax` transactions, preserving order. This
+   * request is answered once all of them complete. Call this before any other method.
    */
   inParts(countMax: number): readonly SubmitRequest[] {
     if (this.count <= countMax) return [this];
@@ -131,17 +147,20 @@ export class SubmitRequest {
     return this.#openCount > 0;
   }
 
-  /** The id that its client chose for a single transaction; undefined for a batch. */
+  /** The id of a single transaction if the client chose it, and undefined otherwise. */
   get chosenId(): string | undefined {
     return this.#idOrigin === 'chosen' ? this.idOf(0) : undefined;
   }
 
-  /** Whether no earlier request can have the ids of this one. */
+  /** Whether this orderer generated the id, so that no earlier request can have used it. */
   get hasNewId(): boolean {
     return this.#idOrigin === 'made';
   }
 
-  /** A transaction in a block of this time is then a duplicate, and not an earlier attempt. */
+  /**
+   * Returns whether the first attempt was sent after a block's timestamp. If so, a transaction in
+   * that block is a duplicate rather than an earlier attempt of this request.
+   */
   isFirstSentAfter(timestampMs: number): boolean {
     return timestampMs < this.#firstSentAtMs;
   }
@@ -151,10 +170,10 @@ export class SubmitRequest {
   }
 
   isOpen(position: number): boolean {
-    return this.#states[position]! < REFUSED;
+    return this.#states[position]! < REJECTED;
   }
 
-  // Positions in the frame. Only for a transaction that was checked and does not wait for another one.
+  // Offsets in the frame. These are valid only for well-formed transactions that are not waiters.
 
   get bytes(): Uint8Array {
     return this.#bytes;
@@ -168,7 +187,7 @@ export class SubmitRequest {
     return this.#bounds[position + 1]!;
   }
 
-  /** Start of the encoded transaction, behind its length and 0x00. */
+  /** Returns the start of the encoded transaction, after its length prefix and the 0x00 byte. */
   transactionStartOf(position: number): number {
     return this.startOf(position) + TRANSACTION_PREFIX_BYTES;
   }
@@ -177,7 +196,7 @@ export class SubmitRequest {
     return this.endOf(position) - this.startOf(position);
   }
 
-  /** Start of the id, which follows version, flags and its own length. */
+  /** Returns the start of the id, which follows the version, flags and id length bytes. */
   idStartOf(position: number): number {
     return this.transactionStartOf(position) + 3;
   }
@@ -194,21 +213,23 @@ export class SubmitRequest {
     return { request: this, position, id: this.idOf(position) };
   }
 
-  // How transactions end.
+  // Completion.
 
   standsApart(waiter: Waiter): void {
-    this.#states[waiter.position] = APART;
+    this.#states[waiter.position] = WAITING;
     this.apart.push(waiter);
   }
 
-  /** The transaction is not ordered for this request; `end` follows with the exact answer. */
+  /**
+   * Marks a transaction as not ordered for this request. `end` must follow with the final answer.
+   */
   refused(position: number): void {
     assert(this.isOpen(position), 'a transaction is refused once');
-    this.#states[position] = REFUSED;
+    this.#states[position] = REJECTED;
     this.#openCount -= 1;
   }
 
-  /** `id` is undefined if the bytes of the transaction contain no valid one. */
+  /** Answers one transaction. `id` is undefined if its bytes contain no valid id. */
   end(position: number, id: string | undefined, verdict: Verdict): void {
     if (this.#states[position] === ENDED) return;
     if (this.isOpen(position)) this.#openCount -= 1;
@@ -216,7 +237,10 @@ export class SubmitRequest {
     this.#answered({ at: position, count: 1, verdict, idAt: () => id });
   }
 
-  /** Transactions [from, to), which were proposed together, are committed from this place on. */
+  /**
+   * Answers transactions [from, to), which were proposed together and committed starting at
+   * `place`.
+   */
   endCommitted(from: number, to: number, place: DatedPlace): void {
     for (let at = from; at < to; at++) {
       assert(this.#states[at] === OPEN, 'what commits in its proposal was open until now');
@@ -238,7 +262,10 @@ export class SubmitRequest {
     if (this.#unanswered === 0) this.#reply(this.#parts.sort((one, other) => one.at - other.at));
   }
 
-  /** Call this after admission: copies the queued transactions if they are a small part of the frame. */
+  /**
+   * Copies the queued transactions if they are a small part of the frame. Call this after
+   * admission.
+   */
   keepOnlyQueued(): void {
     const { count } = this;
     const isQueued = (at: number): boolean => this.#states[at] === OPEN;

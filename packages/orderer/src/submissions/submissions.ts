@@ -1,34 +1,34 @@
 /**
- * Submissions to a leader: admission, the queue, and the clients that wait for an outcome.
+ * Handles submissions on the leader: admission, the queue, and clients waiting for an outcome.
  *
- * Exactly once: an id is looked up in the queue, the tail, the recent blocks and the
- * transaction index, in that order. An id that is found is never ordered again: its request waits in
- * `waiters.ts`, by id, until the id ends.
+ * To order each id exactly once, the leader looks it up in the queue, the log's tail, the recent
+ * blocks and the id index, in that order. An id that is found is never ordered again. Instead, the
+ * request waits in `waiters.ts` for the outcome of the existing transaction.
  *
- * The states of a transaction, what ends them, and where. A client that chose the id itself gets a refusal
- * only if no other attempt with this id can still be ordered, and otherwise 504 OUTCOME_UNKNOWN with the
- * refusal as `cause`: see `outcomes.ts`.
+ * The table shows each state of a transaction and the events that end it. A client that chose its
+ * own id gets a rejection only if no other attempt with that id can still be ordered. Otherwise, it
+ * gets 504 OUTCOME_UNKNOWN with the rejection as the `cause` (see `outcomes.ts`).
  *
- *   state      | what happens                              | outcome                 | function
- *   ---------- | ----------------------------------------- | ----------------------- | -----------------
- *   unverified | its signature is not verified in time     | the refusal             | #refuseUnverified
- *   new        | a committed block has its id              | 200 or 409              | #joinExisting
- *   new        | the record of its id is damaged           | DATA_DAMAGED            | #joinExisting
- *   new        | its id is queued or proposed              | waits                   | #joinExisting
- *   new        | the same, but too many wait for others    | 504 OUTCOME_UNKNOWN     | #joinExisting
- *   new        | the leader does not take it               | the refusal             | #refusalAt
- *   queued     | its deadline passes                       | 504 DEADLINE_PASSED     | stillDue, sweep
- *   queued     | the same, but others wait for the same id | 504 OUTCOME_UNKNOWN     | Deadlines.end
- *   queued     | new settings of the channel forbid it     | the refusal             | stillDue
- *   queued     | leadership is lost, or the orderer stops  | 503, never in a block   | lostLeadership
- *   proposed   | its entry commits in its term             | 200                     | #endProposal
- *   proposed   | leadership is lost                        | waits: a truncation     | Waiters.takeOver
- *              |                                           | proves nothing          |
- *   waits      | a block with its id commits               | 200 or 409              | Waiters.committed
- *   waits      | another entry commits in its place, and   | 503 NOT_LEADER          | Waiters.committed
- *              | its id is nowhere else                    |                         |
- *   proposed   | its deadline passes                       | 504 OUTCOME_UNKNOWN     | Deadlines.end
- *   or waits   | the orderer stops, or its disk stalls     | 504 OUTCOME_UNKNOWN     | endAll
+ *   state      | event                                     | outcome               | function
+ *   ---------- | ----------------------------------------- | --------------------- | -----------------
+ *   unverified | its signature is not verified in time     | rejected              | #refuseUnverified
+ *   new        | its id is in a committed block            | 200 or 409            | #joinExisting
+ *   new        | the record of its id is damaged           | DATA_DAMAGED          | #joinExisting
+ *   new        | its id is queued or proposed              | waiting               | #joinExisting
+ *   new        | same, but there are too many waiters      | 504 OUTCOME_UNKNOWN   | #joinExisting
+ *   new        | the leader does not admit it              | rejected              | #refusalAt
+ *   queued     | its deadline passes                       | 504 DEADLINE_PASSED   | stillDue, sweep
+ *   queued     | same, but others wait for the same id     | 504 OUTCOME_UNKNOWN   | Deadlines.end
+ *   queued     | new channel settings forbid it            | rejected              | stillDue
+ *   queued     | leadership is lost, or the orderer stops  | 503, never in a block | lostLeadership
+ *   proposed   | its entry commits in its term             | 200                   | #endProposal
+ *   proposed   | leadership is lost                        | waiting, even if the  | Waiters.takeOver
+ *              |                                           | entry is truncated    |
+ *   waiting    | a block with its id commits               | 200 or 409            | Waiters.committed
+ *   waiting    | another entry commits at its index, and   | 503 NOT_LEADER        | Waiters.committed
+ *              | its id is nowhere else                    |                       |
+ *   proposed   | its deadline passes                       | 504 OUTCOME_UNKNOWN   | Deadlines.end
+ *   or waiting | the orderer stops, or its disk stalls     | 504 OUTCOME_UNKNOWN   | endAll
  */
 import type { Block, WriteRules } from '@cairn/ledger';
 import type { Index, Term } from '@cairn/raft';
@@ -45,7 +45,7 @@ import type { SubmitRequest, Waiter } from './request.ts';
 import { UnverifiedRequests } from './unverified.ts';
 import { type Known, Waiters } from './waiters.ts';
 
-/** Why a channel that has stopped on this orderer takes no transactions. */
+/** The codes with which a channel that has stopped on this orderer rejects transactions. */
 export type StoppedCode = 'CHANNEL_FAILED' | 'CHANNEL_FORKED';
 
 export type SubmissionRefusal =
@@ -60,32 +60,35 @@ interface TransactionRefusal {
   readonly details?: RefusalReason;
 }
 
-/** What submissions ask of this orderer's part in the channel's leadership. */
+/** The subset of `Leadership` that submissions depend on. */
 export interface LeaderView {
   readonly leaderName: string | null;
   /** Whether a majority of the voters, or this leader, has no disk space for new blocks. */
   readonly isGroupOutOfSpace: boolean;
-  /** A leader needs the damaged data, so another one should lead. Rethrows other errors. */
+  /** Records damaged data and requests a leadership transfer. Rethrows any other error. */
   noteDamage(error: unknown): void;
 }
 
 const QUEUED = { kind: 'queued' } as const;
-/** The record that would show whether the id is in the chain is damaged here. */
+/**
+ * The lookup result when the local record that would show whether the id is in the chain is
+ * damaged.
+ */
 const UNREADABLE = { kind: 'unreadable' } as const;
 
 /**
- * Transactions of a request whose signatures are verified together. Few, so that the first are ordered
- * while the others still wait, however busy the processor is.
+ * Number of signatures verified as one batch. Batches are small so that a request's first
+ * transactions are ordered while the rest wait, even when the CPU is busy.
  */
-const VERIFIED_TOGETHER = 64;
+const VERIFY_BATCH_SIZE = 64;
 
-/** Waiters for each transaction that the queue can hold: several attempts of each client. */
+/** Waiters allowed per queue slot, which leaves room for several retries by each client. */
 const WAITERS_FOR_EACH_QUEUED = 4;
 const tooManySigned = {
   message: 'More signed transactions are waiting than the orderers can verify in time.',
   retryAfterMs: 1_000,
 };
-const tooManyWait = { message: 'Too many requests are waiting for this transaction. Retry.' };
+const tooManyWaiters = { message: 'Too many requests are waiting for this transaction. Retry.' };
 
 export class Submissions {
   readonly queue: SubmissionQueue;
@@ -128,10 +131,10 @@ export class Submissions {
     return this.#proposals.bytes;
   }
 
-  /** Admits the request; if the channel names its writers, once their signatures are verified. */
+  /** Admits a request. If the channel restricts its writers, the signatures are verified first. */
   receive(request: SubmitRequest): void {
     if (this.#channel.log.config.policies.writers === undefined) return this.admit(request);
-    for (const part of request.inParts(VERIFIED_TOGETHER)) {
+    for (const part of request.inParts(VERIFY_BATCH_SIZE)) {
       this.#open.add(part);
       const refusal = this.#unverified.add(part);
       if (refusal === null) continue;
@@ -141,30 +144,31 @@ export class Submissions {
     }
   }
 
-  /** Answers what is known or malformed, and refuses the rest. */
+  /** Answers known and malformed transactions as usual, and rejects the rest. */
   #refuseUnverified(request: SubmitRequest, code: SubmissionCode): void {
     const details = code === 'DEADLINE_PASSED' ? undefined : tooManySigned;
-    this.#judge(request, (position) => {
+    this.#triage(request, (position) => {
       const transaction = request.refTo(position);
-      // Another request may still order it.
+      // Another pending request may still order the same id.
       const isUnclear = this.#unverified.has(transaction.id);
       this.outcomes.refuse(transaction, isUnclear ? 'OUTCOME_UNKNOWN' : code, details);
     });
   }
 
-  /** Admits or refuses each transaction of the request, independently of the others. */
+  /** Admits or rejects each transaction of the request independently. */
   admit(request: SubmitRequest): void {
     this.#open.add(request);
     const rules = this.#channel.log.config;
-    this.#judge(request, (position) => this.#enqueue(request, position, rules));
+    this.#triage(request, (position) => this.#enqueue(request, position, rules));
     request.keepOnlyQueued();
   }
 
   /**
-   * Refuses what is malformed, lets wait what is known, and gives the rest to `take`. The channel's rules are not checked
-   * for a repeated transaction, which may have been admitted under other ones.
+   * Rejects malformed transactions, attaches duplicates to their originals, and passes the rest to
+   * `take`. Duplicates are not checked against the channel's rules, because the original may have
+   * been admitted under different rules.
    */
-  #judge(request: SubmitRequest, take: (position: number) => void): void {
+  #triage(request: SubmitRequest, take: (position: number) => void): void {
     for (let position = 0; position < request.count; position++) {
       const problem = faultIn(request, position);
       if (problem !== null)
@@ -181,8 +185,9 @@ export class Submissions {
   }
 
   /**
-   * Why this leader does not take a new transaction; null if it does. Nobody judges the blocks of other
-   * leaders by this list, so every release may add to it. Rules for blocks are in the ledger.
+   * Returns why this leader does not admit a new transaction, or null if it does. These checks are
+   * never applied to other leaders' blocks, so any release may add to them. The validity rules for
+   * blocks are in the ledger package.
    */
   #refusalAt(
     request: SubmitRequest,
@@ -202,7 +207,7 @@ export class Submissions {
     return this.#find(request.bytes, request.idStartOf(position), request.idLengthOf(position));
   }
 
-  /** Looks in queue, tail, recent blocks and index for the id at [start, start + length) of `bytes`. */
+  /** Looks up the id at [start, start + length) in the queue, tail, recent blocks and id index. */
   #find(bytes: Uint8Array, start: number, length: number): Known | null {
     if (this.queue.find(bytes, start, length) !== null) return QUEUED;
     try {
@@ -213,7 +218,10 @@ export class Submissions {
     }
   }
 
-  /** True if the id is known: the request then waits for that transaction, or ends at once. */
+  /**
+   * Returns true if the id is already known. The transaction then either waits for the existing one
+   * or is answered immediately.
+   */
   #joinExisting(request: SubmitRequest, position: number): boolean {
     const found = this.#findIdOf(request, position);
     if (found === null) return false;
@@ -229,11 +237,14 @@ export class Submissions {
     const waiter: Waiter = { ...transaction, leafMark, isDuplicate: true, at };
     if (found.kind === 'committed') this.outcomes.endWithPlace(waiter, found, found.leafMark);
     else if (this.#waiters.takePlace(request.user)) this.#waiters.add(waiter);
-    else this.outcomes.refuse(waiter, 'OUTCOME_UNKNOWN', tooManyWait);
+    else this.outcomes.refuse(waiter, 'OUTCOME_UNKNOWN', tooManyWaiters);
     return true;
   }
 
-  /** Refuses what is late by now, or breaks a rule that came after admission. */
+  /**
+   * Rejects transactions that have expired or violate a rule added since admission, and returns the
+   * rest.
+   */
   stillDue(runs: readonly Run[], nowMs: number): Run[] {
     const { log, authors } = this.#channel;
     const rules = log.config;
@@ -251,7 +262,7 @@ export class Submissions {
     return due;
   }
 
-  /** Refuses transactions that have left the queue, and every request that joined them. */
+  /** Rejects dequeued transactions, along with all duplicates that were waiting for them. */
   #refuseQueued({ request, from, to }: Run, codeOf: (position: number) => SubmissionCode): void {
     for (let position = from; position < to; position++) {
       const transaction = request.refTo(position);
@@ -265,7 +276,7 @@ export class Submissions {
     this.#proposals.add(proposal);
   }
 
-  /** An entry is committed and on this disk; `block` is null for a no-op. */
+  /** Called when an entry is committed and on the local disk. `block` is null for a no-op. */
   committed(index: Index, term: Term, block: Block | null, nowMs: number): void {
     const proposal = this.#proposals.take(index);
     if (proposal?.term === term) this.#endProposal(proposal, nowMs);
@@ -290,7 +301,10 @@ export class Submissions {
     this.#forgetIfEnded(request);
   }
 
-  /** Queued transactions were never in a block and are refused; proposed ones may still commit. */
+  /**
+   * Rejects queued transactions, which were never in a block. Proposed ones keep waiting, because
+   * they may still commit.
+   */
   lostLeadership(code: 'NOT_LEADER' | 'STOPPING' | StoppedCode): void {
     this.#channel.leaderProof.giveUp();
     for (const request of this.#unverified.takeAll()) this.outcomes.refuseWhole(request, code);
@@ -301,10 +315,10 @@ export class Submissions {
   /** Ends the requests whose deadline has passed. Called at every tick. */
   sweep(nowMs: number): void {
     for (const late of this.#unverified.takeLate(nowMs)) this.#refuseUnverified(...late);
-    // Transactions may have left the queue without a block.
+    // The queue may have room again even though no block was committed.
     this.#unverified.advance();
     let swept = false;
-    // A sweep ends no request that is still awaited, so one lookup for each id is enough.
+    // A sweep never ends a request that is still awaited, so one lookup per id is enough.
     const abandoned = new Map<string, boolean>();
     for (const request of this.#open) {
       if (request.isAwaited(nowMs)) continue;
@@ -318,12 +332,15 @@ export class Submissions {
     if (swept) this.#deadlines.removeAbandoned();
   }
 
-  /** Answers every open request, because this orderer will not learn the outcome: it stops, or its disk stalls. */
+  /**
+   * Answers every open request. Called when this orderer will not learn their outcomes because it
+   * is stopping or its disk has stalled.
+   */
   endAll(code: 'NOT_LEADER' | 'STOPPING' | StoppedCode): void {
     this.lostLeadership(code);
     for (const request of this.#open) {
       for (const waiter of request.apart) this.outcomes.refuse(waiter, 'OUTCOME_UNKNOWN');
-      // An error may have interrupted its admission: the rest of it was neither queued nor does it wait.
+      // An error may have interrupted admission, leaving transactions neither queued nor waiting.
       if (request.open) this.outcomes.refuseWhole(request, 'OUTCOME_UNKNOWN');
     }
     this.#open.clear();

@@ -1,11 +1,15 @@
 /**
- * Requests whose authors are not verified yet, on the leader of a channel that names its writers.
+ * Holds requests that await signature verification, on the leader of a channel that restricts its
+ * writers.
  *
- * Only signatures of authors who may write are verified, and only under new ids: all others are refused or
- * answered without that. Requests wait here, where they cost no processor time, until the leader has
- * room for them (`WorkLimit`). Users take turns, so a single transaction never waits behind the
- * thousands of another user. What would wait for longer than its client listens is refused at once.
- * Invariant: a request leaves once, to be admitted or to be ended by the caller.
+ * Only new ids from permitted writers are verified. All other transactions are rejected or answered
+ * without verification. Requests wait here, using no CPU time, until the leader has capacity for
+ * them (`WorkLimit`). Users are served round-robin, so a single transaction never waits behind
+ * thousands from another user. A request that would wait longer than its client does is rejected
+ * immediately.
+ *
+ * Invariant: each request is removed exactly once, and is then either admitted or ended by the
+ * caller.
  */
 import { authorAt, mayWrite, type SignedMessage } from '@cairn/ledger';
 import { Allowance, Lanes } from '@cairn/transport';
@@ -14,8 +18,8 @@ import { faultIn } from './admission.ts';
 import type { SubmitRequest } from './request.ts';
 
 /**
- * With the time for the order, this is what clients wait for an answer. Refusing more would cost more:
- * they send everything again.
+ * Maximum wait for verification. Together with the time to order, this is about as long as clients
+ * wait for a reply. Rejecting sooner would add load, because clients resend the whole request.
  */
 const WAIT_MS_MAX = 1_000;
 
@@ -24,13 +28,13 @@ interface Lane {
   transactions: number;
 }
 
-/** What the requests here depend on in `Submissions`. */
+/** The subset of `Submissions` that unverified requests depend on. */
 export interface Admission {
   /** Whether the id of a transaction is queued or in a block. */
   isKnown(request: SubmitRequest, position: number): boolean;
   /** Number of transactions that are queued or in a proposed block. */
   admitted(): number;
-  /** Called once the signatures of a request are verified, or need not be. */
+  /** Called once a request's signatures are verified, or if they need no verification. */
   admit(request: SubmitRequest): void;
 }
 
@@ -44,7 +48,7 @@ export class UnverifiedRequests {
   #transactionsVerifying = 0;
   readonly #transactions: Allowance;
   readonly #requests = new Set<SubmitRequest>();
-  /** How many of their transactions have an id. */
+  /** Counts the pending transactions for each id. */
   readonly #ids = new Map<string, number>();
   readonly #work = new WorkLimit();
 
@@ -54,7 +58,7 @@ export class UnverifiedRequests {
     this.#transactions = new Allowance(channel.host.limits.queue.transactionsMax);
   }
 
-  /** Returns a refusal if too many are here. */
+  /** Adds a request. Returns a rejection code if too many are pending. */
   add(request: SubmitRequest): 'OVERLOADED' | 'THROTTLED' | null {
     const { user, count } = request;
     const first = this.#firstOfWriter(request);
@@ -64,8 +68,8 @@ export class UnverifiedRequests {
       return null;
     }
     const ahead = this.#waiting.find(user)?.transactions ?? 0;
-    // A repeated one takes the place of the attempt before, whose answer has no reader. One id is enough
-    // to tell: a lookup of each would cost more than the refusal saves.
+    // A retry supersedes the previous attempt, whose client has stopped listening. Only the first
+    // id is checked, because looking up every id would cost more than the rejection saves.
     const isLate =
       !isRepeated &&
       !this.has(request.idOf(first)) &&
@@ -84,7 +88,7 @@ export class UnverifiedRequests {
     return this.#ids.has(id);
   }
 
-  /** Begins with as many requests as there is room for. */
+  /** Starts verifying as many requests as the work limit allows. */
   advance(): void {
     for (const [user, lane] of this.#waiting) {
       const begun = this.#transactionsVerifying + this.#admission.admitted();
@@ -108,7 +112,7 @@ export class UnverifiedRequests {
 
   #verify(request: SubmitRequest): void {
     const { authors } = this.#channel;
-    // Its transactions may have been ordered while it waited, for an earlier attempt of its client.
+    // An earlier attempt by the same client may have been ordered while this request waited.
     const positions = this.#positionsToVerify(request);
     const signed = positions.map(
       (position): SignedMessage =>
@@ -121,9 +125,9 @@ export class UnverifiedRequests {
     this.#transactionsVerifying += signed.length;
     authors.verify(signed, (isValid) => {
       this.#transactionsVerifying -= signed.length;
-      // It may have been removed meanwhile.
+      // The request may have been removed during verification.
       if (this.#requests.has(request)) {
-        this.#left(request);
+        this.#release(request);
         for (const [at, position] of positions.entries()) {
           request.authentic[position] = isValid[at] === true;
         }
@@ -149,7 +153,7 @@ export class UnverifiedRequests {
     return null;
   }
 
-  /** Whether the transaction names an author who may write. */
+  /** Returns whether the transaction's author is a permitted writer. */
   #isOfWriter(request: SubmitRequest, position: number): boolean {
     const { writers } = this.#channel.log.config.policies;
     if (writers === undefined || faultIn(request, position) !== null) return false;
@@ -167,7 +171,7 @@ export class UnverifiedRequests {
     }
   }
 
-  #left(request: SubmitRequest): void {
+  #release(request: SubmitRequest): void {
     this.#transactions.giveBack(request.user, request.count);
     this.#requests.delete(request);
     this.#countIds(request, -1);
@@ -175,7 +179,7 @@ export class UnverifiedRequests {
 
   remove(request: SubmitRequest): boolean {
     if (!this.#requests.has(request)) return false;
-    this.#left(request);
+    this.#release(request);
     const lane = this.#waiting.find(request.user);
     const at = lane?.requests.indexOf(request) ?? -1;
     if (lane === undefined || at < 0) return true;
@@ -184,7 +188,7 @@ export class UnverifiedRequests {
     return true;
   }
 
-  /** Removes and returns the requests that have waited too long, with the refusal of each. */
+  /** Removes and returns the requests that have waited too long, each with its rejection code. */
   takeLate(nowMs: number): readonly (readonly [SubmitRequest, 'OVERLOADED' | 'THROTTLED'])[] {
     const late: [SubmitRequest, 'OVERLOADED' | 'THROTTLED'][] = [];
     for (const [user, lane] of this.#waiting) {
@@ -195,46 +199,54 @@ export class UnverifiedRequests {
       this.#waiting.dropIfEmpty(user);
       for (const request of taken) late.push([request, code]);
     }
-    for (const [request] of late) this.#left(request);
+    for (const [request] of late) this.#release(request);
     return late;
   }
 
   takeAll(): readonly SubmitRequest[] {
     const requests = [...this.#requests];
     this.#waiting.clear();
-    for (const request of requests) this.#left(request);
+    for (const request of requests) this.#release(request);
     return requests;
   }
 }
 
-/** Much longer than an order takes on an idle machine: otherwise the limit itself would slow the channel down. */
-const AIM_MS = 1_500;
-/** The rate is measured over this time at least. */
-const MEASURED_MS = 250;
-/** Several parts of a request, so that leader and followers work at the same time. */
-const LEAST = 256;
+/**
+ * Target duration of the work in progress. It is much longer than ordering takes on an idle
+ * machine, so that the limit itself does not reduce throughput.
+ */
+const TARGET_BACKLOG_MS = 1_500;
+/** Minimum window over which the rate is measured. */
+const RATE_WINDOW_MS = 250;
+/**
+ * The minimum limit. It covers several batches, so that the leader and followers work concurrently.
+ */
+const WORK_LIMIT_MIN = 256;
 
 /**
- * How many signed transactions a leader works on at once: as many as the channel orders in a
- * second and a half, whatever the processors of its members are busy with.
+ * Limits the signed transactions in progress on a leader to the number that the channel orders in
+ * 1.5 seconds. The rate is measured, so it reflects any other load on the members' CPUs.
  *
- * Without this limit a leader would take what its followers need minutes to verify, and the clients
- * would have given up when their transactions are ordered. The work of one moment says nothing of
- * the next one, so the limit begins small whenever there was no work.
+ * Without this limit, a leader could admit more than its followers can verify in minutes, and
+ * clients would time out before their transactions were ordered. An old measurement does not
+ * predict the current rate, so the limit starts small again after every idle period.
  */
 class WorkLimit {
-  /** Transactions that are ordered in a millisecond; null if that is not known yet. */
+  /** Transactions ordered per millisecond, or null if the rate is not known yet. */
   #rate: number | null = null;
   #ordered = 0;
   #sinceMs = 0;
 
-  /** Whether no more may begin while so many transactions are worked on. */
+  /** Returns whether this many transactions in progress reaches the limit. */
   isReachedBy(transactions: number, nowMs: number): boolean {
     if (transactions === 0) this.#measureFrom(nowMs, null);
-    return transactions >= Math.max(LEAST, (this.#rate ?? 0) * AIM_MS);
+    return transactions >= Math.max(WORK_LIMIT_MIN, (this.#rate ?? 0) * TARGET_BACKLOG_MS);
   }
 
-  /** How long so many transactions take; 0 if that is not known yet. */
+  /**
+   * Estimates how long this many transactions take to order. Returns 0 if the rate is not known
+   * yet.
+   */
   durationMsOf(transactions: number): number {
     return this.#rate === null ? 0 : transactions / this.#rate;
   }
@@ -242,7 +254,7 @@ class WorkLimit {
   ordered(transactions: number, nowMs: number): void {
     this.#ordered += transactions;
     const tookMs = nowMs - this.#sinceMs;
-    if (tookMs >= MEASURED_MS) this.#measureFrom(nowMs, this.#ordered / tookMs);
+    if (tookMs >= RATE_WINDOW_MS) this.#measureFrom(nowMs, this.#ordered / tookMs);
   }
 
   #measureFrom(nowMs: number, rate: number | null): void {

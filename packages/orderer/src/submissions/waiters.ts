@@ -1,9 +1,9 @@
 /**
- * Requests that wait for a transaction which another request, or another leader, has submitted under the
- * same id. Each waits until the id ends.
+ * Tracks requests that wait for the outcome of a transaction with the same id, which another
+ * request submitted or another leader will decide.
  *
- * Invariant: the memory is bounded. Waiters do not count in the queue, and thousands of requests may name
- * the same id, so users share a number of them.
+ * Invariant: memory use is bounded. Waiters do not count towards the queue limit, and thousands of
+ * requests may use the same id, so all users share a fixed number of waiter slots.
  */
 import { type Block, type Crypto, idAt, idsOf, utf8 } from '@cairn/ledger';
 import type { Index, Term } from '@cairn/raft';
@@ -15,24 +15,24 @@ import type { Outcomes } from './outcomes.ts';
 import type { Proposal } from './proposals.ts';
 import type { SubmitRequest, Waiter } from './request.ts';
 
-/** Where an id is. */
+/** The location of a known id. */
 export type Known = Found | { readonly kind: 'queued' };
 
 export interface WaitersNeeds {
   readonly crypto: Crypto;
   readonly outcomes: Outcomes;
-  /** Null if the id is neither queued nor in a block. */
+  /** Looks up an id. Returns null if it is neither queued nor in a block. */
   find(id: Uint8Array): Known | null;
-  /** Called when a waiter of the request has ended with a committed block. */
+  /** Called when a committed block completes one of the request's waiters. */
   answered(request: SubmitRequest, nowMs: number): void;
 }
 
 export class Waiters {
   readonly #countMax: number;
   readonly #needs: WaitersNeeds;
-  /** By the id that they wait for. Those that have ended stay until the next sweep. */
+  /** Waiters by id. Completed waiters remain until the next sweep. */
   readonly #byId = new Map<string, Waiter[]>();
-  /** Those that were open at the last sweep, and all that were added since. */
+  /** Counts the waiters that were open at the last sweep, plus all that were added since. */
   #shares: Allowance;
 
   constructor(countMax: number, needs: WaitersNeeds) {
@@ -41,7 +41,7 @@ export class Waiters {
     this.#shares = new Allowance(countMax);
   }
 
-  /** Takes a place for another waiter of the user; false if there is none. */
+  /** Reserves a waiter slot for the user. Returns false if none is available. */
   takePlace(user: string): boolean {
     return this.#shares.take(user);
   }
@@ -51,13 +51,16 @@ export class Waiters {
     getOrMake(this.#byId, waiter.id, (): Waiter[] => []).push(waiter);
   }
 
-  /** Open ones for the transaction that this leader has queued or proposed under the id. */
+  /** Returns the open waiters for an id that this leader has queued or proposed. */
   joined(id: string): readonly Waiter[] {
     if (this.#byId.size === 0) return [];
     return (this.#byId.get(id) ?? []).filter((waiter) => waiter.at === null && isOpen(waiter));
   }
 
-  /** This leader no longer decides what becomes of the block: all wait for its entry, or another one. */
+  /**
+   * Called when this leader loses control of a proposed block. Its transactions become waiters
+   * until that entry, or another one at the same index, commits.
+   */
   takeOver({ index, term, block, runs }: Proposal): void {
     const at = { index, term };
     let inBlock = 0;
@@ -72,7 +75,7 @@ export class Waiters {
     }
   }
 
-  /** Ends those whose id is in the block, and those whose entry this one has replaced. */
+  /** Completes the waiters whose id is in the block and those whose entry it has replaced. */
   committed(index: Index, term: Term, block: Block | null, nowMs: number): void {
     if (this.#byId.size === 0) return;
     const { crypto, outcomes, answered } = this.#needs;
@@ -84,7 +87,7 @@ export class Waiters {
         answered(waiter.request, nowMs);
       }
     }
-    for (const waiter of this.#replacedBy(index, term)) this.#placeTaken(waiter);
+    for (const waiter of this.#replacedBy(index, term)) this.#handleReplacedEntry(waiter);
   }
 
   #take(id: string): readonly Waiter[] {
@@ -94,7 +97,7 @@ export class Waiters {
     return waiters.filter(isOpen);
   }
 
-  /** Those whose entry was replaced by the one of this term at its index. */
+  /** Returns the waiters whose entry at `index` was replaced by an entry from `term`. */
   #replacedBy(index: Index, term: Term): readonly Waiter[] {
     const replaced: Waiter[] = [];
     for (const waiters of this.#byId.values()) {
@@ -105,8 +108,8 @@ export class Waiters {
     return replaced;
   }
 
-  /** The id may be in another place by now, because the client may have submitted it again. */
-  #placeTaken(waiter: Waiter): void {
+  /** Looks the id up again, because the client may have resubmitted it in the meantime. */
+  #handleReplacedEntry(waiter: Waiter): void {
     const { outcomes, find } = this.#needs;
     const found = find(utf8(waiter.id));
     if (found === null) {
@@ -118,7 +121,7 @@ export class Waiters {
     else outcomes.endWithPlace(waiter, found, found.leafMark);
   }
 
-  /** Forgets those that have ended. */
+  /** Drops completed waiters. */
   sweep(): void {
     this.#shares = new Allowance(this.#countMax);
     for (const [id, waiters] of this.#byId) {

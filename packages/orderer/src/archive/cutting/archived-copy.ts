@@ -1,46 +1,49 @@
-/** What one archive has of one channel, as this orderer has seen it since it started. */
+/** The state of one channel in one archive, as observed since this orderer started. */
 import type { Trouble } from '@cairn/platform';
 
-/** A block that the archive has not given back. Nothing is deleted until it does. */
+/** A block that the archive failed to return. Nothing is pruned until the archive returns it. */
 export interface Doubt {
   readonly block: number;
-  /** Null after a start of this orderer, until it was looked for again. */
+  /** The cause, or null after a restart until the block has been checked again. */
   readonly why: Trouble | null;
-  /** Whether no other archive and no member has it either. */
+  /** Whether every other archive and member lacks the block too. */
   readonly isLost: boolean;
 }
 
 export class ArchivedCopy {
   readonly address: string;
-  /** Blocks that its newest checkpoint covers. */
+  /** Number of blocks that the archive's latest checkpoint covers. */
   height = 0;
-  /** Blocks that its checkpoints have covered for `durableAfterMs`. */
+  /** Number of blocks that the archive's checkpoints have covered for at least `durableAfterMs`. */
   durable = 0;
   doubt: Doubt | null = null;
-  /** Why its checkpoint cannot be read, although the archive answers. */
+  /** Why the checkpoint cannot be read even though the archive responds. */
   unreadable: Trouble | null = null;
-  /** Whether it finds files with a query string: otherwise a cache can answer for it. */
+  /** Whether the archive accepts a query string. If it does not, caches cannot be bypassed. */
   isAskable = true;
-  /** Until then, it is not asked again for what it did not give. */
+  /** A failed read is not retried before this time. */
   restsUntilMs = Number.NEGATIVE_INFINITY;
-  /** A block that a reader did not find there: it is looked for at the next visit. */
+  /** A block that a reader could not find in the archive. It is checked on the next visit. */
   missed: number | null = null;
-  /** Whether its checkpoint is one of another history. */
+  /** Whether the archive's checkpoint belongs to a different history. */
   isOther = false;
-  /** When its checkpoint and one of its blocks are read again. */
+  /** When the checkpoint and one block are next read. */
   visitAtMs = Number.NEGATIVE_INFINITY;
-  /** When its checkpoint was read. */
+  /** When the checkpoint was last read. */
   lookedAtMs = Number.NEGATIVE_INFINITY;
   readonly #durableAfterMs: number;
   #seen: { readonly height: number; readonly atMs: number } | null = null;
 
-  /** `durableAfterMs`: a mount shows files that it has not stored yet, and can lose them for so long. */
+  /**
+   * `durableAfterMs` is how long a mounted file system may show files that it has not persisted and
+   * could lose.
+   */
   constructor(address: string, durableAfterMs: number) {
     this.address = address;
     this.#durableAfterMs = durableAfterMs;
   }
 
-  /** Its checkpoint was read. */
+  /** Records the height from a checkpoint that was just read. */
   saw(height: number, nowMs: number): void {
     this.height = height;
     this.lookedAtMs = nowMs;

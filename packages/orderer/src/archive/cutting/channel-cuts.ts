@@ -1,15 +1,17 @@
 /**
- * Which blocks of one channel may leave this disk, and why they do not.
+ * Decides when a channel's blocks may be pruned, and reports why they are not.
  *
- * The next 256 blocks leave if all of this is so:
- *   - the voters have certified them, the index has their ids, and the stored hashes of the tree agree with its roots;
- *   - they are older than `keepMs` by the time of the channel, and 256 newer ones stay;
- *   - a checkpoint in each archive has covered them for an hour;
- *   - every archive gives each of their bytes back now, which no cache on the way can do in its place;
- *   - no archive lacks any block that this orderer has looked for, also before its last start.
+ * The next 256 blocks are pruned when all of these conditions hold:
+ * - The voters have certified the blocks, their ids are in the id index, and the stored tree hashes
+ *   match their roots.
+ * - The blocks are older than `keepMs` in channel time, and 256 newer blocks remain.
+ * - A checkpoint in every archive has covered the blocks for an hour.
+ * - Every archive has just returned every byte of the blocks, in a read that bypassed caches.
+ * - No archive is missing a block that this orderer has checked, even before its last restart.
  *
- * Once an hour this orderer reads one of the blocks that have left, drawn at random, from each archive, and at once
- * one that a reader has looked for in vain. How far an archive has come is read each minute if it can have more.
+ * Once an hour, this orderer reads one randomly chosen pruned block from each archive. A block that
+ * a reader failed to find is checked immediately. An archive's checkpoint is read every minute
+ * while the archive could have advanced.
  */
 import {
   type Checkpoint,
@@ -34,27 +36,27 @@ export interface ChannelCutsNeeds extends ReadBackNeeds {
   readonly random: Random;
   readonly settings: CutSettings;
   readonly logger: Logger;
-  /** Why the archive could not be read lately; null if it could. */
+  /** Returns why the archive was recently unreachable, or null if it was reachable. */
   whyAway(address: string): Trouble | null;
-  /** When it answered last, to any channel. */
+  /** Returns when the archive last responded, for any channel. */
   heardAtMs(address: string): number;
   unanswered(address: string, why: Trouble): void;
-  /** Blocks with so many bytes have left this disk, which may leave it since this time. */
+  /** Reports that `bytes` of blocks were pruned, which had been eligible since `sinceMs`. */
   left(sinceMs: number, bytes: number): void;
 }
 
-/** Why blocks stay here that may leave. */
-interface Hindrance {
+/** The reason why eligible blocks are not being pruned. */
+interface PruneBlocker {
   readonly message: string;
-  /** A clause out of few, without names: for a label. */
+  /** One of a few fixed phrases, without names, for use as a metric label. */
   readonly clause: string;
 }
 
-/** Calls `done` once, if its channel stays open and no error ends it. */
+/** One unit of pruning work. It calls `done` once, unless the channel closes or fails first. */
 export type Step = (done: () => void) => void;
 
 export const HOUR_MS = 3_600_000;
-/** Until an archive may have more, or a block that it did not have, and until a cut that failed is tried again. */
+/** Retry interval for reading a checkpoint, checking a missing block, and a failed prune. */
 const TRY_AGAIN_MS = 60_000;
 const CHECKPOINT_BYTES_MAX = 64 * 1024;
 
@@ -63,11 +65,11 @@ export class ChannelCuts {
   readonly #channel: Channel;
   readonly #store: ChannelStore;
   readonly #copies: readonly ArchivedCopy[];
-  /** Time of the last block of the next cut. */
+  /** The timestamp of the last block in the next batch to prune. */
   #newestOfNext: { readonly kept: number; readonly timestampMs: number } | null = null;
-  #cutAtMs = Number.NEGATIVE_INFINITY;
-  #tellAtMs = Number.NEGATIVE_INFINITY;
-  #waits: (Hindrance & { readonly sinceMs: number }) | null = null;
+  #nextPruneAtMs = Number.NEGATIVE_INFINITY;
+  #nextLogAtMs = Number.NEGATIVE_INFINITY;
+  #blocked: (PruneBlocker & { readonly sinceMs: number }) | null = null;
 
   constructor(needs: ChannelCutsNeeds, channel: Channel, store: ChannelStore) {
     this.#needs = needs;
@@ -84,38 +86,40 @@ export class ChannelCuts {
     return this.#store.kept;
   }
 
-  /** Blocks that every archive covers; undefined until this orderer has seen each of them. */
+  /**
+   * Number of blocks that all archives cover, or undefined until every archive has been checked.
+   */
   get archivedHeight(): number | undefined {
     const isSeen = this.#copies.every(({ lookedAtMs }) => Number.isFinite(lookedAtMs));
-    // After a recovery, an archive can have more than the channel.
+    // After a recovery, an archive can have more blocks than the channel.
     const blocks = this.#store.tree.committed + 1;
     const heights = this.#copies.map(({ height }) => Math.min(height, completeIn(blocks)));
     return isSeen ? Math.min(...heights) : undefined;
   }
 
-  /** Why blocks stay here that are old enough to leave. */
+  /** Why blocks that are old enough are not being pruned. */
   get staying(): string | undefined {
-    return this.#waits?.message;
+    return this.#blocked?.message;
   }
 
-  /** The kind of that reason; empty while all leave. */
+  /** The metric label for that reason, or the empty string if pruning is not blocked. */
   get stayingClause(): string {
-    return this.#waits?.clause ?? '';
+    return this.#blocked?.clause ?? '';
   }
 
-  /** For how long they have stayed; 0 while all leave. */
+  /** How long pruning has been blocked, or 0 if it is not blocked. */
   get stayingMs(): number {
-    return this.#waits === null ? 0 : this.#needs.clock.monotonicMs() - this.#waits.sinceMs;
+    return this.#blocked === null ? 0 : this.#needs.clock.monotonicMs() - this.#blocked.sinceMs;
   }
 
-  /** Files that do not have what they had. */
+  /** The archive files that are known to be missing or damaged. */
   get faultyFiles(): readonly string[] {
     return this.#copies.flatMap(({ address, doubt }) =>
       doubt?.why && isLack(doubt.why) ? this.#fileOf(address, doubt.block) : [],
     );
   }
 
-  /** What has to be done now; null: nothing. */
+  /** Returns the next step to run, or null if nothing is due. */
   next(): Step | null {
     const { clock, whyAway } = this.#needs;
     const nowMs = clock.monotonicMs();
@@ -123,9 +127,11 @@ export class ChannelCuts {
       (copy) => this.#isDue(copy, nowMs) && whyAway(copy.address) === null,
     );
     if (due !== undefined) return (done) => this.#visit(due, done);
-    const hindrance = this.#whyNot();
-    this.#waits = hindrance && { ...hindrance, sinceMs: this.#waits?.sinceMs ?? nowMs };
-    return nowMs >= this.#cutAtMs && this.#mayCut() ? (done) => this.#cut(done) : null;
+    const blocker = this.#findBlocker();
+    this.#blocked = blocker && { ...blocker, sinceMs: this.#blocked?.sinceMs ?? nowMs };
+    return nowMs >= this.#nextPruneAtMs && this.#canPrune()
+      ? (done) => this.#verifyAndPrune(done)
+      : null;
   }
 
   #isDue(copy: ArchivedCopy, nowMs: number): boolean {
@@ -138,7 +144,7 @@ export class ChannelCuts {
     return canHaveMore || isSilent || isOther;
   }
 
-  /** A reader has not found the block there, although the archive has answered. */
+  /** Called when the archive responded to a reader but did not have the block. */
   missed(address: string, block: number): void {
     const copy = this.#copies.find((each) => each.address === address);
     if (copy === undefined || copy.missed !== null) return;
@@ -148,13 +154,13 @@ export class ChannelCuts {
     copy.visitAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  #mayCut(): boolean {
+  #canPrune(): boolean {
     const to = this.#store.kept + TILE_WIDTH;
     const isDurable = this.#copies.every(({ durable }) => durable >= to);
-    return isDurable && this.#isNextOld() && this.#whyNot() === null;
+    return isDurable && this.#isNextOld() && this.#findBlocker() === null;
   }
 
-  /** Whether the next 256 blocks are older than `keepMs`, and known well enough to miss their bytes. */
+  /** Returns whether the next 256 blocks are older than `keepMs`, certified and indexed. */
   #isNextOld(): boolean {
     const { keepMs } = this.#needs.settings;
     const { problem, certification, blocks, time, damage } = this.#channel;
@@ -172,11 +178,11 @@ export class ChannelCuts {
     return nowMs !== null && this.#newestOfNext.timestampMs + keepMs <= nowMs;
   }
 
-  #whyNot(): Hindrance | null {
+  #findBlocker(): PruneBlocker | null {
     const { name } = this.#channel;
     const isKnown = ({ doubt }: ArchivedCopy): boolean => !!doubt?.why && !isUnproved(doubt.why);
     const faulty = this.#copies.find(isKnown);
-    if (faulty !== undefined) return this.#doubtOf(faulty);
+    if (faulty !== undefined) return this.#blockerOf(faulty);
     for (const { address, unreadable } of this.#copies) {
       const why = unreadable ?? this.#needs.whyAway(address);
       if (why === null) continue;
@@ -184,7 +190,7 @@ export class ChannelCuts {
       return { message: `${what} cannot be read: ${why.text}.`, clause: clauseOf(why.cause) };
     }
     const lacking = this.#copies.find(({ doubt }) => doubt?.why === null);
-    if (lacking !== undefined) return this.#doubtOf(lacking);
+    if (lacking !== undefined) return this.#blockerOf(lacking);
     const other = this.#copies.find(({ isOther }) => isOther);
     if (other !== undefined) {
       const clause = 'it has blocks that the channel does not have';
@@ -193,15 +199,15 @@ export class ChannelCuts {
     }
     if (!this.#isNextOld()) return null;
     const unproved = this.#copies.find(({ doubt }) => doubt !== null);
-    return unproved === undefined ? this.#whatIsBehind() : this.#doubtOf(unproved);
+    return unproved === undefined ? this.#findLaggingArchive() : this.#blockerOf(unproved);
   }
 
-  #doubtOf({ address, doubt }: ArchivedCopy): Hindrance {
+  #blockerOf({ address, doubt }: ArchivedCopy): PruneBlocker {
     const clause = clauseOf(doubt!.why?.cause ?? 'missing');
-    return { message: this.#sentenceOf(address, doubt!), clause };
+    return { message: this.#describeFailure(address, doubt!), clause };
   }
 
-  #whatIsBehind(): Hindrance | null {
+  #findLaggingArchive(): PruneBlocker | null {
     for (const { address, height } of this.#copies) {
       if (height >= this.#store.kept + TILE_WIDTH) continue;
       const what =
@@ -212,14 +218,14 @@ export class ChannelCuts {
     return null;
   }
 
-  /** Null: the checkpoint. */
+  /** Returns the URL of a block's file, or of the checkpoint if `block` is null. */
   #fileOf(address: string, block: number | null): string {
     const { channelId } = this.#channel.identity;
     const path = block === null ? `${channelId}/checkpoint` : archivedFileOf(channelId, block);
     return `${address.replace(/\/+$/, '')}/${path}`;
   }
 
-  #sentenceOf(address: string, { block, why, isLost }: Doubt): string {
+  #describeFailure(address: string, { block, why, isLost }: Doubt): string {
     const file = this.#fileOf(address, block);
     if (why === null) return `${file} lacked block ${block} before the last start.`;
     if (isUnproved(why)) return `${file} is not proved to be there: ${why.text}.`;
@@ -230,7 +236,10 @@ export class ChannelCuts {
       : `${lack}: "cairn archive -c ${this.#channel.name} --to DIRECTORY --once --check" writes it again.`;
   }
 
-  /** Reads how far an archive has come, and once an hour one of the blocks that it alone may have. */
+  /**
+   * Reads an archive's checkpoint and, once an hour, one block that only the archive may still
+   * have.
+   */
   #visit(copy: ArchivedCopy, done: () => void): void {
     const { clock, random, settings } = this.#needs;
     this.#readCheckpoint(copy, (answer) => {
@@ -243,7 +252,7 @@ export class ChannelCuts {
       const nowMs = clock.monotonicMs();
       const checkpoint = 'cause' in answer ? null : checkpointIn(answer);
       copy.saw(checkpoint === null ? 0 : completeIn(checkpoint.size), nowMs);
-      copy.isOther = checkpoint !== null && this.#isOther(checkpoint);
+      copy.isOther = checkpoint !== null && this.#hasDiverged(checkpoint);
       if (nowMs < copy.visitAtMs) return done();
       copy.visitAtMs = nowMs + (settings.durableAfterMs ?? HOUR_MS);
       const { kept } = this.#store;
@@ -254,7 +263,10 @@ export class ChannelCuts {
     });
   }
 
-  /** A cached one is good enough to see how far an archive is, but not to delete anything. */
+  /**
+   * Reads the checkpoint. A cached copy is good enough to track progress, but not to prune
+   * anything.
+   */
   #readCheckpoint(copy: ArchivedCopy, take: (answer: ArchiveAnswer) => void): void {
     const { archive, random } = this.#needs;
     const path = `${this.#channel.identity.channelId}/checkpoint`;
@@ -270,21 +282,24 @@ export class ChannelCuts {
     });
   }
 
-  /** Whether its blocks are not the first ones of the channel. */
-  #isOther({ size, root }: Checkpoint): boolean {
+  /** Returns whether the checkpoint's blocks are not a prefix of the channel's blocks. */
+  #hasDiverged({ size, root }: Checkpoint): boolean {
     const { certification, damage } = this.#channel;
     const { height, tree } = certification;
     if (size > height || !tree.isStored) return false;
     try {
       return !equalBytes(tree.storedRootAt(size), root);
     } catch (error) {
-      // Nothing leaves until the hashes are repaired.
+      // Nothing is pruned until the hashes are repaired.
       if (damage.note(error) === null) throw error;
       return false;
     }
   }
 
-  /** `done` gets the bytes of these blocks; null if the archive does not have them all. */
+  /**
+   * Reads blocks back from the archive. `done` receives their total size, or null if any is
+   * unavailable.
+   */
   #readBack(
     copy: ArchivedCopy,
     from: number,
@@ -303,26 +318,29 @@ export class ChannelCuts {
     });
   }
 
-  /** Compares with the bytes here if there are any: that takes a tenth of the time of a proof. */
+  /**
+   * Verifies a block. Comparing with the local copy, if there is one, is ten times faster than a
+   * proof.
+   */
   #isBlock(number: number, bytes: Uint8Array): boolean {
     const { blocks, damage } = this.#channel;
     if (this.#store.isElsewhere(number)) return blocks.isBlock(number, bytes);
     try {
-      // A loop over each byte, as in `equalBytes`, takes thirty times as long.
+      // A byte-by-byte loop such as `equalBytes` is thirty times slower.
       return Buffer.compare(blocks.bytesOf(number), bytes) === 0;
     } catch (error) {
-      // The next cut waits until the block is repaired.
+      // Pruning waits until the block is repaired.
       if (damage.note(error) === null) throw error;
       return blocks.isBlock(number, bytes);
     }
   }
 
-  /** `from`: the first block that was read. */
+  /** Records the outcome of a read that started at block `from`. */
   #note(copy: ArchivedCopy, { lacks, trouble }: ReadOutcome, from: number): void {
     const { address, doubt } = copy;
     if (trouble !== undefined) {
       this.#visitSoon(copy);
-      if (isOfFile(trouble)) this.#noteDoubt(copy, lacks ?? from, trouble);
+      if (isOfFile(trouble)) this.#recordFailure(copy, lacks ?? from, trouble);
       else this.#needs.unanswered(address, trouble);
       return;
     }
@@ -333,24 +351,24 @@ export class ChannelCuts {
     if (this.#copies.every((each) => each.doubt === null)) this.#remember(null);
   }
 
-  #noteDoubt(copy: ArchivedCopy, block: number, why: Trouble): void {
+  #recordFailure(copy: ArchivedCopy, block: number, why: Trouble): void {
     const { doubt: before } = copy;
     const isKnown = before?.block === block && before.why?.cause === why.cause;
     copy.doubt = { block, why, isLost: isKnown && before.isLost };
     if (!isUnproved(why)) this.#remember(block);
-    const tell = (isLost: boolean): void => {
+    const report = (isLost: boolean): void => {
       if (copy.doubt?.block !== block) return;
       copy.doubt = { block, why, isLost };
       if (isKnown) return;
-      const text = `No old block leaves this disk: ${this.#sentenceOf(copy.address, copy.doubt)}`;
+      const text = `No old block leaves this disk: ${this.#describeFailure(copy.address, copy.doubt)}`;
       this.#needs.logger.error({ file: this.#fileOf(copy.address, block) }, text);
     };
     const isHere = !this.#store.isElsewhere(block);
-    if (isHere || !isLack(why)) tell(false);
-    else this.#channel.old.bring(block, (_, found) => tell(found?.isLost === true));
+    if (isHere || !isLack(why)) report(false);
+    else this.#channel.old.bring(block, (_, found) => report(found?.isLost === true));
   }
 
-  /** The archive does not give its checkpoint. */
+  /** Records that the archive's checkpoint could not be read. */
   #noteUnread(copy: ArchivedCopy, why: Trouble): void {
     this.#visitSoon(copy);
     if (!isOfFile(why)) return this.#needs.unanswered(copy.address, why);
@@ -368,19 +386,21 @@ export class ChannelCuts {
     copy.restsUntilMs = soonMs;
   }
 
-  /** A start would forget it otherwise. Blocks that have not left are read again in any case. */
+  /**
+   * Persists a missing block's number across restarts. Unpruned blocks are always read back anyway.
+   */
   #remember(block: number | null): void {
     const isOld = block === null || block < this.#store.kept;
     if (isOld && block !== this.#store.doubted) this.#store.markDoubted(block, () => {});
   }
 
-  #cut(done: () => void): void {
+  #verifyAndPrune(done: () => void): void {
     const { kept } = this.#store;
-    this.#cutAtMs = this.#needs.clock.monotonicMs() + TRY_AGAIN_MS;
-    if (!this.#isTreeSound()) return done();
+    this.#nextPruneAtMs = this.#needs.clock.monotonicMs() + TRY_AGAIN_MS;
+    if (!this.#isTreeIntact()) return done();
     const readFrom = (at: number, bytes: number): void => {
       const copy = this.#copies[at];
-      if (copy === undefined) return this.#leave(bytes, done);
+      if (copy === undefined) return this.#prune(bytes, done);
       this.#readBack(copy, kept, kept + TILE_WIDTH, (read) =>
         read === null ? done() : readFrom(at + 1, read),
       );
@@ -388,25 +408,27 @@ export class ChannelCuts {
     readFrom(0, 0);
   }
 
-  #leave(bytes: number, done: () => void): void {
+  #prune(bytes: number, done: () => void): void {
     const { settings, left } = this.#needs;
-    // Reading takes a while.
-    if (!this.#mayCut() || !this.#isTreeSound()) return done();
+    // Check again, because reading the blocks back takes time.
+    if (!this.#canPrune() || !this.#isTreeIntact()) return done();
     const sinceMs = this.#newestOfNext!.timestampMs + settings.keepMs;
-    this.#cutAtMs = Number.NEGATIVE_INFINITY;
+    this.#nextPruneAtMs = Number.NEGATIVE_INFINITY;
     this.#store.cut(() => {
       left(sinceMs, bytes);
-      this.#tell();
+      this.#logProgress();
       done();
     });
   }
 
-  /** Once an hour at most: a large channel has thousands of cuts. */
-  #tell(): void {
+  /**
+   * Logs progress at most once an hour, because a large channel is pruned in thousands of batches.
+   */
+  #logProgress(): void {
     const { clock, logger } = this.#needs;
     const nowMs = clock.monotonicMs();
-    if (nowMs < this.#tellAtMs) return;
-    this.#tellAtMs = nowMs + HOUR_MS;
+    if (nowMs < this.#nextLogAtMs) return;
+    this.#nextLogAtMs = nowMs + HOUR_MS;
     const { kept } = this.#store;
     logger.info(
       { kept },
@@ -414,20 +436,20 @@ export class ChannelCuts {
     );
   }
 
-  /** Without their bytes, the hashes of these blocks could not be computed again. */
-  #isTreeSound(): boolean {
+  /** Checks the next batch's tree hashes, which cannot be recomputed once the blocks are pruned. */
+  #isTreeIntact(): boolean {
     const { certification, damage } = this.#channel;
     const { kept, tree } = this.#store;
     const lost = tree.hashes(kept, kept + TILE_WIDTH).indexOf(null);
     if (lost >= 0) damage.note(damagedRecord(this.#store, 'block', kept + lost, 'checksum'));
     const index = kept / TILE_WIDTH;
     const isThere = lost < 0 && tree.root(1, index) !== null;
-    // If they contradict their root, all are computed again.
+    // If the hashes do not match their root, the whole tree is recomputed.
     return certification.tile({ level: 0, index, width: TILE_WIDTH }) !== null && isThere;
   }
 }
 
-/** Of so many blocks, those whose files are complete. */
+/** Rounds a block count down to complete archive files. */
 const completeIn = (blocks: number): number => blocks - (blocks % TILE_WIDTH);
 
 function checkpointIn(note: Uint8Array): Checkpoint | null {

@@ -1,7 +1,8 @@
 /**
- * Lets old blocks leave the disk, for all channels: one reads its archives at a time, in turn.
+ * Schedules pruning across all channels. Channels take turns, and only one reads its archives at a
+ * time.
  *
- * An archive that does not answer is left alone for a minute, by all channels.
+ * All channels back off for a minute from an archive that does not respond.
  */
 
 import type { Trouble } from '@cairn/platform';
@@ -17,24 +18,24 @@ type CommonNeeds = Pick<ChannelCutsNeeds, 'archive' | 'settings' | 'random' | 'l
 export interface CuttingNeeds extends CommonNeeds {
   readonly clock: Clock;
   logOf(channel: string): Logger;
-  /** Runs `work`; an error in it stops the channel, and the answer is false. */
+  /** Runs `work`. If it throws, the channel fails and this returns false. */
   guard(channel: Channel, work: () => void): boolean;
 }
 
-interface Away {
+interface Backoff {
   readonly untilMs: number;
   readonly why: Trouble;
 }
 
 const LOOK_EVERY_MS = 1_000;
-const AWAY_MS = 60_000;
+const BACKOFF_MS = 60_000;
 
 export class Cutting {
   readonly #needs: CuttingNeeds;
   readonly #channels = new Map<Channel, ChannelCuts>();
-  readonly #away = new Map<string, Away>();
+  readonly #backoffs = new Map<string, Backoff>();
   readonly #heardAtMs = new Map<string, number>();
-  /** The channel whose turn it is. */
+  /** The channel whose step is running. */
   #busy: Channel | null = null;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -51,12 +52,12 @@ export class Cutting {
     if (this.#busy === channel) this.#busy = null;
   }
 
-  /** The disk is about to be closed. */
+  /** Stops pruning before the disk is closed. */
   close(): void {
     this.#channels.clear();
   }
 
-  /** A reader has not found a block in an archive that has answered. */
+  /** Called when an archive responded to a reader but did not have the block. */
   missed(address: string, { channelId, number }: Pick<WantedBlocks, 'channelId' | 'number'>): void {
     for (const [channel, cuts] of this.#channels) {
       if (channel.identity.channelId === channelId) cuts.missed(address, number);
@@ -84,7 +85,7 @@ export class Cutting {
     }
   }
 
-  /** The channel is the last in turn now. */
+  /** Moves the channel to the end of the rotation and starts the next step. */
   #ended(channel: Channel, cuts: ChannelCuts): void {
     this.#channels.delete(channel);
     this.#channels.set(channel, cuts);
@@ -94,7 +95,7 @@ export class Cutting {
     });
   }
 
-  /** Work for a channel that was closed meanwhile is dropped. */
+  /** Runs `work`, unless the channel has been closed in the meantime. */
   #run<Result>(channel: Channel, work: () => Result): Result | undefined {
     if (!this.#channels.has(channel)) return undefined;
     let result: Result | undefined;
@@ -124,22 +125,22 @@ export class Cutting {
         after: (delayMs, work) => clock.after(delayMs, () => void this.#run(channel, work)),
       },
       whyAway: (address) => {
-        const away = this.#away.get(address);
-        return away !== undefined && clock.monotonicMs() < away.untilMs ? away.why : null;
+        const backoff = this.#backoffs.get(address);
+        return backoff !== undefined && clock.monotonicMs() < backoff.untilMs ? backoff.why : null;
       },
       heardAtMs: (address) => this.#heardAtMs.get(address) ?? Number.NEGATIVE_INFINITY,
       unanswered: (address, why) => {
-        if (this.#away.get(address)?.why.text !== why.text) {
+        if (this.#backoffs.get(address)?.why.text !== why.text) {
           const text = `Old blocks stay on this disk: ${address} cannot be read: ${why.text}`;
           this.#needs.logOf(channel.name).warn({ address }, text);
         }
-        this.#away.set(address, { untilMs: clock.monotonicMs() + AWAY_MS, why });
+        this.#backoffs.set(address, { untilMs: clock.monotonicMs() + BACKOFF_MS, why });
       },
     };
   }
 
   #heard(address: string): void {
     this.#heardAtMs.set(address, this.#needs.clock.monotonicMs());
-    this.#away.delete(address);
+    this.#backoffs.delete(address);
   }
 }

@@ -1,9 +1,10 @@
 /**
- * Reads neighbouring blocks of one file in an archive, and has each judged.
+ * Reads consecutive blocks from one archive file and verifies each of them.
  *
- * A file has up to 160 MiB. It comes in small pieces, one at a time. Ordering comes first: other work goes on alone for
- * twenty times as long as a piece has taken, up to 400 ms. A piece takes longer on a busy machine, so that one reads 2.5 MB
- * a second, and an idle one several times as much.
+ * A file holds up to 160 MiB, so it is read in small pieces, one at a time. To give ordering
+ * priority, each piece is followed by a pause twenty times as long as the piece took, up to 400 ms.
+ * Pieces take longer on a busy machine, which therefore reads 2.5 MB/s. An idle machine reads
+ * several times as much.
  */
 import {
   BLOCK_LENGTHS_BYTES,
@@ -23,20 +24,20 @@ export interface ReadBackNeeds {
 
 export interface BlocksToRead {
   readonly address: string;
-  /** Hex. */
+  /** The channel id in hex. */
   readonly channelId: string;
-  /** Of one file, and not empty. */
+  /** The range [from, to) must be non-empty and lie within one file. */
   readonly from: number;
   readonly to: number;
-  /** As in `ArchiveRead`. */
+  /** The cache-busting token (see `ArchiveRead`). */
   readonly question: string | null;
-  /** Whether these are the bytes of the block. */
+  /** Returns whether the bytes are the block with this number. */
   isBlock(number: number, bytes: Uint8Array): boolean;
 }
 
 /**
- * `lacks`: the first block that the file does not have, or has with other bytes. `bytes`: of all blocks, which are there.
- * Only `trouble`: nobody can say what the file has.
+ * The result of a read. `bytes` is the total size if all blocks are intact. `lacks` is the first
+ * block that is missing or differs. If only `trouble` is set, the file's contents are unknown.
  */
 export type ReadOutcome =
   | { readonly lacks: number; readonly trouble: Trouble; readonly bytes?: never }
@@ -44,19 +45,28 @@ export type ReadOutcome =
   | { readonly bytes: number; readonly lacks?: never; readonly trouble?: never };
 
 /**
- * Unless a single block is larger. It is judged in one turn of the event loop. Buffers that are larger live longer, and old
- * ones are only freed when the whole heap is searched: that takes more time than all the rest.
+ * Maximum size of a piece, unless a single block is larger. A piece is verified in one event loop
+ * iteration. Larger buffers would live long enough to need a full garbage collection, which costs
+ * more than all the other work.
  */
 const PIECE_BYTES_MAX = 1024 * 1024;
-/** After each piece, so many times as long as reading and judging it has taken. */
+/**
+ * The pause after each piece is this many times as long as reading and verifying the piece took.
+ */
 const PAUSE_FACTOR = 20;
-/** A slow archive, or a process that stood still, does not keep old blocks here. */
+/** Caps the pause, so that a slow archive or a paused process does not stall pruning. */
 const PAUSE_MS_MAX = 400;
-/** One slow answer among hundreds does not make an archive count as away. */
+/**
+ * Reads are retried so that one slow response among hundreds does not mark an archive as
+ * unreachable.
+ */
 const TRIES = 3;
 const TRY_AGAIN_MS = 1_000;
 
-/** Each part of the work runs on its own, so errors are for the caller's `isBlock` and `done` to catch. */
+/**
+ * Each step runs in its own callback, so the caller's `isBlock` and `done` must catch their own
+ * errors.
+ */
 export function readBack(
   { archive, clock }: ReadBackNeeds,
   { address, channelId, from, to, question, isBlock }: BlocksToRead,

@@ -1,9 +1,10 @@
 /**
- * Reads neighbouring blocks from the archives of this orderer, one address after the other.
+ * Reads consecutive blocks from this orderer's archives, trying each address in turn.
  *
- * A file of blocks begins with their lengths, which are kept, so that mostly one request is enough. An address that does
- * not answer rests for a moment: otherwise every reader would wait for it. Caches may answer, but only the server itself can
- * say that a file is lost or damaged.
+ * A block file starts with a table of block lengths. The table is cached, so one request is usually
+ * enough. An address that does not respond is skipped briefly, because otherwise every reader would
+ * wait for it. Caches may serve reads, but a file is reported as missing or damaged only after
+ * asking the origin server.
  */
 import {
   BLOCK_BYTES_MAX,
@@ -25,49 +26,54 @@ import {
   type Clock,
 } from '../../ports.ts';
 
-const RESTS_MS = 3_000;
-/** Files whose lengths are kept. */
+const BACKOFF_MS = 3_000;
+/** Number of files whose length tables are cached. */
 const FILES_MAX = 64;
-/** A request should not take longer, because its reader waits for all of it. */
+/** Target duration of a request. The reader has to wait for the whole response. */
 const REQUEST_MS = 200;
 const BYTES_MIN = 64 * 1024;
 
 export interface WantedBlocks {
-  /** In hex. */
+  /** The channel id in hex. */
   readonly channelId: string;
   readonly number: number;
-  /** How many bytes of the following blocks may come, too. */
+  /** Maximum number of bytes to read ahead. */
   readonly bytesMax: number;
-  /** Whether these are the bytes of the first one. Those of the others have to be judged, too. */
+  /** Verifies the first block. The caller must verify the following blocks separately. */
   readonly isFirst: (bytes: Uint8Array) => boolean;
 }
 
-/** The file of a block, below the address of an archive. */
+/** Returns the path of a block's file, relative to an archive's address. */
 export const archivedFileOf = (channelId: string, number: number): string =>
   `${channelId}/${blockFilePath({ index: Math.floor(number / TILE_WIDTH), width: TILE_WIDTH })}`;
 
-/** A word for one reading that nobody has used before. */
+/** Returns a unique cache-busting token for one logical read. */
 export const newQuestion = (random: Random): string => toHex(random.bytes(16));
 
-/** Whether the archive has answered, and does not have what was asked for. */
+/** Returns whether the archive responded but does not have the requested data intact. */
 export const isLack = ({ cause }: Trouble): boolean => cause === 'missing' || cause === 'damaged';
 
-/** Whether the bytes came, and nobody knows whether the archive itself still has them. */
+/**
+ * Returns whether the bytes arrived but may have come from a cache rather than the archive itself.
+ */
 export const isUnproved = ({ cause }: Trouble): boolean =>
   cause === 'cached' || cause === 'unasked';
 
-/** Whether other files at the same address may be read all the same. */
+/**
+ * Returns whether an error concerns only one file, so that other files at the address may be
+ * readable.
+ */
 export const isOfFile = (each: Trouble): boolean =>
   isLack(each) || isUnproved(each) || each.cause === 'notAllowed' || each.cause === 'webPage';
 
-/** The blocks from the wanted one on, or why each archive has not given it. */
+/** The blocks starting at the requested one, or the error from each archive. */
 export type Found =
   | { readonly blocks: readonly Uint8Array[] }
   | { readonly blocks: null; readonly troubles: readonly Trouble[] };
 
 type TakeBlocks = (blocks: readonly Uint8Array[] | Trouble) => void;
 
-/** Told of a block that an archive has not given, although it has answered. */
+/** Called when an archive responded but did not return a block. */
 type Missed = (address: string, wanted: WantedBlocks) => void;
 
 interface ArchivedFile {
@@ -84,16 +90,16 @@ interface ArchivesNeeds {
   readonly missed: Missed;
 }
 
-interface Rest {
+interface Backoff {
   readonly untilMs: number;
   readonly why: Trouble;
 }
 
 export class Archives {
   readonly #needs: ArchivesNeeds;
-  /** The one that answered last comes first. */
+  /** The most recently successful address comes first. */
   #addresses: readonly string[];
-  readonly #rests = new Map<string, Rest>();
+  readonly #backoffs = new Map<string, Backoff>();
   readonly #ranges = new Map<string, readonly ByteRange[]>();
   #bytesMax = ARCHIVE_READ_BYTES_MAX;
 
@@ -102,20 +108,22 @@ export class Archives {
     this.#addresses = needs.settings?.addresses ?? [];
   }
 
-  /** The most that a request for so many bytes takes. */
+  /** Returns the worst-case memory use of a request for `bytesMax` bytes. */
   static bytesFor(bytesMax: number): number {
     return BLOCK_LENGTHS_BYTES + Math.max(bytesMax, BLOCK_BYTES_MAX);
   }
 
   read(wanted: WantedBlocks, done: (found: Found) => void): void {
-    const awake = this.#addresses.filter((each) => this.#restOf(each) === null);
-    const resting = this.#addresses.flatMap((each) => this.#restOf(each)?.why ?? []);
-    this.#readFrom(awake, wanted, resting, done);
+    const available = this.#addresses.filter((each) => this.#backoffOf(each) === null);
+    const skipped = this.#addresses.flatMap((each) => this.#backoffOf(each)?.why ?? []);
+    this.#readFrom(available, wanted, skipped, done);
   }
 
-  #restOf(address: string): Rest | null {
-    const rest = this.#rests.get(address);
-    return rest !== undefined && rest.untilMs > this.#needs.clock.monotonicMs() ? rest : null;
+  #backoffOf(address: string): Backoff | null {
+    const backoff = this.#backoffs.get(address);
+    return backoff !== undefined && backoff.untilMs > this.#needs.clock.monotonicMs()
+      ? backoff
+      : null;
   }
 
   #readFrom(
@@ -126,42 +134,44 @@ export class Archives {
   ): void {
     if (address === undefined) return done({ blocks: null, troubles });
     const path = archivedFileOf(wanted.channelId, wanted.number);
-    const take = (found: readonly Uint8Array[] | Trouble, isAsked: boolean): void => {
+    const take = (found: readonly Uint8Array[] | Trouble, isUncached: boolean): void => {
       if (!('cause' in found)) {
         this.#prefer(address);
         return done({ blocks: found });
       }
-      if (isLack(found) && !isAsked) {
+      if (isLack(found) && !isUncached) {
         const question = newQuestion(this.#needs.random);
-        return this.#readTrue({ address, path, question }, wanted, (again) =>
-          // Some servers find nothing with a query string.
+        return this.#readVerified({ address, path, question }, wanted, (again) =>
+          // Some servers return "not found" for any URL with a query string.
           take('cause' in again && isLack(again) ? found : again, true),
         );
       }
       if (isOfFile(found)) this.#needs.missed(address, wanted);
       this.#readFrom(others, wanted, [...troubles, found], done);
     };
-    this.#readTrue({ address, path, question: null }, wanted, (found) => take(found, false));
+    this.#readVerified({ address, path, question: null }, wanted, (found) => take(found, false));
   }
 
-  /** Gives blocks only if the first is the wanted one. */
-  #readTrue(file: ArchivedFile, wanted: WantedBlocks, take: TakeBlocks): void {
+  /** Reads blocks, and returns them only if the first one passes verification. */
+  #readVerified(file: ArchivedFile, wanted: WantedBlocks, take: TakeBlocks): void {
     this.#readFile(file, wanted, (found) => {
-      const isTrue = !('cause' in found) && found[0] !== undefined && wanted.isFirst(found[0]);
-      if (isTrue) return take(found);
+      const isVerified = !('cause' in found) && found[0] !== undefined && wanted.isFirst(found[0]);
+      if (isVerified) return take(found);
       // The file may have been replaced since its lengths were read.
       this.#ranges.delete(nameOf(file));
       take('cause' in found ? found : trouble('damaged'));
     });
   }
 
-  /** The first blocks of a file come with the lengths. */
+  /**
+   * Reads blocks from a file. The file's first blocks are fetched together with its length table.
+   */
   #readFile(file: ArchivedFile, { number, bytesMax }: WantedBlocks, take: TakeBlocks): void {
     const position = number % TILE_WIDTH;
     const known = this.#ranges.get(nameOf(file));
     if (known !== undefined) return this.#readRanges(file, known.slice(position), bytesMax, take);
     const more = position === 0 ? Math.min(bytesMax, this.#bytesMax - BLOCK_LENGTHS_BYTES) : 0;
-    this.#ask(file, 0, BLOCK_LENGTHS_BYTES + more, (bytes) => {
+    this.#request(file, 0, BLOCK_LENGTHS_BYTES + more, (bytes) => {
       if ('cause' in bytes) return take(bytes);
       const ranges = blockRangesIn(bytes, TILE_WIDTH);
       if (ranges instanceof LedgerError) return take([]);
@@ -172,7 +182,7 @@ export class Archives {
     });
   }
 
-  /** At least the first one. */
+  /** Reads as many of the ranges as fit in `bytesMax`, and always at least the first. */
   #readRanges(
     file: ArchivedFile,
     ranges: readonly ByteRange[],
@@ -182,7 +192,7 @@ export class Archives {
     const [first] = ranges as [ByteRange];
     const end = first.start + Math.min(bytesMax, this.#bytesMax);
     const last = ranges.findLast((range) => range.end <= end) ?? first;
-    this.#ask(file, first.start, last.end, (bytes) =>
+    this.#request(file, first.start, last.end, (bytes) =>
       take('cause' in bytes ? bytes : blocksIn(bytes, first.start, ranges)),
     );
   }
@@ -192,22 +202,27 @@ export class Archives {
     this.#addresses = [address, ...this.#addresses.filter((each) => each !== address)];
   }
 
-  #ask(file: ArchivedFile, from: number, to: number, take: (answer: ArchiveAnswer) => void): void {
+  #request(
+    file: ArchivedFile,
+    from: number,
+    to: number,
+    take: (answer: ArchiveAnswer) => void,
+  ): void {
     const { archive, clock } = this.#needs;
     const askedAtMs = clock.monotonicMs();
     archive!.read({ ...file, from, to }, (answer) => {
       const nowMs = clock.monotonicMs();
       if (!('cause' in answer)) {
-        if (answer.length >= BYTES_MIN) this.#keepPace(answer.length, nowMs - askedAtMs);
+        if (answer.length >= BYTES_MIN) this.#adjustRequestSize(answer.length, nowMs - askedAtMs);
       } else if (!isOfFile(answer)) {
-        this.#rests.set(file.address, { untilMs: nowMs + RESTS_MS, why: answer });
+        this.#backoffs.set(file.address, { untilMs: nowMs + BACKOFF_MS, why: answer });
       }
       take(answer);
     });
   }
 
-  /** Over a slow line, requests become smaller, and then larger again. */
-  #keepPace(bytes: number, tookMs: number): void {
+  /** Adapts the request size to the connection's speed. */
+  #adjustRequestSize(bytes: number, tookMs: number): void {
     const isSlow = tookMs > REQUEST_MS;
     const fitting = isSlow ? Math.floor((bytes * REQUEST_MS) / tookMs) : this.#bytesMax * 2;
     this.#bytesMax = Math.min(ARCHIVE_READ_BYTES_MAX, Math.max(BYTES_MIN, fitting));
@@ -217,7 +232,7 @@ export class Archives {
 const nameOf = ({ address, path }: Pick<ArchivedFile, 'address' | 'path'>): string =>
   `${address} ${path}`;
 
-/** Those that are whole in `bytes`, which begin at `start` of their file. */
+/** Returns the blocks that are fully contained in `bytes`, which start at file offset `start`. */
 function blocksIn(bytes: Uint8Array, start: number, ranges: readonly ByteRange[]): Uint8Array[] {
   const blocks: Uint8Array[] = [];
   for (const range of ranges) {

@@ -1,11 +1,14 @@
 /**
- * The blocks of one channel that have left this disk, while readers need them.
+ * Fetches and caches a channel's pruned blocks while readers need them.
  *
- * A reader finds a block with `find`, or asks for it with `bring` and tries again when it has come. Invariants:
- *   - bytes are believed only if they are those of the block by the own tree, whoever gave them;
- *   - a block for which several readers ask is fetched once;
- *   - what another orderer asks for, for its own reader, is not asked of a third.
- * A reader of one block after the other gets more with each request, and the next ones are fetched meanwhile.
+ * A reader looks a block up with `find`. On a miss, it calls `bring` and retries once the block has
+ * arrived. Sequential readers get larger requests and read-ahead.
+ *
+ * Invariants:
+ * - Fetched bytes are trusted only after verification against the local Merkle tree, whatever their
+ *   source.
+ * - Concurrent requests for the same block share one fetch.
+ * - Requests from other orderers are never forwarded to a third orderer.
  */
 import { toHex } from '@cairn/ledger';
 import type { Cancellable, Trouble } from '@cairn/platform';
@@ -16,11 +19,11 @@ import { ARCHIVE_READ_BYTES_MAX, type Clock } from '../../ports.ts';
 import { Archives, isLack } from './archives.ts';
 import type { Room, Tenant } from './room.ts';
 
-/** What a reader gets that does not follow another block. */
+/** Size of a fetch that does not continue a sequential read. */
 const FIRST_BYTES = 64 * 1024;
-/** How much more than before a reader gets that goes on. */
-const GROWTH = 4;
-/** Places at which readers may go on. */
+/** Each sequential fetch is this many times larger than the previous one. */
+const READ_AHEAD_FACTOR = 4;
+/** Maximum number of positions tracked for detecting sequential reads. */
 const ENDS_MAX = 1_000;
 
 export interface OldBlocksNeeds {
@@ -28,29 +31,33 @@ export interface OldBlocksNeeds {
   readonly clock: Clock;
   readonly room: Room;
   readonly archives: Archives;
-  /** Whether these are the bytes of the block, by the own tree. */
+  /** Verifies a block's bytes against the local Merkle tree. */
   isBlock(number: number, bytes: Uint8Array): boolean;
-  /** The other members. */
+  /** Returns the names of the other members. */
   members(): readonly string[];
-  /** Asks one of them for the bytes of a block; null if it does not answer. */
+  /**
+   * Requests a block's bytes from a member. `done` receives null if the member does not respond.
+   */
   askMember(name: string, number: number, done: (bytes: Uint8Array | null) => void): void;
-  /** Runs what follows from an answer. */
+  /** Runs a response handler, so that an error in it stops only this channel. */
   guard(work: () => void): void;
 }
 
 export interface Reader {
   readonly user?: string;
-  /** Left out: the reader waits until every source was asked. */
+  /** If omitted, the reader waits until every source has been tried. */
   readonly waitMs?: number;
-  /** False for what another orderer asks. */
+  /** False for requests from other orderers, which must not be forwarded. */
   readonly asksMembers?: boolean;
 }
 
-/** Why a block did not come. */
+/** Why a block could not be fetched. */
 export interface NotBrought {
-  /** Every archive has answered, and every member if the reader lets them be asked: none has the block any more. */
+  /** True if every archive, and every member if members were asked, responded without the block. */
   readonly isLost: boolean;
-  /** What one of the archives has met; null if there is none, or none has answered yet. */
+  /**
+   * The error from one of the archives. Null if there are no archives or none has responded yet.
+   */
   readonly trouble: Trouble | null;
 }
 
@@ -75,7 +82,9 @@ export class OldBlocks {
   readonly #channelId: string;
   readonly #pieces = new Set<Piece>();
   readonly #requests = new Map<number, Request>();
-  /** By the number of the block that a reader may want next: how many bytes the fetch before it asked for. */
+  /**
+   * Maps the block that a sequential reader would request next to the size of its previous fetch.
+   */
   readonly #ends = new Map<number, number>();
 
   constructor(needs: OldBlocksNeeds) {
@@ -83,30 +92,33 @@ export class OldBlocks {
     this.#channelId = toHex(needs.store.channelId);
   }
 
-  /** The bytes of a block that was brought; null if they are not here. */
+  /** Returns the verified bytes of a cached block, or null on a cache miss. */
   find(number: number): Uint8Array | null {
     for (const piece of this.#pieces) {
       const bytes = piece.at(number);
       if (bytes === undefined) continue;
-      if (!piece.proved.has(number) && !this.#needs.isBlock(number, bytes)) {
+      if (!piece.verified.has(number) && !this.#needs.isBlock(number, bytes)) {
         this.#needs.room.leave(piece);
         continue;
       }
       piece.read(number, this.#needs.clock.monotonicMs());
-      if (piece.isHalfRead && !piece.isFollowed) this.#readAhead(piece);
+      if (piece.isHalfRead && !piece.hasPrefetched) this.#readAhead(piece);
       return bytes;
     }
     return null;
   }
 
-  /** Calls `done` once `find` gives the block, or with false if it could not be read in time. */
+  /**
+   * Fetches a block. Calls `done` with true once `find` returns it, or with false on failure or
+   * timeout.
+   */
   bring(number: number, done: Done, reader: Reader = {}): void {
     const { user = UNNAMED_USER, waitMs, asksMembers = true } = reader;
     if (this.find(number) !== null) return done(true);
     const known = this.#requests.get(number);
     if (known?.hasAskedArchives === true && !asksMembers) return done(false, known.why);
     const request = known ?? { number, waiting: [], hasAskedArchives: false, why: UNKNOWN };
-    const inTime = this.#within(waitMs, done, () => ({ ...request.why, isLost: false }));
+    const inTime = this.#withTimeout(waitMs, done, () => ({ ...request.why, isLost: false }));
     request.waiting.push({ asksMembers, done: inTime });
     if (known !== undefined) return;
     const bytesMax = this.#bytesFrom(number);
@@ -117,8 +129,8 @@ export class OldBlocks {
     });
   }
 
-  /** Calls `done` once: with what it is told, or with false when the time is over. */
-  #within(waitMs: number | undefined, done: Done, why: () => NotBrought): Done {
+  /** Wraps `done` so that it is called once: with the outcome, or with false after `waitMs`. */
+  #withTimeout(waitMs: number | undefined, done: Done, why: () => NotBrought): Done {
     if (waitMs === undefined) return done;
     let timer: Cancellable | null = null;
     const end: Done = (...outcome) => {
@@ -135,23 +147,23 @@ export class OldBlocks {
     const before = this.#ends.get(number);
     if (before === undefined) return FIRST_BYTES;
     const most = Math.min(this.#needs.room.shareBytes, ARCHIVE_READ_BYTES_MAX);
-    return Math.max(FIRST_BYTES, Math.min(before * GROWTH, most));
+    return Math.max(FIRST_BYTES, Math.min(before * READ_AHEAD_FACTOR, most));
   }
 
-  /** Fetches what follows a piece, if there is room for it now. */
+  /** Prefetches the blocks after a piece, if the cache has room right now. */
   #readAhead(piece: Piece): void {
     const { store, room } = this.#needs;
     const number = this.#nextAfter(piece);
     if (number >= store.kept || this.#requests.has(number) || this.#has(number)) return;
     const bytesMax = this.#bytesFrom(number);
     if (room.isAwaited || !room.take(Archives.bytesFor(bytesMax))) return;
-    piece.isFollowed = true;
+    piece.hasPrefetched = true;
     const request = { number, waiting: [], hasAskedArchives: false, why: UNKNOWN };
     this.#requests.set(number, request);
     this.#fetch(request, bytesMax);
   }
 
-  /** The first block behind a piece that is not on this disk. */
+  /** Returns the first pruned block after a piece. */
   #nextAfter({ end }: Piece): number {
     const { store } = this.#needs;
     let number = end;
@@ -179,7 +191,7 @@ export class OldBlocks {
         room.ended(Archives.bytesFor(bytesMax), piece);
         if (found.blocks !== null) return this.#end(request, true);
         request.hasAskedArchives = true;
-        request.why = whyNot(found.troubles);
+        request.why = summarizeFailures(found.troubles);
         const refused = request.waiting.filter(({ asksMembers }) => !asksMembers);
         request.waiting = request.waiting.filter(({ asksMembers }) => asksMembers);
         for (const { done } of refused) done(false, request.why);
@@ -199,11 +211,11 @@ export class OldBlocks {
     }
     askMember(member, number, (bytes) =>
       guard(() => {
-        const isTrue = bytes !== null && isBlock(number, bytes);
-        // A copy, because the message may be part of a larger buffer.
-        const piece = isTrue ? this.#keep(number, [Uint8Array.from(bytes)], FIRST_BYTES) : null;
+        const isVerified = bytes !== null && isBlock(number, bytes);
+        // Copy the bytes, because the message may be a view of a larger buffer.
+        const piece = isVerified ? this.#keep(number, [Uint8Array.from(bytes)], FIRST_BYTES) : null;
         room.ended(bytesMax, piece);
-        if (isTrue) return this.#end(request, true);
+        if (isVerified) return this.#end(request, true);
         const isLost = bytes !== null && refusedBecause(bytes) === 'ARCHIVE_DAMAGED';
         request.why = { ...request.why, isLost: request.why.isLost && isLost };
         this.#askMembers(request, others);
@@ -214,7 +226,7 @@ export class OldBlocks {
   #keep(number: number, blocks: readonly Uint8Array[], bytesMax: number): Piece {
     const { store, clock } = this.#needs;
     const piece = new Piece(number, blocks, {
-      // Blocks that are on this disk are read there.
+      // Blocks that are still on this disk are read from there.
       unread: blocks.flatMap((_, at) => (store.isElsewhere(number + at) ? number + at : [])),
       isContinued: bytesMax > FIRST_BYTES,
       readAtMs: clock.monotonicMs(),
@@ -233,28 +245,31 @@ export class OldBlocks {
   }
 }
 
-/** A trouble that passes says more to readers than a file that another archive may have. */
-function whyNot(troubles: readonly Trouble[]): NotBrought {
-  const passing = troubles.find((each) => !isLack(each));
-  return { isLost: passing === undefined, trouble: passing ?? troubles[0] ?? null };
+/** Prefers a transient error to "not found", because another archive may still have the file. */
+function summarizeFailures(troubles: readonly Trouble[]): NotBrought {
+  const transient = troubles.find((each) => !isLack(each));
+  return { isLost: transient === undefined, trouble: transient ?? troubles[0] ?? null };
 }
 
 interface PieceNeeds {
   readonly unread: readonly number[];
-  /** Whether its reader had read the blocks before it. */
+  /** Whether this piece continues a sequential read. */
   readonly isContinued: boolean;
   readonly readAtMs: number;
   readonly leave: () => void;
 }
 
-/** Neighbouring blocks that came together. The first is proved, the others are when they are read. */
+/**
+ * Consecutive blocks from one fetch. The first is already verified, and the others are verified
+ * when read.
+ */
 class Piece implements Tenant {
   readonly bytes: number;
   readonly leave: () => void;
-  readonly proved: Set<number>;
+  readonly verified: Set<number>;
   readAtMs: number;
-  /** Whether what follows was asked for. */
-  isFollowed = false;
+  /** Whether the following blocks have been prefetched. */
+  hasPrefetched = false;
   readonly #first: number;
   readonly #blocks: readonly Uint8Array[];
   readonly #isContinued: boolean;
@@ -265,7 +280,7 @@ class Piece implements Tenant {
     this.#first = first;
     this.#blocks = blocks;
     this.bytes = blocks[0]!.buffer.byteLength;
-    this.proved = new Set([first]);
+    this.verified = new Set([first]);
     this.leave = needs.leave;
     this.readAtMs = needs.readAtMs;
     this.#isContinued = needs.isContinued;
@@ -281,22 +296,22 @@ class Piece implements Tenant {
     return this.#blocks[number - this.#first];
   }
 
-  /** These bytes are those of the block. */
+  /** Marks a block as verified and read. */
   read(number: number, atMs: number): void {
     this.readAtMs = atMs;
-    this.proved.add(number);
+    this.verified.add(number);
     this.#unread.delete(number);
   }
 
   /**
-   * Whether it may be dropped first when memory is short. A reader that did not read the blocks before mostly needs no
-   * more than the first one.
+   * Whether this piece should be evicted first under memory pressure. A non-sequential reader
+   * usually needs only the first block.
    */
   get isSpare(): boolean {
     return this.#isContinued ? this.#unread.size === 0 : this.#unread.size < this.#count;
   }
 
-  /** Whether its reader goes on, and will soon need what follows. */
+  /** Whether the reader is reading sequentially and will soon need the following blocks. */
   get isHalfRead(): boolean {
     const read = this.#count - this.#unread.size;
     return read * 2 >= this.#count && (this.#isContinued || read > 1);

@@ -1,32 +1,37 @@
 /**
- * The memory for old blocks of all channels of an orderer, while their readers need them.
+ * The memory budget for fetched pruned blocks, shared by all channels of an orderer.
  *
- * Room is taken before a request for bytes leaves, so that no archive can fill the memory. What a reader has not
- * read yet stays, unless the reader rests while others wait: many readers that push out one another's blocks would
- * fetch each of them many times. Users wait in lanes of their own, and have their turns one after the other.
+ * Memory is reserved before a request is sent, so no archive can exhaust it. Unread blocks are
+ * evicted only if their reader has paused and others are waiting. Otherwise, many concurrent
+ * readers would evict each other's blocks and fetch them repeatedly. Each user has a separate wait
+ * queue, and the queues are served round-robin.
  */
 import { Lanes } from '@cairn/transport';
 import type { Clock } from '../../ports.ts';
 
 export const ROOM_BYTES = 32 * 1024 * 1024;
-/** A reader that has read nothing for so long fetches its next blocks again, if others need the room. */
-const RESTS_AFTER_MS = 1_000;
-/** A reader that was refused before its blocks came finds them for so long. */
+/**
+ * After a reader has been idle this long, its unread blocks may be evicted to make room for others.
+ */
+const IDLE_AFTER_MS = 1_000;
+/**
+ * How long unused blocks stay cached, so that a reader that timed out finds them when it retries.
+ */
 const KEPT_MS = 10_000;
-/** The longest wait of a reader for room. */
+/** Maximum time that a reader waits for memory. */
 const WAIT_MS = 2_000;
 const TICK_MS = 100;
-/** Of one user. */
+/** Maximum number of waiting requests per user. */
 const WAITING_MAX = 1_000;
 
 /** Blocks that were fetched together. */
 export interface Tenant {
   readonly bytes: number;
-  /** When one of them was read last. */
+  /** When any of the blocks was last read. */
   readonly readAtMs: number;
-  /** Whether its reader needs none of them any more. */
+  /** Whether the reader is finished with these blocks. */
   readonly isSpare: boolean;
-  /** Forgets the bytes. */
+  /** Called on eviction to release the bytes. */
   leave(): void;
 }
 
@@ -38,13 +43,13 @@ interface Waiting {
 
 export class Room {
   readonly #clock: Clock;
-  readonly #tenants = new Set<Tenant>();
+  readonly #entries = new Set<Tenant>();
   readonly #lanes = new Lanes<Waiting[]>(
     () => [],
     (lane) => lane.length === 0,
   );
   #takenBytes = 0;
-  /** Requests under way. */
+  /** Number of requests in flight. */
   #requests = 0;
   #isTicking = false;
 
@@ -56,19 +61,21 @@ export class Room {
     return this.#takenBytes;
   }
 
-  /** Whether readers wait for room. */
+  /** Whether any reader is waiting for memory. */
   get isAwaited(): boolean {
     return this.#lanes.size > 0;
   }
 
-  /** What one request should fetch, so that each reader has blocks to read, and its next ones on their way. */
+  /**
+   * The request size that lets every reader hold one batch of blocks while the next is in flight.
+   */
   get shareBytes(): number {
     let readers = 1 + this.#requests;
-    for (const { isSpare } of this.#tenants) if (!isSpare) readers += 1;
+    for (const { isSpare } of this.#entries) if (!isSpare) readers += 1;
     return Math.floor(ROOM_BYTES / (2 * readers));
   }
 
-  /** Takes room for a request; false if there is none. */
+  /** Reserves memory for a request. Returns false if not enough is available. */
   take(bytes: number): boolean {
     this.#makeRoom(bytes);
     if (this.#takenBytes + bytes > ROOM_BYTES) return false;
@@ -77,7 +84,10 @@ export class Room {
     return true;
   }
 
-  /** Calls `begin` once room was taken, or with false if there is none in time. */
+  /**
+   * Calls `begin` with true once memory is reserved, or with false if none becomes available in
+   * time.
+   */
   takeSoon(user: string, bytes: number, begin: (hasRoom: boolean) => void): void {
     if (this.#lanes.size === 0 && this.take(bytes)) return begin(true);
     const lane = this.#lanes.of(user);
@@ -86,34 +96,34 @@ export class Room {
     this.#tickSoon();
   }
 
-  /** The request that took `bytes` has ended; `tenant` has what came. */
-  ended(bytes: number, tenant: Tenant | null): void {
+  /** Releases a request's reservation of `bytes`, and caches its result if there is one. */
+  ended(bytes: number, entry: Tenant | null): void {
     this.#requests -= 1;
     this.#takenBytes -= bytes;
-    if (tenant !== null) {
-      this.#tenants.add(tenant);
-      this.#takenBytes += tenant.bytes;
+    if (entry !== null) {
+      this.#entries.add(entry);
+      this.#takenBytes += entry.bytes;
       this.#tickSoon();
     }
     this.#serve();
   }
 
-  leave(tenant: Tenant): void {
-    if (!this.#tenants.delete(tenant)) return;
-    this.#takenBytes -= tenant.bytes;
-    tenant.leave();
+  leave(entry: Tenant): void {
+    if (!this.#entries.delete(entry)) return;
+    this.#takenBytes -= entry.bytes;
+    entry.leave();
   }
 
-  /** The oldest leave first. */
+  /** Evicts finished entries and then idle ones, oldest first, until `bytes` fit. */
   #makeRoom(bytes: number): void {
-    const restingMs = this.#clock.monotonicMs() - RESTS_AFTER_MS;
-    for (const isFree of [
+    const idleBeforeMs = this.#clock.monotonicMs() - IDLE_AFTER_MS;
+    for (const isEvictable of [
       ({ isSpare }: Tenant) => isSpare,
-      ({ readAtMs }: Tenant) => readAtMs <= restingMs,
+      ({ readAtMs }: Tenant) => readAtMs <= idleBeforeMs,
     ]) {
-      for (const tenant of this.#tenants) {
+      for (const entry of this.#entries) {
         if (this.#takenBytes + bytes <= ROOM_BYTES) return;
-        if (isFree(tenant)) this.leave(tenant);
+        if (isEvictable(entry)) this.leave(entry);
       }
     }
   }
@@ -134,14 +144,14 @@ export class Room {
     this.#clock.after(TICK_MS, () => {
       this.#isTicking = false;
       this.#tick();
-      if (this.#tenants.size > 0 || this.#lanes.size > 0) this.#tickSoon();
+      if (this.#entries.size > 0 || this.#lanes.size > 0) this.#tickSoon();
     });
   }
 
   #tick(): void {
     const nowMs = this.#clock.monotonicMs();
-    for (const tenant of this.#tenants) {
-      if (nowMs - tenant.readAtMs >= KEPT_MS) this.leave(tenant);
+    for (const entry of this.#entries) {
+      if (nowMs - entry.readAtMs >= KEPT_MS) this.leave(entry);
     }
     this.#serve();
     for (const [user, lane] of [...this.#lanes]) {
