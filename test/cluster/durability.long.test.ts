@@ -191,7 +191,7 @@ describe('What must not start says why in one sentence', () => {
     await cluster.start(other);
     const { exitCode, sentence } = await attempt();
     expect(exitCode).toBe(2);
-    expect(sentence).toMatch(new RegExp(`directory is that of ${other}.*${follower}`));
+    expect(sentence).toMatch(new RegExp(`directory belongs to ${other}.*${follower}`));
   }, 60_000);
 
   test('an empty directory: it receives the blocks from the others and votes again', async () => {

@@ -205,8 +205,8 @@ function mergedByChannel(issued: readonly IssuedWrite[]): ChannelWrite[] {
  * Returns one write that has the same effect on the log and hard state as both writes in sequence.
  */
 export function mergeWrites(earlier: ChannelWrite, later: ChannelWrite): ChannelWrite {
-  assert(earlier.channel === later.channel, 'writes of one channel are merged');
-  assert(earlier.index === null || later.index === null, 'one index batch goes out at a time');
+  assert(earlier.channel === later.channel, 'only writes of the same channel may be merged');
+  assert(earlier.index === null || later.index === null, 'only one index batch may be in flight');
   const kept = earlier.entries.filter(
     ({ index }) => later.truncateFrom === 0 || index < later.truncateFrom,
   );

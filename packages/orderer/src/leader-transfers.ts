@@ -61,8 +61,11 @@ export class LeaderTransfers {
     const isStalled = this.#stallWatch.isStalled(this.#turns.writingMs);
     this.#isStalled = isStalled;
     if (isStalled && !wasStalled)
-      this.#logger.warn({}, 'The disk does not respond: this orderer does not lead until it does');
-    if (wasStalled && !isStalled) this.#logger.info({}, 'The disk responds again');
+      this.#logger.warn(
+        {},
+        'The disk is not responding: this orderer will not lead until the disk recovers',
+      );
+    if (wasStalled && !isStalled) this.#logger.info({}, 'The disk is responding again');
     if (isStalled || wasStalled) this.#each((channel) => channel.diskStalled(isStalled));
   }
 
@@ -107,7 +110,10 @@ export class LeaderTransfers {
   drain(isDrained: boolean): DrainReply {
     const { ordererName, spread } = this.#orderer;
     if (isDrained !== spread.isDrained) {
-      this.#logger.info({}, isDrained ? 'Drained: other orderers lead' : 'No longer drained');
+      this.#logger.info(
+        {},
+        isDrained ? 'Drained: transferring leadership to other orderers' : 'No longer drained',
+      );
     }
     spread.isDrained = isDrained;
     this.#applyDrainState();

@@ -430,9 +430,9 @@ export class Orderer {
     if (!this.store.isOpen) return;
     const logger = this.#logOf(null);
     const free = `${Math.floor(freeBytes / 1024 ** 2)} MiB are free`;
-    if (state === 'free') return logger.info({}, `The disk has room again: ${free}`);
+    if (state === 'free') return logger.info({}, `The disk has free space again: ${free}`);
     const what = state === 'low' ? 'another orderer leads' : 'this orderer only serves its blocks';
-    const text = `The disk is nearly full, ${free}: until there are more, ${what}`;
+    const text = `The disk is nearly full, ${free}: until space is freed, ${what}`;
     logger.error({ code: 'DISK_FULL' }, this.#options.sizeLimitMessage?.() ?? text);
   }
 

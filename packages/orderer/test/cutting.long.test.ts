@@ -140,9 +140,7 @@ describe('old blocks', () => {
     expect(hasCut(768)).toBe(true);
     expect(info()).toMatchObject({ kept: 768, archivedHeight: 1_024 });
     expect(errors).toEqual([]);
-    expect(told).toEqual([
-      'Old blocks leave this disk: those before 256 are read in the archive now',
-    ]);
+    expect(told).toEqual(['Pruned old blocks: blocks before 256 are now read from the archive']);
   });
 
   test('stay until each archive has shown them for an hour', () => {
@@ -179,7 +177,7 @@ describe('old blocks', () => {
     wait(KEEP_MS + 2 * HOUR_MS);
     expect(hasCut(256)).toBe(true);
     const file = `${SECOND}/${fileOf(1)}`;
-    expect(staying()).toContain(`${file} lacks block 300`);
+    expect(staying()).toContain(`${file} is missing block 300`);
     const metrics = cluster.node('orderer1').orderer!;
     expect(metrics.cutsOf(cluster.channelOf('orderer1'))!.faultyFiles).toEqual([file]);
     expect(errors).toHaveLength(1);
@@ -198,7 +196,7 @@ describe('old blocks', () => {
       cluster.node('orderer1').orderer!.cutsOf(cluster.channelOf('orderer1'))!.faultyFiles;
     for (const [cause, said] of [
       ['notAllowed', `${file} cannot be read: the server does not allow it (status 403).`],
-      ['cached', `${file} is not proved to be there: a cache answers instead of the server`],
+      ['cached', `${file} could not be confirmed to exist: a cache answers instead of the server`],
     ] as const) {
       refused.set(file, trouble(cause, cause === 'notAllowed' ? ' (status 403)' : ''));
       wait(KEEP_MS + 2 * HOUR_MS);
@@ -221,7 +219,7 @@ describe('old blocks', () => {
       error: { code: 'ARCHIVE_DAMAGED' },
     });
     wait(70_000);
-    expect(names.map(staying).join()).toContain('comes back only from a copy');
+    expect(names.map(staying).join()).toContain('can only be restored from a copy');
   });
 
   test('that a reader misses in an archive are named before the next look', () => {
@@ -236,7 +234,7 @@ describe('old blocks', () => {
       error: { code: 'ARCHIVE_UNREACHABLE' },
     });
     wait(2_000);
-    expect(staying()).toContain(`${fileOf(1)} lacks block 300`);
+    expect(staying()).toContain(`${fileOf(1)} is missing block 300`);
   });
 
   test('damaged hashes of those that have left do not stop the channel', () => {

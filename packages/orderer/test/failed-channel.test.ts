@@ -9,7 +9,7 @@ import type { Traffic } from '../src/peers/traffic.ts';
 import { thisRelease } from '../src/release.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
-const problem = { code: 'ROOT', message: 'Block refused: for a test.' };
+const problem = { code: 'ROOT', message: 'Block rejected: for a test.' };
 
 function clusterWithBlock() {
   const cluster = new MemoryCluster({ seed: 11, orderers: 3 });

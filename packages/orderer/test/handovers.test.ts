@@ -146,7 +146,9 @@ describe('a handover', () => {
     cluster.world.runFor(60_000);
     expect([channel.config.members.length, channel.config.outgoing]).toEqual([2, []]);
     expect(votersOf(channel.config)).toHaveLength(3);
-    expect(channel.certification.delay()?.message).toContain(`${second} runs and has not signed`);
+    expect(channel.certification.delay()?.message).toContain(
+      `${second} is running but has not signed`,
+    );
     changeMembers(cluster, () => members);
     cluster.world.runFor(1_000);
     expect(nextNodes(channel.config, () => true)).toBeNull();

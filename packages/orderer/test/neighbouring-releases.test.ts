@@ -127,9 +127,7 @@ test('a new field of the configuration waits until all members understand it', (
   expect(cluster.leader()!.name).toBe('orderer1');
   const refused = change(withField);
   expect(refused.error.code).toBe('ORDERER_TOO_OLD');
-  expect(refused.error.message).toContain(
-    `orderer3 has not shown that its release knows ${newField}`,
-  );
+  expect(refused.error.message).toContain(`orderer3 has not reported support for ${newField}`);
   // Other changes do not wait.
   expect(change({ batch: { ...defaultBatch, timeoutMs: 50 } }).status).toBe(200);
   cluster.kill('orderer3');

@@ -87,7 +87,7 @@ describe('an orderer that was removed from one of its channels', () => {
     });
     restart(cluster, removed);
     expect(warnings.filter((text) => text.includes('removed'))).toEqual([
-      `mychannel: Block [4] removed this orderer from channel mychannel: it orders nothing there and serves no block after [4]`,
+      `mychannel: Block [4] removed this orderer from channel mychannel: it has stopped ordering there and serves no block after [4]`,
     ]);
   });
 

@@ -239,13 +239,13 @@ const ofBlocks = /^(?:Writing|Created) block /;
 
 const marksOfWords: readonly (readonly [RegExp, MarkName])[] = [
   [/^This data directory is node/, 'data directory became another node'],
-  [/^The process of leader \d+ has ended/, 'end of a leader noticed'],
+  [/^The process of leader \d+ has exited/, 'end of a leader noticed'],
   [/^Raft leader changed: \d+ -> [1-9]/, 'leader changed'],
   [/ignored MsgPreVote .*lease is not expired/, 'pre-vote refused by a lease'],
   [/received MsgPreVoteResp rejection/, 'pre-vote refused by a member'],
   [/since quorum is not active/, 'quorum inactive: leader stepped down'],
   [/since it is no longer a voter/, 'removed leader stepped down'],
-  [/^No old block leaves this disk/, 'file of an archive found damaged'],
+  [/^Pruning is suspended/, 'file of an archive found damaged'],
   [/handed leadership over/, 'transfer done'],
   [/gave up transferring/, 'transfer aborted'],
   [/switched to configuration .*&&/, 'joint configuration entered'],

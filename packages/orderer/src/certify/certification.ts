@@ -53,7 +53,7 @@ export interface Delay {
 const DELAY_SHOWN_MS = 5_000;
 const SIGNED_WITHIN_S = 120;
 const HANDOVER_AWAITED =
-  'This orderer still asks the others how the voters of this channel were exchanged. Retry.';
+  'This orderer is still fetching the proofs of past membership changes from the other members. Retry.';
 
 export class Certification {
   readonly tree: ChannelTree;
@@ -227,20 +227,21 @@ export class Certification {
     if (!isComplete) {
       return {
         forMs,
-        message: `${ordererName} still computes the tree over its older blocks.`,
+        message: `${ordererName} is still computing the Merkle tree over its older blocks.`,
       };
     }
     const block = lateSinceMs === null ? log.configAt.number : this.height;
     const unsigned =
       this.#newest === null
-        ? `${ordererName} has heard no signatures of a majority since its start`
+        ? `${ordererName} has not received signatures from a majority since it started`
         : `No majority of the voters has signed block ${block} yet`;
-    const what = lateSinceMs === null ? 'The exchange of voters waits for signatures' : unsigned;
+    const what =
+      lateSinceMs === null ? 'The membership change is waiting for signatures' : unsigned;
     const missing = proposersOf(log.config).flatMap(({ id, name }) => {
       const signer = cosignerName(name);
       if (this.#cosignatures.hasSigned(signer, block, this.#signedSinceS)) return [];
       const isRunning = name === ordererName || peers.isActive(id as MemberId);
-      return `${name} ${isRunning ? 'runs and has not signed' : 'does not answer'}`;
+      return `${name} ${isRunning ? 'is running but has not signed' : 'is not responding'}`;
     });
     return { forMs, message: `${what}: ${missing.join(', ')}.` };
   }

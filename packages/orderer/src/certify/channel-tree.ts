@@ -88,7 +88,7 @@ export class ChannelTree {
   }
 
   root(): Hash {
-    assert(this.#frontier !== null && this.isComplete, 'a tree that lacks blocks has no root');
+    assert(this.#frontier !== null && this.isComplete, 'an incomplete tree has no root');
     return this.#frontier.root(this.#needs.crypto);
   }
 

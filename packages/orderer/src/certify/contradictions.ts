@@ -65,7 +65,7 @@ export interface ContradictionsNeeds {
 }
 
 const CONTRADICTION =
-  'Voters have signed contradictory blocks. `cairn verify --evidence` says which, from the text in evidence/';
+  'Voters have signed contradictory blocks. To identify them, run `cairn verify --evidence` on the file in evidence/';
 const HASH_BYTES = 32;
 
 /** Minimum time between investigations of different contradictions in a channel. */

@@ -343,7 +343,7 @@ export class Channel {
     else if (outcome !== null) {
       const { reason, evidence } = outcome;
       this.#host.keepEvidence(reason, evidence);
-      this.fail({ code: reason, message: `Block refused: ${outcome.message}.` });
+      this.fail({ code: reason, message: `Block rejected: ${outcome.message}.` });
     }
     this.#scheduleTurnIfNeeded(nowMs);
   }
@@ -654,7 +654,10 @@ export class Channel {
   /** Stops the channel before this orderer deletes it. */
   leave(): void {
     if (this.#record.state === 'failed') return;
-    this.#host.logger.info({ term: this.#raft.term }, `This orderer leaves channel ${this.name}`);
+    this.#host.logger.info(
+      { term: this.#raft.term },
+      `This orderer is leaving channel ${this.name}`,
+    );
     this.#shutDown('STOPPING');
   }
 

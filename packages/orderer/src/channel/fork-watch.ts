@@ -114,6 +114,6 @@ export class ForkWatch {
 }
 
 export function forkedAt(number: number): ChannelProblem {
-  const message = `A majority committed other blocks than this orderer, from block ${number} on. Receipts that it gave for block ${number} or a later one may be invalid.`;
+  const message = `This orderer's blocks differ from those that a majority committed, starting at block ${number}. Receipts that it issued for block ${number} or later may be invalid.`;
   return { code: 'CHANNEL_FORKED', message };
 }

@@ -141,7 +141,7 @@ export class Founding {
     if (stranger !== null) return done({ code: 'NOT_ALLOWED', message: stranger });
     const { channel: name, createdMs } = genesis.config;
     if (dataLostMs !== null && createdMs <= dataLostMs) {
-      const message = `${identity.ordererName} has lost its data of channel ${name}: a damaged file was set aside in its data directory. The channel does not begin anew there; another member that has the blocks brings them back.`;
+      const message = `${identity.ordererName} has lost its data of channel ${name}: a damaged file was set aside in its data directory. The channel cannot be created there again. A member that has the blocks will restore them.`;
       return done({ code: 'NOT_ALLOWED', message });
     }
     this.step(name, done, (end) => {
@@ -327,7 +327,7 @@ export class Founding {
 const OLD_BLOCK = 128;
 
 const UNOPENED =
-  'The channel cannot be opened here, so it is not known whether its members need this orderer: remove the orderer from the channel, then start it on an empty data directory.';
+  'The channel cannot be opened on this orderer, so it is not known whether the other members still need its data. Remove the orderer from the channel, then start it on an empty data directory.';
 
 export function toCreate({ block, config }: Genesis): ChannelToCreate {
   return { name: config.channel, channelId: block.hash, genesis: block.bytes };
@@ -353,7 +353,7 @@ function whyNotNamed(own: Identity, { config }: Genesis): string | null {
     return `Channel ${channel} has no member named ${ordererName}: remove the channel from this orderer's configuration or add the orderer to the channel.`;
   }
   if (ownNodeIn(config, own) !== null) return null;
-  return `The data directory of ${ordererName} is another one than block 0 names: run the command again.`;
+  return `The data directory of ${ordererName} is not the one listed in block 0. Run the command again.`;
 }
 
 export function notFounded(orderer: string, channel: string): string {
@@ -363,7 +363,7 @@ export function notFounded(orderer: string, channel: string): string {
 function hasLeft({ orderer, channel }: JoinReply): StepRefusal {
   return {
     code: 'CHANNEL_REMOVED',
-    message: `${orderer} has left this channel ${channel} and deleted its blocks: create a new one, with a new block 0.`,
+    message: `${orderer} has left channel ${channel} and deleted its blocks. Create a new channel with a new genesis block.`,
   };
 }
 
@@ -371,10 +371,13 @@ function exists({ orderer, channel, state, channelId }: JoinReply): StepRefusal 
   const [how, advice] =
     state === 'active'
       ? ['serves', 'choose another name']
-      : ['has just prepared', 'another administrator is creating it, or run the command again'];
+      : [
+          'has just prepared',
+          'run the command again, unless another administrator is creating that channel',
+        ];
   return {
     code: 'CHANNEL_EXISTS',
-    message: `${orderer} ${how} a channel named ${channel} with another block 0 (${channelId}): ${advice}.`,
+    message: `${orderer} ${how} a channel named ${channel} with a different block 0 (${channelId}): ${advice}.`,
   };
 }
 
@@ -391,9 +394,9 @@ function whyNotEnded(
   { name, identity, channelId, leadership, configAt }: Channel,
   { channelId: ended, approvals }: EndedLedger,
 ): string | null {
-  if (identity.channelId !== ended) return `This orderer holds another channel named ${name}.`;
+  if (identity.channelId !== ended) return `This orderer holds a different channel named ${name}.`;
   if (leadership.hasMajority)
-    return `A majority of the voters of ${name} answers: remove the channel there.`;
+    return `A majority of the voters of ${name} is still responding. Remove the channel through them instead.`;
   const config = { ...configAt.config, removed: true as const };
   const unapproved = checkApprovals(crypto, channelId, configAt, { config, approvals });
   return unapproved === null ? null : sentenceOf(unapproved.message);

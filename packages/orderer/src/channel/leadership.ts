@@ -138,7 +138,7 @@ export class Leadership {
     quiescence.wake(raft);
     const { leader } = raft;
     if (!raft.leaderEnded()) return;
-    const text = `The process of leader ${leader} has ended: the next election begins now`;
+    const text = `The process of leader ${leader} has exited: starting an election now`;
     host.logger.info({ term: raft.term }, text);
     this.#campaignSoon({ leader, term: raft.term }, 0, EARLY_ROUNDS);
   }

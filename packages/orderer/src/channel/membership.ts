@@ -126,7 +126,7 @@ export class Membership {
       return `${ordererName} is a member of ${channel}: remove it from the channel first, or remove the channel.`;
     }
     if (!peers.isActive(raft.leader)) return null;
-    return `${ordererName} still receives blocks of ${channel}: repeat this in a few seconds.`;
+    return `${ordererName} is still receiving blocks of ${channel}. Try again in a few seconds.`;
   }
 
   /** Called when the channel starts. Enables shared reads, after a delay if one is needed. */
@@ -148,7 +148,7 @@ export class Membership {
     const { removedBy } = ownNodeOf(orderer, configs);
     if (removedBy === null) return;
     const what = `Block [${removedBy}] removed this orderer from channel ${log.config.channel}`;
-    const text = `${what}: it orders nothing there and serves no block after [${log.height - 1}]`;
+    const text = `${what}: it has stopped ordering there and serves no block after [${log.height - 1}]`;
     host.logger.warn({ term: raft.term }, text);
   }
 
@@ -171,7 +171,7 @@ export class Membership {
   toldOfRemoval(from: string, block: number): boolean {
     const { host, log, raft } = this.#channel;
     if (block <= log.configAt.number || this.#isOutdated) return false;
-    const text = `${from} says that this orderer was removed from the channel by block [${block}] or before`;
+    const text = `${from} reports that this orderer was removed from the channel at or before block [${block}]`;
     host.logger.warn({ term: raft.term }, text);
     this.#isOutdated = true;
     return true;
@@ -257,7 +257,7 @@ export function ownNodeOf(own: Identity, committed: readonly ConfigAt[]) {
   if (name !== own.ordererName || key !== own.publicKey) {
     throw new StartError(
       'BAD_CONFIGURATION',
-      `This data directory is that of ${name} with the key ${key} in channel ${config.channel}, but the orderer is ${own.ordererName} with the key ${own.publicKey}: give it its own name, seed and directory.`,
+      `This data directory belongs to ${name} with the key ${key} in channel ${config.channel}, but the orderer is ${own.ordererName} with the key ${own.publicKey}: give it its own name, seed and directory.`,
     );
   }
   return { id: ownNodeIn(config, own)!, removedBy: committed[named + 1]?.number ?? null };

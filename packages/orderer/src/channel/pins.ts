@@ -59,11 +59,11 @@ function whyMissing(
     if (key === null) return missing;
     // The key may have been rotated since block 0, in which case the other members send the
     // channel.
-    return `${missing} Its block 0 has this orderer with the key ${key}, and the signing seed here belongs to ${identity.publicKey}: unless the key was replaced, give the orderer its own seed.`;
+    return `${missing} Its block 0 lists this orderer with the key ${key}, but the signing seed here belongs to ${identity.publicKey}: unless the key was replaced, give the orderer its own seed.`;
   }
   if (equalBytes(block.hash, held.channelId)) return null;
   throw badGenesis(
-    `this data directory holds another channel of the name ${name}; use the original genesis file`,
+    `this data directory holds a different channel named ${name}; use the original genesis file`,
   );
 }
 

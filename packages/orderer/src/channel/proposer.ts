@@ -195,11 +195,14 @@ export class Proposer {
    */
   proposeConfig(config: ChannelConfig, approvals: readonly Approval[] = []): boolean {
     const { channelId, crypto, host, log, counters } = this.#channel;
-    assert(!this.#isFenced, 'one configuration at a time');
+    assert(!this.#isFenced, 'only one configuration change may be pending');
     const refusal =
       checkSuccession(log.config, config) ??
       checkApprovals(crypto, channelId, log.configAt, { config, approvals });
-    assert(refusal === null, `a configuration follows the one in force: ${refusal?.message}`);
+    assert(
+      refusal === null,
+      `a proposed configuration must be a valid successor: ${refusal?.message}`,
+    );
     if (!this.#hasTime()) return false;
     const block = this.#buildBlock((number) => configBlockPart(number, config, approvals));
     if (this.#propose(block) === null) return false;

@@ -207,13 +207,13 @@ function refusalOfRecovery(
   { hash, approvals }: Pick<RecoveryWish, 'hash' | 'approvals'>,
 ): StepRefusal | null {
   if (leadership.hasMajority) {
-    const message = `A majority of the voters of ${name} answers: it needs no recovery.`;
+    const message = `A majority of the voters of ${name} is responding, so the channel needs no recovery.`;
     return { code: 'MAJORITY_ANSWERS', message };
   }
   const { config } = state.config;
   const previousHash = state.hash;
   if (hash !== toHex(previousHash)) {
-    const message = `The newest block of ${name} on ${orderer} is another one by now: ask again.`;
+    const message = `The newest block of ${name} on ${orderer} has changed. Run the command again.`;
     return { code: 'CONFIG_STALE', message };
   }
   const place = { channelId, previousHash, orderer };
@@ -223,7 +223,7 @@ function refusalOfRecovery(
   const recovered = attempt(() => recoveredConfig(config, node));
   if (!(recovered instanceof LedgerError)) return null;
   const names = [...new Set(config.nodes.map((each) => each.name))].join(', ');
-  const message = `${orderer} cannot go on alone in ${name}: ${recovered.message}. Restore this data on one of ${names}, and recover the channel there.`;
+  const message = `${orderer} cannot continue alone in ${name}: ${recovered.message}. Restore this data on one of ${names}, and recover the channel there.`;
   return { code: 'NOT_ALLOWED', message };
 }
 

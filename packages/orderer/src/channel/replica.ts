@@ -79,7 +79,10 @@ export class Replica {
     if (first === undefined || raft.termAt(first.index) !== first.term) return;
     if (first.index <= log.newest.index) this.#truncateFrom(first.index);
     for (const entry of fresh) this.append(entry);
-    assert(log.newest.index === raft.lastIndex, 'chain and Raft log end together');
+    assert(
+      log.newest.index === raft.lastIndex,
+      'the chain and the Raft log must end at the same index',
+    );
     const newest = fresh.at(-1)!;
     // Blocks received during catch-up are expected to be old, so they do not indicate clock skew.
     if (newest.index > leaderCommit) this.#checkClock(newest);
@@ -93,7 +96,7 @@ export class Replica {
     const { raft, log } = this.#channel;
     if (log.newest.index === raft.lastIndex) return;
     const index = toIndex(log.newest.index + 1);
-    assert(index === raft.lastIndex, 'the chain lacks one entry at most: the no-op');
+    assert(index === raft.lastIndex, 'the chain may lag the Raft log only by the no-op');
     const noop = { index, term: raft.termAt(index)!, kind: 'noop' } as const;
     this.append(log.entryAfter(log.newest, noop, null));
   }
@@ -134,7 +137,7 @@ export class Replica {
 
   write({ seq, hard, truncateFrom, entries }: Write): void {
     const { host, store, log } = this.#channel;
-    assert(seq > this.#issuedSeq, 'writes are issued in order');
+    assert(seq > this.#issuedSeq, 'writes must be issued in order');
     this.#issuedSeq = seq;
     host.write(seq, {
       channel: store,
@@ -173,7 +176,7 @@ export class Replica {
    * Called when all writes up to `seq` are on disk. `hard` is the last hard state in them, if any.
    */
   persisted(seq: number, hard: HardState | null): void {
-    assert(seq >= this.#persistedSeq, 'writes become durable in order');
+    assert(seq >= this.#persistedSeq, 'writes must become durable in order');
     this.#persistedSeq = seq;
     if (hard !== null) this.#commitOnDisk = hard.commit;
   }
@@ -187,7 +190,7 @@ export class Replica {
 
 function storedEntry(log: ChainLog, { index, term, kind }: Entry): ChannelWrite['entries'][number] {
   const entry = log.entryAt(index);
-  assert(entry?.term === term, 'what is written was verified and chained before');
+  assert(entry?.term === term, 'an entry must be verified and chained before it is written');
   const { block } = entry;
   if (block === null) return { index, term, kind, block: null };
   const { header, bytes, hash } = block;

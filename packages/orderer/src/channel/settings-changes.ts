@@ -128,7 +128,7 @@ export class SettingsChanges {
   end(): void {
     const awaited = this.#awaited;
     this.#awaited = null;
-    const message = 'The leader changed before the change was in a block. Repeat it.';
+    const message = 'The leader changed before the change was committed. Try again.';
     awaited?.reply({ code: 'OUTCOME_UNKNOWN', message });
   }
 
@@ -180,7 +180,7 @@ export class SettingsChanges {
   get #delayMessage(): string | undefined {
     const delay = this.#certification.delay();
     if (delay === null) return undefined;
-    return `${delay.message} Nothing else can be changed until it ends. If they will not sign, repeat the last change of members with --force.`;
+    return `${delay.message} Nothing else can be changed until it completes. If they cannot sign, repeat the last membership change with --force.`;
   }
 
   /**

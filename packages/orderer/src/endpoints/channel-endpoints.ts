@@ -89,7 +89,7 @@ export class ChannelEndpoints {
     const wanted = request.header(headerNames.channelId) ?? '';
     if (wanted === '' || wanted === identity.channelId) return true;
     if (!CHANNEL_ID.test(wanted)) {
-      const message = `${headerNames.channelId} is the hash of block 0: 64 lower-case hexadecimal characters.`;
+      const message = `${headerNames.channelId} must be the hash of block 0: 64 lower-case hexadecimal characters.`;
       respondRefusal(request, identity, 'BAD_HEADER', { message });
       return false;
     }

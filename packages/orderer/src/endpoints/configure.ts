@@ -27,7 +27,7 @@ const requestSchema = z.strictObject({
 });
 
 const USAGE =
-  'The request is JSON {"config", "approvals", "settledBy", "dryRun", "force"}; settledBy is a block hash in hex, as `info` names it.';
+  'The request must be JSON {"config", "approvals", "settledBy", "dryRun", "force"}, where settledBy is the hex block hash that `info` reports.';
 
 /** Maximum number of new keys in one change. Validating a key takes most of a millisecond. */
 const NEW_KEYS_MAX = 32;
@@ -38,7 +38,7 @@ export function handleConfigure(channel: Channel, request: ServiceRequest): void
   const text = utf8Decode(request.payload) ?? '';
   const body = isTooDeep(text) ? null : parseJson(text);
   const change = hasTooManyKeys(body, channel.config)
-    ? `A change brings at most ${NEW_KEYS_MAX} new keys of orderers and administrators: make several of it.`
+    ? `A change can add at most ${NEW_KEYS_MAX} new keys of orderers and administrators. Split it into several changes.`
     : readChange(body);
   if (typeof change === 'string') {
     return respondRefusal(request, identity, 'MALFORMED_REQUEST', { message: change });

@@ -85,7 +85,7 @@ export function problemIn({ problem, damage, leadership }: Channel): InfoProblem
     return { code: 'DATA_DAMAGED', message: `Damaged on this disk: ${summary}.` };
   }
   return leadership.isOutOfSpace
-    ? { code: 'DISK_FULL', message: 'Its disk has no space for new blocks.' }
+    ? { code: 'DISK_FULL', message: 'The disk has no space for new blocks.' }
     : null;
 }
 

@@ -112,7 +112,7 @@ const usage = {
   leave:
     'leave takes JSON {"channel"}, and {"ended": {"channelId", "approvals"}} for a ledger that its members have removed.',
   recover:
-    'recover takes JSON {"channel", "hash", "approvals"}; "hash" is that of the newest block there, or null for a question.',
+    'recover takes JSON {"channel", "hash", "approvals"}; "hash" is the hash of the latest block on this orderer, or null to query its log.',
   transfer: 'transfer takes JSON {"channel", "to"}; "to" is the name of a voter, or null.',
 };
 

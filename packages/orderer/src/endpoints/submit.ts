@@ -78,7 +78,7 @@ function refuse(
 
 const badTimeout: RequestProblem = {
   code: 'BAD_HEADER',
-  message: `${headerNames.timeoutMs} is a whole number of milliseconds`,
+  message: `${headerNames.timeoutMs} must be a whole number of milliseconds`,
 };
 
 function encodeBare(channel: Channel, request: ServiceRequest): Uint8Array | RequestProblem {

@@ -111,7 +111,7 @@ function summaryOf(outcome: Parameters<Answered>[0]) {
 function describeAnswer({ committed, blocks, refused }: ReturnType<typeof summaryOf>): string {
   const places = blocks.map((block) => `[${block}]`).join(', ');
   const done = `committed ${committed} in block ${places}`;
-  const not = `refused with ${refused.join(', ')}`;
+  const not = `rejected with ${refused.join(', ')}`;
   const parts = [...(committed > 0 ? [done] : []), ...(refused.length > 0 ? [not] : [])];
   return `Answered a traced submission: ${parts.join('; ')}`;
 }

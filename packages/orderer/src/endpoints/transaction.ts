@@ -58,9 +58,9 @@ function whenCaughtUp(
 }
 
 const NO_LEADER =
-  'This orderer does not have the transaction, and no leader says whether it lacks blocks. Ask again.';
+  'This orderer does not have the transaction, and no leader is available to confirm that it is up to date. Try again.';
 const BEHIND =
-  'This orderer does not have the transaction, but lacks blocks of the leader. Another one answers.';
+  'This orderer does not have the transaction, but it is behind the leader. Try another orderer.';
 
 function transactionReply(channel: Channel, id: string): TransactionReply {
   const { identity, height } = channel;

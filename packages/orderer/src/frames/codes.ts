@@ -125,7 +125,8 @@ export function addCodes(
     end === head ? [head.finish()] : [head.finish(), ...others, end.finish()];
   if (kindOf(first!) === 'heartbeats') end.u64(question).u64(answer);
   end.u32(start).u64(count);
-  if (!digestInto(crypto, written())) throw new RangeError('an own frame is not well-formed');
+  if (!digestInto(crypto, written()))
+    throw new RangeError('cannot authenticate a malformed outgoing frame');
   for (const key of keys) end.put(key.codeOf(digest).subarray(0, codeBytes));
   return written();
 }

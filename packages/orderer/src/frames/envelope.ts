@@ -79,10 +79,12 @@ export function frameWriter(
   members: readonly MemberId[] = noMembers,
 ): FrameWriter {
   if (channelId.length !== channelIdBytes) {
-    throw new RangeError(`a channel id has ${channelIdBytes} bytes, not ${channelId.length}`);
+    throw new RangeError(`a channel id must have ${channelIdBytes} bytes, not ${channelId.length}`);
   }
   if (members.length > frameMembersMax) {
-    throw new RangeError(`a frame names up to ${frameMembersMax} members, not ${members.length}`);
+    throw new RangeError(
+      `a frame can list at most ${frameMembersMax} members, not ${members.length}`,
+    );
   }
   const writer = new FrameWriter().u8(frameVersion).u8(byteOf[kind]).u8(0).u8(members.length);
   writer.u32(node).u64(directory).put(channelId);

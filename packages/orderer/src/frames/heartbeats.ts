@@ -110,7 +110,9 @@ export class HeartbeatFrameWriter {
   add(heartbeat: Heartbeat, payloadBytesMax: number): void {
     const { channelId, type, node, term, probe } = heartbeat;
     if (channelId.length !== channelIdBytes) {
-      throw new RangeError(`a channel id has ${channelIdBytes} bytes, not ${channelId.length}`);
+      throw new RangeError(
+        `a channel id must have ${channelIdBytes} bytes, not ${channelId.length}`,
+      );
     }
     const bytes = channelIdBytes + 1 + 4 + 8 + 8 + (type === 'heartbeat' ? 8 : 0);
     const roomBytes = payloadBytesMax - firstHeartbeatAt - bytes;

@@ -164,7 +164,7 @@ function writeEntries(writer: FrameWriter, { prevIndex, entries }: AppendMessage
     // Indexes are not transmitted, so an entry out of sequence would arrive with the wrong index.
     const expected = prevIndex + 1 + position;
     if (index !== expected) {
-      throw new RangeError(`entry ${index} stands where entry ${expected} belongs`);
+      throw new RangeError(`expected entry ${expected}, but found entry ${index}`);
     }
     writer.u64(term).u8(entryKinds.indexOf(kind)).u32(data.length).lend(data);
   });

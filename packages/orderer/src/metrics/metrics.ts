@@ -102,7 +102,10 @@ export class Metrics {
   /** Returns a channel's histogram, or the process-wide one if `channel` is the empty string. */
   #histogram(name: HistogramName, channel: string): WeightedHistogram {
     const { buckets, labels } = metricTable[name];
-    assert((labels.length === 0) === (channel === ''), `${name} is labelled as its table row says`);
+    assert(
+      (labels.length === 0) === (channel === ''),
+      `${name} must have the labels listed in the metric table`,
+    );
     const series = getOrMake(this.#histograms, name, () => new Map<string, WeightedHistogram>());
     return getOrMake(series, channel, () => new WeightedHistogram(buckets));
   }

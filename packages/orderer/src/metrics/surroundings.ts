@@ -61,7 +61,7 @@ export function surroundingsOf(
  */
 export function endingsOf(surroundings: Surroundings): readonly Ending[] {
   const { server = Infinity, client = Infinity } = surroundings.certificatesExpireSeconds;
-  const remedy = '"cairn doctor" names the file.';
+  const remedy = '"cairn doctor" shows which file to replace.';
   return [
     ['The login for NATS', surroundings.credentialsExpireSeconds] as const,
     ['A certificate of the NATS servers', server] as const,

@@ -134,32 +134,32 @@ export const metricTable = {
     leads(each) ? 1 : 0,
   ),
   cairn_raft_leader_id: perChannel(
-    'Node id of the current leader; 0 if this orderer knows none.',
+    'Node id of the current leader, or 0 if no leader is known.',
     leaderId,
   ),
   cairn_raft_leader_since_timestamp_seconds: perChannel(
-    'Unix time when this orderer learned of the current leader; 0 if it knows none.',
+    'Unix time when this orderer learned of the current leader, or 0 if no leader is known.',
     (each) => (leaderId(each) === 0 ? 0 : each.channel.leadership.leaderSinceMs / 1000),
   ),
   cairn_raft_term: perChannel('Current Raft term.', ({ status }) => status.term),
   cairn_raft_cluster_size: perChannel(
-    'Voters in the applied configuration; 0 if this orderer or the channel was removed.',
+    'Number of voters in the applied configuration, or 0 if this orderer or the channel was removed.',
     clusterSize,
   ),
   cairn_raft_active_nodes: perChannel(
-    'On the leader: voters active within an election timeout, itself included. On a member that knows no leader: voters whose messages it receives, itself included. Otherwise 0, so aggregate with max.',
+    'Number of active voters, including this orderer. The leader counts voters heard from within an election timeout, and a member with no leader counts the voters it can hear. Other members report 0, so aggregate with max.',
     activeNodes,
   ),
   cairn_raft_leader_changes_total: perChannel(
-    'Times a new leader followed another one, as seen by this orderer since it started.',
+    'Number of leader changes that this orderer has seen since it started.',
     ({ channel }) => channel.counters.leaderChanges,
   ),
   cairn_raft_handovers_total: perChannel(
-    'Times this orderer became the leader because the previous one handed over: for a stop, a drain, a full disk or an even load.',
+    'Number of times this orderer became the leader through a leadership transfer, caused by a shutdown, a drain, a full disk or rebalancing.',
     ({ channel }) => channel.counters.handovers,
   ),
   cairn_raft_elections_total: perChannel(
-    'Campaigns this orderer has started, pre-votes included.',
+    'Number of elections that this orderer has started, including pre-votes.',
     ({ channel }) => channel.counters.elections,
   ),
   cairn_raft_commit_index: perChannel(
@@ -172,12 +172,12 @@ export const metricTable = {
   ),
   cairn_raft_follower_lag_blocks: perChannelAnd(
     'peer',
-    'On the leader: committed blocks that the peer has not acknowledged as on disk. Absent for a peer that has been down since before the election.',
+    'Number of committed blocks that the peer has not acknowledged as persisted. Reported only by the leader. Absent for a peer that has been down since before the election.',
     followerLags,
   ),
   cairn_raft_unread_peer_version: perChannelAnd(
     'peer',
-    'Version of the frames of a member that this orderer cannot read, because their releases are too far apart. Absent for all others.',
+    'Frame version of a member whose frames this orderer cannot read because their releases are too far apart. Absent for compatible members.',
     ({ channel }) => channel.unreadMembers.map(({ name, version }) => [name, version] as const),
   ),
   cairn_raft_blocks_in_flight: perChannel(
@@ -194,11 +194,11 @@ export const metricTable = {
   ),
   cairn_raft_proposals_failed_total: perChannelAnd(
     'reason',
-    'Proposals that Raft rejected; their transactions wait for the next attempt.',
+    'Proposals that Raft rejected. Their transactions are requeued for the next attempt.',
     ({ channel }) => withZeros(channel.counters.proposalsFailed, proposalRefusals),
   ),
   cairn_ledger_height: perChannel(
-    'Committed blocks: newest number + 1.',
+    'Number of committed blocks (the latest block number plus 1).',
     ({ channel }) => channel.height,
   ),
   cairn_ledger_behind_blocks: perChannel(
@@ -210,15 +210,15 @@ export const metricTable = {
     ({ channel }) => channel.counters.transactions,
   ),
   cairn_ledger_duplicates_total: perChannel(
-    'Submissions whose id was already known; none is ordered twice.',
+    'Submissions whose id was already known. Duplicates are never ordered again.',
     ({ channel }) => channel.counters.duplicates,
   ),
   cairn_ledger_block_transactions: histogram(
-    'Transactions of the blocks cut here as leader.',
+    'Transactions per block cut by this orderer as the leader.',
     transactionsBuckets,
   ),
   cairn_ledger_block_bytes: histogram(
-    'Bytes of the blocks cut here as leader.',
+    'Size in bytes of each block cut by this orderer as the leader.',
     kibibytes.map((count) => count * 1024),
   ),
   cairn_ledger_block_fill_seconds: histogram(
@@ -231,15 +231,15 @@ export const metricTable = {
     ({ channel }) => withZeros(channel.counters.verifyFailures, verifyReasons),
   ),
   cairn_ledger_certified_height: perChannel(
-    'Blocks that a majority of the voters has certified with its signatures, as far as this orderer knows.',
+    'Number of blocks certified by the signatures of a majority of voters, as far as this orderer knows.',
     ({ channel }) => channel.certification.height,
   ),
   cairn_ledger_uncertified_seconds: perChannel(
-    'For how long blocks or an exchange of voters have waited for signatures of a majority; 0 while certification keeps up.',
+    'How long blocks or a membership change have been waiting for signatures from a majority, or 0 if certification is keeping up.',
     ({ channel }) => (channel.certification.delay()?.forMs ?? 0) / 1000,
   ),
   cairn_ledger_evidence_total: perChannel(
-    'Texts that were kept because they prove that voters have signed contradictory blocks.',
+    'Number of saved evidence files that prove that voters signed conflicting blocks.',
     ({ channel }) => channel.counters.evidence,
   ),
   cairn_ledger_clock_skewed_total: perChannel(
@@ -255,12 +255,12 @@ export const metricTable = {
     ({ channel }) => channel.time.aheadMs / 1000,
   ),
   cairn_submit_seconds: histogram(
-    'Time from arrival to commit of each transaction ordered here as leader.',
+    'Time from arrival to commit of each transaction ordered by this orderer as the leader.',
     secondsBuckets,
   ),
   cairn_submit_refused_total: perChannelAnd(
     'code',
-    'Transactions refused here, by error code.',
+    'Transactions rejected by this orderer, by error code.',
     ({ channel }) => withZeros(channel.counters.refused, submissionCodes),
   ),
   cairn_submit_queue_transactions: perChannel(
@@ -273,7 +273,7 @@ export const metricTable = {
   ),
   cairn_store_persist_seconds: {
     labels: [],
-    help: 'Duration of one disk transaction for all channels, sync included.',
+    help: 'Duration of one disk transaction for all channels, including the sync.',
     buckets: shortSecondsBuckets,
   },
   cairn_store_disk_bytes: once('Size of the data files.', ({ orderer }) =>
@@ -284,7 +284,7 @@ export const metricTable = {
     ({ surroundings }) => surroundings.diskFreeBytes(),
   ),
   cairn_store_disk_room_bytes: once(
-    'Free bytes above limits.diskReserveBytes. At 0 the orderer hands its leaderships over.',
+    'Free bytes above limits.diskReserveBytes. At 0, the orderer transfers leadership of its channels.',
     ({ orderer }) => orderer.diskOutlook.roomBytes,
   ),
   cairn_store_file_limit_bytes: once(
@@ -292,11 +292,11 @@ export const metricTable = {
     ({ surroundings }) => surroundings.fileLimitBytes ?? Number.POSITIVE_INFINITY,
   ),
   cairn_store_daily_growth_bytes: once(
-    'Bytes a day by which the data grows, averaged over the last seven days; NaN while not known.',
+    'Data growth in bytes per day, averaged over the last seven days, or NaN if unknown.',
     ({ orderer }) => orderer.diskOutlook.bytesPerDay ?? Number.NaN,
   ),
   cairn_store_disk_left_days: once(
-    'Days until free space reaches limits.diskReserveBytes if the data keeps growing as in the last seven days; NaN while not known.',
+    'Days until free space falls to limits.diskReserveBytes at the growth rate of the last seven days, or NaN if unknown.',
     ({ orderer }) => diskDaysLeft(orderer.diskOutlook) ?? Number.NaN,
   ),
   cairn_store_damaged_records: perHeldChannel(
@@ -305,11 +305,11 @@ export const metricTable = {
     1,
   ),
   cairn_store_blocks_repaired_total: perChannel(
-    'Damaged blocks that were replaced by the copy of another member.',
+    'Damaged blocks that were replaced with a copy from another member.',
     ({ channel }) => channel.counters.blocksRepaired,
   ),
   cairn_store_index_lag_blocks: perChannel(
-    'Committed blocks whose transactions are not yet in the index on disk.',
+    'Committed blocks whose transactions are not yet in the id index on disk.',
     ({ channel }) => channel.blocks.unindexed,
   ),
   cairn_index_ids: perChannel(
@@ -329,21 +329,21 @@ export const metricTable = {
     ({ channel }) => channel.blocks.indexStatistics.backlogIds,
   ),
   cairn_archive_kept_block: perArchivedChannel(
-    'The first block from which on all are on this disk; older ones are in the archives.',
+    'Number of the first block that has not been pruned from this disk. Older blocks are in the archives.',
     ({ kept }) => kept,
   ),
   cairn_archive_height: perArchivedChannel(
-    'Blocks that every archive of this orderer has, as of the last look.',
+    'Number of blocks that all archives of this orderer had at the last check.',
     ({ archivedHeight = 0 }) => archivedHeight,
   ),
   cairn_archive_staying_seconds: perChannelAnd(
     'cause',
-    'For how long an archive could not be read, or has lacked blocks older than `keep`; 0 while they leave this disk. The cause is a clause, empty at 0.',
+    'How long pruning has been blocked because an archive is unreadable or lacks blocks older than `keep`, or 0 if it is not blocked. The cause label gives the reason and is empty at 0.',
     ({ cuts }) => (cuts ? [[cuts.stayingClause, cuts.stayingMs / 1000] as const] : []),
   ),
   cairn_archive_faulty: perChannelAnd(
     'file',
-    'Always 1; the file of an archive lacks a block that this orderer has looked for. Until it has it, no block leaves this disk.',
+    'Always 1. The file label identifies an archive file that is missing a block. Pruning is suspended until the file is repaired.',
     ({ cuts }) => (cuts?.faultyFiles ?? []).map((file) => [file, 1] as const),
   ),
   cairn_transport_messages_total: perKindAndDirection(
@@ -368,7 +368,7 @@ export const metricTable = {
   ),
   cairn_transport_certificate_expire_timestamp_seconds: reading(
     ['certificate'],
-    'Unix time when the first certificate of the NATS servers and their authorities (server), or that of this orderer (client), expires; absent without TLS.',
+    'Unix time when a TLS certificate expires: the earliest among the NATS servers and their CAs (server), or the certificate of this orderer (client). Absent without TLS.',
     ({ surroundings }) =>
       Object.entries(surroundings.certificatesExpireSeconds).map(([certificate, value]) => ({
         labels: { certificate },
@@ -382,11 +382,11 @@ export const metricTable = {
   ),
   cairn_channel_info: perChannelAnd(
     'ledger',
-    'Always 1; the label has the first 16 digits of the channel id, which tell channels of one name in several clusters apart.',
+    'Always 1. The ledger label holds the first 16 digits of the channel id, which distinguishes channels with the same name in different clusters.',
     ({ channel }) => [[channel.identity.channelId.slice(0, 16), 1]],
   ),
   cairn_channel_forked: perChannel(
-    '1 if the channel has stopped here because a majority committed other blocks, else 0.',
+    '1 if the channel has stopped here because a majority committed different blocks, else 0.',
     ({ channel }) => (channel.problem?.code === 'CHANNEL_FORKED' ? 1 : 0),
   ),
   cairn_channel_relation: perChannel(

@@ -21,7 +21,7 @@ import type { Outbound } from './outbound.ts';
 import { NODES_MAX } from './peer-table.ts';
 
 const REMEDY =
-  'It neither votes nor acknowledges, and comes back by itself as a new node while a majority of the members is up';
+  'This orderer neither votes nor acknowledges until it rejoins as a new node, which happens automatically if a majority of the members is up';
 
 type Remembered = {
   -readonly [Field in keyof SealedAcknowledgement]: SealedAcknowledgement[Field];
@@ -94,7 +94,9 @@ export class LostData {
    * directory.
    */
   outdated(): void {
-    this.#failAll('The data directory is an older copy: this orderer used a newer one since.');
+    this.#failAll(
+      'The data directory is an older copy: this orderer has since run on a newer one.',
+    );
   }
 
   #failAll(why: string): void {

@@ -146,4 +146,4 @@ export class PeerVersions implements OtherReleases {
 }
 
 const tooOld = (field: string, names: readonly string[]): string =>
-  `${names.join(', ')} ${names.length === 1 ? 'has' : 'have'} not shown that ${names.length === 1 ? 'its' : 'their'} release knows ${field}. Upgrade or start every member, and repeat the change ten seconds later.`;
+  `${names.join(', ')} ${names.length === 1 ? 'has' : 'have'} not reported support for ${field}. Upgrade or start every member, wait ten seconds, and try again.`;

@@ -105,7 +105,7 @@ export class Outcomes {
   #endUnknown(transaction: TransactionRef, code: SubmissionCode, { message }: RefusalReason): void {
     const why = whatHappened({ message: message ?? errorRow(code).meaning });
     this.#end(transaction, 'OUTCOME_UNKNOWN', {
-      message: `${why} An earlier request under this id may still be ordered: submit again under it.`,
+      message: `${why} An earlier request with this id may still be ordered. Retry with the same id.`,
       leader: code === 'NOT_LEADER' ? this.#leadership.leaderName : undefined,
       cause: code,
     });

@@ -28,7 +28,7 @@ const TURN: BlockRoom = { maxTransactions: 50, preferredBytes: 64 * 1024 };
 
 /** Exceeds every position in a request, so a request number and a position pack into one number. */
 const POSITIONS = 8192;
-assert(TRANSACTIONS_MAX <= POSITIONS, 'a position in a frame must fit its share of a packed place');
+assert(TRANSACTIONS_MAX <= POSITIONS, 'every position in a frame must be less than POSITIONS');
 
 /** Consecutive transactions of one request, at positions [from, to). */
 export interface Run {

@@ -224,7 +224,7 @@ export class SubmitRequest {
    * Marks a transaction as not ordered for this request. `end` must follow with the final answer.
    */
   refused(position: number): void {
-    assert(this.isOpen(position), 'a transaction is refused once');
+    assert(this.isOpen(position), 'a transaction must not be rejected twice');
     this.#states[position] = REJECTED;
     this.#openCount -= 1;
   }
@@ -243,7 +243,7 @@ export class SubmitRequest {
    */
   endCommitted(from: number, to: number, place: DatedPlace): void {
     for (let at = from; at < to; at++) {
-      assert(this.#states[at] === OPEN, 'what commits in its proposal was open until now');
+      assert(this.#states[at] === OPEN, 'a transaction must be open when its proposal commits');
     }
     this.#states.fill(ENDED, from, to);
     this.#openCount -= to - from;

@@ -139,7 +139,7 @@ describe('a Raft message', () => {
 
   test('refuses to carry an entry out of place', () => {
     const sent = appendOf([entry(43, new Uint8Array(1))]);
-    expect(() => wholeFrame(origin, sent)).toThrow('entry 43 stands where entry 42 belongs');
+    expect(() => wholeFrame(origin, sent)).toThrow('expected entry 42, but found entry 43');
   });
 });
 

@@ -123,7 +123,7 @@ describe('the trace of a submission', () => {
     const leading = await leader();
     const other = names.find((name) => name !== leading)!;
     await ask(`cairn.mychannel.submit.${other}`, utf8('x'), header);
-    await until(async () => tracedAt(other, id, 'refused with NOT_LEADER'));
+    await until(async () => tracedAt(other, id, 'rejected with NOT_LEADER'));
     expect(linesAt(leading, id)).toEqual([]);
   });
 

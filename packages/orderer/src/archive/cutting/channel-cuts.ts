@@ -212,7 +212,7 @@ export class ChannelCuts {
       if (height >= this.#store.kept + TILE_WIDTH) continue;
       const what =
         height === 0 ? `nothing of ${this.#channel.name}` : `only the first ${height} blocks`;
-      const message = `${address} has ${what}: see whether "cairn archive" runs.`;
+      const message = `${address} has ${what}: check that "cairn archive" is running.`;
       return { message, clause: 'it does not have the newest blocks yet' };
     }
     return null;
@@ -227,13 +227,13 @@ export class ChannelCuts {
 
   #describeFailure(address: string, { block, why, isLost }: Doubt): string {
     const file = this.#fileOf(address, block);
-    if (why === null) return `${file} lacked block ${block} before the last start.`;
-    if (isUnproved(why)) return `${file} is not proved to be there: ${why.text}.`;
+    if (why === null) return `${file} was missing block ${block} before the last restart.`;
+    if (isUnproved(why)) return `${file} could not be confirmed to exist: ${why.text}.`;
     if (!isLack(why)) return `${file} cannot be read: ${why.text}.`;
-    const lack = `${file} lacks block ${block}, because ${why.text}`;
+    const lack = `${file} is missing block ${block}, because ${why.text}`;
     return isLost
-      ? `${lack}. No other archive and no member has it on disk: the file comes back only from a copy, such as a backup of the archive.`
-      : `${lack}: "cairn archive -c ${this.#channel.name} --to DIRECTORY --once --check" writes it again.`;
+      ? `${lack}. No other archive and no member has it on disk: the file can only be restored from a copy, such as a backup of the archive.`
+      : `${lack}. Run "cairn archive -c ${this.#channel.name} --to DIRECTORY --once --check" to rewrite it.`;
   }
 
   /**
@@ -360,7 +360,7 @@ export class ChannelCuts {
       if (copy.doubt?.block !== block) return;
       copy.doubt = { block, why, isLost };
       if (isKnown) return;
-      const text = `No old block leaves this disk: ${this.#describeFailure(copy.address, copy.doubt)}`;
+      const text = `Pruning is suspended: ${this.#describeFailure(copy.address, copy.doubt)}`;
       this.#needs.logger.error({ file: this.#fileOf(copy.address, block) }, text);
     };
     const isHere = !this.#store.isElsewhere(block);
@@ -376,7 +376,7 @@ export class ChannelCuts {
     copy.unreadable = why;
     if (before?.text === why.text) return;
     const file = this.#fileOf(copy.address, null);
-    const text = `Old blocks stay on this disk: ${file} cannot be read: ${why.text}`;
+    const text = `Pruning is paused: ${file} cannot be read: ${why.text}`;
     this.#needs.logger.warn({ file }, text);
   }
 
@@ -430,10 +430,7 @@ export class ChannelCuts {
     if (nowMs < this.#nextLogAtMs) return;
     this.#nextLogAtMs = nowMs + HOUR_MS;
     const { kept } = this.#store;
-    logger.info(
-      { kept },
-      `Old blocks leave this disk: those before ${kept} are read in the archive now`,
-    );
+    logger.info({ kept }, `Pruned old blocks: blocks before ${kept} are now read from the archive`);
   }
 
   /** Checks the next batch's tree hashes, which cannot be recomputed once the blocks are pruned. */

@@ -131,7 +131,7 @@ export class Cutting {
       heardAtMs: (address) => this.#heardAtMs.get(address) ?? Number.NEGATIVE_INFINITY,
       unanswered: (address, why) => {
         if (this.#backoffs.get(address)?.why.text !== why.text) {
-          const text = `Old blocks stay on this disk: ${address} cannot be read: ${why.text}`;
+          const text = `Pruning is paused: ${address} cannot be read: ${why.text}`;
           this.#needs.logOf(channel.name).warn({ address }, text);
         }
         this.#backoffs.set(address, { untilMs: clock.monotonicMs() + BACKOFF_MS, why });
