@@ -253,6 +253,28 @@ const submissions: Section = {
   ],
 };
 
+const idIndex: Section = {
+  title: 'Id index',
+  height: 6,
+  panels: [
+    graph({
+      title: 'Id index size',
+      description: 'Disk space of the index that detects duplicate ids. It is never pruned.',
+      width: 12,
+      unit: 'bytes',
+      queries: [[perOrderer(ofChannel('cairn_index_bytes')), each]],
+    }),
+    graph({
+      title: 'Id index backlog',
+      description:
+        'Ids that background merges, or the migration after an upgrade, have yet to process. It rises when a large merge starts, and then returns to 0.',
+      width: 12,
+      unit: 'short',
+      queries: [[perOrderer(ofChannel('cairn_index_merge_backlog_ids')), each]],
+    }),
+  ],
+};
+
 const faults: Section = {
   title: 'Faults',
   height: 6,
@@ -320,5 +342,5 @@ export const channel: Frame = {
   description: 'One channel in detail.',
   variables: ['channel'],
   isOfOne: true,
-  sections: [now, leadership, members, chain, submissions, faults, postgres],
+  sections: [now, leadership, members, chain, submissions, idIndex, faults, postgres],
 };
