@@ -132,7 +132,8 @@ test('an adapter without an author says so', async () => {
 test('a second adapter cannot write the same blocks', async () => {
   const { exitCode, stderr } = await cairn(words());
   expect({ exitCode, stderr }).toMatchObject({
-    exitCode: 4, stderr: expect.stringContaining('is using the blocks in'),
+    exitCode: 4,
+    stderr: expect.stringContaining('is using the blocks in'),
   });
 });
 
@@ -155,7 +156,8 @@ test('a key that is not that of the certificate is refused', async () => {
   const mixed = words().map((word) => (word === inside('tls') ? inside('mixed') : word));
   const { exitCode, stderr } = await cairn(mixed);
   expect({ exitCode, stderr }).toMatchObject({
-    exitCode: 2, stderr: expect.stringContaining('a certificate and its private key'),
+    exitCode: 2,
+    stderr: expect.stringContaining('a certificate and its private key'),
   });
 });
 

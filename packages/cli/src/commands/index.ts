@@ -9,6 +9,7 @@ import { cheatCommand } from './cheat.ts';
 import { configCommand } from './config.ts';
 import { doctorCommand } from './doctor.ts';
 import { downCommand } from './down.ts';
+import { downgradeCommand } from './downgrade.ts';
 import { drainCommand, undrainCommand } from './drain.ts';
 import { explainCommand } from './explain.ts';
 import { fabricCommand } from './fabric.ts';
@@ -49,6 +50,7 @@ export const topics: Readonly<Record<string, readonly Command[]>> = {
     undrainCommand,
     backupCommand,
     restoreCommand,
+    downgradeCommand,
     channelCommand,
     memberCommand,
     adminCommand,

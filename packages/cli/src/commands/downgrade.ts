@@ -1,0 +1,29 @@
+/** `cairn orderer downgrade`: prepares a data directory for a rollback to release 0.5. */
+
+import { downgradeData, StoreError } from '@cairn/store';
+import { refused } from '@cairn/toolkit';
+import { z } from 'zod';
+import { defineCommand } from '../command.ts';
+import { commonOptions, option } from '../options.ts';
+import { tick } from '../present.ts';
+import { withProgress } from '../progress.ts';
+
+export const downgradeCommand = defineCommand({
+  name: 'orderer downgrade',
+  summary: "Convert a stopped orderer's data for a rollback to release 0.5",
+  examples: [['cairn orderer downgrade .cairn/data/orderer5', 'convert, then start release 0.5']],
+  schema: z.object({
+    data: option(z.string().min(1), 'Data directory of the orderer', { positional: true }),
+    ...commonOptions,
+  }),
+  run: async ({ data }, { terminal }) => {
+    try {
+      await withProgress(terminal, 'converting ids', 0, (progress) =>
+        downgradeData(data, progress),
+      );
+    } catch (error) {
+      throw error instanceof StoreError ? refused(error.message) : error;
+    }
+    return { json: { data }, text: [`${tick} Release 0.5 can now open ${data}.`] };
+  },
+});
