@@ -1,22 +1,23 @@
 /**
- * Computes a channel's next state from an update. Pure. Checks every rule that protects the log
- * before any byte is written.
+ * Computes a channel's next state from an update, without side effects. The invariants that protect
+ * the log are checked before anything is written:
  *
- * I1  The term never falls; within a term a vote, once cast, never changes; the commit index never
- *     falls.
- * I2  Nothing at or below the commit index is ever removed, and the commit index is never beyond
- *     the log.
- * I3  Entries are contiguous, their terms never fall along the log nor pass the current term.
- * I4  Block numbers are contiguous along the log; a no-op has no block, every other entry has one.
- * I5  The index mark never passes the newest committed block.
- * I6  The root of a subtree is written when all its blocks are committed.
+ * I1  The term and the commit index never decrease, and a vote never changes within its term.
+ * I2  No entry at or below the commit index is removed, and the commit index is within the log.
+ * I3  Entries are contiguous. Their terms never decrease and never exceed the current term.
+ * I4  Block numbers are contiguous. A no-op has no block, and every other entry has one.
+ * I5  The id index never covers a block that is not committed.
+ * I6  The root of a subtree is written only after all of its blocks are committed.
  */
 
 import type { HardState, Index, TermRun } from '@cairn/raft';
 import { assert } from './errors.ts';
 import type { ChannelState, ChannelUpdate, ConfigBlockPlace, EntryToWrite } from './types.ts';
 
-/** The newest block number at or below a log index, with all issued updates, durable or not. */
+/**
+ * Returns the latest block number at or below a log index, including updates that are not durable
+ * yet.
+ */
 export type NumberAt = (index: Index) => number;
 
 export function advance(

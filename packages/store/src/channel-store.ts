@@ -1,16 +1,18 @@
 /**
- * One channel's log, blocks and index.
+ * Stores one channel's log, blocks and id index.
  *
  * There are two views of the state. `load()` and all reads return durable data. `prepare` checks an
  * update against all issued updates, durable or not, because updates are issued before earlier ones
- * are on disk. An issued truncation affects reads at once: entries that are about to be replaced
- * are no longer returned.
+ * reach the disk. An issued truncation affects reads immediately: entries that are about to be
+ * replaced are not returned.
  *
- * Old blocks leave the disk once an archive has them, 256 at a time, in two steps. First `kept` is on
- * disk, with the hashes of the blocks below it. Then their records are removed in small transactions, so
- * that other writes hardly wait. A start goes on with that. Readers go by `kept`, so they never depend on
- * how far the removal has come. Below `kept`, config blocks and the block before each keep their bytes:
- * new clients and orderers that were away verify the chain by them. Log entries follow from the terms.
+ * Archived blocks are pruned 256 at a time, in two steps. First, the new value of `kept` is written
+ * together with the hashes of the pruned blocks. Then their records are deleted in small
+ * transactions, so that other writes are barely delayed. The deletion resumes after a restart.
+ * Readers check `kept`, so they never depend on how far the deletion has progressed.
+ *
+ * Config blocks and the block before each are never pruned, because new clients and lagging
+ * orderers need them to verify the chain. Pruned log entries are derived from the list of terms.
  */
 
 import { utf8 } from '@cairn/ledger';
@@ -47,10 +49,10 @@ import type {
   StoredEntry,
 } from './types.ts';
 
-/** Blocks whose records leave in one transaction. 256 would hold up other writes for 10 ms. */
+/** The number of blocks deleted per transaction. Deleting 256 would delay other writes by 10 ms. */
 const REMOVED_TOGETHER = 16;
 
-/** Reads a channel of an orderer that does not run. */
+/** Ports for read-only access to the channel of a stopped orderer. */
 export const NO_WRITES: ChannelPorts = {
   filterBudget: { freeBytes: 0 },
   newHashKey: () => new Uint8Array(HASH_KEY_BYTES),
@@ -63,11 +65,11 @@ export type ChannelStore = Readonly<
   Omit<StoredChannel, 'prepare' | 'issue' | 'persisted' | 'removeOld'>
 >;
 
-/** An update that was checked and not yet handed to the disk. */
+/** An update that has been validated but not yet submitted to the disk. */
 export interface Prepared {
   readonly after: ChannelState;
   readonly operations: readonly DiskOperation[];
-  /** Until the update is durable, reads end with this log index and block number. */
+  /** Until the update is durable, reads are limited to this log index and block number. */
   readonly readableLast: number;
   readonly readableNumber: number;
   readonly update: ChannelUpdate;
@@ -85,7 +87,7 @@ const RECORD_BYTES = 64;
 export interface ChannelPorts extends IndexResources {
   /** Returns the writes that raise the store format to `version`, which older releases reject. */
   requireFormat(version: number): readonly DiskOperation[];
-  /** False once the store was closed, or has another object for this channel. */
+  /** Returns false once the store is closed or has replaced this object for the channel. */
   isCurrent(channel: StoredChannel): boolean;
 }
 
@@ -98,11 +100,11 @@ export class StoredChannel implements ChannelPlace {
   readonly index: IdIndex;
   readonly #disk: Disk;
   readonly #ports: ChannelPorts;
-  /** The first block from which on all bytes are on this disk: a multiple of 256. */
+  /** The first block that has not been pruned. Always a multiple of 256. */
   kept = 0;
-  /** The first log entry that has a record. Those before it follow from the terms. */
+  /** The first log entry that has a record. Earlier entries are derived from the list of terms. */
   firstEntry = 1 as Index;
-  /** With what is not on disk yet. */
+  /** The latest pruning record, which may not be durable yet. */
   #issuedKept: KeptRecord;
   #isRemoving = false;
   readonly #pending: Prepared[] = [];
@@ -120,7 +122,8 @@ export class StoredChannel implements ChannelPlace {
     this.tree = new TreeStore(disk, this);
     const key = soleKey(place.slot, TABLES.kept);
     const { end } = this.tree.old;
-    // If the record is damaged, the hashes say the same. Then records that were not removed yet stay.
+    // If the record is damaged, the stored hashes give the same boundary. In that case, records
+    // that were still awaiting deletion stay on disk.
     this.#issuedKept = openRecord(key, disk.get(key), FORMS.kept) ?? { kept: end, removed: end };
     this.#keep(this.#issuedKept.kept);
     this.index = new IdIndex(disk, place, durable.legacyIndex, ports);
@@ -139,8 +142,9 @@ export class StoredChannel implements ChannelPlace {
   }
 
   /**
-   * Durable entries in [low, high): at least one, then as many as fit `bytesMax` of blocks, up to
-   * the first block that is elsewhere. Throws `BLOCK_ELSEWHERE` if that is the first one.
+   * Returns durable entries in [low, high): at least one, and more while their blocks fit in
+   * `bytesMax`. Stops before a pruned block, and throws `BLOCK_ELSEWHERE` if the first block is
+   * pruned.
    */
   entries(low: Index, high: Index, bytesMax: number): StoredEntry[] {
     assert(low >= this.#durable.first && low < high, 'entries are read from within the log');
@@ -161,15 +165,15 @@ export class StoredChannel implements ChannelPlace {
     return entries;
   }
 
-  /** Null outside [first, last]. */
+  /** Returns null if the index is outside [first, last]. */
   entryAt(index: Index): EntryPlace | null {
     const within = index >= this.#durable.first && index <= this.#readableLast();
     return within ? this.#placeAt(index) : null;
   }
 
   /**
-   * Canonical bytes, null for a number that is not (or not durably) in the log. Throws
-   * `BLOCK_ELSEWHERE` for those that have left this disk.
+   * Returns a block's canonical bytes, or null if the block is not durably in the log. Throws
+   * `BLOCK_ELSEWHERE` if the block has been pruned.
    */
   block(number: number): Uint8Array | null {
     return this.#isReadable(number) ? this.#bytesOf(number) : null;
@@ -180,7 +184,10 @@ export class StoredChannel implements ChannelPlace {
     return neededBlock(this.#disk, this, number);
   }
 
-  /** Below `kept`, and neither a config block nor the one before a config block. */
+  /**
+   * Returns true if the block is pruned: it is below `kept`, and is neither a config block nor the
+   * block before one.
+   */
   isElsewhere(number: number): boolean {
     return (
       number < this.kept &&
@@ -191,8 +198,9 @@ export class StoredChannel implements ChannelPlace {
   }
 
   /**
-   * The next 256 blocks leave this disk. The caller has read them back from every archive. `done`:
-   * the new `kept` is on disk. Throws `RECORD_DAMAGED` if one of them has to be repaired first.
+   * Prunes the next 256 blocks, which the caller must have read back from every archive. Calls
+   * `done` when the new `kept` is durable. Throws `RECORD_DAMAGED` if a block must be repaired
+   * first.
    */
   cut(done: () => void): void {
     const next = this.kept + CUT_BLOCKS;
@@ -222,7 +230,7 @@ export class StoredChannel implements ChannelPlace {
     });
   }
 
-  /** Removes records of old blocks, one small transaction after the other. */
+  /** Deletes the records of pruned blocks in a series of small transactions. */
   removeOld(): void {
     const { removed: from } = this.#issuedKept;
     if (this.#isRemoving || from === this.kept || !this.#ports.isCurrent(this)) return;
@@ -261,7 +269,10 @@ export class StoredChannel implements ChannelPlace {
     return neededNumber(this.#disk, this, number).index;
   }
 
-  /** Newest block number at or below a log index; null where the log does not reach. */
+  /**
+   * Returns the latest block number at or below a log index, or null if the index is outside the
+   * log.
+   */
   numberAtIndex(index: Index): number | null {
     if (index < 1 || index > this.#readableLast()) return null;
     return this.#entryAt(index).newestNumber;
@@ -279,8 +290,9 @@ export class StoredChannel implements ChannelPlace {
   }
 
   /**
-   * An older block that an archive did not have whole; null: no such block is known. 0 if the record
-   * is damaged: looking for block 0 clears the doubt, or writes the record again.
+   * The number of a pruned block that was missing or damaged in an archive, or null if none is
+   * known. If the record itself is damaged, the value is 0: checking block 0 then clears or
+   * rewrites the record.
    */
   get doubted(): number | null {
     const key = soleKey(this.slot, TABLES.doubted);
@@ -295,21 +307,21 @@ export class StoredChannel implements ChannelPlace {
     this.#disk.commit([operation], done);
   }
 
-  /** The number that was last given to `markForked`; null if there is none. */
+  /** Returns the number last passed to `markForked`, or null if no fork is recorded. */
   forkedAt(): number | null {
     const key = numberedKey(this.slot, TABLES.fork, 0);
     return readRecord(this.#disk, this, key, FORMS.fork, 'fork');
   }
 
-  /** Records durably that the channel has forked on this orderer from this block number on. */
+  /** Durably records that this orderer's copy of the channel forks at this block number. */
   markForked(number: number, done: () => void): void {
     const key = numberedKey(this.slot, TABLES.fork, 0);
     this.#disk.commit([put(key, FORMS.fork, number)], done);
   }
 
   /**
-   * Writes a damaged committed block again. The caller has proved that these are its bytes. Of a
-   * block that is elsewhere, only the hash is written.
+   * Rewrites a damaged committed block, which the caller must have verified. For a pruned block,
+   * only the hash is written.
    */
   repairBlock(block: StoredBlock, done: () => void): void {
     const { hard, terms } = this.#durable;
@@ -325,7 +337,7 @@ export class StoredChannel implements ChannelPlace {
     });
   }
 
-  /** Writes the record of a committed entry again, which follows from terms and config blocks. */
+  /** Rewrites a committed entry's record, deriving it from the terms and the config blocks. */
   repairEntry(index: Index, done: () => void): void {
     assert(index <= this.#durable.hard.commit, 'only a committed entry is repaired');
     if (index < this.firstEntry) return done();
@@ -334,8 +346,9 @@ export class StoredChannel implements ChannelPlace {
   }
 
   /**
-   * Reads every committed record once, one in each step, so that damage is found while other members still
-   * have the data. A page of the transaction index may change meanwhile, so only its checksum is checked.
+   * Reads every committed record, one per step, to find damage while other members still have the
+   * data. The id index may change during the scrub, so only the checksums of its records are
+   * verified.
    */
   *scrub(): Generator<ScrubStep, void> {
     const { committed } = this;
@@ -352,20 +365,20 @@ export class StoredChannel implements ChannelPlace {
     for (const read of this.index.scrub()) yield stepOf(read);
   }
 
-  /** Returns how many bytes it has read. */
+  /** Returns the number of bytes read. */
   #checkBlock(number: number): number {
     const [hash] = number < this.kept ? this.tree.hashes(number, number + 1) : [];
     if (hash === null) throw damagedRecord(this, 'block', number, 'missing');
     return this.isElsewhere(number) ? 0 : neededBlock(this.#disk, this, number).length;
   }
 
-  /** Number of the newest committed block on disk. */
+  /** The number of the latest committed block on disk. */
   get committed(): number {
     const { hard, terms } = this.#durable;
     return numberOfIndex(terms, hard.commit);
   }
 
-  /** Checks an update against all rules and returns its effects. Changes nothing. */
+  /** Validates an update and returns its effects without applying them. */
   prepare(update: ChannelUpdate): Prepared {
     const before = this.#issued;
     const after = advance(before, update, this.#numberAt);
@@ -383,7 +396,7 @@ export class StoredChannel implements ChannelPlace {
     return { after, operations, readableLast, readableNumber: stayingNumber, update, index };
   }
 
-  /** Called when the prepared update has been handed to the disk. */
+  /** Called when the prepared update has been submitted to the disk. */
   issue(prepared: Prepared): void {
     this.#pending.push(prepared);
     if (prepared.index !== null) this.index.issue(prepared.index);
@@ -437,7 +450,10 @@ function stepOf(read: () => number): ScrubStep {
   }
 }
 
-/** The newest block number at an entry of the update; null: the entry is not in it. */
+/**
+ * Returns the latest block number at a log index, or null if the update does not contain that
+ * entry.
+ */
 function numberIn({ update, readableNumber }: Prepared, wanted: Index): number | null {
   let newest = readableNumber;
   for (const { index, block } of update.entries) {

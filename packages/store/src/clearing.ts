@@ -6,7 +6,10 @@ import type { Disk, DiskOperation } from './disk.ts';
 import { REST_AT, slotRange, TABLES, tableRange } from './keys.ts';
 
 const NUMBERS = 256;
-/** Deleting a large value reads it from disk and delays other writes, so fewer go in one batch. */
+/**
+ * Deleting a large value reads it from disk and delays other writes, so batches are limited by
+ * size.
+ */
 const BATCH_BYTES = 4 * 1024 * 1024;
 const RECORDS = 64;
 
@@ -18,7 +21,7 @@ export function removalsIn(disk: Disk, slot: number): DiskOperation[] {
   const count = Math.min(NUMBERS, Math.ceil(BATCH_BYTES / Math.max(1, value.length)));
   const table = from[REST_AT - 1]!;
   const isNumbered = table !== TABLES.legacyIndex && from.length > REST_AT;
-  // By their numbers, because blocks would have to be read to find their keys.
+  // Numbered keys are computed, because listing them would also read the blocks.
   const keys = isNumbered
     ? Array.from({ length: count }, (_, at) => keyBehind(from, at))
     : disk.range({ from, to: tableRange(slot, table).to, limit: RECORDS }).map(({ key }) => key);

@@ -1,7 +1,7 @@
 /**
- * The disk port: an ordered map of bytes with atomic, durable, ordered transactions. LMDB
- * implements it, and a model of LMDB in the simulator. Reads may return a transaction before it is
- * durable, so callers that must not see such data track `done`.
+ * The disk port: an ordered key-value store with atomic, durable, ordered transactions. It is
+ * implemented by LMDB, and by a model of LMDB in the simulator. Reads may see a transaction before
+ * it is durable, so callers that must not see such data have to track `done`.
  */
 import { assert } from './errors.ts';
 
@@ -15,7 +15,7 @@ export interface DiskRecord {
 }
 
 export interface DiskRange {
-  /** Keys in [from, to), bytewise order. */
+  /** The range covers the keys in [from, to), in bytewise order. */
   readonly from: Uint8Array;
   readonly to: Uint8Array;
   readonly reverse?: boolean;
@@ -23,29 +23,36 @@ export interface DiskRange {
 }
 
 export interface Disk {
-  /** A copy of the value: stays valid, may be kept. */
+  /** Returns a copy of the value, which the caller may keep. */
   get(key: Uint8Array): Uint8Array | undefined;
   range(range: DiskRange): DiskRecord[];
   /**
-   * One atomic transaction. `done` is called when it and every earlier one is on disk, in the order
-   * of the calls. A failed or stalled commit never calls `done`: it is reported to the `fatal`
-   * handler given at opening, and the process ends. Values must not change until `done`.
+   * Commits one atomic transaction. Calls `done`, in commit order, when this and all earlier
+   * transactions are durable. A failed or stalled commit never calls `done`: it is reported to the
+   * `fatal` handler that the disk was opened with, and the process exits. The caller must not
+   * modify the values until `done` is called.
    */
   commit(operations: readonly DiskOperation[], done: () => void): void;
   diskBytes(): number;
-  /** Bytes of `diskBytes` that hold nothing, so that later records use them before the disk grows. */
+  /** Returns the unused part of `diskBytes`, which new records fill before the file grows. */
   reusableBytes(): number;
-  /** Bytes that can still be written to the file system; `Infinity` where nothing limits them. */
+  /** Returns the free space of the file system, or `Infinity` if there is no limit. */
   freeBytes(): number;
-  /** False once it has failed or was closed: then no bytes are free, whatever the file system has. */
+  /**
+   * False after a failure or `close`. The disk then has no free space, even if the file system
+   * does.
+   */
   readonly isOpen: boolean;
   close(): Promise<void>;
 }
 
-/** LMDB's limit for pages of 4 KiB and less. */
+/** LMDB's key size limit for pages of up to 4 KiB. */
 const KEY_BYTES_MAX = 511;
 
-/** Checks operations, because LMDB would keep half of an invalid commit. Returns their bytes. */
+/**
+ * Validates operations and returns their total size. Without this check, LMDB would apply part of
+ * an invalid commit.
+ */
 export function checkedBytes(operations: readonly DiskOperation[]): number {
   let bytes = 0;
   for (const operation of operations) {

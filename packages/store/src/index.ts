@@ -1,4 +1,4 @@
-/** Blocks, Raft log and transaction index over one disk. */
+/** Stores blocks, Raft logs and id indexes on one disk. */
 export type { ChannelStore, ScrubStep } from './channel-store.ts';
 export { dataSetAsideMs, openDataDirectory } from './damaged-data.ts';
 export {

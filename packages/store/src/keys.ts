@@ -1,12 +1,13 @@
 /**
- * The key of every record. Keys sort bytewise: a channel's records stand together, log and blocks in order.
+ * Defines the key of every record. Keys sort bytewise, so a channel's records are adjacent, and its
+ * log entries and blocks are in order.
  *
- *   0x01                              the store itself
+ *   0x01                              the store's metadata
  *   0x02 | slot u32                   a channel's name and id
- *   0x03 | name                       block 0 of a channel that is prepared and has not begun
- *   0x04                              how fast the data grows
- *   0x05 | name                       the newest starts of another orderer
- *   0x06 | key                        a record as it was before the data was migrated
+ *   0x03 | name                       the genesis block of a prepared channel
+ *   0x04                              disk growth statistics
+ *   0x05 | name                       the latest starts of another orderer
+ *   0x06 | key                        a copy of a record from before the data was migrated
  *   0x10 | slot u32 | table u8 | ...  a channel's records, by table
  */
 
@@ -21,7 +22,7 @@ const PEER = 0x05;
 const FORMER = 0x06;
 const RECORDS = 0x10;
 
-/** One letter for each table. Their order is the order on disk. */
+/** Each table is identified by one letter, which also determines its order on disk. */
 export const TABLES = {
   block: 0x42, // B
   configBlock: 0x43, // C
@@ -60,7 +61,7 @@ export const peerKey = (orderer: string): Uint8Array =>
 export const formerKey = (key: Uint8Array): Uint8Array =>
   new ByteWriter().u8(FORMER).put(key).finish();
 
-/** [from, to) around all keys that begin with `from`, whose last byte is not 255. */
+/** Returns the range of all keys with the prefix `from`, whose last byte must not be 255. */
 function startingWith(from: Uint8Array): { from: Uint8Array; to: Uint8Array } {
   const to = Uint8Array.from(from);
   to[to.length - 1]! += 1;
@@ -75,15 +76,15 @@ export const tableRange = (slot: number, table: number) =>
 export const preparedNameOf = (key: Uint8Array): string =>
   Buffer.from(key.subarray(1)).toString('latin1');
 
-/** Tables of one record. */
+/** Tables that hold a single record per channel. */
 type SoleTable = (typeof TABLES)['doubted' | 'indexManifest' | 'kept' | 'state' | 'terms'];
 
 export const soleKey = (slot: number, table: SoleTable): Uint8Array => keyIn(slot, table, REST_AT);
 
-/** Position behind the table in the key of a channel's record: of a number, or of an id. */
+/** The offset of the number or id that follows the table in the key of a channel's record. */
 export const REST_AT = 6;
 
-/** Log records by index, blocks and numbers by block number. */
+/** Returns the key of a numbered record, such as a log entry (by index) or a block (by number). */
 export function numberedKey(
   slot: number,
   table: Exclude<Table, SoleTable | (typeof TABLES)['legacyIndex']>,
@@ -94,12 +95,17 @@ export function numberedKey(
   return key;
 }
 
-/** Blocks of the smallest subtree whose root has a record, and the factor to the next larger one. */
+/**
+ * The number of blocks in the smallest subtree with a stored root, and the factor between levels.
+ */
 export const SUBTREE_WIDTH = 256;
-/** Levels of 256, 65,536, ... blocks. The numbers of the largest are still safe integers. */
+/** Levels cover 256, 65,536, ... blocks. With this limit, key numbers remain safe integers. */
 const SUBTREE_LEVELS = 8;
 
-/** The root of `SUBTREE_WIDTH ** level` blocks. Its number follows from its end and its level. */
+/**
+ * Returns the key for the root of `SUBTREE_WIDTH ** level` blocks. The key encodes the subtree's
+ * end and level.
+ */
 export function subtreeKey(slot: number, level: number, index: number): Uint8Array {
   const end = (index + 1) * SUBTREE_WIDTH ** (level - 1);
   return numberedKey(slot, TABLES.subtree, end * SUBTREE_LEVELS + level - 1);

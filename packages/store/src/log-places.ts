@@ -1,15 +1,15 @@
 /**
- * Where blocks stand in the log. It follows from the terms and the config blocks alone, because
- * every term begins with a no-op and all other entries are blocks.
+ * Converts between block numbers and log indexes. The terms and the config blocks are sufficient
+ * for this, because every term begins with a no-op and all other entries are blocks.
  */
 import type { Index, TermRun } from '@cairn/raft';
 import type { LogRecord } from './records.ts';
 import type { ChannelView } from './types.ts';
 
-/** Block 0. The first term has no no-op. */
+/** The log index of the genesis block. The first term has no no-op. */
 const GENESIS_INDEX = 1;
 
-/** The newest block at or below a log index. */
+/** Returns the latest block number at or below a log index. */
 export const numberOfIndex = (terms: readonly TermRun[], index: Index): number =>
   index - terms.filter(({ first }) => first <= index).length;
 

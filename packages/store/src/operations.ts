@@ -1,8 +1,9 @@
 /**
- * Computes the disk operations of an update from the states before and after it. Pure.
+ * Computes the disk operations for an update from the states before and after it, without side
+ * effects.
  *
- * First come the removals of records that the update does not replace, then the puts: the bytes of
- * each block, its number and log records, and one state record that makes them all valid.
+ * Deletions of truncated records come first. The puts follow: the bytes of each block, its number
+ * and log records, and one state record that makes them all valid.
  */
 
 import type { Index } from '@cairn/raft';
@@ -13,7 +14,9 @@ import type { ChannelState, ChannelUpdate, EntryToWrite, StoredBlock } from './t
 
 const remove = (key: Uint8Array): DiskOperation => ({ type: 'remove', key });
 
-/** `stayingNumber`: newest block number that the update leaves in place, before it appends. */
+/**
+ * `stayingNumber` is the latest block that remains after truncation, before entries are appended.
+ */
 export function operationsFor(
   slot: number,
   before: ChannelState | null,
@@ -42,7 +45,7 @@ export function putState(slot: number, state: ChannelState): DiskOperation {
   return put(soleKey(slot, TABLES.state), FORMS.state, { ...state, termCount, configCount });
 }
 
-/** The first log index that the update removes; the one behind the log if it removes none. */
+/** Returns the first log index that the update removes, or `last + 1` if it removes none. */
 export function removedFrom(before: ChannelState, update: ChannelUpdate): Index {
   return update.truncateFrom === 0 ? ((before.last + 1) as Index) : update.truncateFrom;
 }

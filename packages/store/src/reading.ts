@@ -1,4 +1,7 @@
-/** Reads and verifies records. A `needed` one is known to exist: without it, data is damaged. */
+/**
+ * Reads and verifies records. The `needed` functions read records that must exist, and report a
+ * missing record as damage.
+ */
 
 import { readU64 } from '@cairn/ledger';
 import type { Index } from '@cairn/raft';
@@ -62,7 +65,7 @@ export function neededBlock(disk: Disk, place: ChannelPlace, number: number): Ui
   return bytes;
 }
 
-/** Reads what a start needs: a handful of records, however long the log. */
+/** Reads the state needed at startup. This takes only a few records, however long the log is. */
 export function readChannelState(disk: Disk, place: ChannelPlace): ChannelState {
   const { slot } = place;
   const { termCount, configCount, ...core } = needed(
@@ -96,7 +99,7 @@ function readConfigBlocks(disk: Disk, place: ChannelPlace): ConfigBlockPlace[] {
 export const allIn = (disk: Disk, range: Pick<DiskRange, 'from' | 'to'>): DiskRecord[] =>
   disk.range({ ...range, limit: Number.MAX_SAFE_INTEGER });
 
-/** The records of a table, read `chunk` at a time: it may change between two reads. */
+/** Iterates over a table, reading `chunk` records at a time. The table may change between reads. */
 export function* recordsIn(
   disk: Disk,
   { slot }: ChannelPlace,

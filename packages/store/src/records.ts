@@ -1,11 +1,11 @@
 /**
- * The bytes of every record but the blocks themselves.
+ * Defines the encoding of every record except the blocks themselves.
  *
  * A record is `payload | crc32 u32`. The checksum covers the key and then the payload, so a record
- * under a wrong key counts as damaged, too. The bytes of a block are stored alone; their checksum
- * and length are in its number record. Bytes are decoded only after they have been verified.
+ * under the wrong key also counts as damaged. A block is stored as raw bytes, with its checksum and
+ * length in its number record. Bytes are decoded only after they have been verified.
  *
- * A form says once how a value is written and read.
+ * A `Form` is a codec: it defines how one type of value is written and read.
  */
 
 import { crc32 } from 'node:zlib';
@@ -28,17 +28,19 @@ import type {
 export const FORMAT_VERSION = 3;
 /** The format once blocks have been pruned. Releases up to 0.3 reject it. */
 export const FORMAT_VERSION_CUT = 4;
-/** The format once the legacy id index is too far behind to rebuild. Releases up to 0.5 reject it. */
+/**
+ * The format once the legacy id index is too far behind to rebuild. Releases up to 0.5 reject it.
+ */
 export const FORMAT_VERSION_RUNS = 5;
 
-/** The checksum of any bytes and of their own checksum behind them is always this number. */
+/** The CRC-32 residue: the checksum of any data followed by its own checksum is this constant. */
 export const CHECKED = 0x2144df1c;
 
 const HIGH = 0x1_0000_0000;
 /**
- * Reads what `ByteWriter` wrote, once its checksum was verified. Byte by byte, because asking a
- * small array for its buffer makes the engine move it, which costs more than all the rest of a
- * read.
+ * Reads the output of `ByteWriter` after its checksum has been verified. It reads byte by byte,
+ * because accessing a small array's `buffer` makes the engine relocate the array, which costs more
+ * than the rest of the read.
  */
 export class ByteReader {
   readonly #source: Uint8Array;
@@ -68,7 +70,7 @@ export class ByteReader {
     return value;
   }
 
-  /** A copy. */
+  /** Returns a copy of the next `length` bytes. */
   bytes(length: number): Uint8Array {
     const copy = new Uint8Array(length);
     for (let at = 0; at < length; at += 1) copy[at] = this.u8();
@@ -91,7 +93,7 @@ export interface Form<T> {
 export const isSound = (key: Uint8Array, record: Uint8Array): boolean =>
   crc32(record, crc32(key)) === CHECKED;
 
-/** The value of a record; null if there is none, or if its checksum does not hold. */
+/** Decodes a record. Returns null if the record is missing or does not match its checksum. */
 export const open = <T>(
   key: Uint8Array,
   record: Uint8Array | undefined,
@@ -103,12 +105,12 @@ export function put<T>(key: Uint8Array, form: Form<T>, value: T): DiskOperation 
   const record = new ByteWriter();
   form.write(record, value);
   const checksum = crc32(record.finish(), crc32(key));
-  // Little-endian, because only then the checksum of the whole record is `CHECKED`.
+  // The checksum must be little-endian for the whole record's checksum to equal `CHECKED`.
   for (let shift = 0; shift < 32; shift += 8) record.u8((checksum >>> shift) & 0xff);
   return { type: 'put', key, value: record.finish() };
 }
 
-/** Covers the block's key too. */
+/** Returns a checksum that covers both the block's key and its bytes. */
 export const blockChecksum = (key: Uint8Array, bytes: Uint8Array): number =>
   crc32(bytes, crc32(key));
 
@@ -157,7 +159,7 @@ export const list = <Item>(item: Form<Item>): Form<readonly Item[]> => ({
   read: (payload) => Array.from({ length: payload.u32() }, () => item.read(payload)),
 });
 
-/** The fields of an object, one after the other. */
+/** Encodes the fields of an object in sequence. */
 export function fields<T extends object>(
   forms: {
     readonly [Name in keyof T]-?: Form<T[Name]>;
@@ -182,7 +184,7 @@ const peerStartList = list(
   fields<Omit<PeerStart, 'key'>>({ directory: u64(), starts: u32, nonce: u32, seal: bytes(8) }),
 );
 
-/** The keys follow the list, where a release that does not know them reads no further. */
+/** The keys are stored after the list, where older releases ignore them. */
 const peerStarts: Form<readonly PeerStart[]> = {
   write(record, starts) {
     peerStartList.write(record, starts);
@@ -199,12 +201,15 @@ const peerStarts: Form<readonly PeerStart[]> = {
   },
 };
 
-/** The record of a channel that was left stays for ever, so that neither slot nor id is used again. */
+/**
+ * The record remains permanently after the orderer leaves the channel, so that neither the slot nor
+ * the id is reused.
+ */
 interface ChannelRecord extends Omit<ChannelPlace, 'slot'> {
   readonly isLeft: boolean;
 }
 
-/** Stands in the place of the name's length if the channel was left. Length and name follow. */
+/** Precedes the name, in the position of its length, if the orderer has left the channel. */
 const LEFT = 0;
 
 const channel: Form<ChannelRecord> = {
@@ -221,13 +226,18 @@ const channel: Form<ChannelRecord> = {
   },
 };
 
-/** Lists have records of their own. Their lengths are here, so that a missing one is noticed. */
+/**
+ * The lists are stored in separate records. Their lengths are kept here to detect a missing record.
+ */
 export interface StateRecord extends Omit<ChannelState, 'terms' | 'configBlocks'> {
   readonly termCount: number;
   readonly configCount: number;
 }
 
-/** The fields before and after the place where the first release has two more. */
+/**
+ * The state's fields are split at the position where the first release stores two additional
+ * fields.
+ */
 export const stateStart = {
   hard: fields<HardState>({ term: u64(), vote: u64(), commit: u64() }),
   first: u64<Index>(),
@@ -255,7 +265,7 @@ const { write: writeGrowth, read: readGrowth } = fields<Omit<GrowthRecord, keyof
 });
 const leftGrowth = fields<LeftGrowth>({ leftBytes: u64(), leftHours: hourBytes });
 
-/** What has left follows the rest, where a release that keeps all blocks reads no further. */
+/** The pruning statistics come last, where releases without pruning ignore them. */
 const growth: Form<GrowthRecord> = {
   write(record, value) {
     writeGrowth(record, value);
@@ -271,7 +281,7 @@ const growth: Form<GrowthRecord> = {
 
 export const FORMS = {
   store: fields({
-    /** Read alone first, because the rest depends on it. */
+    /** Decoded separately first, because the layout of the other fields depends on it. */
     formatVersion: u32,
     directory: u64(),
     channelCount: u32,
@@ -288,14 +298,16 @@ export const FORMS = {
       write: (record, kind) => void record.u8(KINDS.indexOf(kind)),
       read: (payload) => KINDS[payload.u8()]!,
     } satisfies Form<EntryKind>,
-    /** Newest block at or below this entry: its own, or for a no-op the one before. */
+    /** The number of this entry's block or, for a no-op, of the preceding block. */
     newestNumber: u64(),
   }),
   number: fields({
     index: u64<Index>(),
     length: u32,
     checksum: u32,
-    /** Null in records of releases without a tree, which ignore what follows the rest. */
+    /**
+     * Null in records written by releases without a Merkle tree, which ignore this trailing field.
+     */
     hash: {
       write: (record, hash) => void record.put(hash ?? new Uint8Array(0)),
       read: (payload) =>
@@ -303,16 +315,18 @@ export const FORMS = {
     } satisfies Form<Uint8Array | null>,
   }),
   configBlock: u64<Index>(),
-  /** Both are multiples of 256, but for a removal that is under way. */
+  /**
+   * Pruning progress. Both numbers are multiples of 256, except while a deletion is in progress.
+   */
   kept: fields({
-    /** The first block from which on all bytes are on this disk. */
+    /** The first block that has not been pruned. */
     kept: u64(),
-    /** The removal of older ones has come this far. */
+    /** The records of pruned blocks below this number have been deleted. */
     removed: u64(),
   }),
   hashes: list(bytes(HASH_BYTES)),
   doubted: u64(),
-  /** The first block number from which the channel has forked. */
+  /** The block number at which the channel forked. */
   fork: u64(),
   subtree: bytes(HASH_BYTES),
   handover: sized,

@@ -1,17 +1,16 @@
 /**
- * The store of one orderer: all its channels over one disk.
+ * The store of one orderer, which keeps all of its channels on one disk.
  *
- * Pure logic: no clock, no promises, no randomness of its own. Callbacks come from the disk, in the
- * order of the calls.
+ * The store has no clock, promises or source of randomness of its own. The disk invokes callbacks
+ * in the order of the calls. Invariants:
  *
- * I1  A turn is one disk transaction: what several channels write together becomes durable
- *     together.
- * I2  Nothing is handed to the disk before all of the turn was checked.
- * I3  The directory number is drawn when the store is created and never changes: an empty directory
- *     gets another number.
- * I4  A channel is prepared or created, never both: one transaction takes it from the first state
- *     to the second.
- * I5  A channel that was left and begins again gets another directory number, because its votes are lost.
+ * I1  A turn is one disk transaction, so the writes of several channels become durable together.
+ * I2  Nothing is submitted to the disk until the whole turn has been validated.
+ * I3  The directory number is generated when the store is created and never changes. An emptied
+ *     directory gets a new number.
+ * I4  A channel is either prepared or created, never both. One transaction changes its state.
+ * I5  A channel that the orderer leaves and rejoins gets a new directory number, because its votes
+ *     are lost.
  */
 
 import { equalBytes, HASH_BYTES, readU32, toHex } from '@cairn/ledger';
@@ -59,13 +58,19 @@ import type {
  */
 const ROLLBACK_BYTES_MAX = 1024 ** 3;
 
-/** For each key of another orderer: a lost directory may come back after another. */
+/**
+ * Directories remembered per key of another orderer. A lost directory may return after its
+ * replacement.
+ */
 const PEER_DIRECTORIES = 4;
-/** Keys remembered for each name. Beyond this number only the newest changes. */
+/** Keys remembered per orderer name. Beyond this limit, only the latest key is replaced. */
 const PEER_KEYS = 16;
 
 export interface StoreOptions {
-  /** See `drawDirectory`. Null: a missing store is refused with `STORE_MISSING`. */
+  /**
+   * Generates a directory number (see `drawDirectory`). If null, opening a missing store throws
+   * `STORE_MISSING`.
+   */
   readonly directory: (() => number) | null;
   /** Returns random bytes for the secret hash key of an id index. Defaults to zeros, for readers. */
   readonly randomBytes?: (length: number) => Uint8Array;
@@ -83,7 +88,7 @@ export class Store {
   readonly #channels: StoredChannel[] = [];
   /** Channels that this process is creating and that are not durable yet. */
   readonly #creating = new Set<ChannelPlace>();
-  /** Channels whose block 0 is durable and which have not begun, by name. */
+  /** Channels whose genesis block is durable but that have not been created yet, by name. */
   readonly #prepared: Map<string, ChannelToCreate>;
   readonly #preparing = new Set<string>();
   readonly #left: ChannelPlace[];
@@ -94,10 +99,10 @@ export class Store {
   #again: number | null = null;
   readonly #draw: () => number;
   #isClosed = false;
-  /** Whether records that are no longer needed are removed: an orderer does, a reader does not. */
+  /** True if obsolete records are being deleted. An orderer deletes them, but a reader does not. */
   #isClearing = false;
   #record: StoreRecord;
-  /** Whether this opening found an empty disk. The new store is durable before any later write. */
+  /** True if the disk was empty when opened. The new store is durable before any later write. */
   readonly created: boolean;
 
   /** One error for each channel whose name and id cannot be read. */
@@ -123,7 +128,7 @@ export class Store {
     this.created = found.created;
   }
 
-  /** Throws a `StoreError`, but not for a damaged channel: `channel` does. */
+  /** Throws a `StoreError` if the store is unusable. A damaged channel is reported by `channel`. */
   static open(given: Disk, options: StoreOptions): Store {
     const disk = options.directory === null ? todaysView(given) : given;
     const found = readStoreRecord(disk);
@@ -141,14 +146,14 @@ export class Store {
     return this.#record.directory;
   }
 
-  /** Raises the counter of starts. `done` gets the new value when it is on disk. */
+  /** Increases the start counter, and passes the new value to `done` once it is durable. */
   countStarts(by: number, done: (starts: number) => void): void {
     const record = { ...this.#record, starts: this.#record.starts + by };
     this.#record = record;
     this.#disk.commit([put(storeKey(), FORMS.store, record)], () => done(record.starts));
   }
 
-  /** The newest starts of another orderer that are on this disk, one for each of its last directories. */
+  /** Returns another orderer's latest recorded start for each of its recent data directories. */
   peerStarts(orderer: string): readonly PeerStart[] {
     const known = this.#peerStarts.get(orderer);
     if (known !== undefined) return known;
@@ -182,7 +187,10 @@ export class Store {
     return this.#left.some((place) => equalBytes(place.channelId, channelId));
   }
 
-  /** `done`: it is durable. Records are removed later. The caller no longer uses the channel. */
+  /**
+   * Marks a channel as left, and calls `done` once that is durable. Its records are deleted in the
+   * background. The caller must stop using the channel.
+   */
   leaveChannel(channelId: Uint8Array, done: () => void): void {
     const place = this.#placeOf(channelId);
     assert(place !== undefined, 'only a durable channel is left');
@@ -198,9 +206,9 @@ export class Store {
   }
 
   /**
-   * Gives a channel's data another directory number, because it lacks votes or acknowledgements
-   * that were given under the present one. Its blocks stay. The caller must not read or write the
-   * channel until `done`.
+   * Assigns a new directory number to a channel whose data lacks votes or acknowledgements that
+   * were sent under the current number. Its blocks are kept. The caller must not read or write the
+   * channel until `done` is called.
    */
   renumberChannel(channelId: Uint8Array, done: () => void): void {
     const place = this.#placeOf(channelId);
@@ -216,22 +224,24 @@ export class Store {
   }
 
   /**
-   * Continues to remove what was not removed before this start: the records of channels that were
-   * left, and the bytes of old blocks of channels that are opened from now on.
+   * Resumes deletions that a restart interrupted: the records of channels that the orderer has
+   * left, and the pruned blocks of any channel that is opened after this call.
    */
   clearLeft(): void {
     this.#isClearing = true;
     for (const { slot } of this.#left) this.#clear(slot);
   }
 
-  /** One small transaction after the other, so that the writes of other channels hardly wait. */
+  /**
+   * Deletes in a series of small transactions, so that other channels' writes are barely delayed.
+   */
   #clear(slot: number): void {
     if (this.#isClosed) return;
     const operations = removalsIn(this.#disk, slot);
     if (operations.length > 0) this.#disk.commit(operations, () => this.#clear(slot));
   }
 
-  /** Stops the removal of records, so that the disk can be closed. */
+  /** Stops background deletion, so that the disk can be closed. */
   close(): void {
     this.#isClosed = true;
   }
@@ -240,7 +250,10 @@ export class Store {
     return this.#prepared;
   }
 
-  /** Keeps block 0 of a channel that will begin later, instead of an earlier one of its name. */
+  /**
+   * Stores the genesis block of a channel that will be created later, replacing any prepared
+   * channel of the same name.
+   */
   prepareChannel(channel: ChannelToCreate, done: () => void): void {
     this.#checkNew(channel);
     const { name } = channel;
@@ -252,7 +265,9 @@ export class Store {
     });
   }
 
-  /** Throws `CHANNEL_UNKNOWN`, or `RECORD_DAMAGED` for a record that opening needs. */
+  /**
+   * Opens a channel. Throws `CHANNEL_UNKNOWN`, or `RECORD_DAMAGED` if a required record is damaged.
+   */
   channel(channelId: Uint8Array): ChannelStore {
     const place = this.#placeOf(channelId);
     if (place === undefined) {
@@ -264,7 +279,7 @@ export class Store {
     return this.#channels[place.slot] ?? this.#open(place, readChannelState(this.#disk, place));
   }
 
-  /** Block 0, which the caller has verified, is committed at log index 1 in term 1. */
+  /** Commits the genesis block, which the caller must have verified, at log index 1 in term 1. */
   createChannel(channel: ChannelToCreate, done: (created: ChannelStore) => void): void {
     this.#checkNew(channel);
     const { name, channelId, genesis } = channel;
@@ -294,7 +309,7 @@ export class Store {
     );
   }
 
-  /** I5. Channels that begin again share one new number, if possible. */
+  /** Implements I5. Rejoined channels share one new directory number if possible. */
   #directoryFor(channelId: Uint8Array, held: readonly ChannelPlace[] = []): number {
     const left = this.#left.filter((place) => equalBytes(place.channelId, channelId));
     const used = [...held, ...left];
@@ -306,9 +321,9 @@ export class Store {
   }
 
   /**
-   * Writes all channels of the turn, each at most once, in one disk transaction. `done` is called
-   * when it is on disk, after the `done` of every earlier call. Throws `RULE_BROKEN`, before
-   * anything is written, if an update breaks a rule.
+   * Writes the updates of a turn, at most one per channel, in one disk transaction. Calls `done`
+   * when the transaction is durable, after the `done` of every earlier call. If an update violates
+   * an invariant, throws `RULE_BROKEN` before anything is written.
    */
   commit(turn: readonly ChannelWrite[], done: () => void): void {
     const channels = turn.map(({ channel }) => this.#own(channel));
@@ -348,12 +363,14 @@ export class Store {
     }
   }
 
-  /** Throws what `commit` would throw for this write alone; changes nothing. */
+  /** Validates a write without applying it, and throws the error that `commit` would throw. */
   check(write: ChannelWrite): void {
     this.#own(write.channel).prepare(write);
   }
 
-  /** Null also if it is damaged: it is only an estimate, so counting begins again. */
+  /**
+   * Returns null if the record is missing or damaged. It is only an estimate, so counting restarts.
+   */
   growth(): GrowthRecord | null {
     return open(growthKey(), this.#disk.get(growthKey()), FORMS.growth);
   }
@@ -366,7 +383,9 @@ export class Store {
     return this.#disk.diskBytes();
   }
 
-  /** Free pages within the data file: removed records leave the file as large as it is. */
+  /**
+   * Returns the size of the free pages in the data file. Deleting records does not shrink the file.
+   */
   reusableBytes(): number {
     return this.#disk.reusableBytes();
   }
@@ -398,7 +417,7 @@ export class Store {
     return channel;
   }
 
-  /** Stops background work now, so that none of its writes follows those of a successor. */
+  /** Stops an index's background work, so that it cannot write after the index that replaces it. */
   #closeIndex(slot: number): void {
     const channel = this.#channels[slot];
     if (channel === undefined) return;
@@ -414,7 +433,7 @@ export class Store {
 
   #checkNew({ name, channelId }: ChannelToCreate): void {
     assert(!this.#preparing.has(name), 'a channel is prepared and created one after the other');
-    // The unreadable channel may be this one, and a new history must not begin beside the old one.
+    // The unreadable channel may be this one, and creating it again would start a second history.
     const [unreadable] = this.unreadable;
     if (unreadable !== undefined) throw unreadable;
     assert(channelId.length === HASH_BYTES, 'a channel id has 32 bytes');
@@ -431,7 +450,10 @@ export class Store {
   }
 }
 
-/** Gives a store another directory number, so that earlier votes no longer bind it. */
+/**
+ * Returns the writes that assign a new directory number, so that earlier votes do not bind the
+ * store.
+ */
 export function renumberedStore(disk: Disk, directory: number): readonly DiskOperation[] {
   if (isFirstFormat(disk)) {
     return migrationOf(disk, FORMAT_VERSION, { known: directory, fresh: directory });
@@ -446,13 +468,14 @@ export function renumberedStore(disk: Disk, directory: number): readonly DiskOpe
   return [put(storeKey(), FORMS.store, { ...record, directory, starts: 0 }), ...channels];
 }
 
-/** For reading only: a store of format 1 is read as if it had been migrated. */
+/** Returns a read-only view that presents a format 1 store as if it had been migrated. */
 export const todaysView = (disk: Disk): Disk =>
   isFirstFormat(disk) ? migratedView(disk, FORMAT_VERSION) : disk;
 
 /**
- * A start replaces the one of its key and directory. The first one with a code replaces all without,
- * because those prove nothing about their sender; a release that knows no codes drops the keys.
+ * Adds a start, replacing the one with the same key and directory. The first start that arrives
+ * with a MAC replaces all unauthenticated starts, because they prove nothing about their sender. A
+ * start from a release without MACs clears the stored keys.
  */
 function withStart(known: readonly PeerStart[], start: PeerStart): readonly PeerStart[] {
   const { key, directory } = start;
@@ -549,7 +572,7 @@ function drawnFrom({ directory }: StoreOptions): number {
   return number;
 }
 
-/** The number of a new data directory, from eight random bytes: below 2^53, as JSON needs it. */
+/** Derives a directory number from eight random bytes. It is below 2^53, so it is safe in JSON. */
 export function drawDirectory(random: Uint8Array): number {
   return (readU32(random, 0) % 2 ** 21) * 2 ** 32 + readU32(random, 4) || 1;
 }
@@ -558,7 +581,9 @@ const GENESIS_INDEX = 1 as Index;
 const GENESIS_TERM = 1 as Term;
 const GENESIS_HARD: HardState = { term: GENESIS_TERM, vote: 0 as MemberId, commit: GENESIS_INDEX };
 
-/** Every member starts with block 0 at index 1, term 1, committed. The log begins behind it. */
+/**
+ * Every member starts with the genesis block committed at index 1, term 1. The log begins after it.
+ */
 function stateAfterGenesis(): ChannelState {
   return {
     hard: GENESIS_HARD,

@@ -1,7 +1,8 @@
 /**
- * The stored part of a channel's tree: hashes of blocks, roots of complete subtrees, and handovers.
- * All of it follows from the blocks, or can be fetched from other members. So a damaged record
- * counts as missing and is written again, as is what releases without a tree left out.
+ * The stored part of a channel's Merkle tree: block hashes, roots of complete subtrees, and
+ * handovers. All of this data can be derived from the blocks or fetched from other members. A
+ * damaged record is therefore treated as missing and rewritten. The same applies to records that
+ * releases without a tree never wrote.
  */
 import { equalBytes, HASH_BYTES, readU64 } from '@cairn/ledger';
 import type { Disk, DiskOperation } from './disk.ts';
@@ -20,7 +21,7 @@ import { FORMS, type Form, isSound, open, put } from './records.ts';
 import type { ChannelPlace, SubtreeRoot, TreePart } from './types.ts';
 
 export interface TreeChannel extends ChannelPlace {
-  /** Number of the newest committed block on disk. */
+  /** The number of the latest committed block on disk. */
   readonly committed: number;
   /** The first block whose hash is still in its number record. */
   readonly kept: number;
@@ -29,7 +30,7 @@ export interface TreeChannel extends ChannelPlace {
 export class TreeStore {
   readonly #disk: Disk;
   readonly #channel: TreeChannel;
-  /** Of the blocks below `kept`. */
+  /** The hashes of the blocks below `kept`. */
   readonly old: OldHashes;
 
   constructor(disk: Disk, channel: TreeChannel) {
@@ -42,14 +43,17 @@ export class TreeStore {
     return this.#channel.committed;
   }
 
-  /** All complete subtrees within this many blocks have been written. */
+  /** The number of blocks for which the roots of all complete subtrees have been written. */
   get covered(): number {
     const range = tableRange(this.#channel.slot, TABLES.subtree);
     const [last] = this.#disk.range({ ...range, reverse: true, limit: 1 });
     return last === undefined ? 0 : blocksUpTo(last.key);
   }
 
-  /** By block in [from, to); null: damaged, or written by a release without a tree. */
+  /**
+   * Returns the hashes of the blocks in [from, to). A hash is null if its record is damaged or was
+   * written by a release without a tree.
+   */
   hashes(from: number, to: number): (Uint8Array | null)[] {
     const hashes: (Uint8Array | null)[] = [];
     for (let number = from; number < to; number = from + hashes.length) {
@@ -59,7 +63,7 @@ export class TreeStore {
     return hashes;
   }
 
-  /** Block 0 names the channel, so its record needs no hash. */
+  /** The hash of the genesis block is the channel id, so its record needs no hash. */
   #hashOf(number: number): Uint8Array | null {
     if (number === 0) return this.#channel.channelId;
     return (
@@ -71,12 +75,12 @@ export class TreeStore {
     return open(key, this.#disk.get(key), form);
   }
 
-  /** The root of `256 ** level` blocks; null if it has no undamaged record. */
+  /** Returns the root of `256 ** level` blocks, or null if its record is missing or damaged. */
   root(level: number, index: number): Uint8Array | null {
     return this.#read(subtreeKey(this.#channel.slot, level, index), FORMS.subtree);
   }
 
-  /** Writes records of committed blocks that are missing or wrong. */
+  /** Writes missing or incorrect tree records for committed blocks. */
   complete({ hashes, roots }: TreePart, done: () => void): void {
     const committed = this.committed;
     const { slot } = this.#channel;
@@ -87,7 +91,7 @@ export class TreeStore {
       if (isOld(each)) return [];
       const key = numberedKey(slot, TABLES.number, each.number);
       const record = this.#read(key, FORMS.number);
-      // A damaged record is written with its block.
+      // A damaged record is rewritten when its block is repaired.
       return record === null ? [] : [put(key, FORMS.number, { ...record, hash: each.hash })];
     });
     const operations = [...old.operations, ...numbers];
@@ -115,7 +119,7 @@ export class TreeStore {
   }
 }
 
-/** `committed`: number of the newest block that the roots may cover. */
+/** `committed` is the number of the latest block that the roots may cover. */
 export function operationsForRoots(
   slot: number,
   roots: readonly SubtreeRoot[],
@@ -129,13 +133,13 @@ export function operationsForRoots(
 }
 
 /**
- * The hashes of blocks whose bytes have left this disk: two records for 256 blocks.
+ * The number of blocks that are pruned together. Their hashes are stored in two records.
  *
- * With its checksum and LMDB's page header, a record of 255 hashes fills two pages. A third page
- * would be needed for one more, so the first hash has a small record of its own.
+ * With its checksum and LMDB's page header, a record of 255 hashes fills two pages. One more hash
+ * would need a third page, so the first hash has a small record of its own.
  */
 export const CUT_BLOCKS = 256;
-/** Stands for a hash that is not known, after the record was damaged. */
+/** The placeholder for a hash that was lost with a damaged record. */
 const NONE = new Uint8Array(HASH_BYTES);
 
 interface HashAt {
@@ -160,7 +164,7 @@ function partOf(number: number): Part {
 class OldHashes {
   readonly #disk: Disk;
   readonly #slot: number;
-  /** Records on their way to the disk, to which another hash may be added. */
+  /** Records that are being written. Further hashes must be added to these versions. */
   readonly #writing = new Map<number, readonly Uint8Array[]>();
 
   constructor(disk: Disk, slot: number) {
@@ -168,14 +172,16 @@ class OldHashes {
     this.#slot = slot;
   }
 
-  /** The first block whose hash is not here. */
+  /** The first block whose hash is not in this table. */
   get end(): number {
     const range = tableRange(this.#slot, TABLES.hashes);
     const [last] = this.#disk.range({ ...range, reverse: true, limit: 1 });
     return last === undefined ? 0 : (Math.floor(readU64(last.key, REST_AT) / 2) + 1) * CUT_BLOCKS;
   }
 
-  /** By block from `from` on, at most up to `to`; null: damaged. */
+  /**
+   * Returns the hashes from block `from` up to `to` or the end of the record. Lost hashes are null.
+   */
   from(from: number, to: number): (Uint8Array | null)[] {
     const part = partOf(from);
     return this.#stored(part)
@@ -193,7 +199,9 @@ class OldHashes {
     return numberedKey(this.#slot, TABLES.hashes, record);
   }
 
-  /** The writes that add these hashes. `written` has to be called when they are on disk. */
+  /**
+   * Returns the writes that add these hashes. The caller must call `written` once they are durable.
+   */
   add(added: readonly HashAt[]): { operations: DiskOperation[]; written: () => void } {
     const changed = new Map<number, Uint8Array[]>();
     for (const { number, hash } of added) {

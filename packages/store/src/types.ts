@@ -1,6 +1,6 @@
 /**
- * What the store writes and reads. Block numbers are plain numbers, -1 where there may be none; log
- * indexes carry Raft's brand.
+ * The types that the store writes and reads. Block numbers are plain numbers, with -1 meaning no
+ * block. Log indexes use Raft's branded type.
  */
 
 import type { IdsInPlace } from '@cairn/ledger';
@@ -8,9 +8,11 @@ import type { EntryKind, HardState, Index, Term, TermRun } from '@cairn/raft';
 
 export interface StoredBlock {
   readonly number: number;
-  /** Canonical bytes. They are not copied, so they must not change until `done`. */
+  /**
+   * The canonical bytes. They are not copied, so they must not change until the write completes.
+   */
   readonly bytes: Uint8Array;
-  /** 32 bytes, for the tree. Left out: the record has none, as in releases without a tree. */
+  /** The 32-byte hash for the Merkle tree. If omitted, no hash is stored, as in older releases. */
   readonly hash?: Uint8Array;
 }
 
@@ -21,7 +23,7 @@ export interface SubtreeRoot {
   readonly root: Uint8Array;
 }
 
-/** Records of the tree that are missing or wrong on disk, for committed blocks. */
+/** Merkle tree records of committed blocks that are missing or incorrect on disk. */
 export interface TreePart {
   readonly hashes: readonly { readonly number: number; readonly hash: Uint8Array }[];
   readonly roots: readonly SubtreeRoot[];
@@ -31,7 +33,7 @@ export interface EntryToWrite {
   readonly index: Index;
   readonly term: Term;
   readonly kind: EntryKind;
-  /** Null exactly for `noop`. Numbers follow one another in the log without gaps. */
+  /** Null if and only if `kind` is `noop`. Block numbers in the log are contiguous. */
   readonly block: StoredBlock | null;
 }
 
@@ -51,20 +53,24 @@ export interface ConfigBlockPlace {
   readonly index: Index;
 }
 
-/** The transactions of one block, for the index. They must not change until they are written. */
+/**
+ * One block's transactions, for the id index. The buffers must not change until they are written.
+ */
 export interface IndexSource {
   readonly block: number;
-  /** 1 to 64 bytes of printable ASCII, by position. The body of a block can be used. */
+  /**
+   * The ids in block order, each 1 to 64 bytes of printable ASCII. A block's body fits this type.
+   */
   readonly ids: IdsInPlace;
-  /** Leaf hashes of 32 bytes each, by position. The first 16 bytes are kept. */
+  /** The 32-byte leaf hashes in block order. The index stores the first 16 bytes of each. */
   readonly leaves: Uint8Array;
 }
 
 export interface IndexBatch {
-  /** After this batch the ids of all blocks up to this number are in the index. */
+  /** After this batch, the id index covers all blocks up to this number. */
   readonly mark: number;
   readonly sources: readonly IndexSource[];
-  /** Subtrees that are complete with the blocks up to the mark. */
+  /** The roots of the subtrees that the blocks up to `mark` complete. */
   readonly roots?: readonly SubtreeRoot[];
 }
 
@@ -76,43 +82,43 @@ export interface IndexedTransaction {
 
 export type HourBytes = readonly [hour: number, bytes: number];
 
-/** Bytes of blocks that have left the disk. */
+/** The size of the blocks that have been pruned. */
 export interface LeftGrowth {
   readonly leftBytes: number;
   readonly leftHours: readonly HourBytes[];
 }
 
-/** Bytes of committed blocks, counted to estimate how long the disk lasts. */
+/** The size of the committed blocks, tracked to estimate when the disk will be full. */
 export interface GrowthRecord extends Partial<LeftGrowth> {
-  /** Size of the data files before the first block was counted. */
+  /** The size of the data files before the first block was counted. */
   readonly emptyBytes: number;
   readonly blockBytes: number;
   readonly sinceMs: number;
-  /** Hours since 1970, each with the bytes of its blocks. */
+  /** The bytes of blocks written in each hour. Hours are counted from the Unix epoch. */
   readonly hours: readonly HourBytes[];
 }
 
-/** The changes of one channel in a turn, which are written atomically. */
+/** One channel's changes in a turn, which are written atomically. */
 export interface ChannelUpdate {
   readonly hard: HardState | null;
-  /** Entries and their blocks at and above this index are removed first; 0: none. */
+  /** Entries at and above this index are removed first, with their blocks. 0 removes nothing. */
   readonly truncateFrom: Index;
-  /** Contiguous. They begin at `truncateFrom`, or behind the last entry if that is 0. */
+  /** Contiguous entries that begin at `truncateFrom`, or after the last entry if that is 0. */
   readonly entries: readonly EntryToWrite[];
   readonly index: IndexBatch | null;
 }
 
 export interface ChannelView {
   readonly hard: HardState;
-  /** The first one is that of block 0. */
+  /** The first run is the term of the genesis block. */
   readonly terms: readonly TermRun[];
-  /** `last` is `first - 1` when the log is empty. Block 0 is index 1, below `first`. */
+  /** If the log is empty, `last` is `first - 1`. The genesis block has index 1, below `first`. */
   readonly first: Index;
   readonly last: Index;
-  /** Newest block in the log, committed or not. */
+  /** The latest block in the log, whether or not it is committed. */
   readonly newestNumber: number;
   readonly configBlocks: readonly ConfigBlockPlace[];
-  /** The ids of all blocks up to this number are in the index; -1: of none. */
+  /** The id index covers all blocks up to this number, or none if it is -1. */
   readonly indexMark: number;
 }
 
@@ -130,11 +136,13 @@ export interface ChannelState extends Omit<ChannelView, 'indexMark'> {
 
 export interface ChannelPlace {
   readonly name: string;
-  /** 32 bytes: hash of block 0. */
+  /** The 32-byte hash of the genesis block. */
   readonly channelId: Uint8Array;
   /** Prefixes the channel's keys. */
   readonly slot: number;
-  /** That of the data directory, or another one if the orderer had left the channel before. */
+  /**
+   * The data directory's number, or a new number if the orderer has left and rejoined the channel.
+   */
   readonly directory: number;
 }
 
@@ -144,12 +152,12 @@ export interface ChannelToCreate {
   readonly genesis: Uint8Array;
 }
 
-/** The newest start of another orderer in one of its data directories. */
+/** The latest start of another orderer from one of its data directories. */
 export interface PeerStart {
   readonly directory: number;
   readonly starts: number;
   readonly nonce: number;
   readonly seal: Uint8Array;
-  /** The signing key whose owner has sent it, 32 bytes; null: it came in a frame without a code. */
+  /** The sender's 32-byte signing key, or null if the start arrived in a frame without a MAC. */
   readonly key: Uint8Array | null;
 }

@@ -1,6 +1,6 @@
 /**
- * Reads and verifies all records of a stopped orderer's store. Damage in one place does not end the
- * walk. The caller verifies hash chain, roots and signatures of the blocks that it receives.
+ * Reads and verifies all records in a stopped orderer's store, continuing past any damage. The
+ * caller verifies the hash chain, roots and signatures of the blocks that it receives.
  */
 
 import { readU64 } from '@cairn/ledger';
@@ -26,11 +26,11 @@ export type StoreFinding =
       readonly number: number;
       readonly index: Index;
       readonly bytes: Uint8Array;
-      /** As the tree has it; null where an earlier release wrote the block. */
+      /** The hash stored for the Merkle tree, or null if an older release wrote the block. */
       readonly hash: Uint8Array | null;
     }
   | {
-      /** Its bytes have left this disk. */
+      /** The block has been pruned. */
       readonly type: 'elsewhere';
       readonly channel: ChannelPlace;
       readonly number: number;
@@ -46,7 +46,10 @@ export type StoreFinding =
     }
   | { readonly type: 'damage'; readonly error: StoreError };
 
-/** Throws as `Store.open`, because without the store's own records no channel can be found. */
+/**
+ * Throws the same errors as `Store.open`, because no channel can be found without the store's
+ * metadata.
+ */
 export function* verifyStore(given: Disk): Generator<StoreFinding, void> {
   const disk = todaysView(given);
   const store = readStoreRecord(disk);
@@ -112,7 +115,9 @@ function verifiedBlock(stored: StoredChannel, channel: ChannelPlace, number: num
   return { type: 'block', channel, number, index, bytes, hash };
 }
 
-/** Entries before `firstEntry` have no record, and the one of block 0 was read with the block. */
+/**
+ * Entries before `firstEntry` have no record. The genesis entry was already read with its block.
+ */
 function verifiedLog(
   disk: Disk,
   channel: ChannelPlace,
@@ -150,7 +155,9 @@ function soundHandover(channel: ChannelPlace, { key, value }: DiskRecord): Store
   return { type: 'handover', channel, number, text };
 }
 
-/** Damage to what follows from the blocks, or is fetched from other members. */
+/**
+ * Returns the error for a damaged record that can be derived from the blocks or fetched from peers.
+ */
 const replaceable = ({ name }: ChannelPlace, record: string): StoreError =>
   new StoreError(
     'RECORD_DAMAGED',

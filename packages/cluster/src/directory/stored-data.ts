@@ -1,9 +1,9 @@
-/** Reads what a data directory holds, while no orderer uses it. */
+/** Reads the data directory of a stopped orderer. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Disk, Store } from '@cairn/store';
 
-/** Null if there is no data. */
+/** Calls `read` with the directory's store. Returns null if the directory has no data. */
 export async function readStore<Result>(
   directory: string,
   read: (store: Store) => Result,
@@ -15,13 +15,16 @@ export async function readStore<Result>(
   return await readDisk(directory, (disk) => read(Store.open(disk, { directory: null })), options);
 }
 
-/** Nothing in the directory is changed. Throws a `StoreError`, for example because an orderer uses it. */
+/**
+ * Opens the data directory read-only and calls `read`. Throws a `StoreError` if it cannot be
+ * opened, for example because an orderer is using it.
+ */
 export async function readDisk<Result>(
   directory: string,
   read: (disk: Disk) => Result | Promise<Result>,
   options: { fullCheck?: boolean; onCheckProgress?: (done: number, total: number) => void } = {},
 ): Promise<Result> {
-  // Loaded only here: most commands do not need the database.
+  // Imported lazily, because most commands do not need the database.
   const { openLmdbDisk } = await import('@cairn/store');
   const fatal = (error: Error): never => {
     throw error;

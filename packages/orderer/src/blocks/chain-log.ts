@@ -1,14 +1,14 @@
 /**
- * The channel's log as a chain: the block in each entry beyond the commit index, and the checks of new
- * entries. `judge` verifies the blocks of an append before a follower acknowledges it.
+ * The uncommitted tail of a channel's log, viewed as a chain of blocks. `judge` validates the
+ * blocks in an append before a follower acknowledges it.
  *
- * Raft knows entries by index and term; this file knows their blocks. Each entry carries the chain's
- * state after it (number, hash, time, configuration in force), so a truncation also restores the right
- * configuration. Invariants:
- *   - entries are contiguous from `base.index + 1`;
- *   - an entry is verified before it is here, and is here before its write is issued;
- *   - a block is judged by the configuration of the entry before it in *this* log, never by "the
- *     current one".
+ * Raft tracks entries by index and term, and this class tracks their blocks. Each entry carries the
+ * resulting chain state (number, hash, timestamp and configuration), so a truncation also restores
+ * the correct configuration. Invariants:
+ * - Entries are contiguous from `base.index + 1`.
+ * - An entry is verified before it is added, and added before its write is issued.
+ * - A block is validated against the configuration of the preceding entry in this log, never
+ *   against the channel's current configuration.
  */
 import {
   type Block,
@@ -46,7 +46,7 @@ import { type BroughtBlocks, elsewhereIn } from './elsewhere.ts';
 export interface LogPoint {
   readonly index: Index;
   readonly term: Term;
-  /** The chain after this entry. */
+  /** The state of the chain after this entry. */
   readonly state: ChainState;
 }
 
@@ -60,7 +60,7 @@ export type AppendMessage = Extract<Message, { type: 'append' }>;
 /** The part of Raft's log that shows which entries of an append are new. */
 export type RaftLogView = Pick<RaftCore, 'term' | 'commit' | 'termAt'>;
 
-/** Where a leader's log contradicts what is committed here. */
+/** The point at which a leader's log contradicts this orderer's committed entries. */
 export interface Conflict {
   /** The first index that is known to differ. */
   readonly index: Index;
@@ -69,13 +69,18 @@ export interface Conflict {
 }
 
 export type AppendVerdict =
-  /** Give it to Raft; `fresh` are the entries that it will add. */
+  /** Pass the append to Raft. `fresh` lists the entries that Raft will add. */
   | { readonly kind: 'pass'; readonly fresh: readonly LogEntry[] }
-  /** Not for Raft, which assumes that committed entries never differ: see `fork-watch.ts`. */
+  /**
+   * Withhold the append from Raft, which assumes that committed entries never differ. See
+   * `fork-watch.ts`.
+   */
   | { readonly kind: 'conflict'; readonly conflict: Conflict }
-  /** The append proves no fault of a proposer: drop it and count it. */
+  /**
+   * The append is invalid, but does not prove that a proposer is at fault. Drop it and count it.
+   */
   | { readonly kind: 'drop'; readonly reason: VerifyReason }
-  /** A proposer of the channel signed it and it breaks a rule: stop the channel, keep the evidence. */
+  /** A proposer signed an invalid block. Stop the channel and keep the evidence. */
   | {
       readonly kind: 'violation';
       readonly reason: VerifyReason;
@@ -86,15 +91,15 @@ export type AppendVerdict =
 /** The sender of a frame, as the frame describes it. */
 export interface FrameSender {
   readonly name: string;
-  /** 0 while the sender's applied configuration does not name it. */
+  /** The node id, or 0 while the sender is not in its own applied configuration. */
   readonly node: number;
   readonly directory: number;
 }
 
-/** The log for readers outside the channel. */
+/** A read-only view of the log for code outside the channel. */
 export type LogView = Pick<ChainLog, 'base' | 'newest' | 'blocksInTail' | 'hasBegun'>;
 
-/** Log index of block 0, which exists before any election. */
+/** The log index of the genesis block, which exists before any election. */
 const GENESIS_INDEX = 1;
 
 const NOTHING_FRESH: AppendVerdict = { kind: 'pass', fresh: [] };
@@ -108,7 +113,7 @@ export class ChainLog {
   readonly #isSignedBy: IsSignedBy;
   #base: LogPoint;
   #entries: LogEntry[] = [];
-  /** The configurations that name the nodes of this log. Replaced only when one changes. */
+  /** The configurations used to identify senders. The object is replaced only when one changes. */
   #known: { readonly newest: ConfigAt; readonly applied: ConfigAt };
 
   constructor(
@@ -124,12 +129,12 @@ export class ChainLog {
     this.#known = { newest: base.state.config, applied: base.state.config };
   }
 
-  /** The newest committed and applied point. */
+  /** The latest committed and applied point. */
   get base(): LogPoint {
     return this.#base;
   }
 
-  /** The newest point of the log: a leader chains its next block on it. */
+  /** The end of the log, on which a leader builds its next block. */
   get newest(): LogPoint {
     return this.#entries.at(-1) ?? this.#base;
   }
@@ -138,7 +143,7 @@ export class ChainLog {
     return this.#entries;
   }
 
-  /** Whether the channel has had a leader: the log then holds an entry after block 0. */
+  /** True if the channel has ever had a leader, that is, if an entry follows the genesis block. */
   get hasBegun(): boolean {
     return this.newest.index > GENESIS_INDEX;
   }
@@ -155,7 +160,7 @@ export class ChainLog {
     return this.#base.state.config.config;
   }
 
-  /** Blocks in flight: in the log and not applied yet. */
+  /** The number of blocks that are in the log but not yet applied. */
   get blocksInTail(): number {
     let blocks = 0;
     for (const { block } of this.#entries) if (block !== null) blocks += 1;
@@ -170,21 +175,22 @@ export class ChainLog {
     return index === this.#base.index ? this.#base : this.entryAt(index);
   }
 
-  /** The entry that holds the block of this number, if it lies beyond commit. */
+  /** Returns the entry that holds this block, if the block is in the uncommitted tail. */
   entryOfBlock(number: number): LogEntry | undefined {
     return this.#entries.find((entry) => entry.block?.header.number === number);
   }
 
-  /** A new object whenever results of `senderOf` may change. */
+  /** An object whose identity changes whenever the results of `senderOf` may change. */
   get known(): object {
     return this.#known;
   }
 
   /**
-   * The node that a frame comes from; null if this log contradicts the frame. The data directory
-   * decides, because it holds the promises of the node: a node that was removed and added again may
-   * not know its new id yet. An id that this log has not assigned belongs to a newer configuration
-   * and is accepted, because a member that was down for long may know none of the present voters.
+   * Returns the node id of a frame's sender, or null if this log contradicts the frame. The sender
+   * is matched by its data directory, which holds the node's votes and acknowledgements: a node
+   * that was removed and added again may not know its new id yet. An id that this log has not
+   * assigned belongs to a newer configuration. It is accepted, because a member that was down for a
+   * long time may not know any of the current voters.
    */
   senderOf(sender: FrameSender): MemberId | null {
     const { newest, applied } = this.#known;
@@ -213,7 +219,7 @@ export class ChainLog {
     return dropped;
   }
 
-  /** The entry at `index` is committed: it becomes the base. */
+  /** Makes the committed entry at `index` the new base. */
   advance(index: Index): LogEntry {
     const entry = this.#entries.shift();
     assert(entry !== undefined, 'an applied entry was in the log');
@@ -223,7 +229,7 @@ export class ChainLog {
     return entry;
   }
 
-  /** The log entry for a trusted Raft entry that follows `before`: verifies nothing. */
+  /** Builds the log entry for a trusted Raft entry that follows `before`, without verifying it. */
   entryAfter(before: LogPoint, entry: Pick<Entry, 'index' | 'term' | 'kind'>, block: Block | null) {
     const { index, term, kind } = entry;
     const state = block === null ? before.state : stepOver(before.state, block);
@@ -231,8 +237,9 @@ export class ChainLog {
   }
 
   /**
-   * Judges an append before Raft sees it. Only entries that Raft will add are judged: those of an append whose previous
-   * entry matches, from the first that this log lacks or has with another term.
+   * Validates an append before Raft receives it. Only the entries that Raft will add are validated.
+   * If the previous entry matches, they start at the first entry that this log lacks or has with a
+   * different term.
    */
   judge(message: AppendMessage, raft: RaftLogView): AppendVerdict {
     if (message.term < raft.term) return NOTHING_FRESH;
@@ -245,7 +252,7 @@ export class ChainLog {
     return this.#judgeFresh(message, first);
   }
 
-  /** The first committed index at which the leader has another entry; null if none is shown. */
+  /** Returns the first committed index at which the append shows a different entry, or null. */
   #contradictedIn(
     { prevIndex, prevTerm, entries }: AppendMessage,
     raft: RaftLogView,
@@ -255,14 +262,14 @@ export class ChainLog {
     for (const { index, term, data } of entries) {
       if (index > raft.commit) break;
       if (hasOtherTerm(raft, index, term)) return index;
-      // Two leaders of one term write different blocks with the same terms. Comparing the newest
-      // block is enough, because its hash covers those before it.
+      // Two leaders in the same term would write different blocks with equal terms. Comparing the
+      // latest block is enough, because its hash covers all earlier blocks.
       if (index === this.#base.index && !this.#endsWith(data)) return index;
     }
     return null;
   }
 
-  /** Whether these bytes, if they are a block, are the newest committed one. */
+  /** Returns true if the bytes are empty (a no-op) or are the latest committed block. */
   #endsWith(data: Uint8Array): boolean {
     if (data.length === 0) return true;
     const head = decodeBlockHead(this.#crypto, data);
@@ -307,12 +314,12 @@ export class ChainLog {
       if (!signed.ok) return { kind: 'drop', reason: signed.reason };
     }
     const block = decodeBlockBody(head, entry.data);
-    // The signature covers the header alone, so another sender can have changed the body.
+    // The signature covers only the header, so another sender may have altered the body.
     if (block instanceof LedgerError) return { kind: 'drop', reason: 'MALFORMED' };
     const verdict = verifyBlockRules(block, expectations);
     if (!verdict.ok) {
       const { reason, message } = verdict;
-      // A learner's block must not stop the channel: it may propose nothing but a recovery.
+      // A learner's block must not stop the channel, because a learner may only propose a recovery.
       const hasVote = expectations.verifierOf(head.header.proposer, 'data') !== undefined;
       if (isOfAnotherPlace(reason) || !hasVote) return { kind: 'drop', reason };
       const isBodySigned = equalBytes(block.header.transactionsRoot, rootOf(this.#crypto, block));
@@ -328,17 +335,20 @@ export class ChainLog {
   }
 }
 
-/** Anyone can send a valid block at another place of a chain: that must not stop the channel. */
+/**
+ * Anyone can replay a valid block at the wrong position in a chain, so these failures must not stop
+ * the channel.
+ */
 const isOfAnotherPlace = (reason: string): boolean =>
   ['CHANNEL_ID', 'NUMBER', 'PREVIOUS_HASH', 'CONFIG_NUMBER', 'TERM'].includes(reason);
 
-/** Whether this log has the index, with another term. */
+/** Returns true if this log has an entry at the index with a different term. */
 function hasOtherTerm(raft: RaftLogView, index: Index, term: Term): boolean {
   const own = raft.termAt(index);
   return own !== null && own !== term;
 }
 
-/** The leader's first block at or after the index is evidence. */
+/** Reports a conflict, with the leader's first block at or after the index as evidence. */
 function conflictAt(index: Index, { entries }: AppendMessage): AppendVerdict {
   const entry = entries.find((each) => each.index >= index && each.data.length > 0);
   return { kind: 'conflict', conflict: { index, block: entry?.data ?? null } };
@@ -353,13 +363,13 @@ export interface LogSources {
   readonly log: ChainLog;
   readonly store: ChannelStore;
   readonly old: Pick<BroughtBlocks, 'find'>;
-  /** Told of each damaged entry that a member needs. */
+  /** Called for each damaged entry that a member needs. */
   unreadable(error: unknown): void;
-  /** Told of each block that a member needs and that has to be brought first. */
+  /** Called for each pruned block that must be fetched before it can be sent to a member. */
   missing(number: number): void;
 }
 
-/** The log as Raft reads it. */
+/** Returns the reader through which Raft accesses the log. */
 export function logReader({ log, store, old, unreadable, missing }: LogSources): EntryReader {
   const storedAt = (at: Index): Entry | null => {
     try {
@@ -388,7 +398,7 @@ export function logReader({ log, store, old, unreadable, missing }: LogSources):
       try {
         return store.entries(low, upTo, bytesMax).map(entryOf);
       } catch {
-        // One by one up to the first that cannot be read now.
+        // Read the entries individually, stopping at the first that is unavailable.
         const entries = fittingEntries(low, upTo, bytesMax, storedAt);
         return entries.length === 0 ? null : entries;
       }
@@ -400,7 +410,10 @@ function entryOf({ index, term, kind, block }: StoredEntry): Entry {
   return { index, term, kind, data: block ?? NO_BYTES };
 }
 
-/** The entries of [low, high) up to the first that is missing or too much; the first always fits. */
+/**
+ * Returns the entries in [low, high), stopping at one that is missing or would exceed `bytesMax`.
+ * The size limit does not apply to the first entry.
+ */
 function fittingEntries(
   low: Index,
   high: Index,

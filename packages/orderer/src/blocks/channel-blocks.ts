@@ -1,8 +1,8 @@
 /**
- * Looks up the blocks of one channel by number, and its transactions by id.
+ * Looks up one channel's blocks by number and its transactions by id.
  *
- * Committed blocks come from the disk, or from memory while the index has not caught up with them. The index itself is
- * asked last, and not at all for an id greater than every indexed one: fresh time-ordered ids cost no disk access.
+ * Committed blocks are read from disk, or from memory until they have been indexed. An id is looked
+ * up among the recent blocks first, and then in the id index.
  */
 import {
   type Block,
@@ -44,22 +44,22 @@ const HEADS_KEPT = 256;
 export interface Place {
   readonly block: number;
   readonly index: number;
-  /** Hex. */
+  /** The block's hash in hexadecimal. */
   readonly blockHash: string;
 }
 
 export interface DatedPlace extends Place {
-  /** 0: unknown, because the block is damaged or no longer on this disk. */
+  /** 0 if the timestamp is unknown because the block is damaged or pruned. */
   readonly timestampMs: number;
 }
 
 export type Found =
   | ({ readonly kind: 'committed'; readonly leafMark: LeafMark } & DatedPlace)
   | { readonly kind: 'tail'; readonly at: { readonly index: Index; readonly term: Term } }
-  /** The record that would show it is damaged on this disk. */
+  /** The record needed for the lookup is damaged on this disk. */
   | { readonly kind: 'unreadable' };
 
-/** What this orderer has of a channel's chain: on the disk, in the log, and in memory. */
+/** This orderer's copy of a channel's chain: on disk, in the log and in memory. */
 export interface ChainRecord {
   readonly channelId: Hash;
   readonly crypto: Crypto;
@@ -70,11 +70,11 @@ export interface ChainRecord {
   readonly backlog: IndexBacklog;
   readonly damage: Damage;
   readonly old: BroughtBlocks;
-  /** The configurations that were committed when the channel was opened, the oldest first. */
+  /** The configurations that were committed when the channel was opened, oldest first. */
   readonly configs: readonly ConfigAt[];
 }
 
-/** Number of blocks up to a log index. */
+/** The number of blocks up to a log index. */
 interface HeightAt {
   readonly index: number;
   readonly height: number;
@@ -107,7 +107,7 @@ export class ChannelBlocks {
     return this.findAt(bytes, 0, bytes.length);
   }
 
-  /** The same for an id that is not reserved and stands at [start, start + length) of `bytes`. */
+  /** Like `find`, for a non-reserved id at [start, start + length) of `bytes`. */
   findAt(bytes: Uint8Array, start: number, length: number): Found | null {
     const place = this.#chain.ids.find(bytes, start, length);
     return place === undefined
@@ -127,7 +127,7 @@ export class ChannelBlocks {
     return { kind: 'committed', ...placeIn(block, index), leafMark };
   }
 
-  /** The id of a config block says its number. */
+  /** The id of a config block contains its block number. */
   #findConfig(id: string): Found | null {
     const number = Number(id.slice(CONFIG_ID_PREFIX.length));
     if (!this.#configNumbers.has(number) || id !== `${CONFIG_ID_PREFIX}${number}`) return null;
@@ -162,8 +162,8 @@ export class ChannelBlocks {
   }
 
   /**
-   * The hash of a block. If the block is damaged, the block after it provides the hash; if its bytes have left this disk,
-   * the tree does.
+   * Returns a block's hash. For a damaged block, the hash comes from the next block. For a pruned
+   * block, it comes from the Merkle tree.
    */
   hashOf(number: number): Hash {
     const { store } = this.#chain;
@@ -186,14 +186,20 @@ export class ChannelBlocks {
     return hash as Hash | null;
   }
 
-  /** Whether these are the bytes of a committed block. Its hash in the tree proves them, so any sender may give them. */
+  /**
+   * Returns true if the bytes are this committed block. They are verified against the hash in the
+   * Merkle tree, so the sender need not be trusted.
+   */
   isBlock(number: number, bytes: Uint8Array): boolean {
     const hash = this.#hashInTree(number);
     const block = decodeBlock(this.#chain.crypto, bytes);
     return hash !== null && !(block instanceof LedgerError) && this.isWhole(block, hash);
   }
 
-  /** Whether this is the block with the hash, with the transactions that it names and the signature of its proposer. */
+  /**
+   * Returns true if the block has this hash, its transactions match its header, and its proposer's
+   * signature is valid.
+   */
   isWhole(block: Block, hash: Hash): boolean {
     const { crypto, nodes } = this.#chain;
     if (!equalBytes(hash, block.hash)) return false;
@@ -207,8 +213,8 @@ export class ChannelBlocks {
   }
 
   /**
-   * The hash of a block according to the block after it, or to the tree if that one is not here; null for the newest, or if
-   * neither is known.
+   * Returns a block's hash as recorded in the next block, or in the Merkle tree if the next block
+   * is pruned. Returns null for the latest block, or if the hash is unknown.
    */
   hashNamedAfter(number: number): Hash | null {
     const next = number + 1;
@@ -224,21 +230,25 @@ export class ChannelBlocks {
   }
 
   /**
-   * The canonical bytes of a committed block. Throws, as everything here that reads a block: `RECORD_DAMAGED`, or
-   * `BLOCK_ELSEWHERE` if the block has to be brought first.
+   * Returns the canonical bytes of a committed block. Like every method that reads a block, it
+   * throws `RECORD_DAMAGED`, or `BLOCK_ELSEWHERE` if the block must be fetched first.
    */
   bytesOf(number: number): Uint8Array {
     const { backlog, damage, old, store } = this.#chain;
     const recent = backlog.find(parseBlockNumber(number));
     if (recent !== undefined) return recent.bytes;
-    // A damaged block is brought, too, until it is repaired. `store.block` throws for one that has left the disk.
+    // A damaged block is also served from a fetched copy until it is repaired. `store.block` throws
+    // for a pruned block.
     const isBrought = store.isElsewhere(number) || damage.count > 0;
     const bytes = (isBrought ? old.find(number) : null) ?? store.block(number);
     assert(bytes !== null, `block ${number} is committed, so it is on disk`);
     return bytes;
   }
 
-  /** Calls `done` once the block can be read: at once, unless it has left this disk. False: no archive or member gives it. */
+  /**
+   * Calls `done` once the block is readable, which is immediately unless it is pruned. Passes false
+   * if no archive or member supplies the block.
+   */
   whenReadable(number: number, done: (isReadable: boolean) => void): void {
     const { store, old } = this.#chain;
     if (store.isElsewhere(number)) old.bring(number, done);
@@ -249,7 +259,7 @@ export class ChannelBlocks {
     return decodeStored(this.#chain.crypto, this.#chain.store, number, this.bytesOf(number));
   }
 
-  /** The answer to a request for the block, as JSON. */
+  /** Returns the JSON response to a request for the block. */
   jsonOf(number: number): unknown {
     return { status: 200, block: jsonOfBlock(this.blockOf(number), this.#naming) };
   }
@@ -262,7 +272,7 @@ export class ChannelBlocks {
     return utf8(JSON.stringify({ status: 200, block: jsonOfHeader(block, this.#naming) }));
   }
 
-  /** Committed blocks whose ids the transaction index on disk does not have yet. */
+  /** The number of committed blocks that the id index on disk does not cover yet. */
   get unindexed(): number {
     return this.#chain.backlog.blocks;
   }
@@ -271,7 +281,10 @@ export class ChannelBlocks {
     return this.#chain.store.index.statistics;
   }
 
-  /** The height of a member whose log matches up to this index; 0 if the record is damaged here. */
+  /**
+   * Returns the height of a member whose log matches up to this index, or 0 if the local record is
+   * damaged.
+   */
   heightHeldBy(match: number): number {
     const { log, damage } = this.#chain;
     try {
@@ -282,10 +295,10 @@ export class ChannelBlocks {
     }
   }
 
-  /** Number of blocks up to this log index, or up to the base if that is lower. */
+  /** Returns the number of blocks up to this log index, or up to the base if that is lower. */
   heightAt(index: Index, base: LogPoint): number {
-    // Every turn calls this. The commit index on disk is mostly that of the base before, so its height
-    // is kept: it never changes.
+    // This runs on every turn. The commit index on disk is usually that of the previous base, so
+    // its height, which never changes, is cached.
     if (base.index !== this.#heightAtBase.index) {
       this.#heightBelow = this.#heightAtBase;
       this.#heightAtBase = { index: base.index, height: base.state.number + 1 };

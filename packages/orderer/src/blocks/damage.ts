@@ -1,8 +1,8 @@
 /**
- * Damaged records of one channel on this orderer's disk, as reads have found them.
+ * Tracks the damaged records that reads have found in one channel on this orderer's disk.
  *
- * A damaged record stops the request that needs it and nothing else. Only records that Raft needs stop the channel; the
- * callers decide that. Invariant: each record is logged once, until it is repaired.
+ * A damaged record fails only the request that needs it. Callers stop the channel only if Raft
+ * needs the record. Each record is logged once until it is repaired.
  */
 import { type Block, type Crypto, decodeBlock, LedgerError } from '@cairn/ledger';
 import { type ChannelPlace, damagedRecord, StoreError, type StoreErrorDetails } from '@cairn/store';
@@ -11,13 +11,13 @@ import { type ChannelPlace, damagedRecord, StoreError, type StoreErrorDetails } 
 const NAMED_MAX = 100;
 const LISTED_MAX = 5;
 
-/** The error if it says that stored bytes are damaged, else null. */
+/** Returns the error if it reports damaged data, or null otherwise. */
 export function damageIn(error: unknown): StoreError | null {
   if (!(error instanceof StoreError)) return null;
   return error.code === 'RECORD_DAMAGED' || error.code === 'DATA_FILE_DAMAGED' ? error : null;
 }
 
-/** A stored block whose checksum holds: throws `RECORD_DAMAGED` if it still is not a block. */
+/** Decodes a stored block that passed its checksum. Throws `RECORD_DAMAGED` if it is malformed. */
 export function decodeStored(
   crypto: Crypto,
   place: ChannelPlace,
@@ -30,7 +30,7 @@ export function decodeStored(
 }
 
 export class Damage {
-  /** By the words that name them. */
+  /** Keyed by the record's description, such as "block 17". */
   readonly #records = new Map<string, StoreErrorDetails>();
   readonly #log: (message: string) => void;
 
@@ -38,12 +38,14 @@ export class Damage {
     this.#log = log;
   }
 
-  /** Damaged records that were found and not repaired yet; at most 100 are counted. */
+  /** The number of damaged records that have been found and not yet repaired, up to 100. */
   get count(): number {
     return this.#records.size;
   }
 
-  /** The record that the error names, in words; null if the error is about something else. */
+  /**
+   * Records the damage and returns the record's description, or null for any other kind of error.
+   */
   note(error: unknown): string | null {
     const damage = damageIn(error);
     if (damage === null) return null;
@@ -66,7 +68,7 @@ export class Damage {
     this.#records.delete(nameOf(record, number));
   }
 
-  /** Names of the damaged records, as text for people; null if there are none. */
+  /** A human-readable list of the damaged records, or null if there are none. */
   get summary(): string | null {
     if (this.#records.size === 0) return null;
     const names = [...this.#records.keys()].slice(0, LISTED_MAX);

@@ -1,14 +1,14 @@
-/** Blocks that have left this disk, as those see them who read blocks. `archive/reading` brings them. */
+/** The interface through which readers access pruned blocks. `archive/reading` implements it. */
 import { StoreError } from '@cairn/store';
 
 export interface BroughtBlocks {
-  /** Proved bytes; null if they were not brought. */
+  /** Returns the verified bytes of a block, or null if the block has not been fetched. */
   find(number: number): Uint8Array | null;
-  /** Calls `done` once `find` gives the block, or with false. */
+  /** Fetches a block. Calls `done` with true once `find` returns it, or with false on failure. */
   bring(number: number, done: (isFound: boolean) => void): void;
 }
 
-/** The number of the block if the error says that its bytes have left this disk, else null. */
+/** Returns the block number if the error reports a pruned block, or null otherwise. */
 export function elsewhereIn(error: unknown): number | null {
   const isElsewhere = error instanceof StoreError && error.code === 'BLOCK_ELSEWHERE';
   return isElsewhere ? (error.details.number ?? null) : null;

@@ -1,19 +1,21 @@
 /**
- * Maps transaction ids to numbers. Ids are read where they lie in a buffer, so none needs a string
- * or an object.
+ * Maps transaction ids to numbers, called places. Ids are read in place from their buffers, so no
+ * string or object is allocated for them. With a `Map` of strings, a leader takes a third longer
+ * (`npm run bench -- peers --size 256`).
  *
- * An open-addressing table (linear probing) of hash and number. Only the owner of the table knows
- * where the bytes of an id are, so it compares them when the hashes are equal: the answer is exact.
- * The hash starts from a secret seed, so that no client can choose ids that collide. Invariants: an
- * id is here at most once; no entry is separated from its home slot by an empty one; at most half
- * is full. With a `Map` of strings a leader takes a third longer (`npm run bench -- peers --size 256`).
+ * This is an open-addressing hash table with linear probing that stores only hashes and places.
+ * When two hashes are equal, the table's owner supplies the id's bytes for comparison, so results
+ * are exact. The hash has a secret seed, so that clients cannot choose colliding ids.
+ *
+ * Invariants: each id appears at most once, no empty slot lies between an entry and its home slot,
+ * and the table is at most half full.
  */
 import { equalBytes } from '@cairn/ledger';
 import { assert } from '../errors.ts';
 
 export const NO_PLACE = -1;
 
-/** A seed is a whole number below this. */
+/** The exclusive upper bound for a seed, which is a non-negative integer. */
 export const SEEDS = 0x1_0000_0000;
 const SLOTS_MIN = 64;
 
@@ -24,7 +26,7 @@ export class IdTable {
   #places = new Float64Array(SLOTS_MIN).fill(NO_PLACE);
   #count = 0;
 
-  /** `idAt` returns the id that a place stands for. */
+  /** `idAt` returns the id that is stored at a place. */
   constructor(seed: number, idAt: (place: number) => Uint8Array) {
     this.#seed = seed;
     this.#idAt = idAt;
@@ -49,7 +51,7 @@ export class IdTable {
     this.#places[slot] = place;
   }
 
-  /** Forgets the id if it stands at this place. */
+  /** Removes the id if it maps to this place. */
   delete(bytes: Uint8Array, start: number, length: number, place: number): void {
     const slot = this.#slotWith(place, this.#hash(bytes, start, length));
     if (this.#places[slot] === NO_PLACE) return;
@@ -57,7 +59,10 @@ export class IdTable {
     this.#closeGap(slot);
   }
 
-  /** The slot that holds the place, or an empty one. Compares no ids: a place belongs to one. */
+  /**
+   * Returns the slot that holds the place, or an empty slot. Each place belongs to one id, so ids
+   * need not be compared.
+   */
   #slotWith(place: number, hash: number): number {
     const mask = this.#places.length - 1;
     let slot = hash & mask;
@@ -67,7 +72,7 @@ export class IdTable {
     return slot;
   }
 
-  /** The slot that holds the id, or the empty one where it would go. */
+  /** Returns the slot that holds the id, or the empty slot where it would be inserted. */
   #slotOf(hash: number, bytes: Uint8Array, start: number, length: number): number {
     const mask = this.#places.length - 1;
     for (let slot = hash & mask; ; slot = (slot + 1) & mask) {
@@ -78,7 +83,7 @@ export class IdTable {
     }
   }
 
-  /** Moves back the entries that a search would no longer find behind the gap. */
+  /** Backward-shift deletion: moves entries that the gap would otherwise hide from a lookup. */
   #closeGap(emptied: number): void {
     const mask = this.#places.length - 1;
     let gap = emptied;

@@ -1,17 +1,20 @@
 /**
- * The write-behind of the transaction index: blocks that are applied and not yet in the index, oldest first.
+ * The write-behind buffer of the id index: blocks that are applied but not yet indexed, oldest
+ * first.
  *
- * The index decides the throughput, so it is written in big sorted batches. Invariants: the mark,
- * which is the newest block in the index, never passes the commit index written in the same transaction; a block leaves the backlog, and
- * its ids leave memory, only when its batch is on disk. Config blocks are not indexed: their ids
- * contain their block numbers, clients may not use such ids, and one in the index would be greater
- * than every time-ordered id.
+ * Index writes affect throughput, so they are made in large batches. Invariants:
+ * - The mark (the latest indexed block) never exceeds the commit index written in the same
+ *   transaction.
+ * - A block and its ids stay in memory until its batch is durable.
+ *
+ * Config blocks are not indexed. Their ids are reserved and contain their block numbers, so they
+ * can be found without the index.
  */
 import { type Block, type BlockNumber, type Crypto, leavesOf } from '@cairn/ledger';
 import type { IndexBatch, IndexSource } from '@cairn/store';
 import { assert } from '../errors.ts';
 
-/** A batch is written once so many transactions or bytes wait, or the oldest has waited so long. */
+/** A batch is written as soon as the backlog reaches any of these limits. */
 const backlogLimits = {
   batchTransactions: 5_000,
   batchBytes: 16 * 1024 * 1024,
@@ -24,7 +27,7 @@ export class IndexBacklog {
   #transactions = 0;
   #bytes = 0;
   #oldestAtMs = 0;
-  /** Blocks whose batch was handed to the disk: the front of `#blocks`. */
+  /** The number of blocks at the front of `#blocks` whose batch has been submitted to the disk. */
   #stagedBlocks = 0;
 
   constructor(limits = backlogLimits) {
@@ -62,9 +65,9 @@ export class IndexBacklog {
   }
 
   /**
-   * Takes the next batch, so large that fewer bytes than one batch stay behind: while a member
-   * catches up, more blocks arrive during a write than one batch holds. The write of the batch must
-   * also carry a commit index that covers its mark.
+   * Takes the next batch. It is made large enough to leave less than `batchBytes` in the backlog,
+   * because while a member catches up, more than one batch of blocks arrives during each write. The
+   * batch must be written together with a commit index that covers its mark.
    */
   stage(crypto: Crypto): IndexBatch {
     assert(this.#stagedBlocks === 0, 'one index batch is under way at a time');
@@ -75,7 +78,7 @@ export class IndexBacklog {
     let bytesLeft = this.#bytes;
     for (const block of this.#blocks) {
       if (block.header.kind === 'data') {
-        // Refers to the bytes of the block, which stays here until they are written.
+        // The source refers to the block's bytes, so the block stays here until they are written.
         const leaves = leavesOf(crypto, block);
         sources.push({ block: block.header.number, ids: block.body, leaves });
         transactions += block.body.count;
@@ -88,7 +91,7 @@ export class IndexBacklog {
     return { mark: this.#blocks[count - 1]!.header.number, sources };
   }
 
-  /** The staged batch is on disk: returns its blocks, whose ids the index now answers for. */
+  /** Called when the staged batch is durable. Returns its blocks, which the id index now covers. */
   staged(nowMs: number): readonly Block[] {
     const written = this.#blocks.slice(0, this.#stagedBlocks);
     this.#blocks = this.#blocks.slice(this.#stagedBlocks);

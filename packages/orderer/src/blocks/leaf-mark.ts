@@ -1,7 +1,7 @@
 /**
- * The first bytes of a transaction's leaf hash. They distinguish a repeated transaction from
- * another one with the same id without reading its block, because the transaction index stores
- * them.
+ * A leaf mark is a prefix of a transaction's leaf hash. The id index stores it, so that a
+ * resubmitted transaction can be distinguished from a different one with the same id without
+ * reading the block.
  */
 import { type Block, type Crypto, leavesOf, TRANSACTION_PREFIX_BYTES } from '@cairn/ledger';
 
@@ -11,7 +11,7 @@ export type LeafMark = Uint8Array;
 const LEAF_MARK_BYTES = 16;
 const LEAF_BYTES = 32;
 
-/** The mark of the transaction in body form at [start, end) of `bytes`. */
+/** Returns the leaf mark of the encoded transaction at [start, end) of `bytes`. */
 export function leafMarkOf(
   crypto: Crypto,
   bytes: Uint8Array,

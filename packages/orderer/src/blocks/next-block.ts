@@ -1,4 +1,4 @@
-/** Builds the block that follows a state of the chain. */
+/** Builds the next block of a chain. */
 import {
   type Block,
   type BlockNumber,
@@ -13,13 +13,16 @@ export interface Origin {
   readonly crypto: Crypto;
   readonly signer: Signer;
   readonly term: number;
-  /** Id of the node that signs; 0 for none. */
+  /** The id of the signing node, or 0 if there is none. */
   readonly proposer: number;
-  /** The block has this time, or the last block's if that is later: times never fall. */
+  /** The block's timestamp. The previous block's is used if later, so timestamps never decrease. */
   readonly wallMs: number;
 }
 
-/** `content`: transactions in body form, or for a config block the one that names its number. */
+/**
+ * `content` is a list of encoded transactions or, for a config block, a function that builds its
+ * transaction from the block number.
+ */
 export function nextBlock(
   { crypto, signer, term, proposer, wallMs }: Origin,
   state: ChainState,

@@ -1,12 +1,14 @@
 /**
- * Replaces committed records that are damaged on this disk.
+ * Repairs committed records that are damaged on this disk.
  *
- * A block comes from another member. Invariants:
- *   - the chain proves the bytes, not their sender: hash, transactions and signature are those of the block that stood
- *     here, which the block after it names;
- *   - nothing beyond the commit index is touched, because no other member can know what this
- *     orderer has promised there.
- * The record of a log entry follows from the records around it, and the root over 256 blocks proves their hashes.
+ * A damaged block is fetched from another member. Invariants:
+ * - The sender is not trusted. The block's hash must match the one recorded in the next block, and
+ *   its transactions and signature must be valid.
+ * - Nothing beyond the commit index is changed, because no other member can know which entries this
+ *   orderer has acknowledged there.
+ *
+ * A log entry's record is derived from other local records. Fetched hashes are verified against the
+ * root of their 256 blocks.
  */
 import {
   blockLeaf,
@@ -43,7 +45,10 @@ export class BlockRepair {
     }
   }
 
-  /** Damaged blocks to ask other members for. The newest first, because a block is proved by the one after it. */
+  /**
+   * The damaged blocks to request from other members. The latest comes first, because each block is
+   * verified against its successor.
+   */
   get wanted(): readonly number[] {
     const { damage, log } = this.#chain;
     const committed = damage.numbersOf('block').filter((number) => number < log.height);
@@ -51,8 +56,8 @@ export class BlockRepair {
   }
 
   /**
-   * What another member is asked for: the block, or the hashes of its neighbours if its own is lost and their bytes have
-   * left this disk.
+   * Returns the resource to request from another member: the block itself or, if the hash of a
+   * pruned block is lost, the tile that contains that hash.
    */
   requestFor(number: number): number | `tile/${string}` {
     if (!this.#isHashLost(number)) return number;
@@ -65,14 +70,14 @@ export class BlockRepair {
     return number < store.kept && store.tree.hashes(number, number + 1)[0] === null;
   }
 
-  /** False if the answer is not what was asked for. */
+  /** Verifies and stores a response. Returns false if it is not the requested data. */
   accept(number: number, answer: Uint8Array): boolean {
     return this.#isHashLost(number)
       ? this.#acceptHashes(number, answer)
       : this.#acceptBlock(number, answer);
   }
 
-  /** The root over the blocks proves their hashes. */
+  /** Verifies the hashes against the stored root of their subtree. */
   #acceptHashes(number: number, tile: Uint8Array): boolean {
     const { crypto, store, damage } = this.#chain;
     const index = Math.floor(number / TILE_WIDTH);
@@ -99,7 +104,7 @@ export class BlockRepair {
     return true;
   }
 
-  /** Null if the block after it is damaged, too: that one is repaired first. */
+  /** Returns null if the next block is also damaged. That block is repaired first. */
   #hashOf(number: number): Hash | null {
     const { log, damage, blocks } = this.#chain;
     const { state } = log.base;

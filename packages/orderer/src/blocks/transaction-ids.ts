@@ -1,10 +1,10 @@
 /**
- * Ids of the transactions that the transaction index does not cover yet: those in the tail (in
- * the log, not yet applied here) and in recent blocks (applied, not yet indexed).
+ * Holds the ids that the id index does not cover yet: those in the tail (in the log but not yet
+ * applied) and those in recent blocks (applied but not yet indexed).
  *
- * A duplicate is recognised in `submissions.ts` (`#joinExisting`), which looks its id up in four places:
- * the queue, these two, and the index. Invariant: every id of every data block with a number above the mark,
- * the newest block in the index, is here, and none of a truncated block is.
+ * To detect a duplicate, the leader looks up its id in the queue, then here, and then in the id
+ * index. Invariant: this set contains every id of every data block after the latest indexed block,
+ * and no id of a truncated block.
  */
 import type { BlockHeader, BlockNumber, BodyIndex } from '@cairn/ledger';
 import { TRANSACTIONS_MAX } from '@cairn/ledger';
@@ -16,7 +16,9 @@ export interface TransactionPlace {
   readonly index: number;
 }
 
-/** Greater than every position in a block, so that number and position fit into one number. */
+/**
+ * Exceeds every position in a block, so that a block number and a position pack into one number.
+ */
 const POSITIONS = 8192;
 assert(TRANSACTIONS_MAX <= POSITIONS, 'a position in a block must fit its share of a packed place');
 
@@ -27,12 +29,15 @@ interface BlockOfIds {
 
 export class TransactionIds {
   readonly #places: IdTable;
-  /** Bodies of the blocks whose ids are in `#places`, by number. */
+  /** The bodies of the blocks whose ids are in `#places`, by block number. */
   readonly #bodies = new Map<number, BodyIndex>();
-  /** Not in `#places` yet. On a follower most stay here, because it hardly ever looks up an id. */
+  /**
+   * Blocks not yet added to `#places`. A follower rarely looks up an id, so most of its blocks stay
+   * here.
+   */
   #unread: BlockOfIds[] = [];
 
-  /** `seed` is a secret number, see `IdTable`. */
+  /** `seed` is the secret hash seed. See `IdTable`. */
   constructor(seed: number) {
     this.#places = new IdTable(seed, (place) => {
       const index = place % POSITIONS;
@@ -45,14 +50,14 @@ export class TransactionIds {
     if (block.header.kind === 'data') this.#unread.push(block);
   }
 
-  /** Forgets a block's ids: it was truncated, or the index holds them now. */
+  /** Removes a block's ids after the block has been truncated or indexed. */
   remove(block: BlockOfIds): void {
     const unread = this.#unread.indexOf(block);
     if (unread < 0) this.#forget(block);
     else this.#unread.splice(unread, 1);
   }
 
-  /** Where the id at [start, start + length) of `bytes` stands. */
+  /** Returns the position in the chain of the id at [start, start + length) of `bytes`. */
   find(bytes: Uint8Array, start: number, length: number): TransactionPlace | undefined {
     if (this.#unread.length > 0) this.#readAll();
     const place = this.#places.find(bytes, start, length);

@@ -1,9 +1,9 @@
 /**
- * The blocks that this orderer may show, the forms in which it shows them, and the readers that wait.
+ * Tracks which blocks this orderer may serve, and the readers that are waiting for a block.
  *
- * A block is visible when it is committed and a commit index on this disk covers it: once
- * shown, it can be shown again after a restart. A reader of a block that is about to come waits for it
- * instead of getting "not found".
+ * A block is visible once a commit index on this disk covers it, so a block that has been served is
+ * still available after a restart. A read of a block that is expected soon waits instead of
+ * returning "not found".
  */
 import { Allowance, UNNAMED_USER } from '@cairn/transport';
 import { assert } from '../errors.ts';
@@ -12,9 +12,14 @@ import type { ChannelBlocks } from './channel-blocks.ts';
 
 /** A request waits for its block if the number exceeds the height by less than this. */
 export const NEAR_BLOCKS = 64;
-/** A client with a receipt may ask before this orderer is told that the block is committed. */
+/**
+ * The minimum wait for a block in the log. A client with a receipt may request the block before
+ * this orderer learns that it is committed.
+ */
 const COMMIT_MS = 100;
-/** Waiting reads on each channel, shared equally by users. Each takes less than 5 KiB. */
+/**
+ * The limit on waiting reads per channel, shared equally among users. Each uses less than 5 KiB.
+ */
 export const WAITING_READS_MAX = 4_000;
 
 interface WaitingHost {
@@ -42,7 +47,7 @@ export class Reads {
     this.#height = height;
   }
 
-  /** Number of blocks that readers need not wait for. */
+  /** The number of blocks that can be read without waiting. */
   get height(): number {
     return this.#height;
   }
@@ -51,7 +56,10 @@ export class Reads {
     return this.#waiting.length;
   }
 
-  /** True if a reader waits for a block below `height`: this is worth a write of the commit index. */
+  /**
+   * Returns true if a reader is waiting for a block below `height`, which justifies writing the
+   * commit index.
+   */
   isWantedBelow(height: number): boolean {
     return (
       (this.#followers.size > 0 && height > this.#height) ||
@@ -59,7 +67,10 @@ export class Reads {
     );
   }
 
-  /** Calls `done` with whether the number is below the height within `waitMs`, unless it is refused. */
+  /**
+   * Waits up to `waitMs` for the height to exceed `number`, and passes the outcome to `done`. If
+   * the wait is rejected, returns the reason and does not call `done`.
+   */
   whenBelow(
     number: number,
     waitMs: number,
@@ -96,7 +107,7 @@ export class Reads {
     this.#release((reader) => reader.deadlineAtMs <= nowMs, false);
   }
 
-  /** Ends all waits; later readers do not wait. */
+  /** Releases all waiting readers. Later reads do not wait. */
   endAll(): void {
     this.#isOver = true;
     this.#release(() => true, false);
@@ -112,14 +123,17 @@ export class Reads {
   }
 }
 
-/** The channel, as far as its readers need it. */
+/** The parts of a channel that readers need. */
 interface ReadChannel {
   readonly blocks: ChannelBlocks;
   readonly log: ChainLog;
   readonly host: WaitingHost;
 }
 
-/** Visible blocks of a channel. A stopped one still serves them, and no reader waits for more. */
+/**
+ * A channel's visible blocks. A stopped channel still serves them, but readers do not wait for
+ * more.
+ */
 export class VisibleBlocks extends Reads {
   readonly #channel: ReadChannel;
 
@@ -128,7 +142,7 @@ export class VisibleBlocks extends Reads {
     this.#channel = channel;
   }
 
-  /** Calls `done` with whether the block is visible within `waitMs`, unless it is refused. */
+  /** Waits up to `waitMs` for the block to become visible. See `whenBelow` for the result. */
   whenVisible(
     number: number,
     waitMs: number,
@@ -141,12 +155,12 @@ export class VisibleBlocks extends Reads {
     return this.whenBelow(number, isNear ? Math.max(waitMs, leastMs) : leastMs, done, user);
   }
 
-  /** Canonical bytes. Throws `RECORD_DAMAGED`. */
+  /** Returns a block's canonical bytes. Throws `RECORD_DAMAGED` if the block is damaged. */
   bytesOf(number: number): Uint8Array {
     return this.with(number).bytesOf(number);
   }
 
-  /** The blocks, to read the one of this number. */
+  /** Asserts that the block is visible, and returns the channel's blocks for reading it. */
   with(number: number): ChannelBlocks {
     assert(number < this.height, 'only visible blocks are shown');
     return this.#channel.blocks;

@@ -11,7 +11,10 @@ const FINAL_ROUNDS = 3;
 
 const rotate = (word: number, bits: number): number => (word << bits) | (word >>> (32 - bits));
 
-/** Leaves its result in `high` and `low`, because an allocation per id would cost more than the hash. */
+/**
+ * Leaves its result in `high` and `low`, because an allocation per id would cost more than the
+ * hash.
+ */
 export class IdHash {
   /** Selects the segment and the filter block in every run. A signed 32-bit integer. */
   high = 0;

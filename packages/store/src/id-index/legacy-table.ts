@@ -40,7 +40,9 @@ export function legacyPageOf(disk: Disk, channel: ChannelPlace, id: string): Leg
   return page;
 }
 
-/** Returns up to `limit` consecutive pages, starting with the one that covers the ids above `id`. */
+/**
+ * Returns up to `limit` consecutive pages, starting with the one that covers the ids above `id`.
+ */
 export function legacyPagesAfter(
   disk: Disk,
   channel: ChannelPlace,

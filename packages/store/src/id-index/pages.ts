@@ -20,7 +20,9 @@ const PLACE_BYTES = 8 + 4;
 const RECORD_FIXED_BYTES = 1 + PLACE_BYTES + LEAF_BYTES;
 const ID_BYTES_MAX = 64;
 const LEAF_HASH_BYTES = 32;
-/** With its checksum and LMDB's 24-byte header, a full page fits one 4 KiB page of the data file. */
+/**
+ * With its checksum and LMDB's 24-byte header, a full page fits one 4 KiB page of the data file.
+ */
 const PAGE_BYTES_MAX = 4_096 - 24 - CHECKSUM_BYTES;
 
 export const damagedIndex = (
