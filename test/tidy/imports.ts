@@ -168,7 +168,7 @@ const partsOf: Readonly<Record<string, readonly RegExp[]>> = {
     /^(index\.ts|process\/)/,
     /^metrics\//,
     /^(orderer|hosted-channel|leader-transfers|group-commit|ticker|stall-watch)\.ts$/,
-    /^archive\/cutting\//,
+    /^archive\/pruning\//,
     /^endpoints\//,
     /^peers\//,
     /^channel\//,

@@ -10,7 +10,7 @@ import type { Cancellable } from '@cairn/platform';
 import type { Index, MemberId, Message, RaftEvent } from '@cairn/raft';
 import type { ChannelStore, ChannelWrite } from '@cairn/store';
 import type { Archives } from './archive/reading/archives.ts';
-import type { Room } from './archive/reading/room.ts';
+import type { BlockCache } from './archive/reading/block-cache.ts';
 import type { Channel } from './channel/channel.ts';
 import { openChannel } from './channel/open.ts';
 import type { DiskGrowth } from './disk-growth.ts';
@@ -52,7 +52,7 @@ export interface HostNeeds {
   readonly signatures: Signatures;
   readonly pace: SigningPace;
   readonly diskGrowth: DiskGrowth;
-  readonly room: Room;
+  readonly room: BlockCache;
   readonly archives: Archives;
   readonly served: Omit<ChannelServices, 'channel' | 'guard' | 'readFailed' | 'oldBlocks'>;
   /** Reports which of a channel's blocks are pruned and archived. */

@@ -18,16 +18,16 @@ import {
   type Subscription,
   subjectsOf,
 } from '@cairn/transport';
-import type { ChannelCuts } from './archive/cutting/channel-cuts.ts';
-import { Cutting } from './archive/cutting/cutting.ts';
+import type { ChannelPruner } from './archive/pruning/channel-pruner.ts';
+import { Pruner } from './archive/pruning/pruner.ts';
 import { Archives } from './archive/reading/archives.ts';
-import { Room } from './archive/reading/room.ts';
+import { BlockCache } from './archive/reading/block-cache.ts';
 import { signaturesHere } from './blocks/author-signatures.ts';
 import { SignaturesOnce } from './blocks/signatures-once.ts';
 import { Certifier } from './certify/certifier.ts';
+import { ChannelBootstrap, toCreate } from './channel/bootstrap.ts';
 import { CatchUp } from './channel/catch-up.ts';
 import type { Channel } from './channel/channel.ts';
-import { Founding, toCreate } from './channel/founding.ts';
 import { checkPins, type Pin } from './channel/pins.ts';
 import { DiskGrowth } from './disk-growth.ts';
 import { DiskReserve, type DiskState } from './disk-reserve.ts';
@@ -103,7 +103,7 @@ export class Orderer {
   readonly identity: Identity;
   readonly store: Store;
   /** Creates and deletes the channels of this data directory. */
-  readonly founding: Founding;
+  readonly founding: ChannelBootstrap;
   readonly traffic = new Traffic();
   readonly #options: OrdererOptions;
   readonly #ports: Ports;
@@ -114,10 +114,10 @@ export class Orderer {
   readonly #ticker: Ticker;
   readonly #leaderTransfers: LeaderTransfers;
   readonly #diskGrowth: DiskGrowth;
-  readonly #room: Room;
+  readonly #blockCache: BlockCache;
   readonly #archives: Archives;
   /** Null if pruning is disabled. */
-  readonly #cutting: Cutting | null;
+  readonly #pruner: Pruner | null;
   readonly #peers: Peers;
   readonly #open = new Map<string, HostedChannel>();
   readonly #unopened: UnopenedChannels;
@@ -166,15 +166,15 @@ export class Orderer {
       changed: (state, freeBytes) => this.#logDiskState(state, freeBytes),
     });
     this.#diskGrowth = new DiskGrowth({ clock, store: this.store });
-    this.#room = new Room(clock);
+    this.#blockCache = new BlockCache(clock);
     this.#archives = new Archives({
       archive: ports.archive,
       settings: options.archive,
       clock,
       random: ports.random,
-      missed: (address, wanted) => this.#cutting?.missed(address, wanted),
+      missed: (address, wanted) => this.#pruner?.missed(address, wanted),
     });
-    this.#cutting = this.#createPruner();
+    this.#pruner = this.#createPruner();
     const traces = new Traces({
       logOf: (channel) => this.#logOf(channel.name),
       monotonicMs: () => clock.monotonicMs(),
@@ -249,7 +249,7 @@ export class Orderer {
       signatures: this.#signatures,
       served,
       diskGrowth: this.#diskGrowth,
-      room: this.#room,
+      room: this.#blockCache,
       archives: this.#archives,
       pace: this.#certifier.pace,
       oldBlocksOf: (channel, store) => this.#pruningInfoOf(channel, store),
@@ -260,7 +260,7 @@ export class Orderer {
     this.#peers.tick();
     this.#liveStates.tick();
     this.#leaderTransfers.tick();
-    this.#cutting?.tick();
+    this.#pruner?.tick();
     if (this.#record.diskReserve.isSpent) return;
     this.#diskGrowth.tick();
     this.store.maintainIndexes(this.#reportIndexError);
@@ -272,11 +272,11 @@ export class Orderer {
     if (channel?.damage.note(error) === null) channel.fail(problemOf(error));
   };
 
-  #createPruner(): Cutting | null {
+  #createPruner(): Pruner | null {
     const { keepMs = null, addresses = [], ...rest } = this.#options.archive ?? {};
     const { archive, clock, random } = this.#ports;
     if (archive === undefined || keepMs === null || addresses.length === 0) return null;
-    return new Cutting({
+    return new Pruner({
       archive,
       clock,
       random,
@@ -288,8 +288,8 @@ export class Orderer {
   }
 
   /** Returns the channel's pruning state, or undefined if pruning is disabled. */
-  cutsOf(channel: Channel): ChannelCuts | undefined {
-    return this.#cutting?.of(channel);
+  cutsOf(channel: Channel): ChannelPruner | undefined {
+    return this.#pruner?.of(channel);
   }
 
   #pruningInfoOf(
@@ -310,8 +310,8 @@ export class Orderer {
     return (this.channel(channel)?.problem ?? this.#unopened.problemOf(channel))?.code;
   }
 
-  #createLifecycle(crypto: Crypto): Founding {
-    return new Founding({
+  #createLifecycle(crypto: Crypto): ChannelBootstrap {
+    return new ChannelBootstrap({
       store: this.store,
       crypto,
       identity: this.identity,
@@ -446,8 +446,8 @@ export class Orderer {
   }
 
   /**
-   * Creates and opens a channel. Called by `Founding`, which first checks that the channel may
-   * start.
+   * Creates and opens a channel. Called by `ChannelBootstrap`, which first checks that the channel
+   * may start.
    */
   begin(genesis: Genesis, done: () => void): void {
     this.store.createChannel(toCreate(genesis), (store) => {
@@ -464,7 +464,7 @@ export class Orderer {
     this.#peers.add(channel);
     this.#ticker.add(channel, channel.config.raft.tickMs);
     this.#leaderTransfers.add(channel);
-    this.#cutting?.add(channel, store);
+    this.#pruner?.add(channel, store);
     this.#turns.guard(channel, () => channel.start());
   }
 
@@ -480,7 +480,7 @@ export class Orderer {
     this.#channels = this.#channels.filter((each) => each !== channel);
     this.#peers.remove(channel);
     this.#ticker.remove(channel);
-    this.#cutting?.remove(channel);
+    this.#pruner?.remove(channel);
     this.#ports.clock.after(OPEN_WORK_MS, () => {
       const isWritten = (): boolean => !this.#turns.isWriting(channel);
       waitUntil(this.#ports.clock, isWritten, Number.POSITIVE_INFINITY, () => {
@@ -521,7 +521,7 @@ export class Orderer {
       this.#hosting.served.slices.close();
       this.#liveStates.close();
       this.#peers.close();
-      this.#cutting?.close();
+      this.#pruner?.close();
       this.#ports.bus.flush();
       if (!this.#record.diskReserve.isSpent) this.#diskGrowth.store();
       this.#turns.end(done);

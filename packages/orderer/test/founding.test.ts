@@ -1,7 +1,7 @@
 import { encodeKey, toBase64, toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { describe, expect, test } from 'vitest';
-import { Founding } from '../src/channel/founding.ts';
+import { ChannelBootstrap } from '../src/channel/bootstrap.ts';
 import { INVITED_MAX } from '../src/channel/invited-channels.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
@@ -101,7 +101,10 @@ describe('founding a channel', () => {
   });
 });
 
-/** Founding on a directory that held other channels; `fetchable` are the orderers that have a channel. */
+/**
+ * Creates a `ChannelBootstrap` on a directory that held other channels. `fetchable` lists the
+ * orderers that have a channel.
+ */
 function invited(
   channels: readonly string[],
   fetchable: readonly string[],
@@ -110,7 +113,7 @@ function invited(
   const { genesis, nodes } = new MemoryCluster({ seed: 88, orderers: 3, channels });
   const begun: string[] = [];
   const named = new Set<string>();
-  const founding = new Founding({
+  const founding = new ChannelBootstrap({
     store: {
       ...{ created, prepared: () => new Map(), channels: () => [], left: () => [] },
       hasLeft: () => hasLeft,

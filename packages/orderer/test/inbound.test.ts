@@ -8,8 +8,8 @@ import { subjectsOf, whole } from '@cairn/transport';
 import { describe, expect, test, vi } from 'vitest';
 import { frameIn } from '../../../test/support/forged-frames.ts';
 import { encodeHeartbeatFrames } from '../../../test/support/heartbeat-frames.ts';
+import type { ChannelBootstrap } from '../src/channel/bootstrap.ts';
 import type { CatchUp } from '../src/channel/catch-up.ts';
-import type { Founding } from '../src/channel/founding.ts';
 import { DiskReserve } from '../src/disk-reserve.ts';
 import {
   decodeHeartbeats,
@@ -124,7 +124,9 @@ function astray() {
     spread: { heard: vi.fn() } as Partial<LeaderSpread> as LeaderSpread,
     catchUp: { received: vi.fn() } as Partial<CatchUp> as CatchUp,
     turns: { isIdle: false, guard: (_, work) => work() === undefined, endSoon: vi.fn() },
-    founding: { heardOf: () => heard.push('unknown channel') } as Partial<Founding> as Founding,
+    founding: {
+      heardOf: () => heard.push('unknown channel'),
+    } as Partial<ChannelBootstrap> as ChannelBootstrap,
   } as Partial<OrdererRecord> as OrdererRecord;
   const starts = { received: vi.fn(), marksFor: vi.fn(), mayPromise: () => true };
   const seal = { of: () => new Uint8Array(8) } as never;

@@ -1,7 +1,7 @@
 /** How an archive is read back beside other work. */
 import { formatBlockLengths, TILE_WIDTH } from '@cairn/ledger';
 import { expect, test } from 'vitest';
-import { readBack } from '../src/archive/cutting/read-back.ts';
+import { readBack } from '../src/archive/pruning/read-back.ts';
 
 const BLOCK_BYTES = 64 * 1024;
 

@@ -3,7 +3,7 @@
  */
 import type { Mutant } from './mutant.ts';
 
-const CUTS = 'packages/orderer/src/archive/cutting/channel-cuts.ts';
+const CUTS = 'packages/orderer/src/archive/pruning/channel-pruner.ts';
 
 export const archiveMutants: readonly Mutant[] = [
   {

@@ -30,7 +30,7 @@ import {
 import { type Index, type Term, toIndex } from '@cairn/raft';
 import { type ChannelStore, damagedRecord, type IndexStatistics } from '@cairn/store';
 import { assert } from '../errors.ts';
-import { getOrMake } from '../get-or-make.ts';
+import { getOrCreate } from '../get-or-create.ts';
 import type { ChainLog, LogPoint } from './chain-log.ts';
 import { type Damage, damageIn, decodeStored } from './damage.ts';
 import type { BroughtBlocks } from './elsewhere.ts';
@@ -148,7 +148,7 @@ export class ChannelBlocks {
       blockHash: toHex(this.hashOf(number)),
       timestampMs: this.#timestampOf(number),
     });
-    return getOrMake(this.#heads, number, read, HEADS_KEPT);
+    return getOrCreate(this.#heads, number, read, HEADS_KEPT);
   }
 
   #timestampOf(number: number): number {

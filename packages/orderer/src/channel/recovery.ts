@@ -42,15 +42,15 @@ import type { LogPoint } from '../blocks/chain-log.ts';
 import { nextBlock } from '../blocks/next-block.ts';
 import type { Ports } from '../ports.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
+import { type ChannelBootstrap, notFounded, type StepRefusal } from './bootstrap.ts';
 import type { Channel } from './channel.ts';
-import { type Founding, notFounded, type StepRefusal } from './founding.ts';
 
 /** The orderer that continues alone. */
 interface Survivor {
   readonly crypto: Crypto;
   readonly signer: Signer;
   readonly ordererName: string;
-  readonly founding: Founding;
+  readonly founding: ChannelBootstrap;
   readonly ports: Pick<Ports, 'clock'>;
 }
 

@@ -18,7 +18,7 @@
  */
 import { clauseOf } from '@cairn/platform';
 import type { ServiceRequest } from '@cairn/transport';
-import type { NotBrought } from '../archive/reading/old-blocks.ts';
+import type { FetchFailure } from '../archive/reading/old-blocks.ts';
 import { damageIn } from '../blocks/damage.ts';
 import { elsewhereIn } from '../blocks/elsewhere.ts';
 import type { ChannelServices, EndpointContext, Patience, Reader } from './context.ts';
@@ -129,7 +129,7 @@ export function bringMissing(
   waitMs: number,
   done: (failure: ReadFailure | null) => void,
 ): void {
-  const bring = (number: number, failureOf: (why?: NotBrought) => ReadFailure): void => {
+  const bring = (number: number, failureOf: (why?: FetchFailure) => ReadFailure): void => {
     if (reader === null) return done(failureOf());
     // A request addressed to this orderer comes from a peer, which queries the other members
     // itself.
@@ -156,7 +156,7 @@ export function bringMissing(
 function describeArchiveFailure(
   ordererName: string,
   number: number,
-  { isLost, trouble }: NotBrought = { isLost: false, trouble: null },
+  { isLost, trouble }: FetchFailure = { isLost: false, trouble: null },
 ): ReadFailure {
   if (trouble === null) return { code: 'ARCHIVE_UNREACHABLE' };
   const clause = clauseOf(trouble.cause);

@@ -14,7 +14,7 @@ import {
   WATCHED_MS,
 } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
-import { getOrMake } from '../get-or-make.ts';
+import { getOrCreate } from '../get-or-create.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import { stateOf } from './info.ts';
 
@@ -60,7 +60,7 @@ export class LiveStates {
     if (this.#channelNamed(name) === undefined) return;
     const untilMs = this.#orderer.ports.clock.monotonicMs() + WATCHED_MS;
     const fresh = (): Watched => ({ untilMs, publishedAtMs: 0, published: '', steps: [] });
-    getOrMake(this.#watched, name, fresh).untilMs = untilMs;
+    getOrCreate(this.#watched, name, fresh).untilMs = untilMs;
   }
 
   noticed(channel: Channel, event: RaftEvent): void {

@@ -35,7 +35,7 @@ import {
   subjectsOf,
 } from '@cairn/transport';
 import { z } from 'zod';
-import { type Founding, notFounded, type StepOutcome } from '../channel/founding.ts';
+import { type ChannelBootstrap, notFounded, type StepOutcome } from '../channel/bootstrap.ts';
 import { recover } from '../channel/recovery.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import { respondRefusal } from './replies.ts';
@@ -169,7 +169,7 @@ export function serveOrderer(needs: OrdererEndpointsNeeds): Subscription {
 }
 
 function join(
-  founding: Founding,
+  founding: ChannelBootstrap,
   body: z.output<typeof joinSchema>,
   answer: (outcome: StepOutcome) => void,
 ): void {

@@ -10,7 +10,7 @@
  * callbacks and no promise may determine the order of events in an orderer.
  */
 import { Allowance } from '@cairn/transport';
-import { getOrMake } from '../get-or-make.ts';
+import { getOrCreate } from '../get-or-create.ts';
 import type { Clock } from '../ports.ts';
 
 /** After each slice, all other pending work gets to run. A single request may overrun the slice. */
@@ -99,7 +99,7 @@ export class RequestSlices {
 
   #enqueue(user: string, waiting: Waiting): void {
     const lane = (): Lane => ({ waiting: [], head: 0, servedMs: this.#servedMs, pausedUntil: 0 });
-    getOrMake(this.#lanes, user, lane).waiting.push(waiting);
+    getOrCreate(this.#lanes, user, lane).waiting.push(waiting);
   }
 
   /** Drops all waiting requests. Their senders will retry with another orderer. */

@@ -3,7 +3,7 @@
  * module reads and writes it. The sender's name is in the subject, which NATS permissions bind to
  * the login key.
  *
- * Frames are first written as version 5, with a MAC length of 0. `codes.ts` converts them to
+ * Frames are first written as version 5, with a MAC length of 0. `macs.ts` converts them to
  * version 6, with 16-byte MACs. The two versions have the same layout up to the end of the body.
  */
 import { readU32, readU64, viewOf } from '@cairn/ledger';

@@ -4,10 +4,10 @@
  */
 
 export * from './bytes.ts';
-export * from './codes.ts';
 export * from './envelope.ts';
 export * from './fragments.ts';
 export * from './heads.ts';
 export * from './heartbeats.ts';
+export * from './macs.ts';
 export * from './notices.ts';
 export * from './raft-messages.ts';

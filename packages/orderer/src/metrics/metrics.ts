@@ -8,7 +8,7 @@
 import type { Bus, DropReason } from '@cairn/transport';
 import { type Metric, Registry } from 'prom-client';
 import { assert } from '../errors.ts';
-import { getOrMake } from '../get-or-make.ts';
+import { getOrCreate } from '../get-or-create.ts';
 import type { Orderer } from '../orderer.ts';
 import type { ChannelObserver, ReasonCounts, StoreObserver } from '../telemetry.ts';
 import { EventLoopLag } from './event-loop-lag.ts';
@@ -106,7 +106,7 @@ export class Metrics {
       (labels.length === 0) === (channel === ''),
       `${name} must have the labels listed in the metric table`,
     );
-    const series = getOrMake(this.#histograms, name, () => new Map<string, WeightedHistogram>());
-    return getOrMake(series, channel, () => new WeightedHistogram(buckets));
+    const series = getOrCreate(this.#histograms, name, () => new Map<string, WeightedHistogram>());
+    return getOrCreate(series, channel, () => new WeightedHistogram(buckets));
   }
 }

@@ -14,7 +14,7 @@ import {
   dropReasons,
   submissionCodes,
 } from '@cairn/transport';
-import type { ChannelCuts } from '../archive/cutting/channel-cuts.ts';
+import type { ChannelPruner } from '../archive/pruning/channel-pruner.ts';
 import type { Channel } from '../channel/channel.ts';
 import type { Orderer } from '../orderer.ts';
 import type { TrafficCount } from '../peers/traffic.ts';
@@ -26,7 +26,7 @@ import type { Sample } from './weighted-histogram.ts';
 interface ChannelSnapshot {
   readonly channel: Channel;
   /** Undefined if pruning is disabled. */
-  readonly cuts: ChannelCuts | undefined;
+  readonly cuts: ChannelPruner | undefined;
   readonly status: RaftStatus;
   readonly blocksBehind: number;
 }
@@ -98,7 +98,7 @@ const perChannelAnd = (
     ),
   );
 
-const perArchivedChannel = (help: string, read: (cuts: ChannelCuts) => number): Reading =>
+const perArchivedChannel = (help: string, read: (cuts: ChannelPruner) => number): Reading =>
   reading(['channel'], help, ({ channels }) =>
     channels.flatMap(({ channel, cuts }) =>
       cuts === undefined ? [] : ofChannel(channel.name, read(cuts)),

@@ -9,7 +9,7 @@
 import type { MemberId } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
 import { type AppendMessage, isSameAppend } from '../frames/index.ts';
-import { getOrMake } from '../get-or-make.ts';
+import { getOrCreate } from '../get-or-create.ts';
 import type { Clock } from '../ports.ts';
 
 /** An append and its receivers. */
@@ -45,7 +45,7 @@ export class Appends {
     for (const { channel: about, members } of this.#commitOnly) {
       if (about === channel && members.includes(to)) members.splice(members.indexOf(to), 1);
     }
-    const unaware = getOrMake(this.#unaware, channel, () => new Set<MemberId>());
+    const unaware = getOrCreate(this.#unaware, channel, () => new Set<MemberId>());
     if (entries.length > 0) unaware.add(to);
     const isCommitOnly = entries.length === 0 && unaware.delete(to);
     if (isCommitOnly && this.#commitOnly.length === 0) {

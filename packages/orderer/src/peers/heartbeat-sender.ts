@@ -8,7 +8,7 @@
  */
 import type { Channel } from '../channel/channel.ts';
 import { type Heartbeat, HeartbeatFrameWriter, type SenderState } from '../frames/index.ts';
-import { getOrMake } from '../get-or-make.ts';
+import { getOrCreate } from '../get-or-create.ts';
 import type { FrameVersion } from '../release.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import type { Peer } from './peer.ts';
@@ -105,7 +105,7 @@ export class HeartbeatSender {
   #beatsFor(to: Peer, directory: number): HeartbeatFrameWriter {
     const key = directory === this.#orderer.store.directory ? to.id : `${to.id}/${directory}`;
     const begin = (): Beats => ({ to, writer: new HeartbeatFrameWriter(directory) });
-    return getOrMake(this.#collected, key, begin).writer;
+    return getOrCreate(this.#collected, key, begin).writer;
   }
 
   #clockFrame(to: Peer, asksForClock: boolean): Uint8Array {

@@ -8,7 +8,7 @@
  */
 import type { Message } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
-import { getOrMake } from '../get-or-make.ts';
+import { getOrCreate } from '../get-or-create.ts';
 import type { Clock } from '../ports.ts';
 import { isAcknowledgement } from './acknowledgements.ts';
 import type { Peer } from './peer.ts';
@@ -43,7 +43,7 @@ export class HeldVotes {
   }
 
   add(to: Peer, channel: Channel, message: Message): void {
-    const votes = getOrMake(this.#ofThisTick, to, (): Votes => new Map());
+    const votes = getOrCreate(this.#ofThisTick, to, (): Votes => new Map());
     const sinceMs = this.#clock.monotonicMs();
     votes.set(`${channel.name}/${message.type}`, { channel, message, sinceMs });
   }

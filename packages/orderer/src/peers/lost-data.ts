@@ -14,7 +14,7 @@
 import type { MemberId, Message } from '@cairn/raft';
 import type { Channel } from '../channel/channel.ts';
 import { type SealedAcknowledgement, sealBytes } from '../frames/index.ts';
-import { getOrMake } from '../get-or-make.ts';
+import { getOrCreate } from '../get-or-create.ts';
 import type { AcceptedAppend, AcknowledgementSeal } from './acknowledgements.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import type { Outbound } from './outbound.ts';
@@ -48,11 +48,11 @@ export class LostData {
     { from, term, index }: AcceptedAppend,
     { directory, seal }: Pick<SealedAcknowledgement, 'directory' | 'seal'>,
   ): void {
-    const members = getOrMake(this.#newest, channel, () => new Map<MemberId, Remembered>());
+    const members = getOrCreate(this.#newest, channel, () => new Map<MemberId, Remembered>());
     const none = (): Remembered => {
       return { directory, member: from, term: 0, index: 0, seal: new Uint8Array(sealBytes) };
     };
-    const newest = getOrMake(members, from, none, NODES_MAX);
+    const newest = getOrCreate(members, from, none, NODES_MAX);
     if (term < newest.term || (term === newest.term && index < newest.index)) return;
     newest.directory = directory;
     newest.term = term;

@@ -5,9 +5,9 @@
 import type { Crypto, KeyPair } from '@cairn/ledger';
 import type { Store } from '@cairn/store';
 import type { Subjects } from '@cairn/transport';
+import type { ChannelBootstrap } from '../channel/bootstrap.ts';
 import type { CatchUp } from '../channel/catch-up.ts';
 import type { Channel } from '../channel/channel.ts';
-import type { Founding } from '../channel/founding.ts';
 import type { DiskReserve } from '../disk-reserve.ts';
 import type { TraceNotice } from '../frames/index.ts';
 import type { LeaderSpread } from '../leader-spread.ts';
@@ -23,7 +23,7 @@ export interface OrdererRecord {
   readonly ports: Ports;
   readonly subjects: Subjects;
   readonly store: Store;
-  readonly founding: Founding;
+  readonly founding: ChannelBootstrap;
   readonly turns: {
     readonly isIdle: boolean;
     /** Runs `work` for a channel. If it throws, only that channel fails. */

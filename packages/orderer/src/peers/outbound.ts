@@ -23,7 +23,7 @@ import {
   type MemberNotice,
   type TraceNotice,
 } from '../frames/index.ts';
-import { getOrMake } from '../get-or-make.ts';
+import { getOrCreate } from '../get-or-create.ts';
 import {
   type AcceptedAppend,
   type AcknowledgementSeal,
@@ -137,7 +137,7 @@ export class Outbound {
   /** Queues a tree head. The next `flush` sends it together with those of other channels. */
   addHead(channel: Channel, to: string, head: Head): void {
     const peer = this.#needs.table.of(channel, to);
-    if (peer !== null) getOrMake(this.#heads, peer, () => []).push(head);
+    if (peer !== null) getOrCreate(this.#heads, peer, () => []).push(head);
   }
 
   /**

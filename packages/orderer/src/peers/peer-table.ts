@@ -12,7 +12,7 @@
 import { type ConfigAt, decodeGenesis, equalBytes, LedgerError } from '@cairn/ledger';
 import type { Channel } from '../channel/channel.ts';
 import { keyIn } from '../channel/membership.ts';
-import { getOrMake } from '../get-or-make.ts';
+import { getOrCreate } from '../get-or-create.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import { Peer, peerIdOf } from './peer.ts';
 
@@ -107,7 +107,7 @@ export class PeerTable {
 
   /** Returns the peers with this name across all local channels. There is usually just one. */
   named(name: string): readonly Peer[] {
-    return getOrMake(this.#byName, name, () => this.#listed(name), ORDERERS_MAX);
+    return getOrCreate(this.#byName, name, () => this.#listed(name), ORDERERS_MAX);
   }
 
   #listed(name: string): readonly Peer[] {
@@ -162,6 +162,6 @@ export class PeerTable {
 
   #peerWith(name: string, key: string): Peer {
     const make = (): Peer => new Peer(name, key, this.#orderer);
-    return getOrMake(this.#byId, peerIdOf(name, key), make);
+    return getOrCreate(this.#byId, peerIdOf(name, key), make);
   }
 }

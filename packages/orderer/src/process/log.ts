@@ -7,7 +7,7 @@
  */
 import pino from 'pino';
 import { StartError } from '../errors.ts';
-import { getOrMake } from '../get-or-make.ts';
+import { getOrCreate } from '../get-or-create.ts';
 import type { Logger } from '../telemetry.ts';
 import type { OrdererConfig } from './config.ts';
 import { destinationOn, type LogFile, openLogFile } from './log-file.ts';
@@ -69,7 +69,9 @@ export function createLog(config: Pick<OrdererConfig, 'name' | 'log'>): ProcessL
   const channels = new Map<string, pino.Logger>();
   return {
     channelLog(channel) {
-      return channel === null ? root : getOrMake(channels, channel, () => root.child({ channel }));
+      return channel === null
+        ? root
+        : getOrCreate(channels, channel, () => root.child({ channel }));
     },
     get level() {
       return root.level as LogLevel;

@@ -20,7 +20,7 @@ import {
   toHex,
 } from '@cairn/ledger';
 import { keyObjectOf, nodeCrypto } from '@cairn/platform';
-import { getOrMake } from '../get-or-make.ts';
+import { getOrCreate } from '../get-or-create.ts';
 import type { Signatures } from '../ports.ts';
 
 interface Call {
@@ -156,7 +156,7 @@ export class SignatureThreads implements Signatures {
         throw error;
       }
     };
-    return getOrMake(this.#keys, toHex(author), read, KEYS_MAX);
+    return getOrCreate(this.#keys, toHex(author), read, KEYS_MAX);
   }
 
   #start(): Thread {

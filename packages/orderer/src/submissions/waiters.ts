@@ -10,7 +10,7 @@ import type { Index, Term } from '@cairn/raft';
 import { Allowance } from '@cairn/transport';
 import { type Found, placeIn } from '../blocks/channel-blocks.ts';
 import { leafMarkIn } from '../blocks/leaf-mark.ts';
-import { getOrMake } from '../get-or-make.ts';
+import { getOrCreate } from '../get-or-create.ts';
 import type { Outcomes } from './outcomes.ts';
 import type { Proposal } from './proposals.ts';
 import type { SubmitRequest, Waiter } from './request.ts';
@@ -48,7 +48,7 @@ export class Waiters {
 
   add(waiter: Waiter): void {
     waiter.request.standsApart(waiter);
-    getOrMake(this.#byId, waiter.id, (): Waiter[] => []).push(waiter);
+    getOrCreate(this.#byId, waiter.id, (): Waiter[] => []).push(waiter);
   }
 
   /** Returns the open waiters for an id that this leader has queued or proposed. */

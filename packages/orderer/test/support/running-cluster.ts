@@ -17,7 +17,7 @@ import {
 import { nodeCrypto } from '@cairn/platform';
 import { openLmdbDisk, Store } from '@cairn/store';
 import { startNatsServer, type TestNatsServer } from '../../../../test/support/nats-server.ts';
-import { toCreate } from '../../src/channel/founding.ts';
+import { toCreate } from '../../src/channel/bootstrap.ts';
 import type { OrdererConfig } from '../../src/process/config.ts';
 import { ordererFileSchema } from '../../src/process/config-schema.ts';
 import type { Readiness } from '../../src/process/readiness.ts';

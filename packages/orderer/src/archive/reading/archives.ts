@@ -17,7 +17,7 @@ import {
   toHex,
 } from '@cairn/ledger';
 import { type Random, type Trouble, trouble } from '@cairn/platform';
-import { getOrMake } from '../../get-or-make.ts';
+import { getOrCreate } from '../../get-or-create.ts';
 import {
   ARCHIVE_READ_BYTES_MAX,
   type Archive,
@@ -175,7 +175,7 @@ export class Archives {
       if ('cause' in bytes) return take(bytes);
       const ranges = blockRangesIn(bytes, TILE_WIDTH);
       if (ranges instanceof LedgerError) return take([]);
-      getOrMake(this.#ranges, nameOf(file), () => ranges, FILES_MAX);
+      getOrCreate(this.#ranges, nameOf(file), () => ranges, FILES_MAX);
       const blocks = position === 0 ? blocksIn(bytes, 0, ranges) : [];
       if (blocks.length > 0) take(blocks);
       else this.#readRanges(file, ranges.slice(position), bytesMax, take);

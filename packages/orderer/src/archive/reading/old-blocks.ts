@@ -17,7 +17,7 @@ import { UNNAMED_USER } from '@cairn/transport';
 import { refusedBecause } from '../../errors.ts';
 import { ARCHIVE_READ_BYTES_MAX, type Clock } from '../../ports.ts';
 import { Archives, isLack } from './archives.ts';
-import type { Room, Tenant } from './room.ts';
+import type { BlockCache, CacheEntry } from './block-cache.ts';
 
 /** Size of a fetch that does not continue a sequential read. */
 const FIRST_BYTES = 64 * 1024;
@@ -29,7 +29,7 @@ const ENDS_MAX = 1_000;
 export interface OldBlocksNeeds {
   readonly store: Pick<ChannelStore, 'channelId' | 'isElsewhere' | 'kept'>;
   readonly clock: Clock;
-  readonly room: Room;
+  readonly room: BlockCache;
   readonly archives: Archives;
   /** Verifies a block's bytes against the local Merkle tree. */
   isBlock(number: number, bytes: Uint8Array): boolean;
@@ -52,7 +52,7 @@ export interface Reader {
 }
 
 /** Why a block could not be fetched. */
-export interface NotBrought {
+export interface FetchFailure {
   /** True if every archive, and every member if members were asked, responded without the block. */
   readonly isLost: boolean;
   /**
@@ -61,7 +61,7 @@ export interface NotBrought {
   readonly trouble: Trouble | null;
 }
 
-type Done = (isFound: boolean, why?: NotBrought) => void;
+type Done = (isFound: boolean, why?: FetchFailure) => void;
 
 interface Waiter {
   readonly asksMembers: boolean;
@@ -72,10 +72,10 @@ interface Request {
   readonly number: number;
   waiting: Waiter[];
   hasAskedArchives: boolean;
-  why: NotBrought;
+  why: FetchFailure;
 }
 
-const UNKNOWN: NotBrought = { isLost: false, trouble: null };
+const UNKNOWN: FetchFailure = { isLost: false, trouble: null };
 
 export class OldBlocks {
   readonly #needs: OldBlocksNeeds;
@@ -130,7 +130,7 @@ export class OldBlocks {
   }
 
   /** Wraps `done` so that it is called once: with the outcome, or with false after `waitMs`. */
-  #withTimeout(waitMs: number | undefined, done: Done, why: () => NotBrought): Done {
+  #withTimeout(waitMs: number | undefined, done: Done, why: () => FetchFailure): Done {
     if (waitMs === undefined) return done;
     let timer: Cancellable | null = null;
     const end: Done = (...outcome) => {
@@ -246,7 +246,7 @@ export class OldBlocks {
 }
 
 /** Prefers a transient error to "not found", because another archive may still have the file. */
-function summarizeFailures(troubles: readonly Trouble[]): NotBrought {
+function summarizeFailures(troubles: readonly Trouble[]): FetchFailure {
   const transient = troubles.find((each) => !isLack(each));
   return { isLost: transient === undefined, trouble: transient ?? troubles[0] ?? null };
 }
@@ -263,7 +263,7 @@ interface PieceNeeds {
  * Consecutive blocks from one fetch. The first is already verified, and the others are verified
  * when read.
  */
-class Piece implements Tenant {
+class Piece implements CacheEntry {
   readonly bytes: number;
   readonly leave: () => void;
   readonly verified: Set<number>;

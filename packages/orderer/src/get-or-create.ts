@@ -11,7 +11,7 @@ interface Table<Key, Value> {
  * Returns the value for a key, creating it with `create` on first use. A map that reaches
  * `entriesMax` is cleared, so that keys chosen by clients cannot exhaust memory.
  */
-export function getOrMake<Key, Value>(
+export function getOrCreate<Key, Value>(
   table: Table<Key, Value>,
   key: Key,
   create: () => Value,

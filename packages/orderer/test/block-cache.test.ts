@@ -1,20 +1,24 @@
 /** Memory for old blocks: bounded before requests leave, shared by all who read, and given back. */
 import { beforeEach, expect, test } from 'vitest';
-import { ROOM_BYTES, Room, type Tenant } from '../src/archive/reading/room.ts';
+import {
+  BLOCK_CACHE_BYTES,
+  BlockCache,
+  type CacheEntry,
+} from '../src/archive/reading/block-cache.ts';
 import { World } from './support/world.ts';
 
 const MEBIBYTE = 1024 * 1024;
 const STEP = 4 * MEBIBYTE;
 
 let world: World;
-let room: Room;
+let room: BlockCache;
 
 beforeEach(() => {
   world = new World(1);
-  room = new Room(world.clockOf(() => true));
+  room = new BlockCache(world.clockOf(() => true));
 });
 
-interface Blocks extends Tenant {
+interface Blocks extends CacheEntry {
   isSpare: boolean;
   readAtMs: number;
   hasLeft: boolean;
@@ -32,13 +36,13 @@ function enter(bytes = STEP): Blocks {
   return tenant;
 }
 
-const fill = (): Blocks[] => Array.from({ length: ROOM_BYTES / STEP }, () => enter());
+const fill = (): Blocks[] => Array.from({ length: BLOCK_CACHE_BYTES / STEP }, () => enter());
 
 test('room is taken before a request leaves, and what did not come is given back', () => {
-  for (let taken = 0; taken < ROOM_BYTES; taken += STEP) expect(room.take(STEP)).toBe(true);
+  for (let taken = 0; taken < BLOCK_CACHE_BYTES; taken += STEP) expect(room.take(STEP)).toBe(true);
   expect(room.take(1)).toBe(false);
   room.ended(STEP, null);
-  expect(room.takenBytes).toBe(ROOM_BYTES - STEP);
+  expect(room.takenBytes).toBe(BLOCK_CACHE_BYTES - STEP);
   expect(room.take(STEP)).toBe(true);
 });
 
@@ -79,8 +83,8 @@ test('blocks that nobody reads leave after ten seconds', () => {
 });
 
 test('a reader alone gets large pieces, and twenty get smaller ones', () => {
-  expect(room.shareBytes).toBe(ROOM_BYTES / 2);
+  expect(room.shareBytes).toBe(BLOCK_CACHE_BYTES / 2);
   for (let each = 0; each < 40; each += 1) enter(MEBIBYTE / 2);
   expect(room.shareBytes).toBeLessThan(MEBIBYTE / 2);
-  expect(room.shareBytes * 40).toBeGreaterThan(ROOM_BYTES / 3);
+  expect(room.shareBytes * 40).toBeGreaterThan(BLOCK_CACHE_BYTES / 3);
 });

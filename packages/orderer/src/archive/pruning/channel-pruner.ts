@@ -32,7 +32,7 @@ import { type BlocksToRead, type ReadBackNeeds, type ReadOutcome, readBack } fro
 
 export type CutSettings = ArchiveSettings & { readonly keepMs: number };
 
-export interface ChannelCutsNeeds extends ReadBackNeeds {
+export interface ChannelPrunerNeeds extends ReadBackNeeds {
   readonly random: Random;
   readonly settings: CutSettings;
   readonly logger: Logger;
@@ -60,8 +60,8 @@ export const HOUR_MS = 3_600_000;
 const TRY_AGAIN_MS = 60_000;
 const CHECKPOINT_BYTES_MAX = 64 * 1024;
 
-export class ChannelCuts {
-  readonly #needs: ChannelCutsNeeds;
+export class ChannelPruner {
+  readonly #needs: ChannelPrunerNeeds;
   readonly #channel: Channel;
   readonly #store: ChannelStore;
   readonly #copies: readonly ArchivedCopy[];
@@ -71,7 +71,7 @@ export class ChannelCuts {
   #nextLogAtMs = Number.NEGATIVE_INFINITY;
   #blocked: (PruneBlocker & { readonly sinceMs: number }) | null = null;
 
-  constructor(needs: ChannelCutsNeeds, channel: Channel, store: ChannelStore) {
+  constructor(needs: ChannelPrunerNeeds, channel: Channel, store: ChannelStore) {
     this.#needs = needs;
     this.#channel = channel;
     this.#store = store;

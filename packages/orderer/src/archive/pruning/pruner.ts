@@ -11,11 +11,11 @@ import type { Channel } from '../../channel/channel.ts';
 import type { Clock } from '../../ports.ts';
 import type { Logger } from '../../telemetry.ts';
 import { isOfFile, type WantedBlocks } from '../reading/archives.ts';
-import { ChannelCuts, type ChannelCutsNeeds } from './channel-cuts.ts';
+import { ChannelPruner, type ChannelPrunerNeeds } from './channel-pruner.ts';
 
-type CommonNeeds = Pick<ChannelCutsNeeds, 'archive' | 'settings' | 'random' | 'left'>;
+type CommonNeeds = Pick<ChannelPrunerNeeds, 'archive' | 'settings' | 'random' | 'left'>;
 
-export interface CuttingNeeds extends CommonNeeds {
+export interface PrunerNeeds extends CommonNeeds {
   readonly clock: Clock;
   logOf(channel: string): Logger;
   /** Runs `work`. If it throws, the channel fails and this returns false. */
@@ -30,21 +30,21 @@ interface Backoff {
 const LOOK_EVERY_MS = 1_000;
 const BACKOFF_MS = 60_000;
 
-export class Cutting {
-  readonly #needs: CuttingNeeds;
-  readonly #channels = new Map<Channel, ChannelCuts>();
+export class Pruner {
+  readonly #needs: PrunerNeeds;
+  readonly #channels = new Map<Channel, ChannelPruner>();
   readonly #backoffs = new Map<string, Backoff>();
   readonly #heardAtMs = new Map<string, number>();
   /** The channel whose step is running. */
   #busy: Channel | null = null;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(needs: CuttingNeeds) {
+  constructor(needs: PrunerNeeds) {
     this.#needs = needs;
   }
 
   add(channel: Channel, store: ChannelStore): void {
-    this.#channels.set(channel, new ChannelCuts(this.#needsOf(channel), channel, store));
+    this.#channels.set(channel, new ChannelPruner(this.#needsOf(channel), channel, store));
   }
 
   remove(channel: Channel): void {
@@ -64,7 +64,7 @@ export class Cutting {
     }
   }
 
-  of(channel: Channel): ChannelCuts | undefined {
+  of(channel: Channel): ChannelPruner | undefined {
     return this.#channels.get(channel);
   }
 
@@ -86,7 +86,7 @@ export class Cutting {
   }
 
   /** Moves the channel to the end of the rotation and starts the next step. */
-  #ended(channel: Channel, cuts: ChannelCuts): void {
+  #ended(channel: Channel, cuts: ChannelPruner): void {
     this.#channels.delete(channel);
     this.#channels.set(channel, cuts);
     this.#busy = null;
@@ -106,7 +106,7 @@ export class Cutting {
     return result;
   }
 
-  #needsOf(channel: Channel): ChannelCutsNeeds {
+  #needsOf(channel: Channel): ChannelPrunerNeeds {
     const { archive, clock, random, settings, left } = this.#needs;
     return {
       random,

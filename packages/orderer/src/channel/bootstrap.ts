@@ -42,7 +42,7 @@ import type { Channel } from './channel.ts';
 import { InvitedChannels, type InvitedNeeds } from './invited-channels.ts';
 import { otherKeyIn } from './membership.ts';
 
-export interface FoundingNeeds extends InvitedNeeds {
+export interface ChannelBootstrapNeeds extends InvitedNeeds {
   /**
    * When this orderer lost data, or null if it never did. Channels created before this time may
    * have existed here and must not be bootstrapped again.
@@ -73,13 +73,13 @@ export type StepOutcome = JoinReply | StepRefusal;
 
 const ignore = (): void => {};
 
-export class Founding {
-  readonly #needs: FoundingNeeds;
+export class ChannelBootstrap {
+  readonly #needs: ChannelBootstrapNeeds;
   /** Maps each channel with a step in progress to the steps queued behind it. */
   readonly #busy = new Map<string, (() => void)[]>();
   readonly #invited: InvitedChannels;
 
-  constructor(needs: FoundingNeeds) {
+  constructor(needs: ChannelBootstrapNeeds) {
     this.#needs = needs;
     this.#invited = new InvitedChannels(needs);
   }

@@ -9,7 +9,7 @@
 import { Lanes } from '@cairn/transport';
 import type { Clock } from '../../ports.ts';
 
-export const ROOM_BYTES = 32 * 1024 * 1024;
+export const BLOCK_CACHE_BYTES = 32 * 1024 * 1024;
 /**
  * After a reader has been idle this long, its unread blocks may be evicted to make room for others.
  */
@@ -25,7 +25,7 @@ const TICK_MS = 100;
 const WAITING_MAX = 1_000;
 
 /** Blocks that were fetched together. */
-export interface Tenant {
+export interface CacheEntry {
   readonly bytes: number;
   /** When any of the blocks was last read. */
   readonly readAtMs: number;
@@ -41,9 +41,9 @@ interface Waiting {
   readonly begin: (hasRoom: boolean) => void;
 }
 
-export class Room {
+export class BlockCache {
   readonly #clock: Clock;
-  readonly #entries = new Set<Tenant>();
+  readonly #entries = new Set<CacheEntry>();
   readonly #lanes = new Lanes<Waiting[]>(
     () => [],
     (lane) => lane.length === 0,
@@ -72,13 +72,13 @@ export class Room {
   get shareBytes(): number {
     let readers = 1 + this.#requests;
     for (const { isSpare } of this.#entries) if (!isSpare) readers += 1;
-    return Math.floor(ROOM_BYTES / (2 * readers));
+    return Math.floor(BLOCK_CACHE_BYTES / (2 * readers));
   }
 
   /** Reserves memory for a request. Returns false if not enough is available. */
   take(bytes: number): boolean {
     this.#makeRoom(bytes);
-    if (this.#takenBytes + bytes > ROOM_BYTES) return false;
+    if (this.#takenBytes + bytes > BLOCK_CACHE_BYTES) return false;
     this.#takenBytes += bytes;
     this.#requests += 1;
     return true;
@@ -97,7 +97,7 @@ export class Room {
   }
 
   /** Releases a request's reservation of `bytes`, and caches its result if there is one. */
-  ended(bytes: number, entry: Tenant | null): void {
+  ended(bytes: number, entry: CacheEntry | null): void {
     this.#requests -= 1;
     this.#takenBytes -= bytes;
     if (entry !== null) {
@@ -108,7 +108,7 @@ export class Room {
     this.#serve();
   }
 
-  leave(entry: Tenant): void {
+  leave(entry: CacheEntry): void {
     if (!this.#entries.delete(entry)) return;
     this.#takenBytes -= entry.bytes;
     entry.leave();
@@ -118,11 +118,11 @@ export class Room {
   #makeRoom(bytes: number): void {
     const idleBeforeMs = this.#clock.monotonicMs() - IDLE_AFTER_MS;
     for (const isEvictable of [
-      ({ isSpare }: Tenant) => isSpare,
-      ({ readAtMs }: Tenant) => readAtMs <= idleBeforeMs,
+      ({ isSpare }: CacheEntry) => isSpare,
+      ({ readAtMs }: CacheEntry) => readAtMs <= idleBeforeMs,
     ]) {
       for (const entry of this.#entries) {
-        if (this.#takenBytes + bytes <= ROOM_BYTES) return;
+        if (this.#takenBytes + bytes <= BLOCK_CACHE_BYTES) return;
         if (isEvictable(entry)) this.leave(entry);
       }
     }
