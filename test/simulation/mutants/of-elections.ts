@@ -36,10 +36,10 @@ export const electionMutants: readonly Mutant[] = [
     bug: 'B-05',
     does: 'a new term is written without the vote cast in it, which follows with the next write',
     file: 'packages/store/src/operations.ts',
-    find: 'const state = { ...after, termCount, configCount };',
+    find: 'operations.push(putState(slot, after));',
     replace: `const isNewTerm = before !== null && after.hard.term > before.hard.term;
       const hard = isNewTerm ? { ...after.hard, vote: 0 as typeof after.hard.vote } : after.hard;
-      const state = { ...after, hard, termCount, configCount };`,
+      operations.push(putState(slot, { ...after, hard }));`,
     expects: ['I-4', 'I-2', 'I-3'],
   },
   {
