@@ -18,6 +18,7 @@ const partTitles: Readonly<Record<string, string>> = {
   ledger: 'Blocks and transactions',
   submit: 'Submissions',
   store: 'Disk',
+  index: 'Id index',
   archive: 'Archives',
   transport: 'Messages between orderers',
   channel: 'Channels',
