@@ -28,7 +28,6 @@ export interface BodyIndex extends IdsInPlace {
   readonly starts: Uint32Array;
   readonly ends: Uint32Array;
   ids?: readonly TxId[] | undefined;
-  idOrder?: IdOrder | undefined;
 }
 
 /**
@@ -52,7 +51,6 @@ export function scanBody(
     idStarts: new Uint32Array(count),
     idLengths: new Uint8Array(count),
     ids: undefined,
-    idOrder: undefined,
   };
   let position = offset;
   for (let i = 0; i < count; i++) {
@@ -119,11 +117,6 @@ export function idsOf(body: BodyIndex): readonly TxId[] {
   return body.ids;
 }
 
-export function idOrderOf(body: BodyIndex): IdOrder {
-  body.idOrder ??= orderIds(body);
-  return body.idOrder;
-}
-
 /** Returns the transaction at `index`. Its byte fields are views of the body, not copies. */
 export function transactionAt(body: BodyIndex, index: number): Transaction {
   assert(index >= 0 && index < body.count, 'a transaction index must be within its body');
@@ -142,7 +135,7 @@ function isReservedAt({ bytes, idStarts, idLengths }: BodyIndex, index: number):
 }
 
 export function duplicateId(body: BodyIndex): TxId | null {
-  if (idOrderOf(body).isDistinct) return null;
+  if (areIdsDistinct(body)) return null;
   const seen = new Set<TxId>();
   for (const id of idsOf(body)) {
     if (seen.has(id)) return id;
@@ -163,26 +156,18 @@ export interface IdsInPlace {
   readonly idLengths: Uint8Array;
 }
 
-export interface IdOrder {
-  /** All positions, sorted by id. */
-  readonly positions: Uint32Array;
-  readonly isAscending: boolean;
-  readonly isDistinct: boolean;
-}
-
-/** Detects duplicates while sorting: a sort must compare every adjacent pair of its result. */
-export function orderIds(ids: IdsInPlace): IdOrder {
-  const positions = Uint32Array.from({ length: ids.count }, (_, position) => position);
-  const isAscending = areIdsAscending(ids);
+/** Detects duplicates by sorting, because a sort must compare every adjacent pair of its result. */
+export function areIdsDistinct(ids: IdsInPlace): boolean {
+  if (areIdsAscending(ids)) return true;
+  const positions = new Uint32Array(ids.count);
+  for (let position = 0; position < ids.count; position++) positions[position] = position;
   let isDistinct = true;
-  if (!isAscending) {
-    positions.sort((one, other) => {
-      const order = compareAt(ids, one, other);
-      if (order === 0) isDistinct = false;
-      return order;
-    });
-  }
-  return { positions, isAscending, isDistinct };
+  positions.sort((one, other) => {
+    const order = compareAt(ids, one, other);
+    if (order === 0) isDistinct = false;
+    return order;
+  });
+  return isDistinct;
 }
 
 function areIdsAscending(ids: IdsInPlace): boolean {

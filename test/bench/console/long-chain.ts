@@ -11,7 +11,6 @@ import {
   decodeSeed,
   encodeBodyTransaction,
   type Hash,
-  idOrderOf,
   leavesOf,
   orThrow,
   parseBlockNumber,
@@ -92,7 +91,6 @@ class Chain {
         sources: blocks.map((block) => ({
           block: block.header.number,
           ids: block.body,
-          order: idOrderOf(block.body).positions,
           leaves: leavesOf(nodeCrypto, block),
         })),
       },
