@@ -11,7 +11,11 @@ import { withProgress } from '../progress.ts';
 export const downgradeCommand = defineCommand({
   name: 'orderer downgrade',
   summary: "Convert a stopped orderer's data for a rollback to release 0.5",
-  examples: [['cairn orderer downgrade .cairn/data/orderer5', 'convert, then start release 0.5']],
+  examples: [
+    ['cairn orderer stop orderer5', 'stop the orderer first'],
+    ['cairn orderer downgrade .cairn/data/orderer5', 'convert, then start release 0.5'],
+    ['cairn orderer downgrade .cairn/data/orderer5 --json', 'print the result as JSON'],
+  ],
   schema: z.object({
     data: option(z.string().min(1), 'Data directory of the orderer', { positional: true }),
     ...commonOptions,
