@@ -154,7 +154,7 @@ test('a transaction is proved, and anyone with block 0 verifies it without a con
 
   writeFileSync(proof, readFileSync(proof, 'utf8').replace(/index .*/, 'index 0'));
   const damaged = await cairnHere(['verify', ...offline]);
-  expect([damaged.exitCode, damaged.stderr]).toEqual([5, expect.stringMatching(/names block 0/)]);
+  expect([damaged.exitCode, damaged.stderr]).toEqual([5, expect.stringMatching(/specifies block 0/)]);
   const unknown = await cluster.run(['prove', 'nothing', '-c', 'mychannel']);
   expect(unknown.exitCode).toBe(3);
   const policy = await cluster.run(['channel', 'info', '-c', 'mychannel', '--policy']);
@@ -485,7 +485,7 @@ describe('what cannot be had', () => {
     [['submit', '-c', 'mychannel', 'x', '--id', 'config-7'], 1, /reserved/],
     [['submit', '-c', 'mychannel', 'x', '--id', 'a b'], 1, /cannot be used/],
     [['bench', '-c', 'mychannel', '--size', '262144'], 1, /262,?144/],
-    [['stop', 'orderer9'], 3, /it has orderer1, orderer2, orderer3/],
+    [['stop', 'orderer9'], 3, /Its orderers are orderer1, orderer2, orderer3/],
   ])('%j ends with exit code %i and one sentence', async (words, exitCode, sentence) => {
     const result = await cluster.run(words);
     expect(result.stderr).toMatch(sentence);

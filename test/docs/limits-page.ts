@@ -130,7 +130,7 @@ const sections: readonly Section[] = [
           ['UNACKNOWLEDGED_MESSAGES_MAX', 'Maximum number of unacknowledged messages per stream.'],
           [
             'UNACKNOWLEDGED_OF_USER_MAX',
-            'Maximum number of unacknowledged blocks across all streams of a user. Every stream is always allowed one.',
+            'Maximum number of unacknowledged messages across all streams of a user. Every stream is always allowed one.',
           ],
           ['UNACKNOWLEDGED_BYTES_MAX', 'Maximum unacknowledged data per stream.'],
           ['HEARTBEAT_MS', 'Interval between heartbeats on an idle stream.'],

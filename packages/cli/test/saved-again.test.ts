@@ -100,10 +100,10 @@ async function recordsOf(path: string): Promise<string[]> {
     return rows;
   };
   return await read({}).catch(async (error: Error) => {
-    const [, advice] = /Add ((?:--\w+ \w+ ?)+)to submit/.exec(error.message) ?? [];
+    const [, advice] = /Add ((?:--[\w-]+ \w+ ?)+)to submit/.exec(error.message) ?? [];
     if (advice === undefined) throw error;
-    const { records, titles } = Object.fromEntries(
-      [...advice.matchAll(/--(\w+) (\w+)/g)].map(([, name, value]) => [name, value]),
+    const { records, 'header-rows': titles } = Object.fromEntries(
+      [...advice.matchAll(/--([\w-]+) (\w+)/g)].map(([, name, value]) => [name, value]),
     );
     return await read({ records, ...(titles !== undefined && { titles: Number(titles) }) });
   });

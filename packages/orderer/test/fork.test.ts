@@ -56,7 +56,7 @@ function expectStopped({ cluster, alone, others }: Fork): void {
   const { state, problem } = cluster.ask(subjects.infoFrom(CHANNEL, alone), '').json;
   expect(state).toBe('stopped');
   expect(problem.code).toBe('CHANNEL_FORKED');
-  expect(problem.message).toContain('from block 2 on');
+  expect(problem.message).toContain('starting at block 2.');
   for (const name of others) expect(cluster.channelOf(name).problem).toBeNull();
   const majority = hashAt(cluster, subjects.fetchFrom(CHANNEL, others[0]!));
   const shared = Array.from({ length: 12 }, () => hashAt(cluster, subjects.fetch(CHANNEL)));

@@ -10,7 +10,7 @@ import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
 const CHANNEL = 'mychannel';
 const TABLE_AT = 5;
-const tables = { block: 'B', entry: 'L', number: 'N', state: 'S', transaction: 'X' } as const;
+const tables = { block: 'B', entry: 'L', number: 'N', state: 'S', manifest: 'm' } as const;
 
 function running(seed: number) {
   const cluster = new MemoryCluster({ seed, orderers: 3 });
@@ -95,7 +95,7 @@ describe('on a running orderer', () => {
 });
 
 describe('an orderer that starts', () => {
-  test.each(['state', 'transaction'] as const)(
+  test.each(['state', 'manifest'] as const)(
     'with damage in the table "%s" receives the channel anew, and votes again',
     (table) => {
       const { cluster, name } = running(53);

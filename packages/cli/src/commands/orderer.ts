@@ -50,7 +50,7 @@ function exitImmediately(terminal: Terminal, error: unknown): never {
 
 /** Most of these actions are separate commands, but a misspelled one ends up here. */
 const ACTIONS =
-  'start, stop, restart, kill, drain, undrain, backup, restore, add, remove or rotate-key';
+  'start, stop, restart, kill, drain, undrain, backup, restore, downgrade, add, remove or rotate-key';
 
 const schema = z.object({
   action: option(
