@@ -74,7 +74,7 @@ function start(durableAfterMs: number): void {
     logOf: () => ({
       ...log,
       info: (_, message) =>
-        void (name === 'orderer1' && message.startsWith('Old blocks') && told.push(message)),
+        void (name === 'orderer1' && message.startsWith('Pruned old blocks') && told.push(message)),
       error: (_, message) => void (name === 'orderer1' && errors.push(message)),
     }),
   });

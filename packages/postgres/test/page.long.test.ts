@@ -152,7 +152,7 @@ describe.skipIf(findPostgres() === null)('the page', () => {
     await startCommand();
     expect(await command.ended).toBe(1);
     const said = readFileSync(logFile(), 'utf8');
-    const [, number = ''] = /has no longer the blocks (\d+) to \d+/.exec(said) ?? [];
+    const [, number = ''] = /no longer has blocks (\d+) to \d+/.exec(said) ?? [];
     expect(Number(number), said).toBeLessThanOrEqual(Number(first));
     sql(lost.replaceAll('120', number));
     const state = join(cluster.directory, 'mychannel.state');
