@@ -57,7 +57,7 @@ describe('members', () => {
     );
     expect(await statusNow()).toMatchObject({ voters: 4, up: 4, problems: [] });
 
-    expect(await done('orderer', 'add', 'orderer5')).toMatch(/orderer5 runs/);
+    expect(await done('orderer', 'add', 'orderer5')).toMatch(/orderer5 is running/);
     const words = ['member', 'replace', 'orderer1,orderer2', 'orderer5', '-c', 'mychannel'];
     expect((await here(...words)).stderr).toMatch(/same number of old and new orderers/);
     await done('member', 'replace', 'orderer1', 'orderer5', '-c', 'mychannel');
@@ -70,7 +70,7 @@ describe('members', () => {
     }
     expect(await here('member', 'replace', 'orderer2', 'spare', '-c', 'mychannel')).toMatchObject({
       exitCode: 1,
-      stderr: expect.stringMatching(/spare is a member of mychannel already/),
+      stderr: expect.stringMatching(/spare is already a member of mychannel/),
     });
     const removal = ['member', 'remove', 'spare', '-c', 'mychannel'];
     expect(await done(...removal, '--dry-run')).toMatch(/would be/);
@@ -173,7 +173,7 @@ describe('an orderer that was removed', () => {
     });
     expect(await here('member', 'leave', 'spare', '-c', 'audit')).toMatchObject({
       exitCode: 3,
-      stderr: expect.stringMatching(/spare has no blocks of a channel audit/),
+      stderr: expect.stringMatching(/spare has no blocks of channel audit/),
     });
     // It was replaced above.
     const words = ['member', 'leave', 'orderer1', '-c', 'mychannel', '--dry-run'];
@@ -271,9 +271,9 @@ describe('settings', () => {
     const refused = await edit('s/timeoutMs: 43/timeoutMs: 44/');
     expect(refused).toMatchObject({
       exitCode: 1,
-      stderr: expect.stringMatching(/1 of 2 signatures are there/),
+      stderr: expect.stringMatching(/1 of 2 required signatures are present/),
     });
-    const kept = /kept in ([^:]+):/.exec(refused.stderr)![1]!;
+    const kept = /is saved in (\S+)\. Have/.exec(refused.stderr)![1]!;
     const elsewhere = join(directory.path, 'kept.yaml');
     renameSync(kept, elsewhere);
     expect(await done('channel', 'config', 'sign', '-f', elsewhere, '--sign-with', others)).toMatch(

@@ -125,7 +125,7 @@ test('a restored orderer holds channels that were removed, or created again, sin
   expect(started, started.stderr).toMatchObject({
     exitCode: 0,
     stderr: expect.stringMatching(
-      /"cairn member leave orderer3 -c (?:trial|again|audit)(?: --dir \S+)?" deletes them/,
+      /Delete them with "cairn member leave orderer3 -c (?:trial|again|audit)(?: --dir \S+)?"/,
     ),
   });
   const revived = await here('recover', '-c', 'trial', '--yes');
