@@ -120,7 +120,7 @@ test('a rotation that was killed after any step is finished by the same command'
     ['recorded', () => existsSync(recordOf('orderer2'))],
     ['leaving', (notes) => notes.includes('orderer2 is leaving')],
     ['replaced', () => existsSync(recordOf('orderer2')) && !existsSync(next)],
-    ['joining', (notes) => notes.includes('joins')],
+    ['joining', (notes) => notes.includes('orderer2 is joining')],
     ['receiving', (notes) => notes.includes('is catching up')],
   ];
   for (const [step, isReached] of steps) {
