@@ -154,7 +154,10 @@ test('a transaction is proved, and anyone with block 0 verifies it without a con
 
   writeFileSync(proof, readFileSync(proof, 'utf8').replace(/index .*/, 'index 0'));
   const damaged = await cairnHere(['verify', ...offline]);
-  expect([damaged.exitCode, damaged.stderr]).toEqual([5, expect.stringMatching(/specifies block 0/)]);
+  expect([damaged.exitCode, damaged.stderr]).toEqual([
+    5,
+    expect.stringMatching(/specifies block 0/),
+  ]);
   const unknown = await cluster.run(['prove', 'nothing', '-c', 'mychannel']);
   expect(unknown.exitCode).toBe(3);
   const policy = await cluster.run(['channel', 'info', '-c', 'mychannel', '--policy']);

@@ -17,7 +17,8 @@ test('a pipe says that it is ordered again, and the prefix that it names prevent
     cluster.run(['submit', '-c', 'mychannel', '--lines', '-', ...more], { input: 'a\nb\n' });
   const first = await submit();
   expect(first.stdout).toMatch(/^2 transactions ordered in block \d+; 0 rejected\.\n$/);
-  const option = /creates duplicates\. .* add (--id-prefix) (\S+)\n/.exec(first.stderr)?.slice(1) ?? [];
+  const option =
+    /creates duplicates\. .* add (--id-prefix) (\S+)\n/.exec(first.stderr)?.slice(1) ?? [];
   const again = await submit(...option);
   expect(again.stdout).toMatch(/, 2 of them by an earlier attempt; 0 rejected/);
   expect(again.stderr).not.toMatch(/creates duplicates/);

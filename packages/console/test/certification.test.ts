@@ -22,7 +22,10 @@ async function compare(damaged: number, hashOf = 2) {
 
 test('a damaged proof is asked for again, and is a fault only the third time', async () => {
   expect(await compare(2)).toEqual({ fault: null, proofs: 3 });
-  expect(await compare(3)).toEqual({ fault: expect.stringContaining('failed verification'), proofs: 3 });
+  expect(await compare(3)).toEqual({
+    fault: expect.stringContaining('failed verification'),
+    proofs: 3,
+  });
 });
 
 test('a block that is not the certified one is a fault at once', async () => {
