@@ -29,7 +29,7 @@ export const remedies = {
   DISK_FULL: 'Free some space on that disk, or enlarge it; the orderer resumes automatically.',
   OLD_BLOCKS_STAY: 'Read "Troubleshooting" in docs/operations/archive.md.',
   DATA_DAMAGED:
-    'It is repaired within seconds while other members are up; otherwise read CairnDataDamaged in docs/operations/alerts.md.',
+    'Damaged blocks are repaired within seconds if other members are up. For the id index, or if the damage persists, read CairnDataDamaged in docs/operations/alerts.md.',
 } as const;
 
 export type ProblemCode = keyof typeof remedies;
