@@ -65,6 +65,11 @@ describe('two of three orderers on empty directories', () => {
 
         // The third one comes back, has everything, and is not disturbed.
         await cluster.start(kept);
+        // The readiness endpoint responds before the orderer has subscribed to its channels.
+        await until(`${kept} serves the channel`, async () => {
+          const reply = await ask(nats, `cairn.mychannel.fetch.${kept}`, '0');
+          return reply !== 'no responders' && (reply.json as { status: number }).status === 200;
+        });
         const status = await cairnHere(['status', '--json', '--dir', cluster.directory]);
         expect(JSON.parse(status.stdout).channels[0].problems).toEqual(
           expect.arrayContaining(lost.map(() => expect.objectContaining({ code: 'DATA_LOST' }))),
