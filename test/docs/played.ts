@@ -72,7 +72,6 @@ cairn orderer backup orderer5
 cairn verify --data PATH
 + cairn orderer stop orderer5
 cairn orderer downgrade .cairn/data/orderer5
-cairn orderer downgrade .cairn/data/orderer5 --json
 cairn orderer restore PATH orderer5 --force
 + rm -r .cairn/data/orderer5/*
 cairn orderer restore PATH orderer5
