@@ -181,7 +181,7 @@ const partsOf: Readonly<Record<string, readonly RegExp[]>> = {
     /^frames\//,
   ],
   client: [
-    /^(index|administration|verification|client|channel)\.ts$/,
+    /^(index|administration|verification|client|channel|key)\.ts$/,
     /^administer\//,
     /^submit\//,
     /^read\//,

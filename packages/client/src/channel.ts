@@ -34,9 +34,13 @@ import {
   checkOptions,
   configureChecks,
   followChecks,
+  malformed,
+  readChecks,
   submitChecks,
   submitManyChecks,
+  time,
 } from './checks.ts';
+import { ChannelKey } from './key.ts';
 import { TIMEOUT_MS_DEFAULT } from './limits.ts';
 import type {
   Author,
@@ -48,20 +52,23 @@ import type {
   ReadOptions,
   SubmitManyOptions,
   SubmitOptions,
+  Time,
 } from './options.ts';
 import type { ChannelPin } from './pin.ts';
 import type { AskingPorts } from './read/asking.ts';
 import type { LightOptions } from './read/certified-blocks.ts';
 import type { FoundState } from './read/find-state.ts';
 import type { LightClient } from './read/light-client.ts';
+import { type CommittedTransaction, createLookup } from './read/lookup.ts';
 import {
   type BlockName,
   ChannelReader,
   type ReaderOptions,
   type StreamRange,
 } from './read/reader.ts';
+import { findFirstSince, streamTimeRange } from './read/time-range.ts';
 import type { VerifiedBlock } from './read/verified-block.ts';
-import { endingWith, throwIfAborted, withManyListeners } from './signals.ts';
+import { endingWith, isSignal, throwIfAborted, withManyListeners } from './signals.ts';
 import { AwaitableSubmissions, type SubmittedList, warnIfUnread } from './submit/awaited.ts';
 import { OpenIds } from './submit/open-ids.ts';
 import { OpenLimit } from './submit/open-limit.ts';
@@ -158,9 +165,16 @@ export class ChannelClient {
    * @example
    * const { block } = await payments.submit('pay 5 to alice', { id: 'payment-17' });
    */
-  async submit(payload: Uint8Array | string, options: SubmitOptions = {}): Promise<Receipt> {
+  submit(payload: Uint8Array | string, options: SubmitOptions = {}): Promise<Receipt> {
+    return this.#submit(this.#current, payload, options);
+  }
+
+  async #submit(
+    { pin, submitter, reader, audit }: Ledger,
+    payload: Uint8Array | string,
+    options: SubmitOptions,
+  ): Promise<Receipt> {
     const { ids } = this.#options;
-    const { pin, submitter, reader, audit } = this.#current;
     checkOptions('submit', options, submitChecks);
     audit.report();
     throwIfAborted(options.signal);
@@ -185,6 +199,22 @@ export class ChannelClient {
     const proved = await withProof(reader.certified, receipt, transaction, { timeoutMs, signal });
     if (proved.proof === undefined) audit.received(receipt);
     return proved;
+  }
+
+  /**
+   * Returns a key: a numbered sequence of events with a conditional `append`, a `history` and a
+   * `newest` version. Keys are permanent, so do not use personal data in their names.
+   *
+   * @example
+   * await payments.key('account-7').append('{"eventId":"deposit-1","amount":100}', { after: 0 });
+   */
+  key(name: string): ChannelKey {
+    return new ChannelKey(this.name, name, this.#ports, () => {
+      const ledger = this.#current;
+      const submit: ChannelClient['submit'] = (payload, options = {}) =>
+        this.#submit(ledger, payload, options);
+      return { reader: ledger.reader, submit };
+    });
   }
 
   /**
@@ -320,21 +350,31 @@ export class ChannelClient {
   }
 
   /**
-   * Iterates over a range of blocks, in order and without gaps. The default range is from the
-   * oldest block to the newest. Blocks are fetched only as the iteration advances.
+   * Iterates over a range of blocks, in order and without gaps. Select the range by number (`from`,
+   * `to`), by time (`since`, `until`) or both. The default range is from the oldest block to the
+   * newest. Blocks are fetched only as the iteration advances.
    *
    * @example
    * for await (const { number } of payments.blocks({ from: 5, to: 9 })) console.log(number);
    */
   blocks(options: BlocksOptions = {}): AsyncIterableIterator<VerifiedBlock> {
     checkOptions('blocks', options, blocksChecks);
-    return this.#reader.stream({
-      from: options.from ?? 'oldest',
-      to: options.to ?? 'newest',
-      stallTimeoutMs: options.stallTimeoutMs ?? STALL_TIMEOUT_MS_DEFAULT,
-      kind: options.kind,
-      signal: options.signal,
-    });
+    const reader = this.#reader;
+    const { from = 'oldest', to = 'newest', stallTimeoutMs = STALL_TIMEOUT_MS_DEFAULT } = options;
+    const range = { from, to, stallTimeoutMs, kind: options.kind };
+    return openStream(reader, range, options, (each) => reader.stream(each));
+  }
+
+  /**
+   * Returns the number of the first block with a timestamp at or after this time, or null if there
+   * is no such block yet. Reads a logarithmic number of blocks; `timeoutMs` applies to each read.
+   */
+  async firstBlockSince(since: Time, options: ReadOptions = {}): Promise<number | null> {
+    checkOptions('firstBlockSince', options, readChecks);
+    const expected = time(since);
+    if (expected !== null) throw malformed(`The argument of firstBlockSince must be ${expected}.`);
+    const { first, height } = await findFirstSince(this.#reader, since, options);
+    return first < height ? first : null;
   }
 
   /**
@@ -350,7 +390,7 @@ export class ChannelClient {
   follow(options: FollowOptions = {}): AsyncIterableIterator<VerifiedBlock> {
     checkOptions('follow', options, followChecks);
     const reader = this.#reader;
-    return following(options, (range) => reader.stream(range));
+    return openStream(reader, followRange(options), options, (range) => reader.stream(range));
   }
 
   /**
@@ -359,7 +399,7 @@ export class ChannelClient {
   followHeaders(options: FollowOptions = {}): AsyncIterableIterator<HeaderJson> {
     checkOptions('followHeaders', options, followChecks);
     const reader = this.#reader;
-    return following(options, (range) => reader.headers(range));
+    return openStream(reader, followRange(options), options, (range) => reader.headers(range));
   }
 
   /**
@@ -434,8 +474,23 @@ export class ChannelClient {
   }
 
   /**
-   * Looks up a transaction by id. Returns its position if it is committed, and otherwise the state
-   * `pending` or `unknown`.
+   * Returns a committed transaction with its payload, position and time, read from a verified
+   * block. Returns null if no transaction with this id is committed.
+   *
+   * @example
+   * const payment = await payments.lookup('payment-17');
+   * if (payment !== null) console.log(payment.timestamp, textOf(payment));
+   */
+  async lookup(id: string, options: ReadOptions = {}): Promise<CommittedTransaction | null> {
+    checkOptions('lookup', options, readChecks);
+    const { audit, reader } = this.#current;
+    audit.report();
+    return createLookup(reader, options)(id);
+  }
+
+  /**
+   * Returns the state of a transaction: `committed` with its position, `pending` or `unknown`.
+   * Unlike `lookup`, this does not fetch the block.
    *
    * @example
    * const { state, block, timestampMs } = await payments.transaction('payment-17');
@@ -496,13 +551,24 @@ export class ChannelClient {
 const isList = (submissions: Submissions): submissions is readonly Submission[] =>
   Array.isArray(submissions);
 
-function following<T>(
-  { from = 'next', kind, signal, until, onConnectionChange }: FollowOptions,
+function followRange({ from, since, kind, onConnectionChange }: FollowOptions): StreamRange {
+  const start = from ?? (since === undefined ? 'next' : 'oldest');
+  return { from: start, to: null, stallTimeoutMs: null, kind, onConnectionChange };
+}
+
+/** Opens a range of blocks, narrowed by the application's times and ended by its signals. */
+function openStream<T extends HeaderJson>(
+  reader: ChannelReader,
+  range: StreamRange,
+  { since, until, signal }: Pick<BlocksOptions, 'since' | 'until' | 'signal'>,
   open: (range: StreamRange) => AsyncGenerator<T, void, undefined>,
 ): AsyncGenerator<T, void, undefined> {
-  const range = { from, to: null, stallTimeoutMs: null, kind, onConnectionChange };
-  if (until === undefined) return open({ ...range, signal });
-  return endingWith(until, signal, (either) => open({ ...range, signal: either }));
+  const start = (end: Time | undefined, signal: AbortSignal | undefined) =>
+    since === undefined && end === undefined
+      ? open({ ...range, signal })
+      : streamTimeRange(reader, { ...range, since, until: end, signal }, open);
+  if (!isSignal(until)) return start(until, signal);
+  return endingWith(until, signal, (either) => start(undefined, either));
 }
 
 function traceHeaders(trace: SubmitOptions['trace']): HeaderRecord | null {

@@ -6,13 +6,16 @@
  */
 import { asBytes, PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '@cairn/ledger';
 import { type CairnError, cairnError, isCount } from '@cairn/transport';
+import { VERSION_MAX } from './limits.ts';
 import { nearestOf } from './nearest.ts';
 import type {
+  AppendOptions,
   BlockOptions,
   BlocksOptions,
   ChannelChoice,
   ConfigureOptions,
   FollowOptions,
+  HistoryOptions,
   Place,
   ProveOptions,
   ReadOptions,
@@ -61,9 +64,7 @@ export const channelChecks: Checks<ChannelChoice> = {
 export const isBytes = (value: unknown, length: number): boolean =>
   asBytes(value)?.length === length;
 
-export const submitChecks: Checks<SubmitOptions> = {
-  // The id is checked with the transaction, because there are specific error codes for it.
-  id: () => null,
+const writeChecks: Checks<Omit<SubmitOptions, 'id'>> = {
   timeoutMs: duration,
   signal,
   author,
@@ -80,6 +81,16 @@ export const submitChecks: Checks<SubmitOptions> = {
   ),
 };
 
+// The id is checked with the transaction, because there are specific error codes for it.
+export const submitChecks: Checks<SubmitOptions> = { id: () => null, ...writeChecks };
+
+const after = must(
+  (value) => isCount(value) && value < VERSION_MAX,
+  `a version: a whole number from 0 to ${VERSION_MAX - 1}`,
+);
+
+export const appendChecks: Checks<AppendOptions> = { after, ...writeChecks };
+
 export const submitManyChecks: Checks<SubmitManyOptions> = {
   timeoutMs: duration,
   concurrency: must(
@@ -90,6 +101,8 @@ export const submitManyChecks: Checks<SubmitManyOptions> = {
 };
 
 export const readChecks: Checks<ReadOptions> = { timeoutMs: duration, signal };
+
+export const historyChecks: Checks<HistoryOptions> = { after, ...readChecks };
 
 export const proveChecks: Checks<ProveOptions> = { ...readChecks, state: text };
 
@@ -127,9 +140,20 @@ function isPlace(value: unknown): boolean {
 
 const kind = must((value) => value === 'data' || value === 'config', 'data or config');
 
+/** Also recognizes a `Date` from another realm, such as Jest's, unlike `instanceof`. */
+const isDate = (value: unknown) => Object.prototype.toString.call(value) === '[object Date]';
+
+export const time = must(
+  (value) => Number.isFinite(isDate(value) ? Number(value) : value),
+  'a valid Date, or a Unix time in milliseconds',
+);
+
 export const blocksChecks: Checks<BlocksOptions> = {
   from: startOf('oldest', 'newest'),
   to: endOf('newest'),
+  since: time,
+  // Applications of earlier releases may pass the same options to `follow` and `blocks`.
+  until: (value) => (isSignal(value) ? null : time(value)),
   stallTimeoutMs: duration,
   kind,
   signal,
@@ -137,18 +161,21 @@ export const blocksChecks: Checks<BlocksOptions> = {
 
 export const followChecks: Checks<FollowOptions> = {
   from: startOf('oldest', 'newest', 'next'),
+  since: time,
   kind,
   until: signal,
   signal,
   onConnectionChange: must((value) => typeof value === 'function', 'a function'),
 };
 
-/** Calls in which an ignored typo would silently change what is written, or to which ledger. */
+/** Calls in which an ignored typo could silently change what is written, or to which ledger. */
 const strictCalls: ReadonlySet<string> = new Set([
   'connect',
   'channel',
   'submit',
   'submitMany',
+  'append',
+  'history',
   'configure',
 ]);
 

@@ -31,8 +31,11 @@ export {
   type Target,
   targetVariables,
 } from './connect/target.ts';
+export { ChannelKey, type KeyEntry, type KeyReceipt } from './key.ts';
+export { KEY_PATTERN } from './limits.ts';
 export { nearestOf } from './nearest.ts';
 export type {
+  AppendOptions,
   Author,
   BlockOptions,
   BlocksOptions,
@@ -42,17 +45,19 @@ export type {
   ConnectOptions,
   Credentials,
   FollowOptions,
+  HistoryOptions,
   Place,
   ProveOptions,
   ReadOptions,
   SubmitManyOptions,
   SubmitOptions,
+  Time,
   TraceHeaders,
 } from './options.ts';
 
 export { jsonOf, textOf } from './payload.ts';
 export type { FoundState } from './read/find-state.ts';
-
+export type { CommittedTransaction } from './read/lookup.ts';
 export type { BlockName } from './read/reader.ts';
 export type { VerifiedBlock } from './read/verified-block.ts';
 export { isReceipt, type Outcome } from './submit/pending.ts';

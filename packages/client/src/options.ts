@@ -98,6 +98,17 @@ export interface SubmitOptions {
   readonly trace?: TraceHeaders | undefined;
 }
 
+export interface AppendOptions extends Omit<SubmitOptions, 'id'> {
+  /** The newest version of the key that the application has read, or 0 for a new key. */
+  readonly after: number;
+}
+
+/** `timeoutMs` applies to each request, not to the entire iteration. */
+export interface HistoryOptions extends ReadOptions {
+  /** Starts after this version. Defaults to 0, which reads the entire history. */
+  readonly after?: number | undefined;
+}
+
 export interface SubmitManyOptions {
   /** The timeout for each transaction, counted from when it is read. Defaults to 10,000. */
   readonly timeoutMs?: number | undefined;
@@ -119,11 +130,18 @@ export interface Place {
   readonly channelId?: string | undefined;
 }
 
+/** A `Date`, or a Unix time in milliseconds. */
+export type Time = Date | number;
+
 export interface BlocksOptions {
   /** The first block. `{ number, hash }` starts after that block, which must be in the channel. */
   readonly from?: number | 'oldest' | 'newest' | Place | undefined;
   /** The last block, inclusive. `newest` is the latest block when the iteration starts. */
   readonly to?: number | 'newest' | undefined;
+  /** Returns only blocks with a timestamp at or after this time. */
+  readonly since?: Time | undefined;
+  /** Returns only blocks with a timestamp before this time. A signal acts as it does in `follow`. */
+  readonly until?: Time | AbortSignal | undefined;
   /** How long to wait for the next block before failing. Defaults to 30,000. */
   readonly stallTimeoutMs?: number | undefined;
   /** Returns only blocks of this kind. Use `data` to skip config blocks. */
@@ -140,6 +158,8 @@ export interface FollowOptions {
    * block, which must be in the channel.
    */
   readonly from?: number | 'oldest' | 'newest' | 'next' | Place | undefined;
+  /** Returns only blocks with a timestamp at or after this time. `from` then defaults to `oldest`. */
+  readonly since?: Time | undefined;
   /** Returns only blocks of this kind. Use `data` to skip config blocks. */
   readonly kind?: 'data' | 'config' | undefined;
   /** Ends the iteration normally, without throwing. */

@@ -11,9 +11,15 @@ import {
   channelIdQuery,
   channelParameter,
   channelParameters,
+  filterNames,
+  limitParameter,
   mismatchAsNotFound,
+  PAGE_BYTES_MAX,
+  PAGE_ITEMS_MAX,
   parameter,
   parseChannel,
+  parseLimit,
+  parseTimeMs,
   parseWaitMs,
   waitParameter,
 } from './parameters.ts';
@@ -21,9 +27,10 @@ import { bytesResponse, jsonText } from './replies.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { blockReplySchema, pageSchema } from './schemas.ts';
 
-const PAGE_BLOCKS_MAX = 100;
-const PAGE_BYTES_MAX = 8 * 1024 * 1024;
 const IN_FLIGHT_BYTES = 4 * BLOCK_BYTES_MAX;
+
+/** The suggested delay before a client polls again for a block that does not exist yet. */
+const POLL_AFTER_MS = 1_000;
 
 const blockNumber = z.int().min(0);
 
@@ -58,7 +65,7 @@ export const blockRoutes: readonly Route[] = [
     method: 'GET',
     path: '/v1/channels/{channel}/blocks',
     operationId: 'getBlocks',
-    summary: `Get a range of blocks, up to ${PAGE_BLOCKS_MAX} blocks or 8 MiB.`,
+    summary: `Get a range of blocks by number or time, up to ${PAGE_ITEMS_MAX} blocks or 8 MiB.`,
     parameters: [
       ...channelParameters,
       parameter('query', 'from', 'The first block number. Defaults to 0.', blockNumber.optional()),
@@ -68,8 +75,21 @@ export const blockRoutes: readonly Route[] = [
         'The last block number. Defaults to the latest block.',
         blockNumber.optional(),
       ),
+      parameter(
+        'query',
+        'since',
+        'Return only blocks with a timestamp at or after this time: an RFC 3339 time with a zone, such as `2026-12-24T18:00:00Z`, or a Unix time in milliseconds.',
+      ),
+      parameter(
+        'query',
+        'until',
+        'Return only blocks with a timestamp before this time, in the same format as `since`.',
+      ),
+      limitParameter,
     ],
-    answer: 'The blocks, and the number at which the next page starts.',
+    unsupported: filterNames,
+    answer:
+      'The blocks, and the value of `from` for the next page. The page is empty if no block is in the time range. If block `from` does not exist yet, the response is a retryable 404.',
     content: { [contentTypes.json]: pageSchema },
     refusals: [400, 404, 409, 429, 503],
     handle: getBlocks,
@@ -82,7 +102,9 @@ async function getBlock({ channels }: RouteContext, request: RouteRequest): Prom
   const name = parseBlockName(request.path('block'));
   const { reading } = request;
   const options = { ...reading, waitMs, timeoutMs: reading.timeoutMs + waitMs };
-  const found = channels.use(selector, (channel) => channel.block(name, options));
+  const found = channels.use(selector, (channel) =>
+    channel.block(name, options).catch(retryIfMissing),
+  );
   const isInAddress = request.query('channelId') !== undefined;
   const block = await (isInAddress ? found.catch(mismatchAsNotFound) : found);
   const isBytes = prefersBytes(request.header('Accept'));
@@ -93,6 +115,14 @@ async function getBlock({ channels }: RouteContext, request: RouteRequest): Prom
   return isBytes
     ? bytesResponse(block.bytes, { 'Content-Type': contentTypes.bytes, ...fields })
     : jsonText(200, `{"status":200,"block":${JSON.stringify(block)}}`, fields);
+}
+
+/** A block beyond the end of the chain may be created at any moment, so polling is expected. */
+function retryIfMissing(error: unknown): never {
+  if (!(error instanceof CairnError) || error.code !== 'BLOCK_NOT_FOUND') throw error;
+  const { refusal } = error;
+  const retry = { retryable: true, retryAfterMs: POLL_AFTER_MS };
+  throw new CairnError({ ...refusal, error: { ...refusal.error, ...retry } });
 }
 
 function parseBlockName(text: string): BlockName {
@@ -120,17 +150,34 @@ async function getBlocks({ channels }: RouteContext, request: RouteRequest): Pro
   if (to !== null && to < from) {
     throw cairnError('MALFORMED_REQUEST', { message: 'to must not be less than from.' });
   }
-  const selector = parseChannel(request);
-  return jsonText(
-    200,
-    await channels.use(selector, (channel) => readPage(channel, request, from, to)),
-  );
+  const sinceMs = parseTimeMs(request, 'since');
+  const untilMs = parseTimeMs(request, 'until') ?? Number.POSITIVE_INFINITY;
+  if (sinceMs !== undefined && untilMs < sinceMs) {
+    throw cairnError('MALFORMED_REQUEST', { message: 'until must not be earlier than since.' });
+  }
+  const limit = parseLimit(request);
+  if (!request.caller.reserve(IN_FLIGHT_BYTES)) throw new CairnError(throttled());
+  const { texts, next } = await channels.use(parseChannel(request), async (channel) => {
+    const first =
+      sinceMs === undefined ? 0 : await channel.firstBlockSince(sinceMs, request.reading);
+    if (first === null || first > (to ?? first)) return { texts: [], next: null };
+    return readPage(channel, request, { from: Math.max(from, first), to, untilMs, limit });
+  });
+  return jsonText(200, `{"status":200,"blocks":[${texts.join(',')}],"next":${next}}`);
+}
+
+interface PageRange {
+  readonly from: number;
+  /** Null for the latest block. */
+  readonly to: number | null;
+  readonly untilMs: number;
+  readonly limit: number;
 }
 
 /**
- * Returns the JSON for a page of blocks from `from` to `to` (the latest block if `to` is null). The
- * page ends early if the caller's memory quota runs out. Throws `BLOCK_NOT_FOUND` if the first
- * block does not exist.
+ * Returns the JSON of each block on a page, and the number at which the next page starts. The page
+ * ends early if the caller's memory quota runs out. Throws `BLOCK_NOT_FOUND` if the first block
+ * does not exist.
  *
  * Each block is serialized separately, because serializing megabytes in one call would block the
  * event loop of the orderer in the same process.
@@ -138,27 +185,28 @@ async function getBlocks({ channels }: RouteContext, request: RouteRequest): Pro
 async function readPage(
   channel: ChannelClient,
   { caller, reading }: RouteRequest,
-  from: number,
-  to: number | null,
-): Promise<string> {
-  if (!caller.reserve(IN_FLIGHT_BYTES)) throw new CairnError(throttled());
-  const texts = [JSON.stringify(await channel.block(from, reading))];
+  { from, to, untilMs, limit }: PageRange,
+): Promise<{ readonly texts: readonly string[]; readonly next: number | null }> {
+  const first = await channel.block(from, reading).catch(retryIfMissing);
+  if (first.timestampMs >= untilMs) return { texts: [], next: null };
+  const texts = [JSON.stringify(first)];
   let bytes = texts[0]!.length;
   caller.reserve(bytes);
   const { height } = await channel.info(reading);
   const last = Math.min(to ?? height - 1, height - 1);
   const next = () => from + texts.length;
-  if (next() <= last) {
-    const range = { from: next(), to: Math.min(last, from + PAGE_BLOCKS_MAX - 1) };
+  if (next() <= last && limit > 1) {
+    const range = { from: next(), to: Math.min(last, from + limit - 1) };
     const options = { ...range, stallTimeoutMs: reading.timeoutMs, signal: reading.signal };
     for await (const block of channel.blocks(options)) {
+      if (block.timestampMs >= untilMs) return { texts, next: null };
       const text = JSON.stringify(block);
       if (bytes + text.length > PAGE_BYTES_MAX || !caller.reserve(text.length)) break;
       texts.push(text);
       bytes += text.length;
     }
   }
-  return `{"status":200,"blocks":[${texts.join(',')}],"next":${next() <= last ? next() : null}}`;
+  return { texts, next: next() <= last ? next() : null };
 }
 
 function parseNumber(text: string, message: string): number {

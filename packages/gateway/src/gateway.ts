@@ -26,16 +26,18 @@ import { Channels, type LocalOrderer, READ_TIMEOUT_MS } from './channels.ts';
 import { consolePaths, serveConsole } from './console.ts';
 import { HttpUsers, refusalFor } from './http-users.ts';
 import { infoRoutes } from './info-routes.ts';
+import { appendRoute, historyRoute } from './key-routes.ts';
 import { LiveStates } from './live-states.ts';
 import { type LocalControls, localRoutes } from './local-routes.ts';
 import { logRoutes, proofRoutes } from './log-routes.ts';
 import { allowMethods } from './methods.ts';
 import { openapiOf } from './openapi.ts';
+import { rejectIgnoredQuery } from './parameters.ts';
 import { healthResponse, json, refuse, refuseWith } from './replies.ts';
 import type { Log, Route, RouteContext, RouteRequest } from './route.ts';
 import type { ServerEnvironment } from './server.ts';
 import { streamRoutes } from './stream-routes.ts';
-import { idempotencyKeyOf, submitRoute } from './submit-route.ts';
+import { submitRoute } from './submit-route.ts';
 
 export interface GatewayOptions {
   /** Closing the gateway does not close the bus. */
@@ -57,6 +59,8 @@ export interface GatewayOptions {
 export const routes: readonly Route[] = [
   submitRoute,
   batchRoute,
+  appendRoute,
+  historyRoute,
   // Must precede the transaction status route, whose id parameter can contain a slash.
   ...proofRoutes,
   ...infoRoutes,
@@ -223,9 +227,10 @@ async function handleRoute(
   context: RouteContext,
   request: RouteRequest,
 ): Promise<Response> {
-  // Fail fast. Nothing has been sent, so the caller can try another gateway.
-  if (!context.client.connected) return refuse(disconnected(route, request));
   try {
+    rejectIgnoredQuery(route, request);
+    // Fail fast. Nothing has been sent, so the caller can try another gateway.
+    if (!context.client.connected) return refuse(disconnected(route, request));
     return await route.handle(context, request);
   } catch (error) {
     if (request.signal.aborted) return new Response(null, { status: CALLER_GONE });
@@ -237,7 +242,7 @@ async function handleRoute(
 /** If the caller chose the id, the outcome is unknown: an earlier attempt may have committed. */
 function disconnected(route: Route, request: RouteRequest): Refusal {
   const refused = refusal('DISCONNECTED');
-  const key = route === submitRoute ? idempotencyKeyOf(request) : undefined;
+  const key = route.transactionIdOf?.(request);
   return key === undefined ? refused : unknownBecauseOf(refused, request.path('channel'), key);
 }
 
@@ -253,6 +258,7 @@ function routeRequest(
   return {
     path: (name) => req.param(name) ?? '',
     query: (name) => req.query(name),
+    queryNames: () => Object.keys(req.query()),
     header: (name) => req.header(name),
     body: (bytesMax) => readBody(req.raw, bytesMax),
     caller,

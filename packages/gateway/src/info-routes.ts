@@ -1,14 +1,34 @@
 /** Status routes for the channel list, a single channel, the cluster and a transaction. */
 import type { ChannelClient } from '@cairn/client';
-import { cairnError, contentTypes, type InfoReply } from '@cairn/transport';
+import { BLOCK_BYTES_MAX } from '@cairn/ledger';
+import { CairnError, cairnError, contentTypes, type InfoReply } from '@cairn/transport';
+import { z } from 'zod';
+import { throttled } from './callers.ts';
 import { mayUse } from './http-users.ts';
-import { channelParameters, idParameter, parseChannel, parseId } from './parameters.ts';
-import { json } from './replies.ts';
+import {
+  channelParameters,
+  idParameter,
+  parameter,
+  parseChannel,
+  parseFlag,
+  parseId,
+} from './parameters.ts';
+import { json, jsonOfCommitted } from './replies.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { channelsSchema, clusterSchema, infoSchema, transactionReplySchema } from './schemas.ts';
 
 /** If the leader does not respond within this time, the response omits its view of the members. */
 const LEADER_TIMEOUT_MS = 1_000;
+
+/** A lookup holds one block, and the response with its payload. */
+const LOOKUP_BYTES = 2 * BLOCK_BYTES_MAX;
+
+const payloadParameter = parameter(
+  'query',
+  'payload',
+  'If true, the response for a committed transaction includes its payload, author and time, read from a verified block.',
+  z.boolean().optional(),
+);
 
 export const infoRoutes: readonly Route[] = [
   {
@@ -52,8 +72,8 @@ function transactionRoute(path: string, operationId: string, place: 'path' | 'qu
     method: 'GET',
     path,
     operationId,
-    summary: 'Get the state and position of a transaction.',
-    parameters: [...channelParameters, idParameter(place)],
+    summary: 'Get the state and position of a transaction, and optionally its payload.',
+    parameters: [...channelParameters, idParameter(place), payloadParameter],
     answer: 'The state of the transaction, and its position if it is committed.',
     content: { [contentTypes.json]: transactionReplySchema },
     refusals: [400, 404, 409, 503],
@@ -116,8 +136,15 @@ async function getTransaction(
   request: RouteRequest,
 ): Promise<Response> {
   const idOn = parseId(request);
-  const found = await channels.use(parseChannel(request), async (channel) =>
-    channel.transaction(await idOn(channel), request.reading),
-  );
+  const { caller, reading } = request;
+  // The payload is optional because its block may be large, or in an archive that is down.
+  const withPayload = parseFlag(request, 'payload');
+  if (withPayload && !caller.reserve(LOOKUP_BYTES)) throw new CairnError(throttled());
+  const found = await channels.use(parseChannel(request), async (channel) => {
+    const reply = await channel.transaction(await idOn(channel), reading);
+    const isWanted = withPayload && reply.state === 'committed';
+    const committed = isWanted ? await channel.lookup(reply.id, reading) : null;
+    return committed === null ? reply : { ...reply, ...jsonOfCommitted(committed) };
+  });
   return json(200, found);
 }

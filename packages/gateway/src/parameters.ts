@@ -1,6 +1,6 @@
 /** Parameters shared by several routes, and their parsers, which throw `CairnError`. */
-import type { ChannelClient } from '@cairn/client';
-import { checkTxId } from '@cairn/ledger';
+import { type ChannelClient, nearestOf } from '@cairn/client';
+import { checkTxId, numberIn } from '@cairn/ledger';
 import {
   CairnError,
   cairnError,
@@ -13,10 +13,13 @@ import {
 import { z } from 'zod';
 import type { ChannelSelector } from './channels.ts';
 import { resolveQuotedId } from './quoted-ids.ts';
-import type { RouteParameter, RouteRequest } from './route.ts';
+import type { Route, RouteParameter, RouteRequest } from './route.ts';
 import { nameSchema } from './settings.ts';
 
 export const badHeader = (message: string): CairnError => cairnError('BAD_HEADER', { message });
+
+export const malformed = (message: string): CairnError =>
+  cairnError('MALFORMED_REQUEST', { message });
 
 export const parameter = (
   place: RouteParameter['in'],
@@ -48,6 +51,78 @@ export const timeoutParameter = parameter(
 
 export const parseTimeoutMs = (request: RouteRequest): number =>
   wholeNumber(timeoutMsOf(request), headerNames.timeoutMs);
+
+/** The names with which a caller might try to narrow a list or a stream. */
+export const filterNames = [
+  ...['from', 'to', 'since', 'until', 'after', 'before', 'start', 'end', 'date', 'offset'],
+  ...['limit', 'count', 'kind', 'key', 'id', 'prefix', 'author', 'version', 'filter'],
+];
+
+/** The names with which a caller might try to make a submission conditional. */
+export const conditionNames = ['after', 'expectedVersion'];
+
+/**
+ * Rejects a query parameter whose omission would change the result: one that the route lists as
+ * unsupported, or a misspelling of one that it has. Other parameters are ignored, because clients
+ * and proxies add their own, for example to bypass caches.
+ */
+export function rejectIgnoredQuery(route: Route, request: RouteRequest): void {
+  const { parameters = [], unsupported } = route;
+  if (unsupported === undefined) return;
+  const known = parameters.filter((each) => each.in === 'query').map(({ name }) => name);
+  for (const name of request.queryNames()) {
+    if (known.includes(name)) continue;
+    // Very short names, such as the cache buster `t`, are one edit away from `to`.
+    const meant = name.length > 2 && route.method === 'GET' ? nearestOf(name, known) : null;
+    if (meant === null && !unsupported.includes(name) && !unsupported.includes(name.toLowerCase()))
+      continue;
+    const advice =
+      route.method === 'GET'
+        ? `Its parameters are ${known.join(', ')}.`
+        : 'To append conditionally, post to /v1/channels/{channel}/keys/{key}?after=VERSION.';
+    throw malformed(
+      `This route does not support the query parameter ${JSON.stringify(name)}. ${advice}`,
+    );
+  }
+}
+
+/** Parses a boolean query parameter, for which `?name` is short for `?name=true`. */
+export function parseFlag({ query }: RouteRequest, name: string): boolean {
+  const text = query(name) ?? 'false';
+  if (text === '' || text === 'true' || text === 'false') return text !== 'false';
+  throw malformed(`The query parameter ${name} must be true or false.`);
+}
+
+export const PAGE_ITEMS_MAX = 100;
+export const PAGE_BYTES_MAX = 8 * 1024 * 1024;
+
+export const limitParameter = parameter(
+  'query',
+  'limit',
+  `The maximum number of items on the page. A page never has more than ${PAGE_ITEMS_MAX}.`,
+  z.int().min(1).optional(),
+);
+
+export function parseLimit({ query }: RouteRequest): number {
+  const limit = numberIn(query('limit') ?? String(PAGE_ITEMS_MAX));
+  if (limit >= 1) return Math.min(limit, PAGE_ITEMS_MAX);
+  throw malformed('The query parameter limit must be a positive integer.');
+}
+
+const timestampSchema = z.iso.datetime({ offset: true });
+
+/** Requires a time zone, because the caller's zone is unknown and the gateway's is irrelevant. */
+export function parseTimeMs({ query }: RouteRequest, name: string): number | undefined {
+  // An unescaped plus sign arrives as a space.
+  const text = query(name)?.replace(/ (?=\d\d:\d\d$)/, '+');
+  if (text === undefined) return undefined;
+  // Shorter numbers are years, dates without hyphens or Unix seconds, which would all mean 1970.
+  if (/^(0|[1-9]\d{11,14})$/.test(text)) return Number(text);
+  if (timestampSchema.safeParse(text).success) return Date.parse(text);
+  throw malformed(
+    `${name} is ${JSON.stringify(text.slice(0, 64))}, but must be an RFC 3339 time with a zone, such as 2026-12-24T18:00:00Z, or a Unix time in milliseconds.`,
+  );
+}
 
 const idDescriptions = {
   path: 'The transaction id, percent-encoded. It can be quoted, as in Idempotency-Key: `%22..%22` is the id `..`, which clients would otherwise treat as a parent directory. If a proxy rewrites paths, pass the id in the `id` query parameter instead.',

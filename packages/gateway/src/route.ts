@@ -17,6 +17,7 @@ export interface RouteParameter {
 export interface RouteRequest {
   path(name: string): string;
   query(name: string): string | undefined;
+  queryNames(): readonly string[];
   header(name: string): string | undefined;
   /** Returns null if the body exceeds `bytesMax` or the connection is lost before the body ends. */
   body(bytesMax: number): Promise<Uint8Array | null>;
@@ -55,12 +56,16 @@ export interface Route {
   readonly operationId: string;
   readonly summary: string;
   readonly parameters?: readonly RouteParameter[];
+  /** Query parameters that callers might expect this route to apply. See `rejectIgnoredQuery`. */
+  readonly unsupported?: readonly string[];
   /** Describes the request body. Omitted if the route takes no body. */
   readonly body?: string;
   readonly answer: string;
   /** The response schema for each content type, or null for binary data and streams. */
   readonly content: Readonly<Record<string, z.ZodType | null>>;
   readonly refusals: readonly number[];
+  /** Returns the id that the request submits, if the caller chose it. */
+  readonly transactionIdOf?: (request: RouteRequest) => string | undefined;
   /** A thrown `CairnError` is converted to an error response. */
   readonly handle: (context: RouteContext, request: RouteRequest) => Promise<Response>;
 }

@@ -32,6 +32,10 @@ export const receiptSchema = reply({
     .describe('True if the id was already known; the receipt is the original one.'),
 });
 
+const version = z.int().min(1);
+
+export const keyReceiptSchema = receiptSchema.extend({ version });
+
 export const refusalSchema = z.strictObject({
   status: z.int().min(400).max(599),
   channel: z.string().optional(),
@@ -164,7 +168,28 @@ export const infoSchema = z.object({
     .describe('Why the channel has stopped on this orderer, or which data is damaged.'),
 } satisfies FieldsOf<InfoReply>);
 
+const entrySchema = transactionSchema.extend({
+  version,
+  block: count,
+  index: count,
+  blockHash: hash,
+  timestamp: z.iso.datetime(),
+  timestampMs: count,
+  certified: z.boolean().describe('True if a majority of the voters has certified the block.'),
+});
+
+export const historySchema = reply({
+  ...identity,
+  key: z.string(),
+  entries: z.array(entrySchema),
+  next: version
+    .nullable()
+    .describe('The value of `after` for the next page, or null on the last page.'),
+});
+
 export const transactionReplySchema = reply({
+  // Present only if the request asks for the payload.
+  ...entrySchema.omit({ version: true }).partial().shape,
   ...identity,
   id: z.string(),
   state: z.enum(['committed', 'pending', 'unknown']),

@@ -12,7 +12,13 @@ import {
   eventsResponse,
   parseEventId,
 } from './event-stream.ts';
-import { badHeader, channelParameters, parameter, parseChannel } from './parameters.ts';
+import {
+  badHeader,
+  channelParameters,
+  filterNames,
+  parameter,
+  parseChannel,
+} from './parameters.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 
 const lastEventId = parameter(
@@ -42,6 +48,7 @@ export const streamRoutes: readonly Route[] = [
     operationId: 'followEvents',
     summary: 'Stream new blocks, without their transactions, as Server-Sent Events.',
     parameters: [...channelParameters, lastEventId],
+    unsupported: filterNames,
     answer:
       'One `block` event per block, with the block number as its id and the block JSON as its data. If the channel is removed or re-created with the same name, the last event is `ended`, with the error as its data.',
     content: { 'text/event-stream': null },
@@ -56,6 +63,7 @@ export const streamRoutes: readonly Route[] = [
     summary:
       'Stream new blocks, elections and the progress of the next block as Server-Sent Events.',
     parameters: [...channelParameters, once, lastEventId],
+    unsupported: filterNames,
     answer:
       'The `block` and `ended` events of `/events`, plus three events per orderer: `role` (role, term, leader and height), `vote` (election steps) and `fill` (transactions waiting for the next block).',
     content: { 'text/event-stream': null },

@@ -21,6 +21,7 @@ import {
   badHeader,
   channelIdHeader,
   channelParameter,
+  conditionNames,
   parameter,
   parseChannel,
   parseTimeoutMs,
@@ -28,11 +29,27 @@ import {
 } from './parameters.ts';
 import { resolveQuotedId } from './quoted-ids.ts';
 import { json, refuse } from './replies.ts';
-import type { Route, RouteContext, RouteRequest } from './route.ts';
+import type { Route, RouteContext, RouteParameter, RouteRequest } from './route.ts';
 import { receiptSchema } from './schemas.ts';
 
 const codes = [...submissionCodes, 'CHANNEL_NOT_FOUND'] as const;
-const statuses = [...new Set(codes.map((code) => errorRow(code).status))].sort();
+export const submissionStatuses = [...new Set(codes.map((code) => errorRow(code).status))].sort();
+
+/** The headers that `optionsOf` reads. */
+export const submissionHeaders: readonly RouteParameter[] = [
+  timeoutParameter,
+  parameter('header', headerNames.author, "The author's public key. Requires Cairn-Signature."),
+  parameter(
+    'header',
+    headerNames.signature,
+    "The author's signature in hexadecimal. Requires Cairn-Author.",
+  ),
+  parameter(
+    'header',
+    headerNames.traceparent,
+    'W3C Trace Context. The trace appears in the orderer logs. An invalid value is ignored.',
+  ),
+];
 
 export const submitRoute: Route = {
   method: 'POST',
@@ -52,23 +69,14 @@ export const submitRoute: Route = {
       'id',
       'An alternative to the Idempotency-Key header. The header takes precedence.',
     ),
-    timeoutParameter,
-    parameter('header', headerNames.author, "The author's public key. Requires Cairn-Signature."),
-    parameter(
-      'header',
-      headerNames.signature,
-      "The author's signature in hexadecimal. Requires Cairn-Author.",
-    ),
-    parameter(
-      'header',
-      headerNames.traceparent,
-      'W3C Trace Context. The trace appears in the orderer logs. An invalid value is ignored.',
-    ),
+    ...submissionHeaders,
   ],
+  unsupported: conditionNames,
   body: 'The payload: arbitrary bytes, not empty.',
   answer: 'The receipt: a majority of voters has the transaction on disk.',
   content: { [contentTypes.json]: receiptSchema },
-  refusals: statuses,
+  refusals: submissionStatuses,
+  transactionIdOf: idempotencyKeyOf,
   handle: submit,
 };
 
@@ -76,10 +84,11 @@ export const submitRoute: Route = {
  * Also accepts the id in the query, where the lookup route at the same URL takes it. Ignoring it
  * there would make a retry create a duplicate.
  */
-export const idempotencyKeyOf = (request: RouteRequest): string | undefined =>
-  request.header('Idempotency-Key') ?? request.query('id');
+export function idempotencyKeyOf(request: RouteRequest): string | undefined {
+  return request.header('Idempotency-Key') ?? request.query('id');
+}
 
-async function submit(context: RouteContext, request: RouteRequest): Promise<Response> {
+export async function readPayload(request: RouteRequest): Promise<Uint8Array> {
   // This is the global limit. The leader enforces the channel's own limit.
   const announced = Number(request.header('Content-Length') ?? TRANSACTION_BYTES_MAX);
   if (!request.caller.reserve(Math.min(TRANSACTION_BYTES_MAX, announced))) {
@@ -87,6 +96,17 @@ async function submit(context: RouteContext, request: RouteRequest): Promise<Res
   }
   const payload = await request.body(TRANSACTION_BYTES_MAX);
   if (payload === null) throw cairnError('TRANSACTION_TOO_LARGE');
+  return payload;
+}
+
+/** Returns true for an error that says nothing about earlier submissions with the same id. */
+export function isInconclusive(error: CairnError, channel: string): boolean {
+  // The channel's orderers may be down and still have an earlier submission on disk.
+  return error.retryable || (error.code === 'CHANNEL_NOT_FOUND' && isName(channel));
+}
+
+async function submit(context: RouteContext, request: RouteRequest): Promise<Response> {
+  const payload = await readPayload(request);
   const given = optionsOf(request);
   const { channels } = context;
   const selector = parseChannel(request);
@@ -112,9 +132,7 @@ async function submit(context: RouteContext, request: RouteRequest): Promise<Res
     return json(200, receipt);
   } catch (error) {
     if (!(error instanceof CairnError)) throw error;
-    // The channel's orderers may be down and still have an earlier submission on disk.
-    const mayReturn = error.code === 'CHANNEL_NOT_FOUND' && isName(selector.name);
-    const isAccurate = isSubmitted || !key || !(error.retryable || mayReturn);
+    const isAccurate = isSubmitted || !key || !isInconclusive(error, selector.name);
     const reported = isAccurate
       ? error.refusal
       : unknownBecauseOf(error.refusal, selector.name, key);
@@ -139,7 +157,7 @@ function submissionOf(
   };
 }
 
-function optionsOf(request: RouteRequest): SubmitOptions {
+export function optionsOf(request: RouteRequest): SubmitOptions {
   const timeoutMs = parseTimeoutMs(request);
   const authorship = authorshipOf(request);
   if (authorship !== null && 'code' in authorship) throw badHeader(authorship.message);
@@ -157,7 +175,7 @@ function optionsOf(request: RouteRequest): SubmitOptions {
 const MALFORMED_KEY =
   'Idempotency-Key begins with a quote but is not a valid quoted string: add the closing quote, and escape quotes and backslashes as \\" and \\\\.';
 
-function logTraced(
+export function logTraced(
   { log }: RouteContext,
   { trace }: SubmitOptions,
   { channel, id }: Receipt | Refusal,

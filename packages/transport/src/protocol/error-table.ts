@@ -208,6 +208,12 @@ const errorTable = {
     whatToDo:
       'Check the existing transaction first: submitting under a new id could create a duplicate. Reuse an id only with identical content.',
   },
+  VERSION_CONFLICT: {
+    status: 409,
+    meaning: 'The newest version of the key is not the one that the append specified in `after`.',
+    whatToDo:
+      'Read the history of the key. If it does not contain the event and the event still applies, append after the newest version.',
+  },
   TRANSACTION_TOO_LARGE: {
     status: 413,
     trueOfId: 'confirmed leader',

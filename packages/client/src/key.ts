@@ -1,0 +1,206 @@
+/**
+ * Keys: conditional append and history. Version 12 of the key `account-7` is an ordinary
+ * transaction with the id `account-7@12`, so orderers know nothing about keys.
+ *
+ * "The newest version is 11" means that version 11 exists and version 12 does not. The first
+ * condition stays true forever, so the client checks it in advance. The leader enforces the second,
+ * because it orders an id at most once.
+ */
+import { asBytes, isReservedId, utf8 } from '@cairn/ledger';
+import { CairnError, cairnError, type Receipt, unknownBecauseOf } from '@cairn/transport';
+import {
+  appendChecks,
+  checkOptions,
+  historyChecks,
+  kindOf,
+  malformed,
+  readChecks,
+} from './checks.ts';
+import { KEY_PATTERN, TIMEOUT_MS_DEFAULT, VERSION_MAX } from './limits.ts';
+import type { AppendOptions, HistoryOptions, ReadOptions, SubmitOptions } from './options.ts';
+import { jsonOf } from './payload.ts';
+import type { AskingPorts } from './read/asking.ts';
+import { type CommittedTransaction, createLookup } from './read/lookup.ts';
+import type { ChannelReader } from './read/reader.ts';
+import { findLast } from './search.ts';
+import { checkSubmission } from './submit/transactions.ts';
+
+/** One version of a key. Decode its payload with `jsonOf` or `textOf`. */
+export interface KeyEntry extends CommittedTransaction {
+  /** Versions count from 1. */
+  readonly version: number;
+}
+
+export interface KeyReceipt extends Receipt {
+  /** The version that was appended: `after` plus one. */
+  readonly version: number;
+}
+
+/** Access to one ledger. A call keeps its ledger, even if the channel is re-created meanwhile. */
+interface KeyLedger {
+  readonly reader: ChannelReader;
+  submit(payload: Uint8Array | string, options: SubmitOptions): Promise<Receipt>;
+}
+
+const READ_AHEAD_MAX = 16;
+
+/** Returned by `ChannelClient.key`. Holds no state, so it is cheap to create for each call. */
+export class ChannelKey {
+  readonly name: string;
+  readonly #channel: string;
+  readonly #ports: AskingPorts;
+  readonly #openLedger: () => KeyLedger;
+
+  constructor(channel: string, name: string, ports: AskingPorts, openLedger: () => KeyLedger) {
+    checkKeyName(channel, name);
+    this.name = name;
+    this.#channel = channel;
+    this.#ports = ports;
+    this.#openLedger = openLedger;
+  }
+
+  /**
+   * Appends the next version if the newest version is `after`, and otherwise rejects with
+   * `VERSION_CONFLICT`. The payload must be a JSON object with an `eventId` that identifies the
+   * event. After `OUTCOME_UNKNOWN`, it is always safe to repeat the same call.
+   *
+   * An `eventId` is not unique across versions. Before you append with a higher `after`, check that
+   * the history does not contain the event already.
+   *
+   * @example
+   * await account.append('{"eventId":"payment-17","amount":-5}', { after: 11 });
+   */
+  async append(payload: Uint8Array | string, options: AppendOptions): Promise<KeyReceipt> {
+    checkOptions('append', options ?? {}, appendChecks);
+    if (options?.after === undefined) throw malformed(AFTER_MISSING);
+    if (Reflect.get(options, 'id') !== undefined) throw malformed(ID_GIVEN);
+    checkEvent(payload);
+    const { clock, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
+    const { after, timeoutMs = defaultMs, signal, author, authorship, certified, trace } = options;
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    const ledger = this.#openLedger();
+    if (after > 0) await this.#requireVersion(ledger.reader, after, { timeoutMs, signal });
+    const version = after + 1;
+    try {
+      const receipt = await ledger.submit(payload, {
+        ...{ id: this.#idOf(version), signal, author, authorship, certified, trace },
+        timeoutMs: Math.max(1, deadlineMs - clock.monotonicMs()),
+      });
+      // A copy of the receipt would lose its non-enumerable timestamp.
+      return Object.assign(receipt, { version });
+    } catch (error) {
+      if (!(error instanceof CairnError) || error.code !== 'ID_CONFLICT') throw error;
+      throw this.#conflict(after, `already has version ${version}, with different content`);
+    }
+  }
+
+  /**
+   * Iterates over the versions in order, and ends before the first one that is not committed. Every
+   * entry comes from a verified block. Payloads are not validated: any writer can submit any bytes.
+   *
+   * @example
+   * for await (const entry of account.history()) console.log(entry.version, jsonOf(entry));
+   */
+  history(options: HistoryOptions = {}): AsyncIterableIterator<KeyEntry> {
+    checkOptions('history', options, historyChecks);
+    return this.#readHistory(this.#openLedger().reader, options);
+  }
+
+  /**
+   * Returns the version that was the newest at some moment during the call, or null if the key has
+   * no versions.
+   *
+   * @example
+   * const after = (await account.newest())?.version ?? 0;
+   */
+  async newest(options: ReadOptions = {}): Promise<KeyEntry | null> {
+    checkOptions('newest', options, readChecks);
+    const { reader } = this.#openLedger();
+    const exists = (version: number) => this.#exists(reader, version, options);
+    let version = await findLast(VERSION_MAX, exists);
+    // A plain `submit` can create a stray version after a gap, which is not part of the history.
+    while (version > 1 && !(await exists(version - 1))) {
+      version = await findLast(version - 2, exists);
+    }
+    if (version === 0) return null;
+    const found = await createLookup(reader, options)(this.#idOf(version));
+    // The version can disappear only if `cairn recover` has just discarded its block.
+    return found === null ? this.newest(options) : { ...found, version };
+  }
+
+  async *#readHistory(
+    reader: ChannelReader,
+    { after = 0, timeoutMs, signal }: HistoryOptions,
+  ): AsyncGenerator<KeyEntry, void, undefined> {
+    const lookup = createLookup(reader, { timeoutMs, signal });
+    const ahead: Promise<CommittedTransaction | null>[] = [];
+    for (let version = after + 1; ; version++) {
+      // The read-ahead grows gradually, because each missing version costs a quorum check.
+      while (ahead.length < Math.min(READ_AHEAD_MAX, version - after)) {
+        const reading = lookup(this.#idOf(version + ahead.length));
+        // If the iteration ends first, nobody awaits this read.
+        reading.catch(() => {});
+        ahead.push(reading);
+      }
+      const found = await ahead.shift();
+      if (!found) return;
+      yield { ...found, version };
+    }
+  }
+
+  async #requireVersion(reader: ChannelReader, after: number, options: ReadOptions): Promise<void> {
+    const exists = await this.#exists(reader, after, options).catch((error: unknown) => {
+      if (!(error instanceof CairnError) || !isOutage(error)) throw error;
+      // This call has submitted nothing, but an earlier identical call may still be ordered.
+      throw new CairnError(unknownBecauseOf(error.refusal, this.#channel, this.#idOf(after + 1)));
+    });
+    if (!exists) throw this.#conflict(after, `has no version ${after}`);
+  }
+
+  async #exists(reader: ChannelReader, version: number, options: ReadOptions): Promise<boolean> {
+    return (await reader.transaction(this.#idOf(version), options)).state === 'committed';
+  }
+
+  #idOf(version: number): string {
+    return `${this.name}@${version}`;
+  }
+
+  #conflict(after: number, reason: string): CairnError {
+    const id = this.#idOf(after + 1);
+    const message = `Cannot append after version ${after}: the key ${this.name} ${reason}. Read its history, and append after the newest version if the event still applies.`;
+    return cairnError('VERSION_CONFLICT', { channel: this.#channel, id, message });
+  }
+}
+
+const AFTER_MISSING =
+  'append requires the option after: the newest version that you have read, or 0 for a new key.';
+const ID_GIVEN =
+  'append has no option id, because the key and version determine the id. Use the eventId field of the payload.';
+
+const isOutage = ({ retryable, code }: CairnError): boolean =>
+  retryable || code === 'CHANNEL_NOT_FOUND' || code === 'CLIENT_CLOSED';
+
+function checkKeyName(channel: string, name: string): void {
+  if (typeof name !== 'string' || !KEY_PATTERN.test(name)) {
+    const shown = typeof name === 'string' ? JSON.stringify(name.slice(0, 64)) : kindOf(name);
+    const message = `Invalid key: ${shown}. Use 1 to 52 letters, digits or the characters _.:- and start with a letter or digit.`;
+    throw cairnError('BAD_ID', { channel, message });
+  }
+  if (!isReservedId(name)) return;
+  const message = `Invalid key: "${name}". Keys that begin with config- are reserved, so choose another name.`;
+  throw cairnError('RESERVED_ID', { channel, message });
+}
+
+/**
+ * Without an event id, two writers that both withdraw 5 would send identical bytes, and both would
+ * get a receipt for a single withdrawal.
+ */
+function checkEvent(payload: Uint8Array | string): void {
+  checkSubmission({ payload });
+  const event = jsonOf({ payload: asBytes(payload) ?? utf8(String(payload)) });
+  const eventId: unknown = Reflect.get(Object(event), 'eventId');
+  if (typeof eventId === 'string' && eventId !== '') return;
+  throw malformed(
+    'The payload of an append must be a JSON object with a non-empty string eventId, such as {"eventId":"payment-17","amount":-5}. The eventId distinguishes a retry from another writer\'s event.',
+  );
+}

@@ -1,0 +1,55 @@
+/**
+ * Reads a transaction by id. The position that an orderer reports is not trusted: the transaction
+ * comes from a verified block that has this id at that position.
+ */
+import type { Transaction } from '@cairn/ledger';
+import { cairnError } from '@cairn/transport';
+import type { ReadOptions } from '../options.ts';
+import type { ChannelReader } from './reader.ts';
+import type { VerifiedBlock } from './verified-block.ts';
+
+/** A transaction with its position and time, read from a verified block. */
+export interface CommittedTransaction extends Transaction {
+  /** The number of the block that contains the transaction. */
+  readonly block: number;
+  /** The transaction's zero-based position in the block. */
+  readonly index: number;
+  /** The block's hash in hex. */
+  readonly blockHash: string;
+  /** The block's time in ISO 8601 format, in UTC. */
+  readonly timestamp: string;
+  /** The block's Unix time. */
+  readonly timestampMs: number;
+  /** True if a majority of the voters has certified the block. */
+  readonly certified: boolean;
+}
+
+/** Returns the transaction with this id, or null if it is not committed. */
+export type Lookup = (id: string) => Promise<CommittedTransaction | null>;
+
+/** Consecutive lookups that lead to the same block fetch and verify that block only once. */
+export function createLookup(reader: ChannelReader, options: ReadOptions): Lookup {
+  let last: { readonly number: number; readonly block: Promise<VerifiedBlock> } | null = null;
+  return async (id) => {
+    const { state, block: number, index } = await reader.transaction(id, options);
+    if (state !== 'committed' || number === undefined || index === undefined) return null;
+    if (last?.number !== number) last = { number, block: reader.knownBlock(number, options) };
+    const { channel, transactions, hash, timestamp, timestampMs, certified } = await last.block;
+    const transaction = transactions[index];
+    if (transaction?.id !== id) {
+      const message =
+        `An orderer reported that ${id} is transaction ${index} of block ${number} of ${channel}, but the ` +
+        'block does not contain it at that position. Compare the members with `cairn verify`.';
+      throw cairnError('VERIFICATION_FAILED', { channel, id, message });
+    }
+    const place = { block: number, index, blockHash: hash, timestamp, timestampMs, certified };
+    return { ...detach(transaction), ...place };
+  };
+}
+
+/** Copies a transaction's bytes, because a view would keep its whole block in memory. */
+function detach({ id, payload, author, signature }: Transaction): Transaction {
+  const copy = { id, payload: new Uint8Array(payload) };
+  if (author === undefined || signature === undefined) return copy;
+  return { ...copy, author: new Uint8Array(author), signature: new Uint8Array(signature) };
+}

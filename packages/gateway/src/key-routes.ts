@@ -1,0 +1,174 @@
+/** Routes that append to a key and read its history. The client library implements keys. */
+import { type ChannelClient, KEY_PATTERN, type KeyEntry } from '@cairn/client';
+import { BLOCK_BYTES_MAX } from '@cairn/ledger';
+import { CairnError, contentTypes, unknownBecauseOf } from '@cairn/transport';
+import { z } from 'zod';
+import { throttled } from './callers.ts';
+import {
+  badHeader,
+  channelParameters,
+  filterNames,
+  limitParameter,
+  malformed,
+  PAGE_BYTES_MAX,
+  PAGE_ITEMS_MAX,
+  parameter,
+  parseChannel,
+  parseFlag,
+  parseLimit,
+} from './parameters.ts';
+import { json, jsonOfCommitted, refuse } from './replies.ts';
+import type { Route, RouteContext, RouteRequest } from './route.ts';
+import { historySchema, keyReceiptSchema } from './schemas.ts';
+import {
+  idempotencyKeyOf,
+  isInconclusive,
+  logTraced,
+  optionsOf,
+  readPayload,
+  submissionHeaders,
+  submissionStatuses,
+} from './submit-route.ts';
+
+const IN_FLIGHT_BYTES = 4 * BLOCK_BYTES_MAX;
+
+const path = '/v1/channels/{channel}/keys/{key}';
+
+const keyParameter = parameter(
+  'path',
+  'key',
+  'The key: 1 to 52 letters, digits or the characters `_.:-`, starting with a letter or digit.',
+  z.string().regex(KEY_PATTERN),
+);
+
+const version = z.int().min(0);
+
+export const appendRoute: Route = {
+  method: 'POST',
+  path,
+  operationId: 'appendToKey',
+  summary: 'Append the next version of a key, if no other writer has appended it first.',
+  parameters: [
+    ...channelParameters,
+    keyParameter,
+    parameter(
+      'query',
+      'after',
+      'For an append: the newest version that you have read, or 0 for a new key. Repeating the same request is always safe.',
+      version,
+    ),
+    ...submissionHeaders,
+  ],
+  body: 'The payload: a JSON object with a non-empty string `eventId`.',
+  answer:
+    'The receipt, with the new version. If the newest version is not `after`, the response is 409 `VERSION_CONFLICT`.',
+  content: { [contentTypes.json]: keyReceiptSchema },
+  refusals: submissionStatuses,
+  transactionIdOf: appendedIdOf,
+  handle: append,
+};
+
+export const historyRoute: Route = {
+  method: 'GET',
+  path,
+  operationId: 'getKeyHistory',
+  summary: `Get the versions of a key in order, up to ${PAGE_ITEMS_MAX} versions or 8 MiB.`,
+  parameters: [
+    ...channelParameters,
+    keyParameter,
+    parameter(
+      'query',
+      'after',
+      'For a history: start after this version. Defaults to 0.',
+      version.optional(),
+    ),
+    parameter(
+      'query',
+      'newest',
+      'If true, return only the newest version.',
+      z.boolean().optional(),
+    ),
+    limitParameter,
+  ],
+  unsupported: filterNames,
+  answer: 'The entries, and the value of `after` for the next page. An unused key has no entries.',
+  content: { [contentTypes.json]: historySchema },
+  refusals: [400, 404, 409, 429, 503],
+  handle: getHistory,
+};
+
+function parseAfter(text = ''): number {
+  if (/^(0|[1-9]\d{0,9})$/.test(text)) return Number(text);
+  throw malformed(
+    'The query parameter after must be the newest version that you have read, or 0 if there is none.',
+  );
+}
+
+function appendedIdOf({ path, query }: RouteRequest): string {
+  return `${path('key')}@${parseAfter(query('after')) + 1}`;
+}
+
+async function append(context: RouteContext, request: RouteRequest): Promise<Response> {
+  const payload = await readPayload(request);
+  if (idempotencyKeyOf(request) !== undefined) {
+    throw badHeader(
+      'An append takes no Idempotency-Key or id, because the key and version determine the id. Use the eventId field of the payload.',
+    );
+  }
+  const options = { ...optionsOf(request), after: parseAfter(request.query('after')) };
+  const selector = parseChannel(request);
+  let hasStarted = false;
+  const run = (channel: ChannelClient) => {
+    hasStarted = true;
+    return channel.key(request.path('key')).append(payload, options);
+  };
+  try {
+    const receipt = await context.channels.use(selector, run, options.timeoutMs);
+    logTraced(context, options, receipt, 'committed');
+    return json(200, receipt);
+  } catch (error) {
+    if (!(error instanceof CairnError)) throw error;
+    const isAccurate = hasStarted || !isInconclusive(error, selector.name);
+    const reported = isAccurate
+      ? error.refusal
+      : unknownBecauseOf(error.refusal, selector.name, appendedIdOf(request));
+    logTraced(context, options, reported, `rejected with ${reported.error.code}`);
+    return refuse(reported);
+  }
+}
+
+async function getHistory({ channels }: RouteContext, request: RouteRequest): Promise<Response> {
+  const { caller, reading } = request;
+  const after = parseAfter(request.query('after') ?? '0');
+  const isNewest = parseFlag(request, 'newest');
+  const limit = parseLimit(request);
+  if (!caller.reserve(IN_FLIGHT_BYTES)) throw new CairnError(throttled());
+  return await channels.use(parseChannel(request), async (channel) => {
+    const key = channel.key(request.path('key'));
+    const source = isNewest ? [await key.newest(reading)] : key.history({ ...reading, after });
+    const page = await readPage(source, request, after, limit);
+    const { name, channelId } = channel;
+    return json(200, { status: 200, channel: name, channelId, key: key.name, ...page });
+  });
+}
+
+/** The page ends early if the caller's memory quota runs out, but has at least one entry. */
+async function readPage(
+  source: AsyncIterable<KeyEntry> | Iterable<KeyEntry | null>,
+  { caller }: RouteRequest,
+  after: number,
+  limit: number,
+) {
+  const entries: object[] = [];
+  let bytes = 0;
+  for await (const entry of source) {
+    if (entry === null || entry.version <= after) break;
+    const shown = { version: entry.version, ...jsonOfCommitted(entry) };
+    const { length } = JSON.stringify(shown);
+    bytes += length;
+    const fits = entries.length < limit && bytes <= PAGE_BYTES_MAX && caller.reserve(length);
+    if (!fits && entries.length > 0) return { entries, next: entry.version - 1 };
+    entries.push(shown);
+  }
+  return { entries, next: null };
+}
