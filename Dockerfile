@@ -28,6 +28,7 @@ COPY packages/witness/package.json packages/witness/
 COPY packages/importer/package.json packages/importer/
 COPY packages/cluster/package.json packages/cluster/
 COPY packages/cli/package.json packages/cli/
+COPY packages/testing/package.json packages/testing/
 COPY grafana/package.json grafana/
 COPY test/package.json test/
 

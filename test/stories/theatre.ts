@@ -14,8 +14,8 @@ import {
   utf8,
   utf8Decode,
 } from '@cairn/ledger';
+import type { MemoryBus } from '@cairn/testing/memory';
 import type { RequestOutcome } from '@cairn/transport';
-import type { MemoryBus } from '../memory/connection.ts';
 import { propose } from '../simulation/faults/admin.ts';
 import { allOracles } from '../simulation/oracle/index.ts';
 import { type Observer, observerOf } from '../simulation/oracle/observer.ts';

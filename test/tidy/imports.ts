@@ -24,6 +24,7 @@ export const importLaw: Readonly<Record<string, readonly string[]>> = {
   witness: ['client', 'ledger', 'orderer', 'platform', 'toolkit', 'transport'],
   importer: ['client', 'ledger', 'platform', 'toolkit', 'transport'],
   cluster: ['client', 'gateway', 'ledger', 'orderer', 'platform', 'store', 'toolkit', 'transport'],
+  testing: ['client', 'ledger', 'orderer', 'platform', 'store', 'transport'],
   cli: [
     'archiver',
     'client',

@@ -55,7 +55,7 @@ export const parseTimeoutMs = (request: RouteRequest): number =>
 /** The names with which a caller might try to narrow a list or a stream. */
 export const filterNames = [
   ...['from', 'to', 'since', 'until', 'after', 'before', 'start', 'end', 'date', 'offset'],
-  ...['limit', 'count', 'kind', 'key', 'id', 'prefix', 'author', 'version', 'filter'],
+  ...['limit', 'count', 'kind', 'key', 'id', 'prefix', 'author', 'version', 'filter', 'newest'],
 ];
 
 /** The names with which a caller might try to make a submission conditional. */
@@ -70,12 +70,12 @@ export function rejectIgnoredQuery(route: Route, request: RouteRequest): void {
   const { parameters = [], unsupported } = route;
   if (unsupported === undefined) return;
   const known = parameters.filter((each) => each.in === 'query').map(({ name }) => name);
+  const supported = known.filter((name) => unsupported.includes(name));
   for (const name of request.queryNames()) {
-    if (known.includes(name)) continue;
     // Very short names, such as the cache buster `t`, are one edit away from `to`.
-    const meant = name.length > 2 && route.method === 'GET' ? nearestOf(name, known) : null;
-    if (meant === null && !unsupported.includes(name) && !unsupported.includes(name.toLowerCase()))
-      continue;
+    const isMisspelled = name.length > 2 && nearestOf(name, supported) !== null;
+    const isListed = unsupported.some((each) => each.toLowerCase() === name.toLowerCase());
+    if (known.includes(name) || !(isListed || isMisspelled)) continue;
     const advice =
       route.method === 'GET'
         ? `Its parameters are ${known.join(', ')}.`

@@ -7,7 +7,7 @@ import { nodeCrypto } from '@cairn/platform';
 import type { Index, MemberId, Term } from '@cairn/raft';
 import { Store } from '@cairn/store';
 import { describe, expect, test } from 'vitest';
-import { MemoryDisk } from '../../../test/memory/disk.ts';
+import { MemoryDisk } from '../../../test/support/memory.ts';
 import {
   encodeMemberNotice,
   encodeRaftMessage,

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { MemoryDisk } from '../../../test/memory/disk.ts';
+import { MemoryDisk } from '../../../test/support/memory.ts';
 import { type Disk, type DiskOperation, openLmdbDisk } from '../src/index.ts';
 
 const key = (text: string): Uint8Array => new TextEncoder().encode(text);

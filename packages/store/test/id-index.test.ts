@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { Index, Term } from '@cairn/raft';
 import { describe, expect, test } from 'vitest';
-import { MemoryDisk } from '../../../test/memory/disk.ts';
+import { MemoryDisk } from '../../../test/support/memory.ts';
 import { IdHash } from '../src/id-index/hash.ts';
 import { manifestKey } from '../src/id-index/manifest.ts';
 import { segmentsIn } from '../src/id-index/runs.ts';

@@ -1,7 +1,7 @@
 /** The newest starts of other orderers, with the keys whose owners have sent them. */
 
 import { describe, expect, test } from 'vitest';
-import { MemoryDisk } from '../../../test/memory/disk.ts';
+import { MemoryDisk } from '../../../test/support/memory.ts';
 import { type PeerStart, Store } from '../src/index.ts';
 
 const key = (byte: number): Uint8Array => new Uint8Array(32).fill(byte);

@@ -4,7 +4,7 @@
 
 import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
-import { MemoryDisk } from '../../../test/memory/disk.ts';
+import { MemoryDisk } from '../../../test/support/memory.ts';
 import { type ChannelStore, openLmdbDisk, Store } from '../src/index.ts';
 import { temporaryDirectory } from './support/children.ts';
 import { expectSame, type ModelState, modelAfter, modelAfterGenesis } from './support/model.ts';

@@ -4,8 +4,9 @@
  * An answer may refuse and ask for a repetition. It must never deny a receipt that any client got before the question
  * (promise 4): neither its transaction, nor its block, nor the height that it proves.
  */
+
+import type { MemoryBus } from '@cairn/testing/memory';
 import type { BusMessage } from '@cairn/transport';
-import type { MemoryBus } from '../../memory/connection.ts';
 import type { Verdict } from '../oracle/observer.ts';
 import { type Cluster, subjects } from '../world/cluster.ts';
 import type { Chance } from '../world/random.ts';

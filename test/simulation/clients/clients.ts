@@ -6,8 +6,8 @@
  */
 
 import { encodeBodyTransaction, type Transaction, utf8, utf8Decode } from '@cairn/ledger';
+import type { MemoryBus } from '@cairn/testing/memory';
 import type { BusMessage, RequestOutcome } from '@cairn/transport';
-import type { MemoryBus } from '../../memory/connection.ts';
 import { NEW_BYTES_MAX } from '../../support/next-release.ts';
 import type { Answer, Observer, Submission, Verdict } from '../oracle/observer.ts';
 import { type Cluster, subjects } from '../world/cluster.ts';

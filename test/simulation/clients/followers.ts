@@ -4,8 +4,8 @@
  */
 
 import { decodeBlockHead, equalBytes, orThrow, toHex, utf8 } from '@cairn/ledger';
+import type { MemoryBus } from '@cairn/testing/memory';
 import type { BusMessage, Subscription } from '@cairn/transport';
-import type { MemoryBus } from '../../memory/connection.ts';
 import type { Verdict } from '../oracle/observer.ts';
 import { type Cluster, subjects } from '../world/cluster.ts';
 import type { FinalChain } from './promises.ts';

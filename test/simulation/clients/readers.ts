@@ -4,7 +4,7 @@
  */
 
 import { decodeBlockHead, orThrow, toHex } from '@cairn/ledger';
-import type { MemoryBus } from '../../memory/connection.ts';
+import type { MemoryBus } from '@cairn/testing/memory';
 import type { Observer, Verdict } from '../oracle/observer.ts';
 import { type Cluster, subjects } from '../world/cluster.ts';
 import type { Chance } from '../world/random.ts';

@@ -3,7 +3,7 @@
  * everything is whole again, each member serves old blocks as they were.
  */
 import { equalBytes, TILE_WIDTH } from '@cairn/ledger';
-import type { MemoryBus } from '../../memory/connection.ts';
+import type { MemoryBus } from '@cairn/testing/memory';
 import type { FinalChain } from '../clients/promises.ts';
 import type { Verdict } from '../oracle/observer.ts';
 import type { Archives } from '../world/archives.ts';

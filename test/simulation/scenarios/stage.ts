@@ -13,7 +13,7 @@ import {
   parseOrdererName,
   utf8Decode,
 } from '@cairn/ledger';
-import type { MemoryBus } from '../../memory/connection.ts';
+import type { MemoryBus } from '@cairn/testing/memory';
 import { Authors, headersOf } from '../clients/authors.ts';
 import { finalChain } from '../clients/promises.ts';
 import type { FalseAuthor } from '../clients/wishes.ts';

@@ -18,7 +18,7 @@ import {
 } from '@cairn/ledger';
 import type { Archive, ArchiveAnswer, ArchiveRead } from '@cairn/orderer';
 import { trouble } from '@cairn/platform';
-import { fileOfBlocks, pathOfBlocks } from '../../memory/archive.ts';
+import { fileOfBlocks, pathOfBlocks } from '../../support/memory-archive.ts';
 import type { NodeName } from '../oracle/observer.ts';
 import type { SimulatedNode } from './node.ts';
 import type { Chance } from './random.ts';

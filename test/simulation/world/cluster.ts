@@ -16,9 +16,9 @@ import {
   type Signer,
 } from '@cairn/ledger';
 import { Orderer, type OrdererOptions, thisRelease } from '@cairn/orderer';
+import type { MemoryBus } from '@cairn/testing/memory';
+import { MemoryBroker } from '@cairn/testing/memory';
 import { subjectsOf } from '@cairn/transport';
-import { MemoryBroker } from '../../memory/broker.ts';
-import type { MemoryBus } from '../../memory/connection.ts';
 import type { NodeName, Observer } from '../oracle/observer.ts';
 import { Archives } from './archives.ts';
 import { keyedHashCrypto, signerOf } from './crypto.ts';

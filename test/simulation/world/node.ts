@@ -10,8 +10,7 @@ import { type Block, type Crypto, decodeGenesis, type KeyPair, orThrow } from '@
 import type { Orderer, OrdererOptions, Random, Release } from '@cairn/orderer';
 import type { MemberId } from '@cairn/raft';
 import { drawDirectory } from '@cairn/store';
-import type { MemoryBroker } from '../../memory/broker.ts';
-import type { MemoryBus } from '../../memory/connection.ts';
+import type { MemoryBroker, MemoryBus } from '@cairn/testing/memory';
 import type { ChannelView, LifeEvent, NodeName, Observer } from '../oracle/observer.ts';
 import type { Archives } from './archives.ts';
 import type { DiskMoment, SimulatedDisk } from './disk.ts';

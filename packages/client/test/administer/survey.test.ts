@@ -2,7 +2,7 @@ import { utf8 } from '@cairn/ledger';
 import { realClock } from '@cairn/platform';
 import { type InfoReply, subjectsOf } from '@cairn/transport';
 import { expect, test } from 'vitest';
-import { createMemoryBroker } from '../../../../test/memory/broker.ts';
+import { createMemoryBroker } from '../../../../test/support/memory.ts';
 import { surveyCluster } from '../../src/administer/survey.ts';
 
 const subjects = subjectsOf('cairn');

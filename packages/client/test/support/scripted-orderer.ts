@@ -17,8 +17,8 @@ import {
   type Subscription,
   subjectsOf,
 } from '@cairn/transport';
-import { createMemoryBroker, type MemoryBroker } from '../../../../test/memory/broker.ts';
-import type { MemoryBus } from '../../../../test/memory/connection.ts';
+import type { MemoryBus } from '../../../../test/support/memory.ts';
+import { createMemoryBroker, type MemoryBroker } from '../../../../test/support/memory.ts';
 import { type Client, createClient } from '../../src/index.ts';
 import { CHANNEL, type SampleChannel } from './sample-channel.ts';
 import { seededRandom, VirtualTime } from './virtual-time.ts';

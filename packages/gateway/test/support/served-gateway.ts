@@ -5,8 +5,8 @@
 import { utf8 } from '@cairn/ledger';
 import { realClock } from '@cairn/platform';
 import { type BusMessage, headerNames, type Refusal, subjectsOf } from '@cairn/transport';
-import { MemoryBroker } from '../../../../test/memory/broker.ts';
-import type { MemoryBus } from '../../../../test/memory/connection.ts';
+import type { MemoryBus } from '../../../../test/support/memory.ts';
+import { MemoryBroker } from '../../../../test/support/memory.ts';
 import { Gateway, type GatewayOptions } from '../../src/gateway.ts';
 import { AllowedHosts } from '../../src/hosts.ts';
 import { startServer } from '../../src/server.ts';

@@ -19,11 +19,10 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { type Bus, type BusMessage, type Payload, subjectsOf } from '@cairn/transport';
-import { MemoryArchive } from '../../../../test/memory/archive.ts';
-import { MemoryBroker } from '../../../../test/memory/broker.ts';
-import type { MemoryBus } from '../../../../test/memory/connection.ts';
-import { MemoryDisk } from '../../../../test/memory/disk.ts';
 import { Forger } from '../../../../test/support/forged-frames.ts';
+import type { MemoryBus } from '../../../../test/support/memory.ts';
+import { MemoryBroker, MemoryDisk } from '../../../../test/support/memory.ts';
+import { MemoryArchive } from '../../../../test/support/memory-archive.ts';
 import type { Channel } from '../../src/channel/channel.ts';
 import type { FrameNumbers } from '../../src/frames/index.ts';
 import { Orderer, type OrdererOptions } from '../../src/orderer.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { SubjectTable } from '../../../../test/memory/subject-table.ts';
+import { SubjectTable } from '../../../../test/support/memory.ts';
 import {
   assertSubject,
   isReplySubject,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createMemoryBroker, type MemoryDelivery } from '../../../../test/memory/broker.ts';
+import { createMemoryBroker, type MemoryDelivery } from '../../../../test/support/memory.ts';
 import {
   clientPermissions,
   inboxPrefixOf,

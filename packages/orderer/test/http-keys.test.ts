@@ -1,0 +1,130 @@
+import { schemas } from '@cairn/gateway';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { answerOf } from './support/json-answer.ts';
+import { RunningCluster } from './support/running-cluster.ts';
+
+const { historySchema, keyReceiptSchema, pageSchema, transactionReplySchema } = schemas;
+
+let cluster: RunningCluster;
+beforeAll(async () => {
+  const mychannel = ['orderer1', 'orderer2', 'orderer3'];
+  cluster = await RunningCluster.start({ orderers: 3, channels: { mychannel } });
+  await cluster.ready();
+});
+afterAll(() => cluster.end());
+
+const url = (path: string) => `${cluster.door('orderer2')}/v1/channels/mychannel${path}`;
+const get = (path: string, headers = {}) => answerOf(url(path), { headers });
+const post = (path: string, body: string, headers = {}) =>
+  answerOf(url(path), { method: 'POST', body, headers });
+const event = (eventId: string) => JSON.stringify({ eventId });
+const rejected = (status: number, code: string) => ({ status, json: { error: { code } } });
+
+describe('a key', () => {
+  test('accepts one append per version, and the same append again', async () => {
+    const first = await post('/keys/account:1?after=0', event('a'));
+    expect(keyReceiptSchema.parse(first.json)).toMatchObject({ id: 'account:1@1', version: 1 });
+    expect((await post('/keys/account:1?after=0', event('a'))).json).toMatchObject({
+      duplicate: true,
+    });
+    for (const after of [0, 2]) {
+      const answer = await post(`/keys/account:1?after=${after}`, event('b'));
+      expect(answer).toMatchObject(rejected(409, 'VERSION_CONFLICT'));
+    }
+  });
+
+  test('has a history in pages, and a newest version', async () => {
+    const read = async (query: string) => {
+      const { entries, next } = historySchema.parse((await get(`/keys/account-2${query}`)).json);
+      return [entries.map(({ version }) => version), next];
+    };
+    expect([await read(''), await read('?newest')]).toEqual([
+      [[], null],
+      [[], null],
+    ]);
+    for (const after of [0, 1, 2]) await post(`/keys/account-2?after=${after}`, event(`e${after}`));
+    expect(await read('')).toEqual([[1, 2, 3], null]);
+    expect(await read('?limit=2')).toEqual([[1, 2], 2]);
+    expect(await read('?limit=2&after=2')).toEqual([[3], null]);
+    expect(await read('?newest')).toEqual([[3], null]);
+    expect(await read('?newest=true&after=3')).toEqual([[], null]);
+  });
+
+  test('rejects an invalid append before it orders anything', async () => {
+    const malformed = rejected(400, 'MALFORMED_REQUEST');
+    for (const query of ['', '?after=', '?after=-1', '?after=1e3']) {
+      expect(await post(`/keys/account-3${query}`, event('a'))).toMatchObject(malformed);
+    }
+    expect(await post('/keys/account-3?after=0', 'pay 5')).toMatchObject(malformed);
+    expect(await post('/keys/a@1?after=0', event('a'))).toMatchObject(rejected(400, 'BAD_ID'));
+    const withId = await post('/keys/account-3?after=0', event('a'), { 'Idempotency-Key': 'a' });
+    expect(withId).toMatchObject(rejected(400, 'BAD_HEADER'));
+    expect(await post('/transactions?id=account-3@1&after=0', event('a'))).toMatchObject(malformed);
+    expect((await get('/keys/account-3')).json.entries).toEqual([]);
+  });
+});
+
+test('a lookup includes the payload and time on request', async () => {
+  const { timestampMs } = (await post('/transactions?id=payment-17', 'pay 5')).json;
+  const found = transactionReplySchema.parse((await get('/transactions/payment-17?payload')).json);
+  expect(found).toMatchObject({ state: 'committed', payload: btoa('pay 5'), timestampMs });
+  expect((await get('/transactions/payment-17')).json).not.toHaveProperty('payload');
+  expect((await get('/transactions?id=none&payload=true')).json).toMatchObject({
+    state: 'unknown',
+  });
+});
+
+describe('a page of blocks', () => {
+  const read = async (query: string) => pageSchema.parse((await get(`/blocks?${query}`)).json);
+
+  test('is selected by time', async () => {
+    for (let at = 0; at < 6; at++) await post('/transactions', `payment ${at}`);
+    const { blocks } = await read('');
+    const [since, until] = [blocks.at(-5)!, blocks.at(-2)!];
+    const expected = blocks
+      .filter(
+        ({ timestampMs }) => timestampMs >= since.timestampMs && timestampMs < until.timestampMs,
+      )
+      .map(({ number }) => number);
+    const range = `since=${since.timestamp.replace('Z', '+00:00')}&until=${until.timestampMs}`;
+    const found: number[] = [];
+    for (let from: number | null = 0; from !== null; ) {
+      const page = await read(`${range}&limit=2&from=${from}`);
+      found.push(...page.blocks.map(({ number }) => number));
+      from = page.next;
+    }
+    expect(found).toEqual(expected);
+    for (const query of ['since=2999-01-01T00:00:00Z', 'until=0']) {
+      expect(await read(query)).toEqual({ status: 200, blocks: [], next: null });
+    }
+  });
+
+  test.each([
+    '/blocks?since=2026-12-24',
+    '/blocks?since=2026-12-24T18:00:00',
+    '/blocks?since=1766530800',
+    '/blocks?since=2026-12-24T00:00:00Z&until=0',
+    '/blocks?limit=0',
+    '/blocks?kind=data',
+    '/blocks?snice=0',
+    '/events?since=0',
+    '/keys/account-2?until=0',
+  ])('is not returned for %s', async (path) => {
+    expect(await get(path)).toMatchObject(rejected(400, 'MALFORMED_REQUEST'));
+  });
+
+  test('ignores cache busters', async () => {
+    expect((await get('/blocks?to=0&t=1&_=2&nonce=3')).status).toBe(200);
+  });
+
+  test.each(['/blocks?from=9000', '/blocks/9000'])(
+    'beyond the end is retryable: %s',
+    async (path) => {
+      const error = { code: 'BLOCK_NOT_FOUND', retryable: true, retryAfterMs: 1_000 };
+      expect(await get(path, { 'Cairn-Wait-Ms': '0' })).toMatchObject({
+        status: 404,
+        json: { error },
+      });
+    },
+  );
+});

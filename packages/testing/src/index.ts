@@ -1,0 +1,75 @@
+/**
+ * An in-process ledger for the unit tests of applications: the real orderer and the real client,
+ * on an in-memory bus and disk.
+ *
+ * The declarations of this file are published, so they may refer only to `@cairn/client`.
+ */
+import { type ChannelClient, type Client, createClient } from '@cairn/client';
+import { nodeCrypto, realClock, realRandom } from '@cairn/platform';
+import { createMemoryBroker } from './memory/broker.ts';
+import { startMemoryOrderer } from './memory-orderer.ts';
+import { UnknownOutcomes } from './unknown-outcomes.ts';
+
+export interface TestLedgerOptions {
+  /** The names of the channels to create. Defaults to `['mychannel']`. */
+  readonly channels?: readonly string[] | undefined;
+}
+
+export interface TestLedger {
+  /** A connected client. */
+  readonly client: Client;
+  /** The first channel, opened with `client`. */
+  readonly channel: ChannelClient;
+  /** The genesis block of the first channel, for `verifyProof`. */
+  readonly genesis: Uint8Array;
+  /** Connects another client, which acts like a second instance of the application. */
+  connect(): Client;
+  /**
+   * Makes the next submission or append fail with `OUTCOME_UNKNOWN`. With `committed: true`, the
+   * orderer processes the request and its reply is lost. With `committed: false`, the request is
+   * lost. Each call affects one request, which can carry several concurrent submissions.
+   */
+  injectUnknownOutcome(options: { readonly committed: boolean }): void;
+  /** Closes all clients, stops the orderer and discards the blocks. */
+  close(): Promise<void>;
+}
+
+/**
+ * Starts an empty ledger with one orderer, and resolves when it accepts transactions. Ledgers are
+ * independent of each other, so tests can run concurrently.
+ *
+ * @example
+ * const ledger = await startTestLedger();
+ * await ledger.channel.submit('pay 5 to alice', { id: 'payment-17' });
+ * await ledger.close();
+ */
+export async function startTestLedger(options: TestLedgerOptions = {}): Promise<TestLedger> {
+  const { channels = ['mychannel'] } = options;
+  if (!Array.isArray(channels) || channels.length === 0) {
+    throw new TypeError('The option channels must be an array of one or more channel names.');
+  }
+  const broker = createMemoryBroker();
+  const orderer = await startMemoryOrderer(broker, [...new Set(channels)]);
+  const faults = new UnknownOutcomes(orderer.submissionSubjects);
+  const clients: Client[] = [];
+  const connect = (): Client => {
+    const bus = broker.connect({ name: `client${clients.length + 1}` });
+    faults.intercept(bus);
+    const client = createClient(bus, { clock: realClock, random: realRandom, crypto: nodeCrypto });
+    clients.push(client);
+    return client;
+  };
+  const client = connect();
+  const { genesis } = orderer;
+  return {
+    client,
+    channel: client.channel(channels[0], { genesis }),
+    genesis,
+    connect,
+    injectUnknownOutcome: (fault) => faults.add(fault?.committed),
+    async close() {
+      await Promise.all(clients.map((each) => each.close()));
+      orderer.stop();
+    },
+  };
+}

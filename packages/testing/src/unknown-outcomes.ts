@@ -1,0 +1,75 @@
+/**
+ * Injects `OUTCOME_UNKNOWN` between a client and the orderer.
+ *
+ * The client library resends a lost request until its timeout, so a single lost message never
+ * reaches the application, and a lasting outage would make each test wait for that timeout. The
+ * fault therefore has two steps: the first attempt times out immediately, which leaves it in doubt,
+ * and the resend gets a non-retryable error, which makes the library report the unknown outcome.
+ */
+import { utf8 } from '@cairn/ledger';
+import {
+  type Bus,
+  headerNames,
+  ReceivedMessage,
+  type RequestOutcome,
+  refusal,
+} from '@cairn/transport';
+import { encodeHeaders } from './memory/connection.ts';
+
+export class UnknownOutcomes {
+  readonly #subjects: readonly string[];
+  /** For each pending fault, whether the request reaches the orderer. */
+  readonly #faults: boolean[] = [];
+
+  constructor(submissionSubjects: readonly string[]) {
+    this.#subjects = submissionSubjects;
+  }
+
+  add(committed: boolean): void {
+    if (typeof committed !== 'boolean') {
+      throw new TypeError(
+        'injectUnknownOutcome requires { committed: true } or { committed: false }.',
+      );
+    }
+    this.#faults.push(committed);
+  }
+
+  /** Applies the faults to the submissions that a client sends on this bus. */
+  intercept(bus: Bus): void {
+    const send = bus.request.bind(bus);
+    let expectedResends = 0;
+    bus.request = (subject, payload, options, done) => {
+      if (!this.#subjects.includes(subject)) return send(subject, payload, options, done);
+      const isResend = options.headers?.[headerNames.sentWithinMs] !== undefined;
+      if (isResend && expectedResends > 0) {
+        expectedResends--;
+        return send(NOWHERE, payload, options, () => done(finalRejection(subject)));
+      }
+      const isCommitted = this.#faults.shift();
+      if (isCommitted === undefined) return send(subject, payload, options, done);
+      return send(isCommitted ? subject : NOWHERE, payload, options, () => {
+        expectedResends++;
+        done({ kind: 'timeout' });
+      });
+    };
+  }
+}
+
+/** A request to this subject ends immediately, because it has no responders. */
+const NOWHERE = 'nowhere';
+
+function finalRejection(subject: string): RequestOutcome {
+  // The library keeps retrying after a rejection without an id, which may be for another request.
+  const { status, id, error } = refusal('NO_ANSWER', { id: 'injected' });
+  const final = {
+    code: error.code,
+    message: 'The test ledger injected a fault.',
+    retryable: false,
+  };
+  const payload = utf8(JSON.stringify({ status, id, error: final }));
+  const headers = encodeHeaders({ [headerNames.errorCode]: String(status) });
+  return {
+    kind: 'reply',
+    message: new ReceivedMessage({ subject, payload, reply: null }, headers),
+  };
+}

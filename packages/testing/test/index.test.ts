@@ -1,0 +1,66 @@
+import { CairnError, isReceipt, textOf } from '@cairn/client';
+import { verifyProof } from '@cairn/client/verification';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { startTestLedger, type TestLedger } from '../src/index.ts';
+
+let ledger: TestLedger;
+beforeEach(async () => {
+  ledger = await startTestLedger({ channels: ['payments', 'audit'] });
+});
+afterEach(() => ledger.close());
+
+test('the ledger orders, deduplicates and proves transactions', async () => {
+  const { channel, genesis } = ledger;
+  const receipt = await channel.submit('pay 5', { id: 'payment-17' });
+  expect(receipt).toMatchObject({ channel: 'payments', duplicate: false });
+  const other = ledger.connect().channel('payments');
+  expect(await other.submit('pay 5', { id: 'payment-17' })).toMatchObject({ duplicate: true });
+  expect(textOf(verifyProof(await other.prove('payment-17'), { genesis }))).toBe('pay 5');
+});
+
+test('channels and ledgers share no transactions', async () => {
+  await ledger.channel.submit('pay 5', { id: 'payment-17' });
+  expect(await ledger.client.channel('audit').lookup('payment-17')).toBeNull();
+  const second = await startTestLedger({ channels: ['payments'] });
+  expect(await second.channel.lookup('payment-17')).toBeNull();
+  await second.close();
+});
+
+test.each([true, false])('an unknown outcome is injected with committed: %s', async (committed) => {
+  const submit = () => ledger.channel.submit('pay 5', { id: 'payment-17', timeoutMs: 600_000 });
+  ledger.injectUnknownOutcome({ committed });
+  const error = await submit().catch((thrown: unknown) => thrown);
+  expect(error).toBeInstanceOf(CairnError);
+  expect(error).toMatchObject({ code: 'OUTCOME_UNKNOWN', retryable: true });
+  expect(error).toHaveProperty('refusal.id', 'payment-17');
+  expect((await ledger.channel.lookup('payment-17')) !== null).toBe(committed);
+  expect(await submit()).toMatchObject({ duplicate: committed });
+});
+
+test('each injected fault affects one request, whichever client sends it', async () => {
+  ledger.injectUnknownOutcome({ committed: false });
+  ledger.injectUnknownOutcome({ committed: true });
+  const submit = () => ledger.connect().channel('audit').submit('x', { id: 'a' });
+  await expect(submit()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+  await expect(submit()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+  expect(await submit()).toMatchObject({ duplicate: true });
+});
+
+test('submitMany with untilCommitted recovers from an injected fault', async () => {
+  ledger.injectUnknownOutcome({ committed: true });
+  const submissions = ['a', 'b', 'c'].map((id) => ({ id, payload: id }));
+  const submitted = await ledger.channel.submitMany(submissions, { untilCommitted: true });
+  expect(submitted.map(({ outcome }) => isReceipt(outcome))).toEqual([true, true, true]);
+});
+
+test('closing the ledger closes all of its clients', async () => {
+  const other = ledger.connect();
+  await ledger.close();
+  expect([ledger.client.connected, other.connected]).toEqual([false, false]);
+});
+
+test('invalid options are rejected', async () => {
+  await expect(startTestLedger({ channels: [] })).rejects.toThrow('one or more channel names');
+  await expect(startTestLedger({ channels: ['Not Valid'] })).rejects.toThrow(/channel/);
+  expect(() => ledger.injectUnknownOutcome({} as never)).toThrow('committed: true');
+});
