@@ -1,5 +1,5 @@
 /**
- * npm run pack: Creates the two published packages, `@cairn/client` and `@cairn/cli`.
+ * npm run pack: Creates the published packages: `@cairn/client`, `@cairn/cli` and `@cairn/testing`.
  *
  *   npm run pack                   write them to ./release
  *   npm run pack -- --to DIR       write them to another directory
@@ -8,10 +8,10 @@
  * A software bill of materials (SBOM) is written next to each tarball, as `.cdx.json`.
  *
  * Each package keeps the directory layout of this checkout, so relative paths still resolve. The
- * library includes the Cairn packages that it uses, and the CLI is bundled. Only third-party
- * libraries are listed as dependencies.
+ * library includes the Cairn packages that it uses, and the CLI and the test ledger are bundled.
+ * Only third-party libraries are listed as dependencies.
  */
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import {
   cpSync,
   existsSync,
@@ -183,6 +183,40 @@ function commandPackage() {
   };
 }
 
+/** The test ledger is one module, which loads the application's own copy of the library. */
+function testingPackage() {
+  const options = { encoding: 'utf8', maxBuffer: 64 * 1024 * 1024 };
+  const script = join(checkout, 'packages/testing/bundle.js');
+  const { code, imports } = JSON.parse(execFileSync(process.execPath, [script], options));
+  const dependencies = [...workspacesOf('testing')]
+    .flatMap((workspace) => Object.entries(manifestOf(workspace).dependencies))
+    .filter(([name]) => imports.some((path) => `${path}/`.startsWith(`${name}/`)));
+  const { '@cairn/client': clientVersion, ...libraries } = Object.fromEntries(dependencies);
+  const types = read('packages/testing/dist/index.d.ts').replace(/^\/\/# sourceMappingURL.*/m, '');
+  return {
+    workspace: 'testing',
+    files: [],
+    libraries: Object.keys(libraries),
+    written: {
+      'index.js': code,
+      'index.d.ts': types,
+      'index.cjs': commonJsEntry('index', '@cairn/testing'),
+      'index.d.cts': types,
+    },
+    manifest: {
+      main: './index.js',
+      types: './index.d.ts',
+      exports: {
+        require: { types: './index.d.cts', default: './index.cjs' },
+        types: './index.d.ts',
+        default: './index.js',
+      },
+      dependencies: libraries,
+      peerDependencies: { '@cairn/client': clientVersion },
+    },
+  };
+}
+
 /** Returns the `repository` field, which npm compares with the provenance statement. */
 function repository() {
   const { stdout, status } = spawnSync('git', ['remote', 'get-url', 'origin'], { cwd: checkout });
@@ -191,18 +225,26 @@ function repository() {
 
 /**
  * Returns a CycloneDX SBOM of everything that the package contains or installs, with versions,
- * licenses and checksums.
+ * licenses and checksums. If `libraries` is given, other third-party packages are left out.
  */
-function billOfMaterials(workspace) {
+function billOfMaterials(workspace, libraries) {
   const words = ['sbom', '--omit=dev', '--sbom-format=cyclonedx', '--workspace'];
   const options = { cwd: checkout, encoding: 'utf8', maxBuffer: 64 * 1024 * 1024 };
   const { status, stdout, stderr } = spawnSync('npm', [...words, `packages/${workspace}`], options);
   if (status !== 0) throw new Error(stderr);
-  return stdout;
+  if (libraries === undefined) return stdout;
+  const isUsed = (ref) =>
+    ref.startsWith('@cairn/') || libraries.includes(ref.replace(/@[^@]*$/, ''));
+  const bill = JSON.parse(stdout);
+  bill.components = bill.components.filter((component) => isUsed(component['bom-ref']));
+  bill.dependencies = bill.dependencies
+    .filter(({ ref }) => isUsed(ref))
+    .map(({ ref, dependsOn }) => ({ ref, dependsOn: dependsOn.filter(isUsed) }));
+  return `${JSON.stringify(bill, null, 2)}\n`;
 }
 
 /** Writes a bill of materials beside the tarball. Returns the path of the tarball. */
-function pack({ workspace, files, written = {}, manifest }, target) {
+function pack({ workspace, files, written = {}, manifest, libraries }, target) {
   const { name, version, description, license, type, engines } = manifestOf(workspace);
   const folder = mkdtempSync(join(tmpdir(), 'cairn-pack-'));
   try {
@@ -226,7 +268,7 @@ function pack({ workspace, files, written = {}, manifest }, target) {
     if (status !== 0) throw new Error(stderr);
     // Derive the file name as npm does, because npm's output differs between versions.
     const path = join(target, `${name.slice(1).replace('/', '-')}-${version}.tgz`);
-    writeFileSync(path.replace(/\.tgz$/, '.cdx.json'), billOfMaterials(workspace));
+    writeFileSync(path.replace(/\.tgz$/, '.cdx.json'), billOfMaterials(workspace, libraries));
     return path;
   } finally {
     rmSync(folder, { recursive: true });
@@ -237,7 +279,7 @@ function pack({ workspace, files, written = {}, manifest }, target) {
 export function packAll(directory) {
   const target = resolve(directory);
   mkdirSync(target, { recursive: true });
-  return [clientPackage(), commandPackage()].map((one) => pack(one, target));
+  return [clientPackage(), commandPackage(), testingPackage()].map((one) => pack(one, target));
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

@@ -105,11 +105,11 @@ const sources = snippets.map((_, i) => `snippet${i}.ts`);
 
 test('beside each package stands its bill of materials', () => {
   const files = readdirSync(directory.path).filter((name) => name.endsWith('.cdx.json'));
-  expect(files).toHaveLength(2);
+  expect(files).toHaveLength(3);
   for (const file of files) {
     const { components } = JSON.parse(readFileSync(join(directory.path, file), 'utf8'));
     expect(components).toContainEqual(
-      expect.objectContaining({ name: 'nats', licenses: [{ license: { id: 'Apache-2.0' } }] }),
+      expect.objectContaining({ name: '@noble/hashes', licenses: [{ license: { id: 'MIT' } }] }),
     );
   }
 });
@@ -180,7 +180,7 @@ connect(options).then(isUp, (error) => console.log(error instanceof CairnError &
   });
 
   test('every source map leads to a source that is there, and every package has a licence', () => {
-    for (const name of ['client', 'cli']) {
+    for (const name of ['client', 'cli', 'testing']) {
       const folder = join(project, 'node_modules', '@cairn', name);
       expect(existsSync(join(folder, 'LICENSE'))).toBe(true);
       const files = readdirSync(folder, { recursive: true, encoding: 'utf8' });

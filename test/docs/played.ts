@@ -25,6 +25,10 @@ cairn fetch -c mychannel 2
 cairn fetch 42 -c mychannel --json
 cairn fetch payment-17 -c mychannel
 cairn fetch config -c mychannel --out config.block
++ cairn submit -c mychannel --id account-7@1 '{"eventId":"deposit-1","amount":100}'
+cairn history account-7 -c mychannel
+cairn history account-7 -c mychannel --after 1
+cairn history account-7 -c mychannel --newest --json
 ~ cairn follow -c mychannel
 ~ cairn follow -c mychannel --from 0
 ~ cairn follow -c mychannel --from 0 --json

@@ -57,7 +57,7 @@ export type {
 
 export { jsonOf, textOf } from './payload.ts';
 export type { FoundState } from './read/find-state.ts';
-export type { CommittedTransaction } from './read/lookup.ts';
+export { type CommittedTransaction, jsonOfCommitted } from './read/lookup.ts';
 export type { BlockName } from './read/reader.ts';
 export type { VerifiedBlock } from './read/verified-block.ts';
 export { isReceipt, type Outcome } from './submit/pending.ts';

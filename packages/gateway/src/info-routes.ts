@@ -1,5 +1,5 @@
 /** Status routes for the channel list, a single channel, the cluster and a transaction. */
-import type { ChannelClient } from '@cairn/client';
+import { type ChannelClient, jsonOfCommitted } from '@cairn/client';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
 import { CairnError, cairnError, contentTypes, type InfoReply } from '@cairn/transport';
 import { z } from 'zod';
@@ -13,7 +13,7 @@ import {
   parseFlag,
   parseId,
 } from './parameters.ts';
-import { json, jsonOfCommitted } from './replies.ts';
+import { json } from './replies.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { channelsSchema, clusterSchema, infoSchema, transactionReplySchema } from './schemas.ts';
 

@@ -1,5 +1,5 @@
 /** Routes that append to a key and read its history. The client library implements keys. */
-import { type ChannelClient, KEY_PATTERN, type KeyEntry } from '@cairn/client';
+import { type ChannelClient, jsonOfCommitted, KEY_PATTERN, type KeyEntry } from '@cairn/client';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
 import { CairnError, contentTypes, unknownBecauseOf } from '@cairn/transport';
 import { z } from 'zod';
@@ -17,9 +17,9 @@ import {
   parseFlag,
   parseLimit,
 } from './parameters.ts';
-import { json, jsonOfCommitted, refuse } from './replies.ts';
+import { json, refuse } from './replies.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
-import { historySchema, keyReceiptSchema } from './schemas.ts';
+import { historySchema, keyEventSchema, keyReceiptSchema } from './schemas.ts';
 import {
   idempotencyKeyOf,
   isInconclusive,
@@ -60,6 +60,7 @@ export const appendRoute: Route = {
     ...submissionHeaders,
   ],
   body: 'The payload: a JSON object with a non-empty string `eventId`.',
+  bodyContent: { [contentTypes.json]: keyEventSchema },
   answer:
     'The receipt, with the new version. If the newest version is not `after`, the response is 409 `VERSION_CONFLICT`.',
   content: { [contentTypes.json]: keyReceiptSchema },

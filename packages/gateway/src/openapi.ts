@@ -2,9 +2,14 @@
 import { contentTypes } from '@cairn/transport';
 import { z } from 'zod';
 import type { Route, RouteParameter } from './route.ts';
-import { refusalSchema } from './schemas.ts';
+import { namedSchemas, refusalSchema } from './schemas.ts';
 
 type Json = Readonly<Record<string, unknown>>;
+
+const names = z.registry<{ id: string }>();
+for (const [id, schema] of Object.entries(namedSchemas)) names.add(schema, { id });
+
+const referenceTo = (id: string): string => `#/components/schemas/${id}`;
 
 export function openapiOf(routes: readonly Route[], version: string): Json {
   const paths: Record<string, Record<string, Json>> = {};
@@ -24,7 +29,7 @@ export function openapiOf(routes: readonly Route[], version: string): Json {
     servers: [{ url: '.' }],
     paths,
     components: {
-      schemas: { Refusal: schemaOf(refusalSchema) },
+      schemas: componentSchemas(),
       securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
     },
     // Callers need a token only if the gateway has users.
@@ -33,12 +38,20 @@ export function openapiOf(routes: readonly Route[], version: string): Json {
 }
 
 function operationOf(route: Route): Json {
-  const { operationId, summary, parameters = [], body } = route;
+  const {
+    operationId,
+    summary,
+    parameters = [],
+    body,
+    bodyContent = { [contentTypes.bytes]: null },
+  } = route;
   return {
     operationId,
     summary,
     parameters: parameters.map(parameterOf),
-    ...(body !== undefined && { requestBody: bodyOf(body) }),
+    ...(body !== undefined && {
+      requestBody: { description: body, required: true, content: contentOf(bodyContent) },
+    }),
     responses: responsesOf(route),
   };
 }
@@ -48,33 +61,47 @@ function parameterOf({ name, in: place, description, schema }: RouteParameter): 
   return { name, in: place, description, required, schema: schemaOf(schema) };
 }
 
-function bodyOf(description: string): Json {
-  return { description, required: true, content: { [contentTypes.bytes]: {} } };
+function contentOf(schemas: Route['content']): Json {
+  const entries = Object.entries(schemas).map(([type, schema]) => {
+    const opaque = { type: 'string', ...(type === contentTypes.bytes && { format: 'binary' }) };
+    return [type, { schema: schema === null ? opaque : schemaOf(schema) }];
+  });
+  return Object.fromEntries(entries);
 }
 
 /** The statuses that `server.ts` and `http-users.ts` can return for any route. */
 const guardStatuses = { GET: [400, 401, 403, 421, 429], POST: [400, 401, 403, 415, 421, 429] };
 
-function responsesOf({ method, answer, content: schemas, refusals }: Route): Json {
-  const content = Object.fromEntries(
-    Object.entries(schemas).map(([type, schema]) => [
-      type,
-      schema === null ? {} : { schema: schemaOf(schema) },
-    ]),
-  );
+function responsesOf({ method, answer, content, refusals }: Route): Json {
   const refusal = {
     description: 'The request was rejected. The error code identifies the cause and the remedy.',
-    content: { [contentTypes.json]: { schema: { $ref: '#/components/schemas/Refusal' } } },
+    content: contentOf({ [contentTypes.json]: refusalSchema }),
   };
   return {
-    200: { description: answer, content },
+    200: { description: answer, content: contentOf(content) },
     ...Object.fromEntries(
       [...guardStatuses[method], ...refusals].map((status) => [status, refusal]),
     ),
   };
 }
 
+function componentSchemas(): Json {
+  const { schemas } = z.toJSONSchema(names, {
+    io: 'input',
+    uri: referenceTo,
+    // Later releases may add fields, which generated clients must not reject.
+    override: ({ jsonSchema }) => {
+      if (jsonSchema.additionalProperties === false) delete jsonSchema.additionalProperties;
+    },
+  });
+  return Object.fromEntries(
+    Object.entries(schemas).map(([id, { $schema: _, $id: __, ...schema }]) => [id, schema]),
+  );
+}
+
 function schemaOf(schema: z.ZodType): Json {
+  const named = names.get(schema);
+  if (named !== undefined) return { $ref: referenceTo(named.id) };
   const { $schema: _, ...rest } = z.toJSONSchema(schema, { io: 'input' });
   return rest;
 }

@@ -1,6 +1,4 @@
 /** HTTP responses for both listeners. The body and status are the same that NATS clients see. */
-import type { CommittedTransaction } from '@cairn/client';
-import { jsonOfTransaction } from '@cairn/ledger';
 import {
   contentTypes,
   type ErrorCode,
@@ -21,12 +19,6 @@ export function jsonText(status: number, text: string, headers: HeaderFields = {
 
 export function json(status: number, value: unknown, headers: HeaderFields = {}): Response {
   return jsonText(status, JSON.stringify(value), headers);
-}
-
-export function jsonOfCommitted(committed: CommittedTransaction) {
-  const { block, index, blockHash, timestamp, timestampMs, certified } = committed;
-  const place = { block, index, blockHash, timestamp, timestampMs, certified };
-  return { ...jsonOfTransaction(committed), ...place };
 }
 
 /** Builds the response to a health check from a load balancer or container runtime. */

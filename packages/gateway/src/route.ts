@@ -60,6 +60,8 @@ export interface Route {
   readonly unsupported?: readonly string[];
   /** Describes the request body. Omitted if the route takes no body. */
   readonly body?: string;
+  /** The body's schema for each content type, or null for binary data. */
+  readonly bodyContent?: Readonly<Record<string, z.ZodType | null>>;
   readonly answer: string;
   /** The response schema for each content type, or null for binary data and streams. */
   readonly content: Readonly<Record<string, z.ZodType | null>>;

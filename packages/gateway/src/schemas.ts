@@ -34,6 +34,10 @@ export const receiptSchema = reply({
 
 const version = z.int().min(1);
 
+export const keyEventSchema = z.looseObject({
+  eventId: z.string().min(1).describe("Distinguishes a retry from another writer's event."),
+});
+
 export const keyReceiptSchema = receiptSchema.extend({ version });
 
 export const refusalSchema = z.strictObject({
@@ -256,3 +260,28 @@ export const clusterSchema = z.strictObject({
     }),
   ),
 });
+
+/** The schemas that /openapi.json names. Code generators turn these names into types. */
+export const namedSchemas = {
+  Receipt: receiptSchema,
+  Refusal: refusalSchema,
+  ErrorCode: errorCode,
+  BatchReply: batchReplySchema,
+  Transaction: transactionSchema,
+  TransactionReply: transactionReplySchema,
+  Block: blockSchema,
+  BlockReply: blockReplySchema,
+  BlockPage: pageSchema,
+  BlockHeader: headerSchema,
+  BlockEvent: eventSchema,
+  KeyEvent: keyEventSchema,
+  KeyReceipt: keyReceiptSchema,
+  KeyEntry: entrySchema,
+  KeyHistory: historySchema,
+  Member: memberSchema,
+  ChannelInfo: infoSchema,
+  ChannelList: channelsSchema,
+  MemberStatus: memberStatusSchema,
+  OrdererStatus: ordererStatusSchema,
+  ClusterStatus: clusterSchema,
+};

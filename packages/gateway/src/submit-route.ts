@@ -16,6 +16,7 @@ import {
   tracestateOf,
   unknownBecauseOf,
 } from '@cairn/transport';
+import { z } from 'zod';
 import { throttled } from './callers.ts';
 import {
   badHeader,
@@ -72,7 +73,8 @@ export const submitRoute: Route = {
     ...submissionHeaders,
   ],
   unsupported: conditionNames,
-  body: 'The payload: arbitrary bytes, not empty.',
+  body: 'The payload: arbitrary bytes, not empty. It is stored exactly as sent, whatever its Content-Type.',
+  bodyContent: { [contentTypes.bytes]: null, [contentTypes.json]: z.looseObject({}) },
   answer: 'The receipt: a majority of voters has the transaction on disk.',
   content: { [contentTypes.json]: receiptSchema },
   refusals: submissionStatuses,

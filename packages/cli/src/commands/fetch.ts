@@ -1,14 +1,13 @@
 /** `cairn fetch`: fetches and verifies a block or a transaction, as text, JSON or raw bytes. */
-import { CairnError, type ChannelClient, type VerifiedBlock } from '@cairn/client';
-import { jsonOfTransaction, type Transaction } from '@cairn/ledger';
-import { nameSchema } from '@cairn/orderer/settings';
 import {
-  formatCount,
-  notFound,
-  usageError,
-  verificationFailed,
-  writeOutputFile,
-} from '@cairn/toolkit';
+  CairnError,
+  type ChannelClient,
+  type CommittedTransaction,
+  jsonOfCommitted,
+  type VerifiedBlock,
+} from '@cairn/client';
+import { nameSchema } from '@cairn/orderer/settings';
+import { formatCount, notFound, usageError, writeOutputFile } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, type Result } from '../command.ts';
 import { withConnection } from '../connection.ts';
@@ -56,29 +55,13 @@ function parseTarget({ block: given, id, orderer }: Input): Wanted {
   return { id: wanted };
 }
 
-interface Found {
-  readonly transaction: Transaction;
-  readonly index: number;
-  readonly block: VerifiedBlock;
-}
-
-async function find(channel: ChannelClient, id: string): Promise<Found> {
-  const { state, block: number, index } = await channel.transaction(id);
-  if (state === 'pending') {
-    throw notFound(
-      `${id} is not committed yet: a majority of the orderers does not have it on disk.`,
-    );
-  }
-  if (number === undefined || index === undefined) {
-    throw notFound(
-      `${channel.name} has no transaction with the id ${id}, and that is not a block name either.`,
-    );
-  }
-  const found = await channel.block(number);
-  const transaction = found.transactions[index];
-  if (transaction?.id === id) return { transaction, index, block: found };
-  throw verificationFailed(
-    `An orderer reported ${id} in block ${number}, but that block does not contain it at the reported position.`,
+async function find(channel: ChannelClient, id: string): Promise<CommittedTransaction> {
+  const found = await channel.lookup(id);
+  if (found !== null) return found;
+  throw notFound(
+    (await channel.transaction(id)).state === 'unknown'
+      ? `${channel.name} has no transaction with the id ${id}, and that is not a block name either.`
+      : `${id} is not committed yet: a majority of the orderers does not have it on disk.`,
   );
 }
 
@@ -110,18 +93,13 @@ function blockOutput(found: VerifiedBlock): Output {
   };
 }
 
-function transactionOutput(found: Found): Output {
-  const { transaction, index, block } = found;
-  const { channel, number, hash, timestamp, timestampMs, certified } = block;
-  const { payload, id } = transaction;
-  const place = { channel, block: number, index, blockHash: hash, timestamp, timestampMs };
-  const json = { status: 200, transaction: { ...jsonOfTransaction(transaction), ...place } };
+function transactionOutput(channel: string, found: CommittedTransaction): Output {
   return {
-    bytes: payload,
-    certified,
-    name: `The payload of ${id}`,
-    json,
-    text: () => transactionView(transaction, place),
+    bytes: found.payload,
+    certified: found.certified,
+    name: `The payload of ${found.id}`,
+    json: { status: 200, transaction: { channel, ...jsonOfCommitted(found) } },
+    text: () => transactionView(found, { ...found, channel }),
   };
 }
 
@@ -149,7 +127,7 @@ export const fetchCommand = defineCommand({
     }
     const shown = await withConnection(input, session, async ({ client }) => {
       const channel = client.channel(input.channel);
-      if ('id' in wanted) return transactionOutput(await find(channel, wanted.id));
+      if ('id' in wanted) return transactionOutput(channel.name, await find(channel, wanted.id));
       if (orderer !== undefined) return blockOutput(await channel.blockOf(orderer, wanted.block));
       return await channel.block(wanted.block).then(blockOutput, async (error: unknown) => {
         const isMissing = error instanceof CairnError && error.code === 'BLOCK_NOT_FOUND';

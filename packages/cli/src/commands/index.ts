@@ -17,6 +17,7 @@ import { fetchCommand } from './fetch.ts';
 import { followCommand } from './follow.ts';
 import { gatewayCommand } from './gateway.ts';
 import { guardCommand } from './guard.ts';
+import { historyCommand } from './history.ts';
 import { initCommand } from './init.ts';
 import { logsCommand } from './logs.ts';
 import { memberCommand } from './member.ts';
@@ -38,7 +39,14 @@ import { writerCommand } from './writer.ts';
 /** The commands that `--help` lists, in display order. */
 export const topics: Readonly<Record<string, readonly Command[]>> = {
   'A cluster on this machine': [initCommand, upCommand, downCommand, logsCommand],
-  Transactions: [submitCommand, fetchCommand, followCommand, proveCommand, verifyCommand],
+  Transactions: [
+    submitCommand,
+    fetchCommand,
+    historyCommand,
+    followCommand,
+    proveCommand,
+    verifyCommand,
+  ],
   Monitoring: [statusCommand, doctorCommand, configCommand, explainCommand, benchCommand],
   'Orderers and channels': [
     ordererCommand,

@@ -2,7 +2,7 @@
  * Reads a transaction by id. The position that an orderer reports is not trusted: the transaction
  * comes from a verified block that has this id at that position.
  */
-import type { Transaction } from '@cairn/ledger';
+import { jsonOfTransaction, type Transaction } from '@cairn/ledger';
 import { cairnError } from '@cairn/transport';
 import type { ReadOptions } from '../options.ts';
 import type { ChannelReader } from './reader.ts';
@@ -22,6 +22,13 @@ export interface CommittedTransaction extends Transaction {
   readonly timestampMs: number;
   /** True if a majority of the voters has certified the block. */
   readonly certified: boolean;
+}
+
+/** Returns the JSON form that the REST API and the CLI use, in which the payload is base64. */
+export function jsonOfCommitted(committed: CommittedTransaction) {
+  const { block, index, blockHash, timestamp, timestampMs, certified } = committed;
+  const place = { block, index, blockHash, timestamp, timestampMs, certified };
+  return { ...jsonOfTransaction(committed), ...place };
 }
 
 /** Returns the transaction with this id, or null if it is not committed. */
