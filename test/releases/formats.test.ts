@@ -20,9 +20,9 @@ import {
   FORMAT_VERSION_RUNS,
   Store,
 } from '@cairn/store';
+import { MemoryDisk } from '@cairn/testing/memory';
 import { whole } from '@cairn/transport';
 import { expect, test } from 'vitest';
-import { MemoryDisk } from '../memory/disk.ts';
 import { bytesOf, frameOfEachKind } from '../support/frame-samples.ts';
 
 type Samples = Readonly<Record<string, string>>;

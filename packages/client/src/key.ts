@@ -71,9 +71,9 @@ export class ChannelKey {
    * await account.append('{"eventId":"payment-17","amount":-5}', { after: 11 });
    */
   async append(payload: Uint8Array | string, options: AppendOptions): Promise<KeyReceipt> {
+    if (Object(options).id !== undefined) throw malformed(ID_GIVEN);
     checkOptions('append', options ?? {}, appendChecks);
     if (options?.after === undefined) throw malformed(AFTER_MISSING);
-    if (Reflect.get(options, 'id') !== undefined) throw malformed(ID_GIVEN);
     checkEvent(payload);
     const { clock, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
     const { after, timeoutMs = defaultMs, signal, author, authorship, certified, trace } = options;
