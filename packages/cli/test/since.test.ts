@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { firstBlockSince, timeSchema } from '../src/since.ts';
 
 describe('a moment', () => {
@@ -16,7 +16,16 @@ describe('a moment', () => {
     expect(timeSchema.parse('2026-12-24T18:00:00Z')).toBe(Date.UTC(2026, 11, 24, 18));
   });
 
-  test.each(['', '1', '1w', 'yesterday', '24.12.2026', '2026-13-40'])(
+  test.each(['Asia/Tokyo', 'America/Los_Angeles'])('without a zone is local time in %s', (zone) => {
+    vi.stubEnv('TZ', zone);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    for (const text of ['2026-12-24', '2026-12-24T00:00', '2026-12-24 00:00:00']) {
+      expect(timeSchema.parse(text)).toBe(new Date(2026, 11, 24).getTime());
+    }
+    expect(timeSchema.parse('2026-12-24')).not.toBe(Date.UTC(2026, 11, 24));
+  });
+
+  test.each(['', '1', '1w', 'yesterday', '24.12.2026', '2026-13-40', '2026-02-30'])(
     'is refused as %j',
     (text) => {
       expect(timeSchema.safeParse(text).success).toBe(false);
