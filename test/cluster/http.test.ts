@@ -139,6 +139,17 @@ describe('Submitting many over HTTP', () => {
     expect(again.json.outcomes[0]).toEqual({ ...first, duplicate: true });
   });
 
+  test('accepts base64 with line breaks, and null for the unused field', async () => {
+    const plain = ['wrapped', 'null'].map((id) => ({ id, text: 'pay 5 to alice' }));
+    await postMany({ transactions: plain });
+    const transactions = [
+      { id: 'wrapped', text: null, payload: 'cGF5IDUg\r\ndG8gYWxpY2U=\n' },
+      { id: 'null', text: 'pay 5 to alice', payload: null },
+    ];
+    const { json } = await postMany({ transactions });
+    expect(json.outcomes).toMatchObject([{ duplicate: true }, { duplicate: true }]);
+  });
+
   test('of which no orderer knows the channel may have been ordered earlier', async () => {
     const transactions = [{ id: 'many-1', text: 'x' }];
     const { json } = await postMany({ transactions }, '/v1/channels/nowhere/batches');
@@ -148,11 +159,18 @@ describe('Submitting many over HTTP', () => {
   });
 
   test.each([
-    ['no JSON', 'order-17,pay', /not valid UTF-8 JSON/],
+    ['no JSON', 'order-17,pay', /not valid JSON: /],
     ['no transactions', { transactions: [] }, /transactions:/],
     ['one without an id', { transactions: [{ text: 'x' }] }, /0\.id: is missing/],
     ['one without a payload', { transactions: [{ id: 'a' }] }, /needs "text"/],
-    ['two payloads', { transactions: [{ id: 'a', text: 'x', payload: 'eA==' }] }, /needs "text"/],
+    ['two payloads', { transactions: [{ id: 'a', text: 'x', payload: 'eA==' }] }, /0: has both/],
+    ['a number as id', { transactions: [{ id: 19, text: 'x' }] }, /0\.id: .* string, .* is number/],
+    ['an object as text', { transactions: [{ id: 'a', text: {} }] }, /0\.text: .* is object/],
+    ['base64url', { transactions: [{ id: 'a', payload: '-_8=' }] }, /0\.payload: .*base64url/],
+    ['unpadded base64', { transactions: [{ id: 'a', payload: 'eA' }] }, /0\.payload: .*padding/],
+    ['a lone surrogate', { transactions: [{ id: 'a', text: '\ud800' }] }, /0\.text: .*surrogate/],
+    ['a doubly encoded list', { transactions: 'x'.repeat(3_000) }, /array, but its type is string/],
+    ['a bare list', [{ id: 'a', text: 'x' }], /The body: must be a JSON object/],
     [
       'text as payload',
       { transactions: [{ id: 'a', payload: 'pay 5!' }] },

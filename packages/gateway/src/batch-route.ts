@@ -29,19 +29,61 @@ const MEMORY_FACTOR = 3;
 /** Error messages quote the names of unknown fields, which can be long. */
 const FAULT_LENGTH_MAX = 200;
 
+/** Describes a value of the wrong type. zod's own message calls a missing value "undefined". */
+const expected = (kind: string, ifMissing = 'is missing') => ({
+  error: ({ code, input }: z.core.$ZodRawIssue) => {
+    if (code !== 'invalid_type') return undefined;
+    const found = Array.isArray(input) ? 'array' : input === null ? 'null' : typeof input;
+    return input === undefined ? ifMissing : `must be a JSON ${kind}, but its type is ${found}`;
+  },
+});
+
+const base64Schema = z
+  .string(expected('string'))
+  // Many encoders wrap lines. Spaces are not removed, because plain text could then pass as base64.
+  .overwrite((text) => text.replace(/[\r\n]/g, ''))
+  .regex(
+    /^[\w+/=-]*$/,
+    'has a space or another character that is not base64; use "text" for plain text',
+  )
+  .regex(
+    /^[^_-]*$/,
+    'has "-" or "_": use standard base64 instead of base64url, or "text" for plain text',
+  )
+  .pipe(z.base64('has the wrong length or "=" padding for base64; use "text" for plain text'));
+
+// Serializers such as Jackson and System.Text.Json write null for the unused field.
 const transactionSchema = z
-  .strictObject({
-    id: z.string({
-      error: 'is missing: each transaction needs an id so that the request can be retried',
-    }),
-    text: z.string().optional(),
-    payload: z.base64('must be base64; use "text" for plain text').optional(),
-  })
-  .refine(({ text, payload }) => (text === undefined) !== (payload === undefined), {
+  .strictObject(
+    {
+      id: z.string(
+        expected(
+          'string',
+          'is missing: each transaction needs an id so that the request can be retried',
+        ),
+      ),
+      text: z
+        .string(expected('string'))
+        .refine(
+          (text) => !/\p{Surrogate}/u.test(text),
+          'has a lone surrogate, which cannot be encoded as UTF-8',
+        )
+        .nullish(),
+      payload: base64Schema.nullish(),
+    },
+    expected('object'),
+  )
+  .refine(({ text, payload }) => text != null || payload != null, {
     error: 'needs "text", or "payload" in base64',
+  })
+  .refine(({ text, payload }) => text == null || payload == null, {
+    error: 'has both "text" and "payload": omit one, or set it to null',
   });
 
-const bodySchema = z.strictObject({ transactions: z.array(transactionSchema).min(1) });
+const bodySchema = z.strictObject(
+  { transactions: z.array(transactionSchema, expected('array')).min(1, 'is empty') },
+  expected('object'),
+);
 
 function malformed(message: string): CairnError {
   return cairnError('MALFORMED_REQUEST', {
@@ -54,11 +96,13 @@ function parseSubmissions(body: Uint8Array): Submission[] {
   try {
     // TextDecoder also strips a byte order mark.
     value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body));
-  } catch {
-    throw malformed('The body is not valid UTF-8 JSON.');
+  } catch (error) {
+    const fault = error instanceof SyntaxError ? `JSON: ${error.message}` : 'UTF-8';
+    throw malformed(`The body is not valid ${fault}.`);
   }
   // Check the count first, because validating a million entries would take too long.
-  const { length = 0 } = Object(Object(value).transactions) as { readonly length?: number };
+  const { transactions } = Object(value) as { readonly transactions?: unknown };
+  const length = Array.isArray(transactions) ? transactions.length : 0;
   if (length > COUNT_MAX) {
     const message = `The request has ${length} transactions; at most ${COUNT_MAX} are allowed.`;
     throw cairnError('BATCH_TOO_LARGE', { message });
