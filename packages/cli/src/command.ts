@@ -144,6 +144,7 @@ function optionOf(key: string, schema: z.ZodType): Option {
 }
 
 function describeFault(issue: z.core.$ZodIssue): string {
+  if (issue.code === 'too_small' && issue.origin === 'string') return 'must not be empty';
   if (issue.code === 'too_small') return `must be at least ${issue.minimum}`;
   if (issue.code === 'too_big') return `must be at most ${issue.maximum}`;
   if (issue.code !== 'invalid_type') return issue.message.replace(/^[A-Z]/, (c) => c.toLowerCase());

@@ -192,6 +192,7 @@ describe('the command line', () => {
     [['frobnicate'], /Unknown command frobnicate\. Run "cairn --help" to list/],
     [['up', '--frobnicate'], /Unknown argument: frobnicate\. See "cairn up --help"/],
     [['up', '--orderers', 'many'], /--orderers must be a whole number/],
+    [['orderer', 'downgrade', ''], /<data> must not be empty/],
     [['up', '--orderers', '0'], /--orderers must be at least 1/],
     [['up', '--nats-port', '70000'], /--nats-port must be at most/],
     [['stop'], /<orderer> is missing\. See "cairn orderer stop --help"/],

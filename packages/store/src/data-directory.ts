@@ -1,7 +1,7 @@
 /** Creates the data directory durably. */
 
-import { closeSync, fstatSync, fsyncSync, mkdirSync, openSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { closeSync, existsSync, fstatSync, fsyncSync, mkdirSync, openSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
 import { StoreError } from './errors.ts';
 import { DATA_FILE } from './lmdb-file.ts';
 
@@ -11,13 +11,20 @@ import { DATA_FILE } from './lmdb-file.ts';
  */
 export function prepareDirectory(directory: string, readOnly: boolean): string | undefined {
   try {
+    rejectLockDirectory(resolve(directory));
     if (!readOnly) return mkdirSync(directory, { recursive: true, mode: 0o700 });
     requireContent(directory);
     return undefined;
   } catch (error) {
-    const message = `The data directory ${directory} cannot be used: ${reasonOf(error)}.`;
+    const message = `The data directory ${directory} cannot be used: ${reasonOf(error, directory)}.`;
     throw new StoreError('DATA_FILE_UNUSABLE', message, { path: directory }, error);
   }
+}
+
+/** The lock is an LMDB environment too, so its directory looks like a data directory. */
+function rejectLockDirectory(path: string): void {
+  if (basename(path) !== 'lock' || !existsSync(join(dirname(path), DATA_FILE))) return;
+  throw new Error(`it holds only the lock of the data directory ${dirname(path)}`);
 }
 
 /** LMDB crashes with SIGSEGV if it opens an empty file in read-only mode. */
@@ -30,8 +37,9 @@ function requireContent(directory: string): void {
   }
 }
 
-function reasonOf(error: unknown): string {
+function reasonOf(error: unknown, directory: string): string {
   const { code, message } = error as NodeJS.ErrnoException;
+  if (code === 'ENOENT' && !existsSync(directory)) return 'it does not exist';
   if (code === 'ENOENT') return `there is no ${DATA_FILE} in it`;
   if (code === 'ENOTDIR') return 'it is not a directory';
   return message;

@@ -42,7 +42,7 @@ const SUFFIX = '.socket';
 const NAME = /^(\d+)-[0-9a-f]+-(.*)\.socket$/;
 const HOST_LENGTH_MAX = 30;
 const RETRY_MS = 10;
-/** The errors of file systems that do not support sockets. Locking is skipped on them. */
+/** The errors with which a file system that does not support sockets rejects `listen`. */
 const NO_SOCKETS: readonly (string | undefined)[] = [
   'EPERM',
   'EINVAL',
@@ -54,7 +54,8 @@ const NO_SOCKETS: readonly (string | undefined)[] = [
 
 /**
  * Locks the directory, creating it if necessary. Resolves to the holder instead if another process
- * still has the lock after `timeoutMs`.
+ * still has the lock after `timeoutMs`. If the file system cannot hold the lock, emits the process
+ * warning `LOCK_UNAVAILABLE` and continues without the lock.
  */
 export async function lockFolder(folder: string, timeoutMs: number): Promise<FolderLock | Holder> {
   createFolder(folder);
@@ -91,9 +92,12 @@ async function tryToLock(folder: string): Promise<FolderLock | Holder> {
     return holder;
   } catch (error) {
     await release();
-    if (NO_SOCKETS.includes((error as NodeJS.ErrnoException).code))
-      return { release: async () => {} };
-    throw error;
+    const { code } = error as NodeJS.ErrnoException;
+    if (server !== null || !NO_SOCKETS.includes(code)) throw error;
+    // Failing would stop deployments that earlier releases ran on such a file system.
+    const message = `Cannot lock ${dirname(folder)}, because its file system does not allow Unix sockets (${code}). Two processes that use the directory at the same time can corrupt it. Move it to a local file system such as ext4 or XFS.`;
+    process.emitWarning(message, { code: 'LOCK_UNAVAILABLE' });
+    return { release: async () => {} };
   }
 }
 

@@ -1,9 +1,12 @@
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
+import { Server } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, describe, expect, test } from 'vitest';
+import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { lockDirectory } from '../src/directory-lock.ts';
+import { downgradeData } from '../src/downgrade.ts';
 import { type FolderLock, lockFolder } from '../src/folder-lock.ts';
+import { openLmdbDisk } from '../src/lmdb-disk.ts';
 import { bundleChild, startChild, temporaryDirectory } from './support/children.ts';
 
 const directory = temporaryDirectory(afterAll);
@@ -48,6 +51,19 @@ describe('the lock of a folder', () => {
     await lock.release();
   });
 
+  test('is reported as unavailable on a file system without sockets', async () => {
+    // Mounting such a file system requires root, so its error is injected.
+    vi.spyOn(Server.prototype, 'listen').mockImplementation(() => {
+      throw Object.assign(new Error('listen EPERM'), { code: 'EPERM' });
+    });
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    onTestFinished(() => void vi.restoreAllMocks());
+    await (await taken(join(directory, 'share', 'lock'))).release();
+    expect(warn).toHaveBeenCalledWith(expect.stringMatching(/^Cannot lock .*share, .*EPERM/), {
+      code: 'LOCK_UNAVAILABLE',
+    });
+  });
+
   test('lets one process in at a time', async () => {
     const folder = join(directory, 'many');
     mkdirSync(folder);
@@ -67,6 +83,16 @@ describe('the lock of a folder', () => {
     expect(await lockFolder(join(data, 'lock'), 0)).toMatchObject({ pid: process.pid });
     await lock.release();
     await (await taken(join(data, 'lock'))).release();
+    expect(readdirSync(join(data, 'lock')).sort()).toEqual(['data.mdb', 'lock.mdb']);
+  });
+
+  test('is not mistaken for a data directory, although it contains a data.mdb', async () => {
+    const data = join(directory, 'mistaken');
+    await (await openLmdbDisk({ directory: data, fatal: () => {} })).close();
+    await expect(downgradeData(join(data, 'lock'), () => {})).rejects.toThrow(
+      `holds only the lock of the data directory ${data}.`,
+    );
+    await expect(downgradeData(join(data, 'none'), () => {})).rejects.toThrow('does not exist');
     expect(readdirSync(join(data, 'lock')).sort()).toEqual(['data.mdb', 'lock.mdb']);
   });
 });
