@@ -12,8 +12,8 @@ export interface OrdererArchives {
   readonly prunes: boolean;
   /** True if the orderer has an archive configured. */
   readonly canRead: boolean;
-  /** The ids that the archives report. Several URLs can point to the same archive. */
-  readonly places: ReadonlySet<string>;
+  /** The id that each readable URL reports. Aliases and mirrors of an archive report the same id. */
+  readonly archiveIds: ReadonlyMap<string, string>;
   readonly findings: readonly Finding[];
 }
 
@@ -48,10 +48,12 @@ export async function probeArchives({
     const text = `The archive ${address} cannot be read: ${why.text}. ${name} cannot serve old blocks from it and will not prune any.`;
     return finding('archive', name, 'warning', text, remedies[why.cause] ?? START);
   });
-  const places = new Set(named.filter((place) => typeof place === 'string'));
+  const archiveIds = new Map(
+    named.flatMap((id, at) => (typeof id === 'string' ? [[archive[at]!, id] as const] : [])),
+  );
   const canRead = archive.length > 0;
   const findings = [...faults, ...(await expiries).flat()];
-  return { orderer: name, prunes: keep !== undefined, canRead, places, findings };
+  return { orderer: name, prunes: keep !== undefined, canRead, archiveIds, findings };
 }
 
 /** Warns if the archive's certificate expires soon, which would make its old blocks unreadable. */
@@ -117,16 +119,25 @@ export function checkOldBlocks(
       : 'Add the same "archive" setting that the other orderers use, and restart it.';
     return finding('archive', `${orderer}, ${channel}`, 'warning', text, remedy);
   });
-  const places = new Set(archives.flatMap((each) => [...each.places]));
-  if (places.size > 0 && archivedHeight === 0 && height > BLOCKS_WITHOUT_ARCHIVE_MAX) {
+  const ids = new Map(archives.flatMap((each) => [...each.archiveIds]));
+  if (ids.size > 0 && archivedHeight === 0 && height > BLOCKS_WITHOUT_ARCHIVE_MAX) {
     const text = `An archive has no blocks of ${channel}, so they cannot be pruned.`;
     const remedy = `Archive this channel too: "cairn archive -c ${channel} --to DIRECTORY"`;
     return [...incomplete, finding('archive', channel, 'warning', text, remedy)];
   }
   const oldest = Math.min(...members.map(({ kept = 0 }) => kept));
-  if (members.length === 0 || oldest === 0 || places.size !== 1) return incomplete;
-  const text = `The blocks before ${oldest} exist in only one archive, and no member has them on disk.`;
-  const remedy =
-    'Create a second archive in another location and add its URL, or have one member keep all blocks.';
+  if (members.length === 0 || oldest === 0 || new Set(ids.values()).size !== 1) return incomplete;
+  const second =
+    'create a second archive in another location and add its URL, or have one member keep all blocks.';
+  const [text, remedy] =
+    ids.size === 1
+      ? [
+          `The blocks before ${oldest} exist in only one archive that is configured and readable, and no member has them on disk.`,
+          `For redundancy, ${second}`,
+        ]
+      : [
+          `No member has the blocks before ${oldest} on disk, and ${[...ids.keys()].join(' and ')} may be one archive, because they have the same id in their "place" file.`,
+          `If one is a mirror, exclude "place" from mirroring and run "uuidgen > place" in the mirror. Otherwise, ${second}`,
+        ];
   return [...incomplete, finding('archive', channel, 'warning', text, remedy)];
 }

@@ -193,7 +193,8 @@ describe('old blocks', () => {
     ...{ term: 2, height: 900, lag: 0, ...(kept !== undefined && { kept }) },
   });
   const look = (orderer: string, prunes: boolean, ...places: readonly string[]) => ({
-    ...{ orderer, prunes, canRead: true, places: new Set(places), findings: [] },
+    ...{ orderer, prunes, canRead: true, findings: [] },
+    archiveIds: new Map(places.map((id, at) => [`http://archive${at}`, id])),
   });
   const judged = (members: ReturnType<typeof member>[], looks: ReturnType<typeof look>[]) =>
     checkOldBlocks({ channel: 'mychannel', members, height: 2_000 }, looks).map(
@@ -206,6 +207,16 @@ describe('old blocks', () => {
     expect(judged(members, alone)).toEqual([expect.stringContaining('before 256')]);
     expect(judged(members, [look('orderer1', true, 'here', 'there')])).toEqual([]);
     expect(judged([...members, member('orderer3')], alone)).toEqual([]);
+  });
+
+  test('in a mirror that has the id of its source are not said to exist only once', () => {
+    const channel = { channel: 'mychannel', members: [member('orderer1', 512)], height: 2_000 };
+    expect(checkOldBlocks(channel, [look('orderer1', true, 'here', 'here')])).toMatchObject([
+      {
+        message: expect.stringContaining('http://archive0 and http://archive1 may be one archive'),
+        remedy: expect.stringContaining('exclude "place" from mirroring'),
+      },
+    ]);
   });
 
   test('that no archive has are a warning, once there are many', () => {
