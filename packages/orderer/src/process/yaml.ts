@@ -77,7 +77,14 @@ export function parseYaml(
       );
     },
   });
-  return document.toJS();
+  try {
+    return document.toJS();
+  } catch (error) {
+    // The parser resolves aliases only now, and reads a value such as *.example.com as one.
+    throw createError(
+      `${path} is not YAML: ${(error as Error).message}. Quote a value that begins with *.`,
+    );
+  }
 }
 
 /** Returns why YAML might misread an unquoted value, or null if the value is unambiguous. */

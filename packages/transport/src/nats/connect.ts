@@ -1,4 +1,5 @@
 /** Credentials, retries and errors for the initial NATS connection. Does not import the library. */
+import { unescape as percentDecode } from 'node:querystring';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CERTIFICATE_CODES, troubleOf } from '@cairn/platform';
 import { errorRow } from '../protocol/error-table.ts';
@@ -152,8 +153,9 @@ export function credentialsOf(options: NatsConnectOptions): NatsCredentials {
 }
 
 function credentialsIn(userInfo: string): NatsCredentials {
-  const [user = '', password] = userInfo.split(':').map(decodeURIComponent);
-  return password === undefined
+  // Unlike decodeURIComponent, this keeps a literal "%". A password may also contain ":".
+  const [user = '', ...rest] = userInfo.split(':').map((part) => percentDecode(part));
+  return rest.length === 0
     ? { kind: 'token', token: user }
-    : { kind: 'password', user, password };
+    : { kind: 'password', user, password: rest.join(':') };
 }
