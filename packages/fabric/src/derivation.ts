@@ -151,7 +151,9 @@ export function derive(state: Derivation, id: string, bytes: Buffer, known?: Rea
       return skip('The transaction is for another channel.');
     if (type === headerTypes.config) return configure(state, read, bytes);
     if (type !== headerTypes.endorserTransaction)
-      return skip(`The transaction type ${type} is not supported.`);
+      return skip(
+        `The transaction type ${type} is not supported. Send an endorsed transaction or a config update.`,
+      );
     read.requireEndorsed();
     if (state.configuration.isInMaintenance) return skip('The channel is in maintenance mode.');
     if (read.transactionId !== id || !read.hasOwnId)
@@ -177,10 +179,22 @@ function append(state: Derivation, size: number, bytes: Buffer): Step {
 
 function configure(state: Derivation, read: ReadEnvelope, bytes: Buffer): Step {
   const configuration = nextConfiguration(state.configuration, read);
+  requireRule(state, configuration);
   const before = cut(state);
   state.lastConfig = state.next;
   state.configuration = configuration;
   return { before, after: [emit(state, [bytes])], refusal: null };
+}
+
+/**
+ * Throws if an older adapter that still follows the channel would skip `next`. No such adapter can
+ * follow a channel that already has V3_0, because it cannot parse that configuration.
+ */
+export function requireRule({ configuration }: Derivation, next: ChannelConfiguration): void {
+  if (!next.isV3 || configuration.isV3) return;
+  throw new UnsupportedInput(
+    'V3_0 is supported only in channels that had it when they started on Cairn. Keep V2_0.',
+  );
 }
 
 /**

@@ -19,12 +19,13 @@ import {
   serveAdapter,
 } from '../src/index.ts';
 import { deliverResponse, envelope, headerTypes, seekInfo } from '../src/messages.ts';
-import { certify } from './support/certificates.ts';
+import { certify, ed25519Key } from './support/certificates.ts';
 import {
   channelGroup,
   enroll,
   genesisBlock,
   type Member,
+  makeEd25519Organization,
   makeOrganization,
   makeTransaction,
   makeUpdate,
@@ -32,6 +33,7 @@ import {
   setsBetween,
   signedEnvelope,
   value,
+  withV3,
 } from './support/network.ts';
 import { OrderedLog } from './support/ordered-log.ts';
 import { edit, withValue } from './support/random-updates.ts';
@@ -535,6 +537,86 @@ describe('an adapter', () => {
     );
     const expiry = 'front_certificate_expire_timestamp_seconds';
     expect(metrics).toContain(`${expiry}{certificate="tls"} 5\n${expiry}{certificate="signing"} 7`);
+  });
+});
+
+const healthOf = async ({ operationsPort }: RunningAdapter): Promise<object> => {
+  const answer = await fetch(`http://127.0.0.1:${operationsPort}/healthz`);
+  return { code: answer.status, ...(await answer.json()) };
+};
+const unhealthy = (text: string): object => ({
+  code: 503,
+  failed_checks: [{ component: 'trial', reason: expect.stringContaining(text) }],
+});
+
+describe('in a channel with a writers policy, an adapter', () => {
+  const allow = (...keys: string[]) =>
+    log.configure({ config: { policies: { writers: { keys } } } });
+
+  test('without an author is unhealthy before its first transaction, and after a restart', async () => {
+    const writer = await startJoined('writer', { authorKey: 'UWRITER' });
+    allow('UWRITER');
+    await broadcast(writer, makeTransaction(client, 'trial'));
+    const adapter = await startJoined();
+    expect(await healthOf(adapter)).toMatchObject(unhealthy('with --author'));
+    expect(await healthOf(writer)).toMatchObject({ code: 200 });
+    expect(await deliver(adapter, seek(peer, 0n, 1n))).toMatchObject({ status: 200 });
+    await running.pop()!.close();
+    const again = await start();
+    await expect.poll(() => healthOf(again)).toMatchObject(unhealthy('with --author'));
+  });
+
+  test('is unhealthy until its author becomes a writer', async () => {
+    const adapter = await startJoined('one', { authorKey: 'UMINE' });
+    allow('UOTHER');
+    await expect
+      .poll(() => healthOf(adapter))
+      .toMatchObject(unhealthy('writer add UMINE -c trial'));
+    expect(await broadcast(adapter, makeTransaction(client, 'trial'))).toEqual([503]);
+    allow('UMINE', 'UOTHER');
+    await expect.poll(() => healthOf(adapter)).toMatchObject({ code: 200 });
+    expect(await broadcast(adapter, makeTransaction(client, 'trial'))).toEqual([200]);
+  });
+});
+
+describe('the capability V3_0', () => {
+  const admins = [orderers.members.admin, organization.members.admin];
+  const modern = makeEd25519Organization('ModernMSP');
+  const signer = createSigner(
+    'ModernMSP',
+    modern.members.orderer.pem,
+    pemOf(modern.members.orderer),
+  );
+  const modernRoot = channelGroup({ orderers: [modern], applications: [modern, organization] });
+
+  test('works with Ed25519 keys throughout in a channel that starts with it', async () => {
+    const adapter = await start('one', { signer });
+    const first = withV3(modernRoot);
+    await adapter.adapter.join(genesisBlock('trial', first));
+    await expect.poll(() => healthOf(adapter)).toMatchObject({ code: 200 });
+    const sets = setsBetween(first, limited(1)(first));
+    const change = makeUpdate({ channelId: 'trial', ...sets }, [modern.members.admin]);
+    expect(await broadcast(adapter, change)).toEqual([200]);
+    expect(await broadcast(adapter, makeTransaction(modern.members.client, 'trial'))).toEqual([
+      200,
+    ]);
+    expect((await deliver(adapter, seek(modern.members.peer, 0n, 2n))).blocks).toHaveLength(3);
+  });
+
+  test('is named in the error for an Ed25519 key in a channel without it', async () => {
+    const key = ed25519Key();
+    const { pem } = certify({ name: 'orderer', issuer: orderers.root, units: ['orderer'], key });
+    const { adapter } = await start('one', {
+      signer: createSigner('OrdererMSP', pem, pemOf({ key })),
+    });
+    await expect(adapter.join(genesis)).rejects.toThrow('if the channel has the capability V3_0');
+  });
+
+  test('cannot be enabled while an adapter of release 0.5 could follow the channel', async () => {
+    const adapter = await startJoined();
+    const before = log.ids;
+    expect(await broadcast(adapter, update(admins, withV3(root)))).toEqual([400]);
+    expect(log.ids).toEqual(before);
   });
 });
 

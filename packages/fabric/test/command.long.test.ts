@@ -1,4 +1,5 @@
 /** `cairn fabric` as users run it, in adapter of a real cluster. */
+import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -127,6 +128,14 @@ test('an adapter without an author says so', async () => {
   const info = expect.stringContaining('Start this adapter with --author');
   await expect.poll(() => submit(bytes, itsPort)).toMatchObject({ status: 503, info });
   serving.signal('SIGKILL');
+});
+
+test('an unsupported orderer key is a usage error that lists the supported keys', async () => {
+  const { privateKey: key } = generateKeyPairSync('ec', { namedCurve: 'secp521r1' });
+  write(inside('p521'), 'signcerts/cert.pem', 'keystore/key.pem', certify({ name: 'p521', key }));
+  const own = words().map((word) => (word === inside('msp') ? inside('p521') : word));
+  const stderr = expect.stringContaining('P-256, P-384 or Ed25519');
+  expect(await cairn(own)).toMatchObject({ exitCode: 2, stderr });
 });
 
 test('a second adapter cannot write the same blocks', async () => {

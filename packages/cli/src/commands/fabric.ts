@@ -7,7 +7,13 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { authorFile, clusterDirectoryAt, knownChannels, withProcessLock } from '@cairn/cluster';
+import {
+  authorFile,
+  clusterDirectoryAt,
+  knownChannels,
+  publicKeyOf,
+  withProcessLock,
+} from '@cairn/cluster';
 import type { BlockSigner, Cairn } from '@cairn/fabric';
 import { logLevels, nameSchema } from '@cairn/orderer/settings';
 import { keepFreedMemory, troubleOf } from '@cairn/platform';
@@ -84,6 +90,8 @@ interface Identity {
   /** The certificate of the key that signs blocks. */
   readonly signingCert: Buffer;
   readonly servername?: string;
+  /** The public key of --author. */
+  readonly authorKey: string | undefined;
 }
 
 const filesIn = (directory: string): readonly Buffer[] =>
@@ -109,7 +117,7 @@ function keyOf(cert: Buffer, keys: readonly Buffer[], directory: string): Buffer
   );
 }
 
-async function run(input: Input, session: Session): Promise<Result> {
+async function runAdapter(input: Input, session: Session): Promise<Result> {
   const { mspDir, tlsDir } = input;
   const author = input.author && authorFile(clusterDirectoryAt(input.dir), input.author);
   if (mspDir === undefined || tlsDir === undefined) {
@@ -117,8 +125,7 @@ async function run(input: Input, session: Session): Promise<Result> {
       '--msp-dir and --tls-dir are required: they hold the certificates that identify this orderer to peers.',
     );
   }
-  // Imported lazily, because no other command needs it.
-  const { createSigner, Rejected } = await import('@cairn/fabric');
+  const { createSigner } = await import('@cairn/fabric');
   const cert = readFileOrFail(join(tlsDir, 'server.crt'));
   const key = keyOf(cert, [readFileOrFail(join(tlsDir, 'server.key'))], tlsDir);
   const [signingCert, ...others] = filesIn(join(mspDir, 'signcerts'));
@@ -128,7 +135,8 @@ async function run(input: Input, session: Session): Promise<Result> {
   const signingKey = keyOf(signingCert, filesIn(join(mspDir, 'keystore')), mspDir);
   const signer = createSigner(input.mspId, signingCert, signingKey);
   const { fromName: servername } = input;
-  const identity = { cert, key, signingCert, signer, ...(servername && { servername }) };
+  const authorKey = author ? publicKeyOf(author) : undefined;
+  const identity = { cert, key, signingCert, signer, authorKey, ...(servername && { servername }) };
   return withConnection(input, session, async ({ client, cluster }) => {
     const cairn: Cairn = {
       async info(name) {
@@ -147,8 +155,6 @@ async function run(input: Input, session: Session): Promise<Result> {
     const lock = await lockBlocks(input);
     try {
       return await work(input, session, identity, cairn);
-    } catch (error) {
-      throw error instanceof Rejected ? usageError(error.message) : error;
     } finally {
       await lock.release();
     }
@@ -188,7 +194,7 @@ async function lockBlocks(input: Input): Promise<FolderLock> {
 async function copy(
   input: Input,
   _: Session,
-  { signer, ...tls }: Identity,
+  { signer, authorKey: _key, ...tls }: Identity,
   cairn: Cairn,
 ): Promise<Result> {
   const { channel, from: source, fromCa } = input;
@@ -211,7 +217,7 @@ async function copy(
 async function serve(
   input: Input,
   session: Session,
-  { signer, cert, key, signingCert }: Identity,
+  { signer, authorKey, cert, key, signingCert }: Identity,
   cairn: Cairn,
 ): Promise<Result> {
   const { host, clientCa, adminCa } = input;
@@ -231,6 +237,7 @@ async function serve(
   const running = await serveAdapter({
     directory: blocksIn(input),
     signer,
+    authorKey,
     cairn,
     join: (input.join ?? []).map((path) => ({ path, bytes: readFileOrFail(path) })),
     logOf: (channel) => processLog.channelLog(channel),
@@ -278,5 +285,11 @@ export const fabricCommand = defineCommand({
   ],
   handlesInterrupt: true,
   schema,
-  run,
+  async run(input, session) {
+    // Imported lazily, because no other command needs it.
+    const { Rejected } = await import('@cairn/fabric');
+    return runAdapter(input, session).catch((error: unknown) => {
+      throw error instanceof Rejected ? usageError(error.message) : error;
+    });
+  },
 });

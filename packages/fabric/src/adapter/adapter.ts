@@ -19,7 +19,8 @@ import { serializedIdentity } from '../configuration/values.ts';
 import { configurationIn, readStartRecord } from '../derivation.ts';
 import { InvalidConfiguration, Rejected, require } from '../errors.ts';
 import { block } from '../messages.ts';
-import { orderOf, sign } from '../x509/ecdsa.ts';
+import { orderOf } from '../x509/ecdsa.ts';
+import { isEd25519, sign } from '../x509/signatures.ts';
 import { BlockStore } from './block-store.ts';
 import { type CopyOptions, copyBlocks } from './copy.ts';
 import { FollowedChannel } from './followed-channel.ts';
@@ -32,6 +33,8 @@ export interface AdapterOptions {
   readonly directory: string;
   readonly cairn: Cairn;
   readonly signer: BlockSigner;
+  /** The public key with which `cairn` signs transactions, if it does. */
+  readonly authorKey?: string | undefined;
   /** Returns the logger for a channel, or for the process if `channel` is null. */
   logOf(channel: string | null): Log;
 }
@@ -39,8 +42,8 @@ export interface AdapterOptions {
 /** Creates a signer for a member of an orderer organization from a PEM certificate and key. */
 export function createSigner(mspId: string, certificate: Buffer, key: Buffer): BlockSigner {
   const privateKey = createPrivateKey(key);
-  const hasCurve = orderOf(privateKey) !== undefined;
-  require(hasCurve, 'The orderer key must use the P-256 or P-384 curve.');
+  const hasCurve = isEd25519(privateKey) || orderOf(privateKey) !== undefined;
+  require(hasCurve, 'The orderer key must be a P-256, P-384 or Ed25519 key.');
   return {
     creator: serializedIdentity.write({ mspId, certificate }),
     nonce: () => randomBytes(24),
@@ -164,10 +167,10 @@ export class Adapter {
   }
 
   #follow(name: string, channelId: string, store: BlockStore): void {
-    const { cairn, signer, logOf } = this.#options;
+    const { cairn, signer, authorKey, logOf } = this.#options;
     const orders = cairn.channel(name, { channelId });
     const ledger = channelId.slice(0, 16);
-    const options = { channelId: name, ledger, store, orders, signer, log: logOf(name) };
-    this.channels.set(name, new FollowedChannel(options));
+    const options = { channelId: name, ledger, store, orders, signer, authorKey };
+    this.channels.set(name, new FollowedChannel({ ...options, log: logOf(name) }));
   }
 }

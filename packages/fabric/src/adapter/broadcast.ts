@@ -135,11 +135,6 @@ const typeNames = new Map<bigint, string>([
 function answerFor(error: unknown, log: Log): Answer {
   if (error instanceof Rejection) return { status: error.status, info: error.message };
   if (error instanceof Rejected) return { status: statuses.badRequest, info: error.message };
-  if (error instanceof CairnError && error.code === 'NOT_SIGNED') {
-    const info =
-      'NOT_SIGNED: The Cairn channel accepts only signed transactions. Start this adapter with --author.';
-    return { status: statuses.unavailable, info };
-  }
   if (error instanceof CairnError) {
     // BAD_REQUEST is reserved for faults in the transaction, which no retry on any adapter can fix.
     const isClientError = error.status === 400 || error.status === 413;
@@ -162,8 +157,9 @@ function check(
     throw new Rejection(statuses.badRequest, `This orderer has no channel "${read.channelId}".`);
   }
   const { configuration } = channel;
-  if (!channel.isServing || channel.isFrozen || configuration === null) {
-    const reason = channel.isFrozen ? 'The Cairn channel is frozen.' : channel.failure;
+  const reason =
+    channel.failure ?? (channel.isFrozen ? 'The Cairn channel is frozen.' : channel.authorProblem);
+  if (!channel.isServing || reason !== null || configuration === null) {
     throw new Rejection(statuses.unavailable, reason ?? 'The channel is temporarily unavailable.');
   }
   if (read.type === headerTypes.configUpdate) {
@@ -171,7 +167,10 @@ function check(
     return () => orderUpdate(options, channel, read, message);
   }
   if (read.type !== headerTypes.endorserTransaction) {
-    throw new Rejection(statuses.badRequest, 'Transactions of this type cannot be submitted.');
+    throw new Rejection(
+      statuses.badRequest,
+      'Only endorsed transactions and config updates can be submitted.',
+    );
   }
   if (configuration.isInMaintenance) {
     throw new Rejection(statuses.unavailable, 'The channel is in maintenance mode.');
@@ -228,11 +227,9 @@ async function orderUpdate(
   for (let attempt = 1; ; attempt++) {
     const current = channel.configuration!;
     const config = applyUpdate(current, lastUpdate);
-    requireTransition(
-      current,
-      parseUpdatedConfiguration(current, config),
-      configUpdateEnvelope.read(data).update,
-    );
+    const next = parseUpdatedConfiguration(current, config);
+    requireTransition(current, next, configUpdateEnvelope.read(data).update);
+    channel.requireRule(next);
     const wrapped = wrap(signer, channelId, configEnvelope.write({ config, lastUpdate }));
     const outcome = await channel.order(sha256(wrapped).toString('hex'), wrapped);
     if (outcome === null) return;

@@ -4,26 +4,34 @@
  *
  * It can resume from any point, because blocks that are missing on disk are derived again.
  */
-import { CairnError, type ChannelClient, jsonOf, type VerifiedBlock } from '@cairn/client';
+import {
+  CairnError,
+  type ChannelClient,
+  type Configuration,
+  jsonOf,
+  type VerifiedBlock,
+} from '@cairn/client';
 import { type BlockSigner, type DerivedBlock, hashOf, signedBlock } from '../blocks.ts';
+import type { ChannelConfiguration } from '../configuration/channel.ts';
 import {
   begin,
   configurationIn,
   type Derivation,
   derive,
   processConfigBlock,
+  requireRule,
   type Step,
   writeCut,
   writeStartRecord,
 } from '../derivation.ts';
 import { type ReadEnvelope, readEnvelope } from '../envelopes.ts';
-import { UnsupportedInput } from '../errors.ts';
+import { Rejected, UnsupportedInput } from '../errors.ts';
 import { block } from '../messages.ts';
 import { Batcher, blockEndMs } from './batching.ts';
 import type { BlockStore, CairnPlace } from './block-store.ts';
 import type { Log } from './log.ts';
 
-export type Orders = Pick<ChannelClient, 'submit' | 'follow' | 'info' | 'transaction'>;
+export type Orders = Pick<ChannelClient, 'submit' | 'follow' | 'info' | 'transaction' | 'block'>;
 
 export interface FollowedChannelOptions {
   readonly channelId: string;
@@ -32,6 +40,7 @@ export interface FollowedChannelOptions {
   readonly store: BlockStore;
   readonly orders: Orders;
   readonly signer: BlockSigner;
+  readonly authorKey: string | undefined;
   readonly log: Log;
 }
 
@@ -39,7 +48,7 @@ export interface FollowedChannelOptions {
 interface ConfigDocument {
   readonly recovered?: true;
   /** Absent at the start of the oldest chains. */
-  readonly config?: { readonly frozen: boolean };
+  readonly config?: Configuration['config'];
 }
 
 /** A cut request that arrived too early to end a block is retried after this delay. */
@@ -93,6 +102,8 @@ export class FollowedChannel {
    * accepts no transactions.
    */
   isFrozen = false;
+  /** The reason why Cairn would reject this adapter's transactions. Blocks remain readable. */
+  authorProblem: string | null = null;
   /** The reason why the adapter has permanently stopped serving the channel. */
   failure: string | null = null;
 
@@ -122,6 +133,11 @@ export class FollowedChannel {
     return (
       this.failure === null && this.#hasContact && this.#cairnHeight >= this.#cairnHeightAtStart
     );
+  }
+
+  /** Throws unless the current derivation rule permits a change to `next`. */
+  requireRule(next: ChannelConfiguration): void {
+    requireRule(this.#state!, next);
   }
 
   read(number: number): Buffer {
@@ -212,13 +228,16 @@ export class FollowedChannel {
     const first = place === null ? this.#buildStartRecord() : null;
     if (first !== null) await this.#submitStartRecord(first);
     this.#state = place === null ? null : this.#restoreState();
-    const { height, frozen } = await orders.info({ signal });
+    const { height } = await orders.info({ signal });
     this.#cairnHeightAtStart = height;
-    this.isFrozen = frozen;
     const { block: number, previousHash: hash } = place ?? {};
     const from = number === undefined || hash === undefined ? 1 : { number: number - 1, hash };
     const onConnectionChange = (connected: boolean): void => this.#onConnectionChange(connected);
+    let hasSettings = false;
     for await (const next of orders.follow({ from, until: signal, onConnectionChange })) {
+      // Use the settings at this position, and apply later config blocks in order.
+      if (!hasSettings) this.#applySettings(await orders.block(next.configNumber, { signal }));
+      hasSettings = true;
       this.#processBlock(next, next.number === number ? (place?.index ?? 0) : 0, first);
       this.#cairnHeight = next.number + 1;
       if (this.#cairnHeight === height) this.#options.log.info({}, 'Serving the channel');
@@ -234,8 +253,32 @@ export class FollowedChannel {
   async #submitStartRecord(first: Buffer): Promise<void> {
     const { orders } = this.#options;
     await orders.submit(first, { id: 'fabric' }).catch((error: unknown) => {
-      if (!(error instanceof CairnError) || error.code !== 'ID_CONFLICT') throw error;
+      if (!(error instanceof CairnError)) throw error;
+      if (/^NOT_(SIGNED|A_WRITER)$/.test(error.code)) {
+        throw new Rejected(`${this.#describeAuthor()} Then restart the adapter.`);
+      }
+      if (error.code !== 'ID_CONFLICT') throw error;
     });
+  }
+
+  #describeAuthor(): string {
+    const { authorKey, channelId } = this.#options;
+    return authorKey === undefined
+      ? 'The Cairn channel accepts only signed transactions. Start this adapter with --author.'
+      : `The --author of this adapter is not a writer of the Cairn channel. Run "cairn writer add ${authorKey} -c ${channelId}".`;
+  }
+
+  /** Adopts the settings in a Cairn config block. */
+  #applySettings({ transactions }: VerifiedBlock): ConfigDocument {
+    const { authorKey = '', log } = this.#options;
+    const document = jsonOf(transactions[0]!) as ConfigDocument;
+    const { writers } = document.config?.policies ?? {};
+    this.isFrozen = document.config?.frozen === true;
+    const problem = writers?.keys.includes(authorKey) === false ? this.#describeAuthor() : null;
+    if (problem !== null && this.authorProblem === null)
+      log.warn({ reason: problem }, 'Cannot submit');
+    this.authorProblem = problem;
+    return document;
   }
 
   /**
@@ -273,9 +316,7 @@ export class FollowedChannel {
     const { number, previousHash, kind, transactions } = cairn;
     const place = (index: number): CairnPlace => ({ block: number, index, previousHash });
     if (kind === 'config') {
-      const document = jsonOf(transactions[0]!) as ConfigDocument;
-      const isRecovered = document.recovered === true;
-      this.isFrozen = document.config?.frozen === true;
+      const isRecovered = this.#applySettings(cairn).recovered === true;
       if (this.#state !== null)
         this.#storeBlocks(processConfigBlock(this.#state, isRecovered), place(1));
       if (isRecovered) {
@@ -355,8 +396,7 @@ export class FollowedChannel {
   }
 
   #isPending(next: bigint): boolean {
-    const { aborted } = this.#stop.signal;
-    return !aborted && this.#state?.next === next && this.#state.pending.length > 0;
+    return this.failure === null && this.#state?.next === next && this.#state.pending.length > 0;
   }
 
   /** Looks up the outcome of a transaction that was derived before this adapter received it. */

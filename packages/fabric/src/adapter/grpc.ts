@@ -77,7 +77,7 @@ export async function* messagesIn(
       const received = chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
       const size = received.readUInt32BE(1);
       if (received[0] !== 0) {
-        throw new GrpcError(codes.unimplemented, 'Compression is not supported.');
+        throw new GrpcError(codes.unimplemented, 'Only uncompressed messages are supported.');
       }
       if (size > bytesMax) {
         const message = `The message is ${size} bytes, which exceeds the limit of ${bytesMax}.`;

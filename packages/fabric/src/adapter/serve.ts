@@ -39,10 +39,12 @@ export interface RunningAdapter {
 
 /** Builds the `/healthz` response in Fabric's format, plus a `failing` list of channel names. */
 function healthOf(adapter: Adapter): { readonly isHealthy: boolean; readonly text: string } {
-  const unhealthy = [...adapter.channels].filter(([, { isServing }]) => !isServing);
-  const failed = unhealthy.map(([component, { failure }]) => ({
+  const unhealthy = [...adapter.channels].filter(
+    ([, { isServing, authorProblem }]) => !isServing || authorProblem !== null,
+  );
+  const failed = unhealthy.map(([component, { failure, authorProblem }]) => ({
     component,
-    reason: failure ?? 'The adapter cannot reach Cairn or has not caught up yet.',
+    reason: failure ?? authorProblem ?? 'The adapter cannot reach Cairn or has not caught up yet.',
   }));
   const isHealthy = failed.length === 0;
   const health = {

@@ -5,11 +5,11 @@
  * the adapter does not, joining the channel fails with an error that names the feature.
  */
 
-import { require, UnsupportedInput, within } from '../errors.ts';
+import { InvalidConfiguration, require, UnsupportedInput, within } from '../errors.ts';
 import type { Codec, Decoded } from '../protobuf.ts';
-import type { Certificate } from '../x509/certificate.ts';
+import type { Certificate, Features } from '../x509/certificate.ts';
 import type { Authorities } from '../x509/chains.ts';
-import { isSigned } from '../x509/ecdsa.ts';
+import { isSigned } from '../x509/signatures.ts';
 import { type Identity, Msp } from './msp.ts';
 import { Policies } from './policies.ts';
 import {
@@ -34,7 +34,7 @@ export interface SignedData {
  * the older capabilities that they imply.
  */
 const capabilities = {
-  Channel: { needed: ['V2_0'], included: /^V(1_1|1_3|1_4_2|1_4_3|2_0)$/ },
+  Channel: { needed: ['V2_0', 'V3_0'], included: /^V(1_1|1_3|1_4_2|1_4_3|2_0|3_0)$/ },
   Orderer: { needed: ['V2_0'], included: /^V(1_1|1_4_2|2_0)$/ },
   Application: { needed: ['V2_0', 'V2_5'], included: /^V(1_1|1_2|1_3|1_4_2|2_0|2_5)$/ },
 } as const;
@@ -66,7 +66,9 @@ function requireCapabilities(
   const { needed, included } = capabilities[group];
   const other = names.find((name) => !included.test(name));
   if (other !== undefined)
-    throw new UnsupportedInput(`The capability ${other} of ${group} is not supported.`);
+    throw new UnsupportedInput(
+      `The capability ${other} of ${group} is not supported. Use ${needed.join(' or ')}.`,
+    );
   if (needed.some((name) => names.includes(name))) return;
   throw new UnsupportedInput(`${group} must enable the capability ${needed.join(' or ')}.`);
 }
@@ -102,8 +104,9 @@ export const isName = (name: string): boolean =>
 
 export const isChannelId = (text: string): boolean => /^[a-z][a-z0-9.-]{0,248}$/.test(text);
 
-export class ChannelConfiguration {
+export class ChannelConfiguration implements Features {
   readonly channelId: string;
+  readonly isV3: boolean;
   readonly config: Config & { readonly group: ConfigGroup };
   readonly policies: Policies;
   readonly batchSize: BatchSize;
@@ -131,14 +134,14 @@ export class ChannelConfiguration {
     requireNames(group);
     this.channelId = channelId;
     this.config = { sequence, group };
-    this.#readChannel(group);
+    this.isV3 = this.#readChannel(group).isV3;
     const { ConsensusType: consensus, BatchSize: batch, timeout } = this.#readOrderer(group);
     this.isInMaintenance = consensus.state !== 0;
     this.consensusMetadata = consensus.metadata;
     this.batchSize = batch;
     this.batchTimeoutMs = millisecondsOf(timeout);
     this.#readApplication(group);
-    this.policies = new Policies('Channel', group);
+    this.policies = new Policies('Channel', group, this);
   }
 
   /** The TLS certificate authorities (CAs) of all organizations. */
@@ -187,10 +190,10 @@ export class ChannelConfiguration {
     return [...signers.values()];
   }
 
-  #readChannel(group: ConfigGroup): void {
+  #readChannel(group: ConfigGroup): Features {
     const channel = read('The channel', group, values.channel);
     if (channel.HashingAlgorithm?.name === 'SHA3_256') {
-      throw new UnsupportedInput('Channels that use SHA-3 are not supported.');
+      throw new UnsupportedInput('SHA-3 is not supported. HashingAlgorithm must be SHA256.');
     }
     require(channel.HashingAlgorithm?.name === 'SHA256', 'HashingAlgorithm must be SHA256.');
     const width = channel.BlockDataHashingStructure?.width;
@@ -198,24 +201,35 @@ export class ChannelConfiguration {
       0xffff_ffff, `BlockDataHashingStructure must have the width 4294967295, not ${width}.`);
     requireCapabilities('Channel', channel.Capabilities);
     const other = [...group.groups.keys()].find((name) => !/^(Orderer|Application)$/.test(name));
-    if (other === 'Consortiums') throw new UnsupportedInput('System channels are not supported.');
+    if (other === 'Consortiums')
+      throw new UnsupportedInput('Only application channels are supported, not system channels.');
     require(other === undefined, `The channel has the unknown group ${other}.`);
+    const isV3 = channel.Capabilities?.capabilities.has('V3_0') === true;
+    if (isV3 && (channel.OrdererAddresses?.addresses.length ?? 0) > 0) {
+      throw new InvalidConfiguration(
+        'The capability V3_0 forbids global OrdererAddresses. Use the Endpoints of each orderer organization.',
+      );
+    }
+    return { isV3 };
   }
 
   #readOrderer({ groups }: ConfigGroup) {
     const group = groups.get('Orderer');
     require(group !== undefined, 'The configuration has no Orderer group.');
+    if (group.values.has('Orderers')) {
+      throw new UnsupportedInput('BFT and its Orderers value are not supported. Use etcdraft.');
+    }
     const orderer = read('Orderer', group, values.orderer);
     requireCapabilities('Orderer', orderer.Capabilities);
     const { ConsensusType, BatchSize, BatchTimeout, KafkaBrokers } = orderer;
     if (ConsensusType?.type !== 'etcdraft') {
-      throw new UnsupportedInput(`ConsensusType must stay etcdraft, not ${ConsensusType?.type}.`);
+      throw new UnsupportedInput(`ConsensusType must be etcdraft, not ${ConsensusType?.type}.`);
     }
     if (ConsensusType.state > 1) {
       throw new UnsupportedInput(`ConsensusType has the unknown state ${ConsensusType.state}.`);
     }
     if ((KafkaBrokers?.brokers.length ?? 0) > 0)
-      throw new UnsupportedInput('Kafka is not supported.');
+      throw new UnsupportedInput('Kafka is not supported. Use etcdraft without KafkaBrokers.');
     const { maxMessageCount = 0, preferredMaxBytes = 0, absoluteMaxBytes = 0 } = BatchSize ?? {};
     const isSize =
       maxMessageCount > 0 && preferredMaxBytes > 0 && preferredMaxBytes <= absoluteMaxBytes;
@@ -227,6 +241,9 @@ export class ChannelConfiguration {
     ), `BatchTimeout must be a positive duration, not "${timeout}".`);
     for (const [name, below] of group.groups) {
       this.#addOrganization(`Orderer/${name}`, below, values.ordererOrganization);
+      const { Endpoints } = read(name, below, values.ordererOrganization);
+      const isReachable = !this.isV3 || (Endpoints?.addresses.length ?? 0) > 0;
+      require(isReachable, `The capability V3_0 requires Endpoints for the organization ${name}.`);
     }
     return { ConsensusType, BatchSize, timeout };
   }
@@ -250,7 +267,8 @@ export class ChannelConfiguration {
       const { MSP: found } = read('The organization', group, schemas);
       const value = group.values.get('MSP')?.value;
       require(found !== undefined && value !== undefined, 'The MSP is missing.');
-      if (found.type !== 0) throw new UnsupportedInput('Only X.509 MSPs are supported.');
+      if (found.type !== 0)
+        throw new UnsupportedInput('Only X.509 MSPs are supported, not Idemix.');
       const definition = organization.read(found.config);
       const { mspId } = definition;
       require(mspId !== '', 'The MSP id is missing.');
@@ -259,7 +277,7 @@ export class ChannelConfiguration {
       const isSame = before?.value.equals(value) !== false;
       require(isSame, `Another organization already uses the MSP id ${mspId}.`);
       if (before === undefined) {
-        this.#organizations.set(mspId, { value, msp: new Msp(definition) });
+        this.#organizations.set(mspId, { value, msp: new Msp(definition, this) });
       }
     });
   }

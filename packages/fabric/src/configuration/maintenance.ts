@@ -5,9 +5,9 @@
 
 import { require } from '../errors.ts';
 import type { Decoded } from '../protobuf.ts';
-import { type Authorities, chainsOf, purposes } from '../x509/chains.ts';
+import { readCertificate } from '../x509/certificate.ts';
+import { chainsOf, purposes } from '../x509/chains.ts';
 import { type ChannelConfiguration, isPositiveDuration } from './channel.ts';
-import { certificateIn } from './msp.ts';
 import { configUpdate, raftMetadata } from './values.ts';
 
 /** Throws if the transition is not allowed. `update` is the CONFIG_UPDATE that produces `next`. */
@@ -63,7 +63,7 @@ function requireConsenters(now: ChannelConfiguration, next: ChannelConfiguration
   const known = new Set(before.flatMap(certificatesOf));
   for (const consenter of consenters) {
     const isCertified = certificatesOf(consenter).every(
-      (pem) => known.has(pem) || hasChain(pem, next.ordererTlsAuthorities),
+      (pem) => known.has(pem) || hasChain(pem, next),
     );
     const place = `${consenter.host}:${consenter.port}`;
     require(isCertified, `The TLS certificates of consenter ${place} are not currently valid for any orderer organization.`);
@@ -77,8 +77,9 @@ function requireConsenters(now: ChannelConfiguration, next: ChannelConfiguration
   require(isPossible, 'The etcdraft options are invalid: all values must be positive, and ElectionTick must exceed HeartbeatTick.');
 }
 
-function hasChain(pem: string, authorities: Authorities): boolean {
-  const certificate = certificateIn(Buffer.from(pem));
+function hasChain(pem: string, configuration: ChannelConfiguration): boolean {
+  const certificate = readCertificate(Buffer.from(pem), configuration);
+  const authorities = configuration.ordererTlsAuthorities;
   return Object.values(purposes).some(
     (purpose) => chainsOf(certificate, authorities, purpose, Date.now()).length > 0,
   );

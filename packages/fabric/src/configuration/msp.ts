@@ -9,7 +9,7 @@ import { sha256 } from '../blocks.ts';
 import { require, UnsupportedInput } from '../errors.ts';
 import {
   type Certificate,
-  fromPem,
+  type Features,
   isSignedBy,
   type RevocationList,
   readCertificate,
@@ -20,7 +20,7 @@ import { type Authorities, type Chain, onlyChain } from '../x509/chains.ts';
 import type { Principal } from './principals.ts';
 import { type Organization, roles, type Unit } from './values.ts';
 
-/** A certificate that chains to exactly one root of the organization. */
+/** A certificate that the organization can evaluate. Only `isValid` establishes membership. */
 export interface Identity {
   readonly msp: Msp;
   readonly certificate: Certificate;
@@ -31,8 +31,6 @@ interface NodeUnit {
   readonly name: string;
   readonly certifiers: Buffer | null;
 }
-
-export const certificateIn = (pem: Buffer): Certificate => readCertificate(fromPem(pem));
 
 const isEqual =
   ({ raw }: Certificate) =>
@@ -48,10 +46,12 @@ const isSelfSigned = (certificate: Certificate): boolean =>
   isSignedBy(certificate, certificate);
 
 /**
- * Returns the canonical form in which certificates are compared, or null unless the certificate has
- * exactly one chain to a root.
+ * Returns the canonical form in which certificates are compared, or null if that form needs a chain
+ * to a root and the certificate does not have exactly one.
  */
 function normalize(certificate: Certificate, authorities: Authorities): Certificate | null {
+  // An Ed25519 signature has only one form, so Fabric checks the chain later, when it validates.
+  if (certificate.hash === null) return certificate;
   if (isSelfSigned(certificate)) {
     const root = withLowS(certificate, certificate);
     return onlyChain(root, { ...authorities, roots: [root] }) && root;
@@ -68,6 +68,7 @@ export class Msp {
   readonly id: string;
   /** The CAs that issue the organization's TLS certificates. */
   readonly tlsAuthorities: Authorities;
+  readonly #read: (pem: Buffer) => Certificate;
   readonly #authorities: Authorities;
   readonly #revocationLists: readonly RevocationList[];
   /** The CAs that have subordinate CAs. They may not issue member certificates. */
@@ -80,11 +81,14 @@ export class Msp {
   readonly #chains = new WeakMap<Certificate, Chain | null>();
   readonly #verdicts = new WeakMap<Certificate, boolean>();
 
-  constructor(organization: Organization) {
+  constructor(organization: Organization, features: Features) {
     this.id = organization.mspId;
+    this.#read = (pem) => readCertificate(pem, features);
     this.#requireKnownHashes(organization);
     this.#authorities = this.#authoritiesOf(organization.roots, organization.intermediates);
-    this.#revocationLists = organization.revocationLists.map(readRevocationList);
+    this.#revocationLists = organization.revocationLists.map((each) =>
+      readRevocationList(each, features),
+    );
     const { roots, intermediates } = this.#authorities;
     for (const each of [...roots, ...intermediates]) {
       this.#requireAuthority(each, this.#authorities);
@@ -105,7 +109,7 @@ export class Msp {
    * if it has a nonstandard encoding.
    */
   identify(pem: Buffer): Identity | null {
-    const certificate = normalize(certificateIn(pem), this.#authorities);
+    const certificate = normalize(this.#read(pem), this.#authorities);
     return certificate && { msp: this, certificate };
   }
 
@@ -201,13 +205,13 @@ export class Msp {
     const { signatures = '', identifiers = '' } = cryptography ?? {};
     if (/^(SHA2)?$/.test(signatures) && /^(SHA256)?$/.test(identifiers)) return;
     throw new UnsupportedInput(
-      `The organization ${this.id} uses a hash function other than SHA-256, which is not supported.`,
+      `The organization ${this.id} uses the hash functions "${signatures}" and "${identifiers}". Only SHA2 and SHA256 are supported.`,
     );
   }
 
   #authoritiesOf(roots: readonly Buffer[], intermediates: readonly Buffer[]): Authorities {
     require(roots.length > 0, `The organization ${this.id} has no root certificate.`);
-    const read = (texts: readonly Buffer[]): Certificate[] => distinct(texts.map(certificateIn));
+    const read = (texts: readonly Buffer[]): Certificate[] => distinct(texts.map(this.#read));
     const given = { roots: read(roots), intermediates: read(intermediates) };
     const ready = (certificate: Certificate): Certificate => {
       const result = normalize(certificate, given);
@@ -224,7 +228,7 @@ export class Msp {
   #requireAuthority(certificate: Certificate, authorities: Authorities): void {
     if (certificate.hasNameConstraints) {
       throw new UnsupportedInput(
-        `A CA certificate of ${this.id} has name constraints, which are not supported.`,
+        `A CA certificate of ${this.id} has name constraints. Only CAs without name constraints are supported.`,
       );
     }
     const isAuthority = certificate.basicConstraints?.isAuthority === true;
@@ -237,7 +241,7 @@ export class Msp {
   }
 
   #tlsAuthoritiesOf({ tlsRoots, tlsIntermediates }: Organization): Authorities {
-    const read = (texts: readonly Buffer[]): Certificate[] => distinct(texts.map(certificateIn));
+    const read = (texts: readonly Buffer[]): Certificate[] => distinct(texts.map(this.#read));
     const authorities = { roots: read(tlsRoots), intermediates: read(tlsIntermediates) };
     for (const each of [...authorities.roots, ...authorities.intermediates]) {
       this.#requireAuthority(each, authorities);
@@ -247,7 +251,7 @@ export class Msp {
 
   /** Returns the hash that identifies a CA together with its ancestors. */
   #certifiersOf(pem: Buffer): Buffer {
-    const certificate = normalize(certificateIn(pem), this.#authorities);
+    const certificate = normalize(this.#read(pem), this.#authorities);
     const { roots, intermediates } = this.#authorities;
     if (certificate !== null && roots.some(isEqual(certificate))) return sha256(certificate.raw);
     const isLowest =
@@ -281,7 +285,7 @@ export class Msp {
     require(admins.length > 0 ||
       hasAdminUnit, `The organization ${this.id} has no administrators.`);
     return admins.map((pem) => {
-      const certificate = normalize(certificateIn(pem), this.#authorities);
+      const certificate = normalize(this.#read(pem), this.#authorities);
       const isGood =
         certificate !== null &&
         (this.#nodeUnits === null

@@ -6,6 +6,7 @@
  * signature cannot be evaluated.
  */
 import { InvalidConfiguration, require, UnsupportedInput, within } from '../errors.ts';
+import type { Features } from '../x509/certificate.ts';
 import type { Identity } from './msp.ts';
 import { type Principal, readPrincipal } from './principals.ts';
 import {
@@ -52,10 +53,11 @@ function compile(rule: SignaturePolicy | undefined, principals: readonly Princip
   };
 }
 
-function signaturePolicy(value: Buffer): Policy {
+function signaturePolicy(value: Buffer, features: Features): Policy {
   const { version, rule, identities } = signaturePolicyEnvelope.read(value);
   require(version === 0, `A signature policy has the unknown version ${version}.`);
-  const compiled = compile(rule, identities.map(readPrincipal));
+  const principals = identities.map((each) => readPrincipal(each, features));
+  const compiled = compile(rule, principals);
   return (signers) => compiled(signers, new Array<boolean>(signers.length).fill(false));
 }
 
@@ -67,7 +69,8 @@ function implicitMeta(value: Buffer, groups: readonly Policies[]): Policy {
   const parts = groups.map((group) => group.find(subPolicy) ?? (() => false));
   const thresholds = [1, parts.length, Math.floor(parts.length / 2) + 1];
   const threshold = thresholds[rule];
-  if (threshold === undefined) throw new UnsupportedInput(`A policy has the unknown rule ${rule}.`);
+  if (threshold === undefined)
+    throw new UnsupportedInput(`A policy has the unknown rule ${rule}. Use ANY, ALL or MAJORITY.`);
   return (signers) =>
     parts.length === 0 || parts.filter((policy) => policy(signers)).length >= threshold;
 }
@@ -78,10 +81,10 @@ export class Policies {
   readonly #groups: ReadonlyMap<string, Policies>;
   readonly #policies: ReadonlyMap<string, Policy>;
 
-  constructor(path: string, { groups, policies }: ConfigGroup) {
+  constructor(path: string, { groups, policies }: ConfigGroup, features: Features) {
     this.#path = path;
     this.#groups = new Map(
-      [...groups].map(([name, group]) => [name, new Policies(`${path}/${name}`, group)]),
+      [...groups].map(([name, group]) => [name, new Policies(`${path}/${name}`, group, features)]),
     );
     const below = [...this.#groups].flatMap(([group, inGroup]) =>
       [...inGroup.#policies].map(([name, policy]): [string, Policy] => [
@@ -91,7 +94,7 @@ export class Policies {
     );
     const own = [...policies].map(([name, { policy }]): [string, Policy] => [
       name,
-      this.#compile(name, policy),
+      this.#compile(name, policy, features),
     ]);
     this.#policies = new Map([...own, ...below]);
   }
@@ -105,7 +108,7 @@ export class Policies {
     if (!name.startsWith(`/${this.#path}`)) return undefined;
     if (name.length < this.#path.length + 2) {
       throw new UnsupportedInput(
-        `The policy name ${name} is not supported, because it would crash Fabric's orderers.`,
+        `The policy name ${name} is not supported, because it would crash Fabric's orderers. Use a name such as Admins or /Channel/Admins.`,
       );
     }
     return this.#policies.get(name.slice(this.#path.length + 2));
@@ -116,13 +119,15 @@ export class Policies {
     return name === undefined ? this : this.#groups.get(name)?.at(rest);
   }
 
-  #compile(name: string, policy: ConfigPolicy['policy']): Policy {
+  #compile(name: string, policy: ConfigPolicy['policy'], features: Features): Policy {
     return within(`The policy /${this.#path}/${name}`, () => {
-      if (policy?.type === policyTypes.signature) return signaturePolicy(policy.value);
+      if (policy?.type === policyTypes.signature) return signaturePolicy(policy.value, features);
       if (policy?.type === policyTypes.implicitMeta) {
         return implicitMeta(policy.value, [...this.#groups.values()]);
       }
-      throw new InvalidConfiguration(`The policy type ${policy?.type} is unknown.`);
+      throw new InvalidConfiguration(
+        `The policy type ${policy?.type} is unknown. Use Signature or ImplicitMeta.`,
+      );
     });
   }
 }

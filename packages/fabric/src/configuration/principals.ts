@@ -6,7 +6,7 @@
 
 import { UnsupportedInput } from '../errors.ts';
 import { message, uint32 } from '../protobuf.ts';
-import { type Certificate, fromPem, readCertificate } from '../x509/certificate.ts';
+import { type Certificate, type Features, readCertificate } from '../x509/certificate.ts';
 import {
   combinedPrincipal,
   type Principal as Encoded,
@@ -31,7 +31,10 @@ export type Principal =
 
 const anonymity = message({ type: [1, uint32] });
 
-export function readPrincipal({ classification, principal }: Encoded): Principal {
+export function readPrincipal(
+  { classification, principal }: Encoded,
+  features: Features,
+): Principal {
   switch (classification) {
     case principalTypes.role: {
       const { mspId, role } = rolePrincipal.read(principal);
@@ -42,7 +45,7 @@ export function readPrincipal({ classification, principal }: Encoded): Principal
       return { kind: 'unit', ...unitPrincipal.read(principal) };
     case principalTypes.identity: {
       const { mspId, certificate } = serializedIdentity.read(principal);
-      return { kind: 'identity', mspId, certificate: readCertificate(fromPem(certificate)) };
+      return { kind: 'identity', mspId, certificate: readCertificate(certificate, features) };
     }
     case principalTypes.anonymity: {
       const { type } = anonymity.read(principal);
@@ -50,12 +53,13 @@ export function readPrincipal({ classification, principal }: Encoded): Principal
       return { kind: type === 0 ? 'nominal' : 'anonymous' };
     }
     case principalTypes.combined: {
-      const principals = combinedPrincipal.read(principal).principals.map(readPrincipal);
+      const parts = combinedPrincipal.read(principal).principals;
+      const principals = parts.map((each) => readPrincipal(each, features));
       if (principals.length === 0) break;
       return { kind: 'all', principals };
     }
   }
   throw new UnsupportedInput(
-    `A policy has an unsupported principal (classification ${classification}).`,
+    `A policy has an unsupported principal (classification ${classification}). Use a role, an organizational unit, an identity, an anonymity type or a nonempty combination of these.`,
   );
 }

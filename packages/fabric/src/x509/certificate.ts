@@ -18,13 +18,21 @@ import {
   write,
 } from './der.ts';
 import { encodeLowS, orderOf, readSignature } from './ecdsa.ts';
+import { isEd25519, isSigned, requireRegularPoint } from './signatures.ts';
+
+/** The features that depend on the capabilities of a channel. */
+export interface Features {
+  /** True if the channel capability V3_0 is enabled, which permits Ed25519. */
+  readonly isV3: boolean;
+}
 
 /** The signed part of a certificate or revocation list, with the CA's signature. */
 interface Signed {
   readonly tbs: Buffer;
   readonly algorithm: Buffer;
   readonly signature: Buffer;
-  readonly hash: string;
+  /** The hash function of an ECDSA signature, or null for Ed25519. */
+  readonly hash: string | null;
 }
 
 export interface Certificate extends Signed {
@@ -57,6 +65,11 @@ const hashes: Readonly<Record<string, string>> = {
   '1.2.840.10045.4.3.4': 'sha512',
 };
 
+/** The DER encodings of the Ed25519 algorithm identifier and of the header of a public key. */
+const ED25519_ALGORITHM = '300506032b6570';
+const ED25519_KEY_HEADER = `302a${ED25519_ALGORITHM}032100`;
+const ED25519_HINT = 'Ed25519 is also supported if the channel has the capability V3_0.';
+
 /** Decodes the first PEM block. Text before the block is allowed, but PEM headers are not. */
 export function fromPem(text: Buffer): Buffer {
   const pattern =
@@ -70,16 +83,17 @@ export function fromPem(text: Buffer): Buffer {
 }
 
 /** Splits a signed structure into the signed bytes, the algorithm and the signature. */
-function readSigned(raw: Buffer): Signed {
+function readSigned(raw: Buffer, { isV3 }: Features): Signed {
   const parts = elementsOf(raw);
   const tbs = parts.next(tags.sequence).encoded;
   const algorithm = parts.next(tags.sequence);
   const { unused, bytes: signature } = bitsIn(parts.next(tags.bitString));
   parts.end();
   const identifier = new Elements(algorithm.content);
-  const hash = hashes[identifierIn(identifier.next(tags.objectIdentifier))];
+  const id = identifierIn(identifier.next(tags.objectIdentifier));
+  const hash = isV3 && algorithm.encoded.toString('hex') === ED25519_ALGORITHM ? null : hashes[id];
   if (hash === undefined || !identifier.isAtEnd || unused !== 0) {
-    throw new UnsupportedInput('Only certificates signed with ECDSA and SHA-2 are supported.');
+    throw new UnsupportedInput(`Certificates must be signed with ECDSA and SHA-2. ${ED25519_HINT}`);
   }
   return { tbs, algorithm: algorithm.encoded, signature, hash };
 }
@@ -88,7 +102,7 @@ function readTime({ tag, content }: Element): Date {
   const text = content.toString('latin1');
   const isShort = tag === 0x17 && /^\d{12}Z$/.test(text);
   if (!isShort && !(tag === 0x18 && /^\d{14}Z$/.test(text))) {
-    throw new UnsupportedInput('A certificate has a time in an unsupported format.');
+    throw new UnsupportedInput('Certificate times must be in UTC, with whole seconds.');
   }
   const century = Number(text.slice(0, 2)) >= 50 ? '19' : '20';
   const [, year, month, day, hour, minute, second] = /^(....)(..)(..)(..)(..)(..)Z$/.exec(
@@ -120,7 +134,9 @@ function unitsIn(subject: Buffer): string[] {
       part.end();
       const text = value.content.toString('utf8');
       if (textForms[value.tag]?.test(text) !== true) {
-        throw new UnsupportedInput('A certificate has a name in an unsupported encoding.');
+        throw new UnsupportedInput(
+          'Certificate names must be a valid UTF8String, PrintableString or IA5String.',
+        );
       }
       if (type === '2.5.4.11') units.push(text);
     }
@@ -128,7 +144,11 @@ function unitsIn(subject: Buffer): string[] {
   return units;
 }
 
-function readPublicKey(info: Buffer): KeyObject {
+function readPublicKey(info: Buffer, { isV3 }: Features): KeyObject {
+  if (isV3 && info.toString('hex').startsWith(ED25519_KEY_HEADER)) {
+    requireRegularPoint(info.subarray(ED25519_KEY_HEADER.length / 2));
+    return createPublicKey({ key: info, format: 'der', type: 'spki' });
+  }
   const parts = elementsOf(info);
   const algorithm = new Elements(parts.next(tags.sequence).content);
   const isCurve = identifierIn(algorithm.next(tags.objectIdentifier)) === '1.2.840.10045.2.1';
@@ -138,7 +158,7 @@ function readPublicKey(info: Buffer): KeyObject {
     const key = isPoint ? createPublicKey({ key: info, format: 'der', type: 'spki' }) : null;
     if (key !== null && orderOf(key) !== undefined) return key;
   } catch {} // OpenSSL rejected the key, for example because the point is not on the curve.
-  throw new UnsupportedInput('Only certificates with P-256 or P-384 keys are supported.');
+  throw new UnsupportedInput(`Certificates must have P-256 or P-384 keys. ${ED25519_HINT}`);
 }
 
 type Extensions = ReadonlyMap<string, Buffer>;
@@ -156,7 +176,7 @@ function readExtensions(list: Elements): Extensions {
     parts.end();
     if (extensions.has(id) || (isCritical && !known.test(id))) {
       throw new UnsupportedInput(
-        `Certificate extension ${id} is duplicated, or is critical but not supported.`,
+        `Certificate extension ${id} is duplicated, or is critical but not supported. Only the key identifiers, key usages, alternative names, constraints, policies, CRL distribution points and authority information access may be critical.`,
       );
     }
     extensions.set(id, value);
@@ -207,8 +227,10 @@ function subjectKeyIdIn(extension: Buffer | undefined): Buffer | null {
   return content;
 }
 
-export function readCertificate(raw: Buffer): Certificate {
-  const signed = readSigned(raw);
+/** Parses a certificate in PEM format. */
+export function readCertificate(pem: Buffer, features: Features): Certificate {
+  const raw = fromPem(pem);
+  const signed = readSigned(raw, features);
   const tbs = elementsOf(signed.tbs);
   const version = tbs.optional(0xa0);
   if (version?.content.toString('hex') !== '020102') {
@@ -221,7 +243,7 @@ export function readCertificate(raw: Buffer): Certificate {
   const [notBefore, notAfter] = [readTime(validity.next()), readTime(validity.next())];
   validity.end();
   const subject = tbs.next(tags.sequence).encoded;
-  const publicKey = readPublicKey(tbs.next(tags.sequence).encoded);
+  const publicKey = readPublicKey(tbs.next(tags.sequence).encoded, features);
   const list = tbs.optional(0xa3);
   if (!tbs.isAtEnd || !isSameAlgorithm || serialNumber < 0n) {
     throw new UnsupportedInput(
@@ -250,8 +272,8 @@ export function readCertificate(raw: Buffer): Certificate {
 }
 
 /** Parses a revocation list in PEM or DER format. */
-export function readRevocationList(bytes: Buffer): RevocationList {
-  const signed = readSigned(bytes[0] === tags.sequence ? bytes : fromPem(bytes));
+export function readRevocationList(bytes: Buffer, features: Features): RevocationList {
+  const signed = readSigned(bytes[0] === tags.sequence ? bytes : fromPem(bytes), features);
   const tbs = elementsOf(signed.tbs);
   tbs.optional(tags.integer);
   tbs.next(tags.sequence); // algorithm
@@ -274,8 +296,13 @@ export function readRevocationList(bytes: Buffer): RevocationList {
 }
 
 /** Returns true if the CA's key made the signature. Does not check whether the CA may sign. */
-export const isSignedBy = ({ tbs, hash, signature }: Signed, { publicKey }: Certificate): boolean =>
-  readSignature(signature).s < orderOf(publicKey)! && verify(hash, tbs, publicKey, signature);
+export function isSignedBy({ tbs, hash, signature }: Signed, { publicKey }: Certificate): boolean {
+  if (isEd25519(publicKey) !== (hash === null)) return false;
+  if (hash === null) return isSigned(tbs, signature, publicKey);
+  return (
+    readSignature(signature).s < orderOf(publicKey)! && verify(hash, tbs, publicKey, signature)
+  );
+}
 
 /**
  * Returns the certificate with a low-S signature, the form in which Fabric compares certificates.

@@ -44,7 +44,7 @@ export class Elements {
   next(tag?: number): Element {
     const start = this.#at;
     const found = this.#byte();
-    if ((found & 0x1f) === 0x1f) throw new MalformedDer('Multi-byte DER tags are not supported.');
+    if ((found & 0x1f) === 0x1f) throw new MalformedDer('Only one-byte DER tags are supported.');
     if (tag !== undefined && tag !== found) {
       throw new MalformedDer(`Expected DER tag ${tag}, but found ${found}.`);
     }

@@ -1,7 +1,15 @@
 /** Certificates and revocation lists of made-up organizations, with whatever is wrong in a test. */
-import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
+import {
+  createHash,
+  createPublicKey,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+  sign,
+} from 'node:crypto';
 import { tags, write, writeInteger } from '../../src/x509/der.ts';
 import { readSignature } from '../../src/x509/ecdsa.ts';
+import { isEd25519 } from '../../src/x509/signatures.ts';
 
 export interface Owner {
   /** In DER. */
@@ -28,6 +36,8 @@ export interface Wishes {
   readonly isHighS?: boolean;
   readonly hasKeyId?: boolean;
   readonly key?: KeyObject;
+  /** The DER public key to certify instead of the one that belongs to `key`. */
+  readonly spki?: Buffer;
 }
 
 const ORDER = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n;
@@ -44,7 +54,10 @@ export function identifier(text: string): Buffer {
 
 const sequence = (...parts: readonly Buffer[]): Buffer => write(tags.sequence, ...parts);
 const octets = (bytes: Buffer): Buffer => write(tags.octetString, bytes);
-const ecdsaWithSha256 = sequence(identifier('1.2.840.10045.4.3.2'));
+const algorithmOf = (key: KeyObject): Buffer =>
+  sequence(identifier(isEd25519(key) ? '1.3.101.112' : '1.2.840.10045.4.3.2'));
+
+export const ed25519Key = (): KeyObject => generateKeyPairSync('ed25519').privateKey;
 
 const part = (type: string, text: string): Buffer =>
   write(tags.set, sequence(identifier(type), write(0x0c, Buffer.from(text))));
@@ -62,12 +75,12 @@ const extension = (id: string, value: Buffer, isCritical = false): Buffer =>
   );
 
 export function signed(tbs: Buffer, key: KeyObject, isHighS?: boolean): Buffer {
-  let signature: Buffer = sign('sha256', tbs, key);
-  const { r, s } = readSignature(signature);
-  if (isHighS !== undefined && s > ORDER / 2n !== isHighS) {
-    signature = sequence(writeInteger(r), writeInteger(ORDER - s));
+  let signature: Buffer = sign(isEd25519(key) ? null : 'sha256', tbs, key);
+  if (isHighS !== undefined) {
+    const { r, s } = readSignature(signature);
+    if (s > ORDER / 2n !== isHighS) signature = sequence(writeInteger(r), writeInteger(ORDER - s));
   }
-  return sequence(tbs, ecdsaWithSha256, write(tags.bitString, Buffer.of(0), signature));
+  return sequence(tbs, algorithmOf(key), write(tags.bitString, Buffer.of(0), signature));
 }
 
 const toPem = (raw: Buffer, kind: string): Buffer => {
@@ -78,7 +91,7 @@ const toPem = (raw: Buffer, kind: string): Buffer => {
 export function certify(wishes: Wishes): Owner {
   const { issuer, isAuthority = false, pathLength, units = [], hasKeyId = true } = wishes;
   const key = wishes.key ?? generateKeyPairSync('ec', { namedCurve: 'prime256v1' }).privateKey;
-  const spki = generatePublic(key);
+  const spki = wishes.spki ?? createPublicKey(key).export({ format: 'der', type: 'spki' });
   const keyId = createHash('sha256').update(spki).digest();
   const name = sequence(
     ...units.map((unit) => part('2.5.4.11', unit)),
@@ -102,7 +115,7 @@ export function certify(wishes: Wishes): Owner {
   const tbs = sequence(
     write(0xa0, writeInteger(2n)),
     writeInteger(serialNumber),
-    ecdsaWithSha256,
+    algorithmOf(issuer?.key ?? key),
     issuer?.name ?? name,
     sequence(
       time(wishes.notBefore ?? new Date('2026-01-01')),
@@ -116,17 +129,6 @@ export function certify(wishes: Wishes): Owner {
   return { raw, pem: toPem(raw, 'CERTIFICATE'), key, name, keyId, serialNumber };
 }
 
-const generatePublic = (key: KeyObject): Buffer => {
-  const jwk = key.export({ format: 'jwk' });
-  const point = [
-    Buffer.of(0, 4),
-    Buffer.from(jwk.x!, 'base64url'),
-    Buffer.from(jwk.y!, 'base64url'),
-  ];
-  const curve = sequence(identifier('1.2.840.10045.2.1'), identifier('1.2.840.10045.3.1.7'));
-  return sequence(curve, write(tags.bitString, ...point));
-};
-
 /** In PEM. */
 export function revoke(authority: Owner, revoked: readonly Owner[], signer = authority): Buffer {
   const entries = revoked.map(({ serialNumber }) =>
@@ -134,7 +136,7 @@ export function revoke(authority: Owner, revoked: readonly Owner[], signer = aut
   );
   const tbs = sequence(
     writeInteger(1n),
-    ecdsaWithSha256,
+    algorithmOf(signer.key),
     authority.name,
     time(new Date('2026-02-01')),
     ...(entries.length > 0 ? [sequence(...entries)] : []),

@@ -30,8 +30,8 @@ import {
   signatureHeader,
   transaction,
 } from '../../src/messages.ts';
-import { sign } from '../../src/x509/ecdsa.ts';
-import { certify, type Owner, type Wishes } from './certificates.ts';
+import { isEd25519, sign } from '../../src/x509/signatures.ts';
+import { certify, ed25519Key, type Owner, type Wishes } from './certificates.ts';
 
 export interface Member extends Owner {
   /** The serialized identity. */
@@ -62,7 +62,12 @@ export function makeOrganization(
 ): Organization {
   const root = given ?? certify({ name: `ca.${mspId}`, isAuthority: true });
   const member = (role: Role): Member =>
-    enroll(mspId, { name: `${role}.${mspId}`, issuer: root, units: [role] });
+    enroll(mspId, {
+      name: `${role}.${mspId}`,
+      issuer: root,
+      units: [role],
+      ...(isEd25519(root.key) && { key: ed25519Key() }),
+    });
   const unit = (name: Role) => ({ name, certificate: Buffer.alloc(0) });
   const definition = {
     mspId,
@@ -89,6 +94,14 @@ export function makeOrganization(
     value: msp.write({ config: organization.write(definition) }),
   };
 }
+
+/** An organization whose CA and members all have Ed25519 keys. */
+export const makeEd25519Organization = (mspId: string): Organization =>
+  makeOrganization(
+    mspId,
+    {},
+    certify({ name: `ca.${mspId}`, isAuthority: true, key: ed25519Key() }),
+  );
 
 export const value = (bytes: Buffer, modPolicy = 'Admins'): ConfigValue => ({
   version: 0n,
@@ -146,7 +159,7 @@ export const organizationGroup = ({ mspId, value: found }: Organization): Config
     ]),
   });
 
-const capability = (name: string): ConfigValue =>
+export const capability = (name: string): ConfigValue =>
   value(values.channel.Capabilities.write({ capabilities: new Map([[name, {}]]) }));
 
 const threePolicies = (): [string, ConfigPolicy][] => [
@@ -211,6 +224,25 @@ export function channelGroup(wishes: ChannelWishes): ConfigGroup {
     ]),
     policies: new Map(threePolicies()),
   });
+}
+
+/** Adds endpoints to the orderer organizations, and replaces the channel capability with V3_0. */
+export function withV3(root: ConfigGroup): ConfigGroup {
+  const orderer = root.groups.get('Orderer')!;
+  const endpoints = value(
+    values.ordererOrganization.Endpoints.write({ addresses: ['localhost:7050'] }),
+  );
+  const groups = new Map(
+    [...orderer.groups].map(([name, each]) => [
+      name,
+      { ...each, values: new Map([...each.values, ['Endpoints', endpoints]]) },
+    ]),
+  );
+  return {
+    ...root,
+    groups: new Map([...root.groups, ['Orderer', { ...orderer, groups }]]),
+    values: new Map([...root.values, ['Capabilities', capability('V3_0')]]),
+  };
 }
 
 export const signWith = (member: Member, ...parts: readonly Buffer[]): Buffer =>

@@ -13,11 +13,14 @@ interface Ordered {
   readonly payload: Buffer;
 }
 
+/** The document in a config block. */
+type Document = { readonly recovered?: true; readonly config?: object };
+
 const hashAt = (number: number): string => number.toString(16).padStart(64, '0');
 
 export class OrderedLog {
   /** Config blocks have a document and no transactions of clients. */
-  readonly #blocks: (readonly Ordered[] | { readonly recovered?: true })[] = [{}];
+  readonly #blocks: (readonly Ordered[] | Document)[] = [{}];
   readonly #places = new Map<string, number>();
   readonly #listeners: ConnectionListener[] = [];
   /** Submissions fail, as without a leader. */
@@ -27,7 +30,7 @@ export class OrderedLog {
     return [...this.#places.keys()];
   }
 
-  configure(document: { readonly recovered?: true } = {}): void {
+  configure(document: Document = {}): void {
     this.#blocks.push(document);
   }
 
@@ -40,7 +43,7 @@ export class OrderedLog {
       info: async () => ({ height: this.#blocks.length, channelId: 'ab'.repeat(32) }),
       submit: async (payload: Uint8Array | string, { id = '' } = {}) => this.#submit(payload, id),
       transaction: async (id: string) => this.#transaction(id),
-      block: async (number: number) => ({ transactions: this.#blocks[number] }),
+      block: async (number: number) => this.#blockAt(number),
       follow: (options: Parameters<ReturnType<Cairn['channel']>['follow']>[0]) =>
         this.#follow(options ?? {}),
     };
@@ -84,22 +87,23 @@ export class OrderedLog {
     if (onConnectionChange) this.#listeners.push(onConnectionChange);
     let number = typeof from === 'object' ? from.number + 1 : Number(from);
     while (until?.aborted !== true) {
-      const block = this.#blocks[number];
-      if (block === undefined) {
-        await setImmediate();
-        continue;
-      }
-      const isData = Array.isArray(block);
-      yield {
-        number,
-        hash: hashAt(number),
-        previousHash: hashAt(number - 1),
-        kind: isData ? 'data' : 'config',
-        transactions: isData
-          ? block
-          : [{ id: `config-${number}`, payload: Buffer.from(JSON.stringify(block)) }],
-      } as object as VerifiedBlock;
-      number++;
+      if (number < this.#blocks.length) yield this.#blockAt(number++);
+      else await setImmediate();
     }
+  }
+
+  #blockAt(number: number): VerifiedBlock {
+    const block = this.#blocks[number];
+    const isData = Array.isArray(block);
+    return {
+      configNumber: this.#blocks.findLastIndex((each, at) => at <= number && !Array.isArray(each)),
+      number,
+      hash: hashAt(number),
+      previousHash: hashAt(number - 1),
+      kind: isData ? 'data' : 'config',
+      transactions: isData
+        ? block
+        : [{ id: `config-${number}`, payload: Buffer.from(JSON.stringify(block)) }],
+    } as object as VerifiedBlock;
   }
 }

@@ -22,12 +22,14 @@ import {
   headerTypes,
   payload,
 } from '../../src/messages.ts';
-import { certify } from './certificates.ts';
+import { certify, ed25519Key } from './certificates.ts';
 import {
   type ChannelWishes,
   channelGroup,
+  enroll,
   genesisEnvelope,
   type Member,
+  makeEd25519Organization,
   makeOrganization,
   makeTransaction,
   makeUpdate,
@@ -37,6 +39,7 @@ import {
   signedEnvelope,
   signWith,
   value,
+  withV3,
 } from './network.ts';
 import { edit, withPolicy, withValue } from './random-updates.ts';
 
@@ -62,6 +65,13 @@ const [first, second, third] = ['Org1MSP', 'Org2MSP', 'Org3MSP'].map((id) =>
 ) as [Organization, Organization, Organization];
 const { client } = first.members;
 const adapter = orderers.members.orderer;
+
+const ed25519Orderer = enroll('OrdererMSP', {
+  name: 'ed25519',
+  issuer: orderers.root,
+  units: ['orderer'],
+  key: ed25519Key(),
+});
 
 const usual = { orderers: [orderers], applications: [first], maxMessageCount: 3 };
 
@@ -354,6 +364,21 @@ export function scenarios(): Scenario[] {
       'an authority younger than its certificate',
       [configure({ root, edit: limits(1), by: early.members.orderer }).event],
       '-',
+      [],
+    ),
+    scenario(
+      'V3_0 and Ed25519, which release 0.5 skips',
+      [
+        configure({ root, edit: withV3 }).event,
+        configure({
+          root,
+          edit: () =>
+            channelGroup({ ...usual, applications: [first, makeEd25519Organization('Org2MSP')] }),
+        }).event,
+        configure({ root, edit: limits(1), by: ed25519Orderer }).event,
+        configure({ root, edit: limits(1), later: [orderers.members.admin, ed25519Orderer] }).event,
+      ],
+      '----',
       [],
     ),
     scenario(
