@@ -25,6 +25,7 @@ const flags = {
     meaning: "folder with Fabric's orderer, osnadmin, cryptogen, configtxgen",
   },
   against: { value: '', meaning: 'another built checkout of Cairn' },
+  timeouts: { value: '2s,10ms', meaning: 'the values of BatchTimeout to compare' },
   rounds: { value: 4, meaning: 'rounds of each, in turn, after one that is not measured' },
   transactions: { value: 10_000, meaning: 'transactions of 3 kB in a round' },
   streams: { value: 3, meaning: 'streams of the application, spread over the three addresses' },
@@ -143,7 +144,7 @@ async function measure(
 
 async function runFabricBench(values: Values<typeof flags>): Promise<void> {
   if (!existsSync(join(values.programs, 'osnadmin'))) {
-    throw new UsageError('--programs must name the folder "bin" of a release of Fabric 2.5.');
+    throw new UsageError('--programs must name the folder "bin" of Fabric 2.5 or 3.1.');
   }
   const folder = makeFolder(values.folder);
   for (const line of describeMachine(folder.path)) say(line);
@@ -153,11 +154,13 @@ async function runFabricBench(values: Values<typeof flags>): Promise<void> {
     readFileSync(join(network.user, name, readdirSync(join(network.user, name))[0]!));
   const signer = createSigner('OrgMSP', first('signcerts'), first('keystore'));
   const trust = credentials.createSsl(readFileSync(network.tlsAuthority));
-  const services = new Map([['etcdraft', await network.etcdraft()]]);
-  services.set('Cairn', await network.cairn());
-  if (values.against !== '') {
+  const services = new Map<string, Service>();
+  for (const timeout of values.timeouts.split(',')) {
+    services.set(`etcdraft, ${timeout}`, await network.etcdraft(timeout));
+    services.set(`Cairn, ${timeout}`, await network.cairn(timeout));
+    if (values.against === '') continue;
     const program = resolve(values.against, 'packages/cli/bin/cairn.js');
-    services.set(values.against, await network.cairn(program));
+    services.set(`${values.against}, ${timeout}`, await network.cairn(timeout, program));
   }
   const sides = [...services].map(([name, service]) => ({
     name,

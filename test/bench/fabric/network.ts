@@ -1,4 +1,4 @@
-/** The two ordering services of the benchmark, for the same organisations. Fabric's own programs make certificates and block 0. */
+/** Starts both ordering services for the same organizations, with certificates from Fabric's tools. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -61,8 +61,8 @@ export class Network {
     return join(this.#folder, `ordererOrganizations/ord/orderers/${name}.ord`, path);
   }
 
-  /** With the defaults of Fabric's sample configuration. */
-  #genesis(folder: string, ports: readonly number[]): string {
+  /** Uses the defaults of Fabric's sample configuration, and V2_0, which every release supports. */
+  #genesis(folder: string, ports: readonly number[], BatchTimeout: string): string {
     const Consenters = names.map((name, at) => {
       const certificate = this.#of(name, 'tls/server.crt');
       const certificates = { ClientTLSCert: certificate, ServerTLSCert: certificate };
@@ -74,7 +74,7 @@ export class Network {
       ...common,
       OrdererType: 'etcdraft',
       EtcdRaft: { Consenters },
-      BatchTimeout: '2s',
+      BatchTimeout,
       BatchSize: { MaxMessageCount: 500, AbsoluteMaxBytes: '10 MB', PreferredMaxBytes: '2 MB' },
       Policies: { ...Policies, BlockValidation: implicit('ANY Writers') },
       Organizations: [{ ...orderers, OrdererEndpoints: ports.map((port) => `127.0.0.1:${port}`) }],
@@ -90,11 +90,11 @@ export class Network {
     return block;
   }
 
-  async etcdraft(): Promise<Service> {
+  async etcdraft(batchTimeout: string): Promise<Service> {
     const folder = mkdtempSync(join(this.#folder, 'etcdraft-'));
     const all = await freePorts(9);
     const ports = all.slice(0, 3);
-    const block = this.#genesis(folder, ports);
+    const block = this.#genesis(folder, ports, batchTimeout);
     const start = async (name: string, at: number): Promise<GuardedProcess> => {
       const own = mkdtempSync(join(folder, name));
       const admin = `127.0.0.1:${all[3 + at]}`;
@@ -132,12 +132,12 @@ export class Network {
   }
 
   /** `program`: `bin/cairn.js` of a built checkout. */
-  async cairn(program = cairnProgram): Promise<Service> {
+  async cairn(batchTimeout: string, program = cairnProgram): Promise<Service> {
     const folder = mkdtempSync(join(this.#folder, 'cairn-'));
     const channels = { trial: 'channel: trial\n' };
     const cluster = await startCluster({ orderers: 3, channels, program });
     const ports = await freePorts(3);
-    const block = this.#genesis(folder, ports);
+    const block = this.#genesis(folder, ports, batchTimeout);
     const start = (name: string, at: number): Promise<GuardedProcess> => {
       const identity = ['--msp-dir', this.#of(name, 'msp'), '--tls-dir', this.#of(name, 'tls')];
       const address = ['--port', `${ports[at]}`, '--operations-port', '0'];
