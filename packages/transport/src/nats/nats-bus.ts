@@ -1,6 +1,6 @@
 /**
- * The NATS implementation of the bus. Only this module and `nats/internals.ts` depend on the NATS
- * client library.
+ * The NATS implementation of the bus. Only this module, `internals.ts` and `dialing.ts` depend on
+ * the NATS client library.
  *
  * Invariants:
  * - A message that is published while disconnected is never sent later.
@@ -61,6 +61,7 @@ import {
   withoutSecrets,
 } from './connect.ts';
 import type { NatsCredentials } from './credentials.ts';
+import { dialingOptions, moveToAnotherServer } from './dialing.ts';
 import {
   followCluster,
   type NatsProtocol,
@@ -158,6 +159,7 @@ function natsOptionsOf(options: NatsBusOptions): ConnectionOptions {
     ...(authenticator !== null && { authenticator }),
     ...(options.inboxPrefix !== undefined && { inboxPrefix: options.inboxPrefix }),
     ...(tls !== null && { tls }),
+    ...dialingOptions(),
     timeout: handshakeTimeoutMs,
     maxReconnectAttempts: -1,
     ignoreAuthErrorAbort: true,
@@ -347,6 +349,7 @@ class NatsBus implements Bus, BusCore {
   private acceptStatus(status: Status): void {
     if (status.type === Events.Disconnect) this.announce(false);
     if (status.type === Events.Reconnect) this.announce(true);
+    if (status.type === Events.LDM) void moveToAnotherServer(this.protocol);
     if (status.type === Events.Error) this.acceptError(status);
   }
 

@@ -1,0 +1,94 @@
+/**
+ * Works around the bugs of `nats` 2.29.3 in opening connections, and adds the move to another
+ * server that lame duck mode asks for.
+ *
+ * - The library queries DNS directly, ignoring `/etc/hosts` and its own timeout. With a DNS server
+ *   that does not respond, even `localhost` takes 30 seconds.
+ * - It never closes the socket of an attempt that has timed out.
+ * - It removes the socket's error listener before it reads the certificate files, so a reset at
+ *   that moment crashes the process.
+ *
+ * The library creates its transports itself, so the workaround has to patch their prototype. It
+ * applies only to connections that use `dialingOptions`, not to an application's own connections.
+ */
+import { createConnection, isIP } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Server } from 'nats/lib/nats-base-client/core.js';
+import { NodeTransport } from 'nats/lib/src/node_transport.js';
+import type { NatsProtocol } from './internals.ts';
+
+let isPatched = false;
+
+/** Enables the workarounds for the connection that uses the returned options. */
+export function dialingOptions(): { readonly resolve: false; readonly cairnOwnsSocket: true } {
+  if (!isPatched) {
+    const { connect } = NodeTransport.prototype;
+    NodeTransport.prototype.connect = function (server, options) {
+      if (!('cairnOwnsSocket' in options)) return connect.call(this, server, options);
+      // The library sets the TLS server name only when it resolves the host name itself.
+      const tlsName = isIP(server.hostname) === 0 ? server.hostname : server.tlsName;
+      const failure = provideSocket(this, server);
+      return Promise.race([failure, connect.call(this, { ...server, tlsName }, options)]);
+    };
+    isPatched = true;
+  }
+  return { resolve: false, cairnOwnsSocket: true };
+}
+
+/** Opens the socket on behalf of the transport. The result rejects if the socket fails. */
+function provideSocket(
+  transport: NodeTransport,
+  { hostname, port }: Pick<Server, 'hostname' | 'port'>,
+): Promise<never> {
+  const socket = createConnection({ host: hostname, port, noDelay: true });
+  transport.socket = socket;
+  transport.dial = async () => socket;
+  const close = transport.close.bind(transport);
+  transport.close = (error) => {
+    if (!transport.connected) socket.destroy(error);
+    return close(error);
+  };
+  return new Promise((_, reject) => {
+    const removeAllListeners = socket.removeAllListeners.bind(socket);
+    socket.removeAllListeners = (...event) => removeAllListeners(...event).on('error', reject);
+    socket.on('error', reject);
+  });
+}
+
+/**
+ * Moves the connection to another server. If no other server responds, the connection stays for as
+ * long as the current server keeps it open.
+ *
+ * The old socket stays open until the new server has the subscriptions. Without that overlap, NATS
+ * would answer "no responders", which other orderers take as proof that their leader has exited.
+ * Messages that arrive during the overlap may be lost, as in any reconnection.
+ */
+export async function moveToAnotherServer(protocol: NatsProtocol): Promise<void> {
+  const { transport, servers, options } = protocol;
+  const pool = servers.getServers();
+  // A server in lame duck mode refuses connections, so it is never chosen under any of its names.
+  const next = await Promise.any(pool.map((server) => probe(server, options))).catch(() => null);
+  if (next === null || !protocol.connected || protocol.transport !== transport) return;
+  pool.sort((one, other) => Number(other === next) - Number(one === next));
+  protocol.flushPending();
+  const old = transport.socket?.removeAllListeners().on('error', () => {});
+  Object.assign(transport, { socket: undefined });
+  transport.disconnect();
+  await transport.closed();
+  const moved = protocol.dialLoop().then(() => protocol.flush());
+  await Promise.race([moved.catch(() => {}), sleep(options.timeout, null, { ref: false })]);
+  old?.destroy();
+}
+
+/** Resolves if the server sends its greeting in time. */
+async function probe(server: Server, options: NatsProtocol['options']): Promise<Server> {
+  const transport = new NodeTransport();
+  const timer = setTimeout(() => transport.close(new Error('timeout')), options.timeout);
+  try {
+    await transport.connect(server, options);
+    return server;
+  } finally {
+    clearTimeout(timer);
+    await transport.close();
+  }
+}

@@ -1,0 +1,168 @@
+import { createSocket } from 'node:dgram';
+import dns from 'node:dns';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createServer as createTlsServer } from 'node:tls';
+import { connect as connectBare } from 'nats';
+import { expect, onTestFinished, test } from 'vitest';
+import { makeAuthority } from '../../../../test/support/authority.ts';
+import { startNatsServer } from '../../../../test/support/nats-server.ts';
+import { findFreePorts } from '../../../../test/support/ports.ts';
+import { until } from '../../../../test/support/until.ts';
+import { type Bus, connectNatsBus, type NatsBusOptions } from '../../src/index.ts';
+import { bytesOf, settled } from '../bus/bus-conformance.ts';
+
+async function connect(servers: string[], options: Partial<NatsBusOptions> = {}): Promise<Bus> {
+  const credentials = { kind: 'none' } as const;
+  const bus = await connectNatsBus({ servers, credentials, name: 'test', ...options });
+  onTestFinished(() => bus.close());
+  return bus;
+}
+
+async function startServer(configuration = '') {
+  const server = await startNatsServer({ configuration });
+  onTestFinished(() => server.stop());
+  return server;
+}
+
+/** Starts a mock server on loopback, and returns its port. */
+async function listen(server: ReturnType<typeof createServer>): Promise<number> {
+  server.on('connection', (socket) => socket.on('error', () => {}));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+function createCaFile(): string {
+  const directory = mkdtempSync(join(tmpdir(), 'cairn-tls-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  return makeAuthority(directory).caFile;
+}
+
+test('a name in /etc/hosts does not depend on DNS', async () => {
+  const { port } = await startServer();
+  const silent = createSocket('udp4');
+  await once(silent.bind(0, '127.0.0.1'), 'listening');
+  const usual = dns.getServers();
+  dns.setServers([`127.0.0.1:${silent.address().port}`]);
+  onTestFinished(() => {
+    silent.close();
+    dns.setServers(usual);
+  });
+  const queried = once(silent, 'message').then(() => 'queried DNS');
+  const connected = connect([`nats://localhost:${port}`]).then(() => 'connected');
+  expect(await Promise.race([queried, connected])).toBe('connected');
+});
+
+test('the TLS handshake names the host', async () => {
+  const names: string[] = [];
+  const port = await listen(
+    createTlsServer({
+      SNICallback: (name, done) => {
+        names.push(name);
+        done(new Error('no certificate'));
+      },
+    }),
+  );
+  const options = { tls: { handshakeFirst: true }, connectTimeoutMs: 1 };
+  await expect(connect([`localhost:${port}`], options)).rejects.toThrow();
+  expect(names[0]).toBe('localhost');
+});
+
+test.concurrent.for([false, true])(
+  'an attempt that times out closes its socket (handshakeFirst: %s)',
+  async (handshakeFirst, { expect }) => {
+    const sockets: Socket[] = [];
+    const frozen = createServer((socket) => sockets.push(socket.on('error', () => {}).resume()));
+    await once(frozen.listen(0, '127.0.0.1'), 'listening');
+    const abort = new AbortController();
+    const failed = connectNatsBus({
+      servers: [`127.0.0.1:${(frozen.address() as AddressInfo).port}`],
+      ...{ credentials: { kind: 'none' }, name: 'test', tls: { handshakeFirst } },
+      signal: abort.signal,
+    }).catch((error: unknown) => error);
+    try {
+      await until('the second attempt starts', () => sockets.length > 1);
+      await until('the first socket is closed', () => sockets[0]!.destroyed, 5_000);
+    } finally {
+      abort.abort();
+      frozen.close();
+      for (const socket of sockets) socket.destroy();
+    }
+    expect(await failed).toMatchObject({ code: 'NO_NATS' });
+  },
+);
+
+test('a reset between the greeting and the TLS handshake is a failed attempt, not a crash', async () => {
+  const greeting = 'INFO {"proto":1,"max_payload":1048576,"tls_required":true}\r\n';
+  let attempts = 0;
+  const port = await listen(
+    createServer((socket) => {
+      attempts += 1;
+      socket.write(greeting);
+      // The client reads the greeting in the next turn of the event loop, and then the CA file.
+      setImmediate(() => setImmediate(() => socket.resetAndDestroy()));
+    }),
+  );
+  const options = { tls: { caFile: createCaFile() }, connectTimeoutMs: 500 };
+  await expect(connect([`127.0.0.1:${port}`], options)).rejects.toMatchObject({ code: 'NO_NATS' });
+  expect(attempts).toBeGreaterThan(0);
+});
+
+test("the application's own connections keep the library's behavior", async () => {
+  const { url } = await startServer();
+  await connect([url]);
+  const bare = await connectBare({ servers: url });
+  onTestFinished(() => bare.close());
+  expect(Object.keys(Object(bare).protocol.transport)).not.toContain('dial');
+});
+
+/** The grace period is longer than any wait here, so the server never closes a connection. */
+const lameDuck = 'lame_duck_grace_period: "100s"\nlame_duck_duration: "120s"';
+
+const request = (bus: Bus, subject: string) =>
+  new Promise<string>((resolve) => {
+    bus.request(subject, bytesOf(''), { timeoutMs: 200 }, ({ kind }) => resolve(kind));
+  });
+
+test('lame duck mode moves the connection, and its subscriptions never disappear', async () => {
+  const { nats: routePort } = await findFreePorts();
+  const route = `routes: ["nats://127.0.0.1:${routePort}"]`;
+  const first = await startServer(
+    `${lameDuck}\ncluster { name: a, listen: "127.0.0.1:${routePort}" }`,
+  );
+  const second = await startServer(`cluster { name: a, listen: "127.0.0.1:-1", ${route} }`);
+  const [service, client] = [await connect([first.url]), await connect([second.url])];
+  service.subscribe('ping', ({ reply }) => service.publish(reply!, bytesOf('pong')));
+  await until('the servers have a route', async () => (await request(client, 'ping')) === 'reply');
+  const states: boolean[] = [];
+  service.onConnectionChange((connected) => states.push(connected));
+
+  const outcomes: Promise<string>[] = [];
+  const pinging = setInterval(() => outcomes.push(request(client, 'ping')), 1);
+  onTestFinished(() => clearInterval(pinging));
+  process.kill(first.pid, 'SIGUSR2');
+  await until('the connection has moved', () => states.length === 2);
+  clearInterval(pinging);
+  expect(states).toEqual([false, true]);
+  expect(await Promise.all(outcomes)).not.toContain('noResponders');
+
+  await first.stop();
+  await until('the service replies', async () => (await request(client, 'ping')) === 'reply');
+  expect(states).toEqual([false, true]);
+});
+
+test('lame duck mode does not end the connection if no other server responds', async () => {
+  const [server, stopped] = [await startServer(lameDuck), await startServer()];
+  await stopped.stop();
+  const bus = await connect([server.url, stopped.url]);
+  const states: boolean[] = [];
+  bus.onConnectionChange((connected) => states.push(connected));
+  process.kill(server.pid, 'SIGUSR2');
+  await until('the server is a lame duck', () => server.log().includes('Entering lame duck mode'));
+  for (let round = 0; round < 50; round++) await settled(bus);
+  expect(states).toEqual([]);
+});
