@@ -1,10 +1,10 @@
-# One image for everything: orderers, and the command `cairn` for those who look after them.
+# One image runs the orderers and every other `cairn` command.
 #
 #   docker build -t cairn .
 #   docker run --rm cairn --help
 #
-# A test executes these steps without a container engine (test/deploy/dockerfile.long.test.ts), so the commands stay inside
-# their working directory.
+# A test executes these steps without a container engine (test/deploy/dockerfile.long.test.ts), so
+# the commands must stay inside their working directory.
 
 ARG NODE_IMAGE=node:24.24.0-bookworm-slim
 
@@ -32,7 +32,7 @@ COPY packages/testing/package.json packages/testing/
 COPY grafana/package.json grafana/
 COPY test/package.json test/
 
-# What runs: no compiler is needed, LMDB comes built for the platform.
+# The runtime dependencies. LMDB ships prebuilt binaries, so no compiler is needed.
 FROM manifests AS dependencies
 RUN npm ci --omit=dev --ignore-scripts --no-audit --no-fund --workspace @cairn/cli
 
@@ -54,16 +54,16 @@ COPY --from=build /build/packages packages
 COPY --from=build /build/bin bin
 COPY package.json LICENSE deploy/health.js ./
 COPY channels channels
-# Configuration and keys; data. Volumes that are mounted here for the first time belong to the user below.
+# Mount points for configuration, keys and data. A new volume inherits the owner of its mount point.
 COPY --from=build --chown=1000:1000 /build/empty /etc/cairn
 COPY --from=build --chown=1000:1000 /build/empty /etc/cairn/nats
 COPY --from=build --chown=1000:1000 /build/empty /var/lib/cairn
 ENV NODE_ENV=production PATH=/opt/cairn/bin:$PATH
 USER 1000:1000
-# HTTP for clients; operations (probes, metrics).
+# The REST API, and the operations listener for probes and metrics.
 EXPOSE 8080 9100
 STOPSIGNAL SIGTERM
-# Alive, not ready: an orderer that waits for the others must not be restarted for it. For every command, on any port.
+# Checks liveness, not readiness, because an orderer that waits for a quorum must not be restarted.
 HEALTHCHECK --interval=5s --timeout=3s --start-period=20s --retries=6 CMD ["node", "/opt/cairn/health.js"]
 ENTRYPOINT ["cairn"]
 CMD ["--help"]

@@ -1,13 +1,14 @@
 /**
- * The image's health check for all commands. It passes if every HTTP listener of the container's
+ * The image's health check for all commands. It passes if every TCP listener of the container's
  * process responds. A command without listeners is healthy as long as it runs.
  *
  * The ports are read from the kernel, because they may come from a configuration file, an
  * environment variable or a flag. The optional argument is the process id, which is 1 in a
  * container.
  */
+import { once } from 'node:events';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import { Agent, get } from 'node:http';
+import { connect } from 'node:net';
 
 const TIMEOUT_MS = 2_500;
 const LISTENING = '0A';
@@ -52,15 +53,15 @@ function linkAt(path) {
 /**
  * Converts an address from `/proc/net/tcp`, which consists of little-endian 32-bit words in hex.
  */
-function urlOf(address) {
+function parseAddress(address) {
   const [host, port] = address.split(':');
   const bytes = host.match(/.{8}/g).flatMap((word) => word.match(/../g).reverse());
   const text =
     bytes.length === 4
       ? bytes.map((byte) => Number.parseInt(byte, 16)).join('.')
-      : `[${bytes.join('').match(/.{4}/g).join(':')}]`;
+      : bytes.join('').match(/.{4}/g).join(':');
   const isAny = bytes.every((byte) => byte === '00');
-  return `http://${isAny ? '127.0.0.1' : text}:${Number.parseInt(port, 16)}/livez`;
+  return { host: isAny ? '127.0.0.1' : text, port: Number.parseInt(port, 16) };
 }
 
 function listenersIn(table, sockets) {
@@ -68,24 +69,25 @@ function listenersIn(table, sockets) {
   return lines
     .map((line) => line.trim().split(/\s+/))
     .filter((fields) => fields[3] === LISTENING && sockets.has(fields[9]))
-    .map((fields) => urlOf(fields[1]));
+    .map((fields) => parseAddress(fields[1]));
 }
 
 const sockets = new Set(processes().flatMap(socketsOf));
 const tables = ['tcp', 'tcp6'].filter((name) => readdirSync('/proc/net').includes(name));
-const urls = tables.flatMap((name) => listenersIn(`/proc/net/${name}`, sockets));
+const listeners = tables.flatMap((name) => listenersIn(`/proc/net/${name}`, sockets));
 
-/** Any response proves that the process is responsive, even one that demands a token. */
-function ask(url) {
-  return new Promise((resolve, reject) => {
-    // Use a separate agent, because the global one may honor the proxy environment variables.
-    const options = { agent: new Agent(), signal: AbortSignal.timeout(TIMEOUT_MS) };
-    get(url, options, resolve).once('error', reject);
-  });
+/**
+ * Connects, sends nothing, and waits for the process to close the connection in turn. The kernel
+ * accepts connections for a frozen process too, but does not close them. Unlike a request, this
+ * works for HTTP, HTTPS and gRPC listeners alike.
+ */
+function probe(address) {
+  const socket = connect(address).end().resume();
+  return once(socket, 'end', { signal: AbortSignal.timeout(TIMEOUT_MS) });
 }
 
 try {
-  await Promise.all(urls.map(ask));
+  await Promise.all(listeners.map(probe));
   process.exit(0);
 } catch {
   process.exit(1);

@@ -5,7 +5,7 @@
  *   npm test -- --long                   run only the files named *.long.test.ts
  *   npm test -- packages/raft            run the files whose path contains this text
  *   npm test -- -t 'a part of a name'    run the tests whose name contains this text
- *   npm test -- --install                first install missing tools with apt (implied by CI=true)
+ *   npm test -- --install                first install missing tools with apt and micromamba (implied by CI=true)
  *   npm test -- --bail 1 --retry 1       pass flags to vitest (see "vitestOptions" in test/run.js)
  *
  * With --retry, files that still fail are rerun one at a time at the end, because an immediate
@@ -15,7 +15,7 @@
  * as one failure. This file is plain JavaScript, because it runs before the build.
  */
 import { spawn, spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -100,6 +100,22 @@ function checkKubectl() {
   const { status, stdout } = spawnSync('kubectl', ['version', '--client'], { encoding: 'utf8' });
   if (status === 0 && /^Kustomize Version: v[5-9]/m.test(stdout)) return null;
   return 'kubectl with kustomize 5 is not installed: the rendered overlays are not compared with its output';
+}
+
+/** Debian has no kube-apiserver, so the Kubernetes programs come from conda-forge. */
+function checkKubernetes() {
+  const prefix = join(checkout, 'node_modules', '.cache', 'kubernetes');
+  const programs = process.env.KUBERNETES_BIN ?? join(prefix, 'bin');
+  const isThere = () => existsSync(join(programs, 'kube-apiserver'));
+  if (!isThere() && mayInstall && spawnSync('micromamba', ['--version']).status === 0) {
+    say('Installing kube-apiserver');
+    const source = ['--override-channels', '--channel', 'conda-forge'];
+    const packages = ['kubernetes-server', 'kubernetes-client', 'etcd'];
+    const parameters = ['create', '--yes', '--quiet', '--prefix', prefix, ...source, ...packages];
+    spawnSync('micromamba', parameters, { stdio: 'inherit' });
+  }
+  if (isThere()) return null;
+  return 'kube-apiserver is not installed (--install needs micromamba for it): the manifests are not applied to a real API server';
 }
 
 async function prepareNats() {
@@ -246,10 +262,11 @@ const missingTools = [
   ]),
   checkTool('ss', 'the commands for several machines cannot run', 'iproute2'),
   checkKubectl(),
+  isLong ? checkKubernetes() : null,
   await checkPrometheus(),
 ].filter((sentence) => sentence !== null);
 for (const sentence of missingTools) say(`SKIPPING: ${sentence}`);
-if (missingTools.length > 0 && !mayInstall) say('Use --install to install missing tools with apt.');
+if (missingTools.length > 0 && !mayInstall) say('Use --install to install missing tools.');
 
 say('\n── Tests');
 const folder = mkdtempSync(join(tmpdir(), 'cairn-tests-'));

@@ -10,8 +10,8 @@
 # All ports are bound to localhost: Grafana at http://127.0.0.1:3000, Prometheus on 9090, NATS on
 # 4222, and orderer i on 8080 + i (HTTP) and 9100 + i (operations).
 #
-# The `init` service generates the keys and NATS users once. The `founding` service creates the
-# channels when all orderers first run, and leaves existing channels unchanged.
+# The `init` service generates the keys, NATS users and route password once. The `founding` service
+# creates the channels when all orderers first run, and leaves existing channels unchanged.
 #
 # Here all orderers share one key volume. Across machines, give each orderer only its own keys
 # (docs/operations/deploy.md).
@@ -86,15 +86,30 @@ x-nats: &nats
   user: "1000:1000"
   depends_on:
     init: { condition: service_completed_successfully }
+  # The routes require the password that init generates. Only init and the NATS servers mount the
+  # volume that contains it.
+  command:
+    - sh
+    - -ec
+    - |
+      NATS_ROUTE_PASSWORD=$$(cat /etc/nats/nats/route.password)
+      login=nats://route:$$NATS_ROUTE_PASSWORD
+      NATS_ROUTES="[$$login@nats1:6222,$$login@nats2:6222,$$login@nats3:6222]"
+      export NATS_ROUTE_PASSWORD NATS_ROUTES
+      exec nats-server --config=/etc/nats/nats-password.conf
+  # Lame duck mode lets the orderers move to another server first.
+  stop_signal: SIGUSR2
+  stop_grace_period: 45s
   volumes:
     - ../nats/nats-server.conf:/etc/nats/nats-server.conf:ro
+    - ../nats/nats-password.conf:/etc/nats/nats-password.conf:ro
     - nats-users:/etc/nats/nats:ro
   healthcheck:
     test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8222/healthz"]
     interval: 2s
     timeout: 2s
     retries: 15
-  networks: [cairn, nats-routes]
+  networks: [cairn]
 
 services:
   init:
@@ -112,25 +127,13 @@ services:
   nats1:
     <<: *nats
     environment: { NATS_NAME: nats1, GOGC: *gogc }
-    command:
-      - --config=/etc/nats/nats-server.conf
-      - --cluster=nats://0.0.0.0:6222
-      - --routes=nats://nats1:6222,nats://nats2:6222,nats://nats3:6222
     ports: ["127.0.0.1:4222:4222"]
   nats2:
     <<: *nats
     environment: { NATS_NAME: nats2, GOGC: *gogc }
-    command:
-      - --config=/etc/nats/nats-server.conf
-      - --cluster=nats://0.0.0.0:6222
-      - --routes=nats://nats1:6222,nats://nats2:6222,nats://nats3:6222
   nats3:
     <<: *nats
     environment: { NATS_NAME: nats3, GOGC: *gogc }
-    command:
-      - --config=/etc/nats/nats-server.conf
-      - --cluster=nats://0.0.0.0:6222
-      - --routes=nats://nats1:6222,nats://nats2:6222,nats://nats3:6222
 
   orderer1:
     <<: *orderer
@@ -203,7 +206,10 @@ services:
       # Anonymous users on this machine have read-only access.
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer
+      # Grafana creates the user admin with the password admin. Disabling the form alone would leave
+      # that login usable through the API.
       GF_AUTH_DISABLE_LOGIN_FORM: "true"
+      GF_AUTH_BASIC_ENABLED: "false"
       GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/grafana/dashboards/overview.json
       GF_ANALYTICS_REPORTING_ENABLED: "false"
       GF_ANALYTICS_CHECK_FOR_UPDATES: "false"
@@ -233,9 +239,6 @@ services:
 
 networks:
   cairn:
-  # Only the NATS servers join this network, because their cluster port trusts every connection.
-  nats-routes:
-    internal: true
 
 volumes:
   cluster:

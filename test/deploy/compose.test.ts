@@ -68,6 +68,41 @@ describe('the compose file', () => {
     expect(ending.filter(([name]) => !awaited.includes(name))).toEqual([]);
   });
 
+  test('gives the route password only to init and the NATS servers', () => {
+    const holders = Object.entries(services).filter(([, { volumes = [] }]) =>
+      volumes.some((mount) => mount.startsWith('nats-users:')),
+    );
+    expect(holders.map(([name]) => name)).toEqual(['init', 'nats1', 'nats2', 'nats3']);
+    // This mount keeps the password out of the volume that the orderers share.
+    expect(services.init?.volumes).toContain('nats-users:/etc/cairn/nats');
+  });
+
+  // Grafana's pkg/services/authn/authnimpl/registration.go registers these two password clients.
+  test("disables both ways to log in as Grafana's default administrator", () => {
+    expect(services.grafana?.environment).toMatchObject({
+      GF_AUTH_DISABLE_LOGIN_FORM: 'true',
+      GF_AUTH_BASIC_ENABLED: 'false',
+      GF_AUTH_ANONYMOUS_ORG_ROLE: 'Viewer',
+    });
+  });
+
+  test("enables none of Prometheus's unauthenticated write endpoints", () => {
+    expect(services.prometheus?.command?.filter((flag) => /^--web\.enable/.test(flag))).toEqual([]);
+  });
+
+  test('has no port that the manual does not list', () => {
+    const page = readFileSync(join(checkout, 'docs', 'operations', 'deploy.md'), 'utf8');
+    const listed = [...page.matchAll(/^\| (\d{4}) /gm)].map(([, port]) => port);
+    const published = Object.values(services).flatMap(({ ports = [] }) => ports);
+    const nats = ['nats-server.conf', 'nats-password.conf'].flatMap((name) => [
+      ...readFileSync(join(folder, '..', 'nats', name), 'utf8').matchAll(
+        /^ *(?:port|http):.*?(\d{4})"?$/gm,
+      ),
+    ]);
+    const ports = [...published.map((each) => each.split(':')[2]), ...nats.map(([, port]) => port)];
+    expect(new Set(listed)).toEqual(new Set(ports));
+  });
+
   test('mounts only what is there', () => {
     const mounted = Object.values(services).flatMap((service) => service.volumes ?? []);
     const paths = mounted.map((mount) => mount.split(':')[0]!).filter((path) => /^\./.test(path));

@@ -1,9 +1,11 @@
-/** The health check of the image, asked about real processes on ports that no default names. */
+/** Runs the image's health check against real processes on non-default ports. */
 import { execFile } from 'node:child_process';
+import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
+import { makeAuthority } from '../support/authority.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { cairnProgram } from '../support/command.ts';
 import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts';
@@ -11,6 +13,32 @@ import { until } from '../support/until.ts';
 
 let cluster: TestCluster;
 let gateway: GuardedProcess;
+let adapter: GuardedProcess;
+
+const inside = (...parts: string[]): string => join(cluster.directory, ...parts);
+const adapterLog = (): string => readFileSync(inside('adapter.log'), 'utf8');
+
+/** Starts `cairn fabric`, whose gRPC and administration ports use TLS. */
+async function startAdapter(): Promise<GuardedProcess> {
+  const authority = makeAuthority(cluster.directory);
+  const { certFile, keyFile } = authority.certify('adapter', 'DNS:localhost');
+  for (const path of ['msp/signcerts/cert.pem', 'tls/server.crt']) cpSync(certFile, inside(path));
+  for (const path of ['msp/keystore/key.pem', 'tls/server.key']) cpSync(keyFile, inside(path));
+  const started = await startGuarded({
+    command: process.execPath,
+    parameters: [
+      ...[cairnProgram, 'fabric', '--dir', cluster.directory, '--admin-ca', authority.caFile],
+      ...['--msp-dir', inside('msp'), '--tls-dir', inside('tls')],
+      ...['--port', '0', '--admin-port', '0', '--operations-port', '0'],
+    ],
+    outputFile: inside('adapter.log'),
+  });
+  await until('the adapter listens', () => {
+    if (!started.isRunning()) throw new Error(adapterLog());
+    return adapterLog().includes('"port":');
+  });
+  return started;
+}
 
 beforeAll(async () => {
   cluster = await startCluster({ orderers: 1 });
@@ -20,9 +48,11 @@ beforeAll(async () => {
     parameters: [cairnProgram, ...words],
     outputFile: join(cluster.directory, 'gateway.log'),
   });
+  adapter = await startAdapter();
 }, 60_000);
 afterAll(async () => {
   gateway?.signal('SIGKILL');
+  adapter?.signal('SIGKILL');
   await cluster?.close();
 });
 
@@ -39,6 +69,7 @@ async function isHealthy(pid: number): Promise<boolean> {
 test.each([
   ['an orderer', () => cluster.process('orderer1')],
   ['a gateway', () => gateway],
+  ['a Fabric adapter', () => adapter],
 ])('%s is healthy until it no longer responds', async (_what, find) => {
   const { pid, signal } = find();
   expect(await isHealthy(pid)).toBe(true);
@@ -49,6 +80,10 @@ test.each([
     return isFound;
   });
   expect(await isHealthy(pid)).toBe(true);
+});
+
+test('the check leaves no warning in the log of a Fabric adapter', () => {
+  expect(adapterLog()).not.toMatch(/TLS/);
 });
 
 test('a command without a listener is healthy while it runs', async () => {

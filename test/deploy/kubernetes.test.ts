@@ -1,10 +1,6 @@
-import { execFile, execFileSync, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { loadOrdererConfig, type OrdererConfig } from '@cairn/orderer/settings';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
@@ -84,7 +80,7 @@ function comparable(manifests: readonly Manifest[]): unknown[] {
         ? value.replaceAll('\n', '')
         : value,
     ).replace(
-      /("(?:orderer-configuration|orderer-keys|administrator-key|channels|nats-users|nats-configuration))-[a-z0-9]{10}"/g,
+      /("(?:orderer-configuration|orderer-keys|administrator-key|channels|nats-users|nats-routes|nats-configuration))-[a-z0-9]{10}"/g,
       '$1"',
     );
   return manifests
@@ -266,11 +262,28 @@ describe.each([
   });
 
   test('gives the NATS servers the configuration that compose and the tests use', () => {
-    const configuration = find('ConfigMap', 'nats-configuration').data['nats-server.conf'];
-    const file = join(checkout, 'deploy', 'nats', 'nats-server.conf');
-    expect(configuration).toBe(readFileSync(file, 'utf8'));
-    const { args } = find('StatefulSet', 'nats').spec.template.spec.containers[0];
-    expect(args).toContain('--cluster=nats://0.0.0.0:6222');
+    for (const name of ['nats-server.conf', 'nats-password.conf']) {
+      const file = readFileSync(join(checkout, 'deploy', 'nats', name), 'utf8');
+      expect(find('ConfigMap', 'nats-configuration').data[name]).toBe(file);
+    }
+    const { args, env } = find('StatefulSet', 'nats').spec.template.spec.containers[0];
+    // A --cluster flag would discard the route password.
+    expect(args).toEqual(['--config=/etc/nats/nats-password.conf', '--pid=/run/nats/nats.pid']);
+    const { metadata, data } = find('Secret', 'nats-routes');
+    const variables: Record<string, string> = {};
+    for (const { name, value = '', valueFrom } of env) {
+      const secret = valueFrom?.secretKeyRef;
+      if (secret !== undefined) expect(secret.name).toBe(metadata.name);
+      variables[name] = secret
+        ? atob(data[secret.key])
+        : value.replace(/\$\((\w+)\)/g, (_: string, other: string) => variables[other]);
+    }
+    const routes = variables.NATS_ROUTES!.slice(1, -1).split(',');
+    expect(routes).toEqual(
+      [0, 1, 2].map(
+        (at) => `nats://route:${atob(data['route.password'])}@nats-${at}.nats-headless:6222`,
+      ),
+    );
   });
 
   test('has monitoring where the Prometheus operator is expected, with every dashboard', () => {
@@ -292,54 +305,3 @@ describe.each([
     expect(ports).toContain(endpoints[0].port);
   });
 });
-
-/** An API server that evicts a pod only while all are ready. A pod needs three questions to return. */
-function startApiServer() {
-  const evicted: string[] = [];
-  let refusals = 0;
-  const server = createServer((request, response) => {
-    const pod = /^\/api\/v1\/namespaces\/cairn\/pods\/([\w-]+)\/eviction$/.exec(
-      request.url ?? '',
-    )?.[1];
-    const isRefused = evicted.length > 0 && refusals % 3 < 2;
-    if (pod !== undefined && isRefused) refusals += 1;
-    else if (pod !== undefined) {
-      evicted.push(pod);
-      refusals = 0;
-    }
-    const code = pod === undefined ? 404 : isRefused ? 429 : 201;
-    const status = code === 201 ? 'Success' : 'Failure';
-    response.writeHead(code, { 'content-type': 'application/json' });
-    response.end(JSON.stringify({ kind: 'Status', apiVersion: 'v1', status, code }));
-  });
-  return { server, evicted };
-}
-
-test.skipIf(!hasKubectl)(
-  'the update loop of the page evicts every orderer once, one by one',
-  async () => {
-    const page = readFileSync(join(checkout, 'docs', 'operations/upgrade.md'), 'utf8');
-    const [, loop = ''] = /^```sh\n(for number in [\s\S]*?)^```$/m.exec(page) ?? [];
-    const { server, evicted } = startApiServer();
-    const directory = makeGuardedDirectory('cairn-kubectl-');
-    try {
-      await once(server.listen(0, '127.0.0.1'), 'listening');
-      const { port } = server.address() as AddressInfo;
-      const cluster = { server: `http://127.0.0.1:${port}` };
-      const configuration = {
-        ...{ apiVersion: 'v1', kind: 'Config', 'current-context': 'test' },
-        clusters: [{ name: 'test', cluster }],
-        contexts: [{ name: 'test', context: { cluster: 'test', user: '' } }],
-      };
-      const file = join(directory.path, 'config');
-      writeFileSync(file, JSON.stringify(configuration));
-      const script = loop.replace('sleep 5', 'sleep 0');
-      const env = { ...process.env, KUBECONFIG: file, HOME: directory.path };
-      await promisify(execFile)('/bin/sh', ['-c', script], { env, timeout: 60_000 });
-      expect(evicted).toEqual(['orderer-5', 'orderer-4', 'orderer-3', 'orderer-2', 'orderer-1']);
-    } finally {
-      server.close();
-      await directory.remove();
-    }
-  },
-);

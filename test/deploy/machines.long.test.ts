@@ -115,6 +115,22 @@ describe.skipIf(obstacle !== null)(
       ]);
     });
 
+    test('another machine without credentials is rejected on every protected port', async () => {
+      const attempt = (script: string) => machines.run(administrator, script);
+      const nats = '--server tls://orderer1:4222 --tls-ca-file cluster/tls/ca.pem';
+      const submitted = await attempt(`cairn submit -c mychannel no --dir /tmp/empty ${nats}`);
+      expect(submitted.output).toContain('without a login');
+      await attempt('curl --max-time 5 --cacert cluster/tls/ca.pem https://orderer1:6222');
+      await until('the route is rejected', async () => {
+        const { output } = await machines.run('orderer1', 'cat /var/log/nats*.log');
+        return /TLS route handshake error.*client didn't provide a certificate/.test(output);
+      });
+      const connectionRefused = { exitCode: 7 };
+      for (const port of [8080, 8222]) {
+        expect(await attempt(`curl http://orderer1:${port}`)).toMatchObject(connectionRefused);
+      }
+    });
+
     test('the upgrade loop refuses no transaction', async () => {
       const submitting = administer(`node --input-type=module - <<'END'${trickle}END`);
       await administer(upgrade);

@@ -1,32 +1,39 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectClient } from '@cairn/client';
 import { connect, type NatsConnection, NatsError, nkeyAuthenticator } from 'nats';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { checkout } from '../docs/checkout.ts';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { ask } from '../support/bare.ts';
 import { makeCluster, type TestCluster } from '../support/cluster.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import type { GuardedProcess } from '../support/guarded-process.ts';
+import { startNatsServer } from '../support/nats-server.ts';
 import { createNkey } from '../support/nkey.ts';
 import { until } from '../support/until.ts';
-import { composeServices } from './support/compose.ts';
-import { type NatsPlace, natsPlaces, natsUrls, startNatsCluster } from './support/nats-cluster.ts';
+import {
+  logOf,
+  type NatsClusterOptions,
+  type NatsPlace,
+  natsPlaces,
+  natsUrls,
+  startNatsCluster,
+  startServer,
+  untilConnected,
+} from './support/nats-cluster.ts';
 
 let cluster: TestCluster;
 let directory: GuardedDirectory;
-let servers: ReadonlyMap<string, GuardedProcess>;
+let servers: Map<string, GuardedProcess>;
+let options: NatsClusterOptions;
 let places: NatsPlace[];
 
 beforeAll(async () => {
   cluster = await makeCluster({ orderers: 3 });
   directory = makeGuardedDirectory('cairn-nats-cluster-');
   places = natsPlaces(Number(new URL(cluster.natsUrl).port));
-  servers = await startNatsCluster({
-    directory: directory.path,
-    usersFile: join(cluster.directory, 'nats', 'users.conf'),
-    places,
-  });
+  options = { directory: directory.path, generated: join(cluster.directory, 'nats'), places };
+  servers = await startNatsCluster(options);
   // Each orderer at first with another server, so that what they say crosses the routes.
   await Promise.all(
     cluster.names.map((name, at) =>
@@ -76,6 +83,19 @@ async function refusedTo(user: string, attempt: (nats: NatsConnection) => void) 
   return refused;
 }
 
+/** Starts a fourth server that has no users and a route to the first, and connects to it. */
+async function connectThroughRoute(login: string) {
+  const route = `nats://${login}127.0.0.1:${places[0]!.routePort}`;
+  const configuration = `cluster { name: cairn, listen: "127.0.0.1:-1", routes: ["${route}"] }`;
+  const server = await startNatsServer({ configuration });
+  onTestFinished(() => server.stop());
+  const nats = await connect({ servers: server.url, reconnect: false });
+  onTestFinished(() => nats.close());
+  return { server, submit: () => ask(nats, 'cairn.mychannel.submit', 'through a route') };
+}
+
+const routePassword = (): string => readFileSync(join(options.generated, 'route.password'), 'utf8');
+
 describe('three clustered servers with the configuration that compose uses', () => {
   test('carry a submission at one server to a block at another', async () => {
     const first = await connectAt(1, 'client');
@@ -94,6 +114,30 @@ describe('three clustered servers with the configuration that compose uses', () 
     );
     expect(refusal).toBeInstanceOf(NatsError);
     expect((refusal as NatsError).isAuthError()).toBe(true);
+  });
+
+  test.each([
+    ['without credentials', ''],
+    ['with a wrong password', 'route:wrong@'],
+  ])('reject a submission through the route port %s', async (_, login) => {
+    const { server, submit } = await connectThroughRoute(login);
+    await until('the route is rejected', () => server.log().includes('Authorization Violation'));
+    expect(await submit()).toBe('no responders');
+  });
+
+  test('accept the same submission with the route password, and never log the password', async () => {
+    const { submit } = await connectThroughRoute(`route:${routePassword()}@`);
+    await expect.poll(submit, { timeout: 15_000 }).toMatchObject({ json: { status: 200 } });
+    for (const place of places) expect(logOf(place, options)).not.toContain(routePassword());
+  });
+
+  test('still require the route password after they reload their users', async () => {
+    servers.get('nats1')!.signal('SIGHUP');
+    await until('nats1 has reloaded', () =>
+      /Reloaded server conf/.test(logOf(places[0]!, options)),
+    );
+    const { server } = await connectThroughRoute('');
+    await until('the route is rejected', () => server.log().includes('Authorization Violation'));
   });
 
   test('refuse an unknown login at once, although each names the others', async () => {
@@ -151,6 +195,52 @@ describe('three clustered servers with the configuration that compose uses', () 
     expect(submitted).toBeGreaterThan(10);
   });
 
+  test('restart in turn under load, with no lost transaction and no leader change', {
+    timeout: 150_000,
+  }, async ({ annotate }) => {
+    const channel = (await cluster.sdk()).channel('mychannel', { genesis: cluster.genesis() });
+    await channel.submit('before the restarts');
+    const terms = () => cluster.metricOfAll('cairn_raft_term{channel="mychannel"}');
+    await until(
+      'all orderers agree on the term',
+      async () => new Set((await terms()).values()).size === 1,
+    );
+    const before = { leader: await cluster.waitForLeader(), terms: await terms() };
+
+    const blocks = new Map<string, number>();
+    let slowestMs = 0;
+    let isOver = false;
+    const load = Promise.all(
+      Array.from({ length: 8 }, async (_, client) => {
+        for (let count = 0; !isOver; count++) {
+          const [id, startMs] = [`restart-${client}-${count}`, performance.now()];
+          blocks.set(id, (await channel.submit(id, { id })).block);
+          slowestMs = Math.max(slowestMs, performance.now() - startMs);
+          await sleep(20);
+        }
+      }),
+    );
+    load.catch(() => {});
+    for (const place of places) {
+      servers.get(place.name)!.signal('SIGUSR2');
+      await servers.get(place.name)!.ended;
+      servers.set(place.name, await startServer(place, options));
+      await untilConnected(place, options);
+    }
+    isOver = true;
+    await load;
+
+    expect({ leader: await cluster.leader(), terms: await terms() }).toEqual(before);
+    const committed: [string, number][] = [];
+    const [from, to] = [Math.min(...blocks.values()), Math.max(...blocks.values())];
+    for await (const block of channel.blocks({ from, to })) {
+      for (const { id } of block.transactions) committed.push([id, block.number]);
+    }
+    expect(blocks.size).toBeGreaterThan(100);
+    expect(committed.sort()).toEqual([...blocks].sort());
+    await annotate(`${blocks.size} transactions, the slowest in ${Math.round(slowestMs)} ms`);
+  });
+
   test('are more than one: with a server gone ordering goes on', async () => {
     const atFirst = await connectClient({
       servers: natsUrls([places[0]!]),
@@ -170,12 +260,4 @@ describe('three clustered servers with the configuration that compose uses', () 
     expect(await atFirst.channel('mychannel').submit('elsewhere')).toMatchObject({ status: 200 });
     await atFirst.close();
   });
-});
-
-test('the configuration says where it is used', () => {
-  const { nats1 } = composeServices();
-  const text = readFileSync(join(checkout, 'deploy', 'nats', 'nats-server.conf'), 'utf8');
-  expect(nats1?.volumes).toContain('../nats/nats-server.conf:/etc/nats/nats-server.conf:ro');
-  expect(nats1?.volumes).toContain('nats-users:/etc/nats/nats:ro');
-  expect(text).toContain('include "nats/users.conf"');
 });

@@ -57,6 +57,13 @@ describe.skipIf(!hasSystemd)('a unit', () => {
   });
 });
 
+test.each([...units, join(checkout, 'docs', 'operations', 'deploy.md')])(
+  '%s requires systemd 251, which introduced the specifier for the credentials directory',
+  (file) => {
+    expect(readFileSync(file, 'utf8').match(/systemd \d+/g)).toEqual(['systemd 251']);
+  },
+);
+
 test('the NATS server reads certificates and key from copies of one moment', () => {
   const text = readFileSync(join(folder, 'nats-server.service'), 'utf8');
   const files = [...text.matchAll(/^Environment=NATS_(?:CA|CERT|KEY)_FILE=(.*)$/gm)];

@@ -1,4 +1,4 @@
-# Three NATS servers, modeled on the official Helm chart. Only they can reach their cluster port.
+# Three NATS servers, modeled on the official Helm chart. Their routes require a password.
 apiVersion: v1
 kind: Service
 metadata:
@@ -40,8 +40,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # A stopping server takes 30 s to move its clients to the other servers, and then needs time
-      # to exit.
+      # Lame duck mode lasts up to 30 s, and the server then needs time to exit.
       terminationGracePeriodSeconds: 45
       securityContext:
         runAsNonRoot: true
@@ -58,13 +57,16 @@ spec:
         - name: nats
           image: nats:2.15.3-alpine
           args:
-            - --config=/etc/nats/nats-server.conf
+            - --config=/etc/nats/nats-password.conf
             - --pid=/run/nats/nats.pid
-            - --cluster=nats://0.0.0.0:6222
-            - --routes=nats://nats-0.nats-headless:6222,nats://nats-1.nats-headless:6222,nats://nats-2.nats-headless:6222
           env:
             - name: NATS_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: NATS_ROUTE_PASSWORD
+              valueFrom: { secretKeyRef: { name: nats-routes, key: route.password } }
+            - { name: LOGIN, value: "nats://route:$(NATS_ROUTE_PASSWORD)" }
+            - name: NATS_ROUTES
+              value: "[$(LOGIN)@nats-0.nats-headless:6222,$(LOGIN)@nats-1.nats-headless:6222,$(LOGIN)@nats-2.nats-headless:6222]"
             # Collect garbage less often (docs/internals/design-decisions.md), but stay well below
             # the memory limit.
             - { name: GOGC, value: "1000" }
@@ -107,7 +109,6 @@ spec:
             sources:
               - configMap:
                   name: nats-configuration
-                  items: [{ key: nats-server.conf, path: nats-server.conf }]
               - configMap:
                   name: nats-users
                   items: [{ key: users.conf, path: nats/users.conf }]
@@ -120,6 +121,7 @@ metadata:
   labels: { app.kubernetes.io/name: nats }
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: { app.kubernetes.io/name: nats }
 ---
@@ -135,7 +137,7 @@ spec:
   ingress:
     # Every client authenticates with a key.
     - ports: [{ port: client, protocol: TCP }]
-    # The cluster port trusts every connection, so only NATS servers may reach it.
+    # A second barrier in addition to the route password. Not every network plugin enforces it.
     - ports: [{ port: cluster, protocol: TCP }]
       from:
         - podSelector:

@@ -154,5 +154,7 @@ metadata:
   labels: { app.kubernetes.io/name: orderer }
 spec:
   maxUnavailable: 1
+  # By default, no pod can be evicted while two are not ready, not even to fix their configuration.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: { app.kubernetes.io/name: orderer }

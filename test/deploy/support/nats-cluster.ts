@@ -1,8 +1,8 @@
 /**
- * The NATS servers of deploy/compose as processes of this machine: the same configuration file, the users that `cairn init`
- * wrote, the same command lines with only addresses changed.
+ * Runs the NATS servers of deploy/compose as local processes, with the same configuration files,
+ * users, route password and command. Only addresses and paths differ.
  */
-import { copyFileSync, mkdirSync, readFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkout } from '../../docs/checkout.ts';
 import { type GuardedProcess, startGuarded } from '../../support/guarded-process.ts';
@@ -17,10 +17,10 @@ export interface NatsPlace {
   readonly monitoringPort: number;
 }
 
-/** In a run of free ports of a cluster, behind those of its (at most four) orderers. */
+/** The offset of the first port that a test cluster of at most four orderers does not use. */
 const SPARE_PORTS = 20;
 
-/** The first server has the port that the cluster's own would have. */
+/** The first server uses the port of the test cluster's own NATS server. */
 export function natsPlaces(basePort: number): NatsPlace[] {
   const spare = basePort + SPARE_PORTS;
   return ['nats1', 'nats2', 'nats3'].map((name, at) => ({
@@ -34,73 +34,71 @@ export function natsPlaces(basePort: number): NatsPlace[] {
 export const natsUrls = (places: readonly NatsPlace[]): string =>
   places.map(({ port }) => `nats://127.0.0.1:${port}`).join(',');
 
-export interface NatsClusterWish {
-  /** Where the files go. */
+export interface NatsClusterOptions {
+  /** The directory for the servers' configuration files and logs. */
   readonly directory: string;
-  /** What `cairn init` wrote: nats/users.conf of its directory. */
-  readonly usersFile: string;
+  /** The `nats` directory that `cairn init` wrote. */
+  readonly generated: string;
   readonly places: readonly NatsPlace[];
 }
 
-/** Returns when each server is connected with the two others. */
+/** Returns when every server has routes to the other two. */
 export async function startNatsCluster(
-  wish: NatsClusterWish,
-): Promise<ReadonlyMap<string, GuardedProcess>> {
-  const configuration = layOut(wish);
+  options: NatsClusterOptions,
+): Promise<Map<string, GuardedProcess>> {
   const started = new Map<string, GuardedProcess>();
-  for (const place of wish.places) {
-    const outputFile = join(wish.directory, `${place.name}.log`);
-    const parameters = commandLine(place, wish.places, configuration);
-    const environment = { ...process.env, ...composeServices()[place.name]?.environment };
-    started.set(
-      place.name,
-      await startGuarded({ command: findNatsServer(), parameters, outputFile, environment }),
-    );
-  }
-  await Promise.all(wish.places.map((place) => untilConnected(place, wish)));
+  for (const place of options.places) started.set(place.name, await startServer(place, options));
+  await Promise.all(options.places.map((place) => untilConnected(place, options)));
   return started;
 }
 
-/** As the containers see the files: the users in a folder beside the configuration. */
-function layOut({ directory, usersFile }: NatsClusterWish): string {
-  const configuration = join(directory, 'nats-server.conf');
-  mkdirSync(join(directory, 'nats'), { recursive: true });
-  copyFileSync(join(checkout, 'deploy', 'nats', 'nats-server.conf'), configuration);
-  copyFileSync(usersFile, join(directory, 'nats', 'users.conf'));
-  return configuration;
-}
-
-/** The container's command line; its host names and ports become those of this machine. */
-function commandLine(
+export function startServer(
   place: NatsPlace,
-  places: readonly NatsPlace[],
-  configuration: string,
-): string[] {
-  const local = (parameter: string): string =>
-    places
+  options: NatsClusterOptions,
+): Promise<GuardedProcess> {
+  const { command = [], environment, volumes = [] } = composeServices()[place.name]!;
+  const etc = join(options.directory, place.name);
+  const localize = (text: string): string =>
+    options.places
       .reduce(
-        (text, { name, routePort }) => text.replace(`${name}:6222`, `127.0.0.1:${routePort}`),
-        parameter,
+        (local, { name, routePort }) => local.replace(`${name}:6222`, `127.0.0.1:${routePort}`),
+        text,
       )
-      .replace('0.0.0.0:6222', `127.0.0.1:${place.routePort}`)
-      .replace('/etc/nats/nats-server.conf', configuration);
-  const command = composeServices()[place.name]?.command ?? [];
-  const addresses = ['-a', '127.0.0.1', '-p', `${place.port}`, '-m', `${place.monitoringPort}`];
-  return [...command.map(local), ...addresses];
-}
-
-async function untilConnected({ name, monitoringPort }: NatsPlace, wish: NatsClusterWish) {
-  const others = wish.places.length - 1;
-  const output = () => readFileSync(join(wish.directory, `${name}.log`), 'utf8');
-  try {
-    await until(`${name} knows the others`, async () => (await peers(monitoringPort)) === others);
-  } catch (error) {
-    throw new Error(`${name} said:\n${output()}`, { cause: error });
+      .replace('port: 6222', `listen: "127.0.0.1:${place.routePort}"`)
+      .replace('port: 4222', `listen: "127.0.0.1:${place.port}"`)
+      .replace('127.0.0.1:8222', `127.0.0.1:${place.monitoringPort}`)
+      .replace('exec nats-server', `exec ${findNatsServer()}`)
+      .replaceAll('/etc/nats', etc);
+  mkdirSync(etc, { recursive: true });
+  for (const [source = '', target = ''] of volumes.map((mount) => mount.split(':'))) {
+    if (source === 'nats-users') cpSync(options.generated, localize(target), { recursive: true });
+    else {
+      const text = readFileSync(join(checkout, 'deploy', 'compose', source), 'utf8');
+      writeFileSync(localize(target), localize(text));
+    }
   }
+  // Compose replaces $$ with $.
+  const [program = '', ...parameters] = command.map((word) => localize(word).split('$$').join('$'));
+  return startGuarded({
+    command: program,
+    parameters,
+    outputFile: join(options.directory, `${place.name}.log`),
+    environment: { ...process.env, ...environment },
+  });
 }
 
-/** How many different servers this one has routes to; null while it does not answer. */
-async function peers(monitoringPort: number): Promise<number | null> {
+export const logOf = ({ name }: NatsPlace, { directory }: NatsClusterOptions): string =>
+  readFileSync(join(directory, `${name}.log`), 'utf8');
+
+export async function untilConnected(place: NatsPlace, options: NatsClusterOptions) {
+  const isConnected = async () => (await countPeers(place)) === options.places.length - 1;
+  await until(`${place.name} has routes to the other servers`, isConnected).catch((cause) => {
+    throw new Error(`${place.name} logged:\n${logOf(place, options)}`, { cause });
+  });
+}
+
+/** Returns the number of servers to which this server has routes, or null if it does not respond. */
+async function countPeers({ monitoringPort }: NatsPlace): Promise<number | null> {
   try {
     const response = await fetch(`http://127.0.0.1:${monitoringPort}/routez`);
     const { routes } = (await response.json()) as { routes?: { remote_id: string }[] };

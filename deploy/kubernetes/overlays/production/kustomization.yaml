@@ -31,6 +31,9 @@ secretGenerator:
     files:
       - cluster/keys/admin.nk
       - cluster/keys/administrators.pub
+  - name: nats-routes
+    files:
+      - cluster/nats/route.password
 configMapGenerator:
   - name: orderer-configuration
     files:

@@ -27,6 +27,8 @@ export function clusterDirectoryAt(path: string) {
     natsProgram: inside('nats', 'nats-server'),
     /** Contains only the users, so that another NATS server's configuration can include it. */
     natsUsers: inside('nats', 'users.conf'),
+    /** The password with which clustered NATS servers authenticate each other. */
+    natsRoutePassword: inside('nats', 'route.password'),
     /** Lists the names and public keys of the applications' NATS users. */
     users: inside('users.json'),
     /** Lists the users of the REST API and the hashes of their tokens. */

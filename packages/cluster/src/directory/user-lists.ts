@@ -6,6 +6,8 @@
  * nats-server does not apply `deny` to overlapping wildcards. NATS monitoring is disabled because
  * it has no authentication.
  */
+import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { everyNameSchema, type HttpUsersFile, httpUsersSchema } from '@cairn/gateway/settings';
 import {
   clusterMismatch,
@@ -14,6 +16,7 @@ import {
   writeFileAtomically,
   writeIfDifferent,
   writeInPlace,
+  writeSecret,
 } from '@cairn/toolkit';
 import {
   administratorPermissions,
@@ -104,7 +107,7 @@ function sorted<User extends { readonly name: string }>(users: readonly User[]):
   return [...users].sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
-/** Writes the NATS configuration, and a users-only file for external NATS servers. */
+/** Writes the NATS configuration, and the users and route password for external NATS servers. */
 export function writeNatsConfiguration(
   clusterDir: ClusterDirectory,
   { nats, orderers }: Pick<ClusterFile, 'nats' | 'orderers'>,
@@ -124,6 +127,10 @@ export function writeNatsConfiguration(
   ];
   writeIfDifferent(clusterDir.natsConfiguration, natsConfiguration(portOf(nats), all));
   writeIfDifferent(clusterDir.natsUsers, natsUsers(all), writeInPlace);
+  if (existsSync(clusterDir.natsRoutePassword)) return;
+  // The password becomes part of a URL, so it has no newline. It starts with a letter, because NATS
+  // would otherwise parse it as a number.
+  writeSecret(clusterDir.natsRoutePassword, `p${randomBytes(24).toString('hex')}`);
 }
 
 export const natsUserOf = (prefix: string, { name, nkey, access }: ClientUser): NatsUser => ({
