@@ -66,7 +66,7 @@ describe('With the login of one orderer', () => {
   test('a snapshot with an absurd index is not counted up to', async () => {
     const conf = { voters: [1, 2, 3], outgoing: [], learners: [], learnersNext: [] };
     const at = { index: 2 ** 40, term: await term(), data: new Uint8Array() };
-    const snapshot = { ...at, conf: { ...conf, autoLeave: false } };
+    const snapshot = { ...at, conf };
     say('orderer2', { type: 'snapshot', term: at.term, snapshot });
     await expectWell('after the snapshot');
   });

@@ -9,7 +9,9 @@ import {
   type ConfState,
   enterJoint,
   leaveJoint,
+  type MemberId,
   membersOf,
+  NO_MEMBER,
   renderConf,
   simpleChange,
   toMemberId,
@@ -21,12 +23,21 @@ export const EMPTY_CONF: ConfState = {
   outgoing: [],
   learners: [],
   learnersNext: [],
-  autoLeave: false,
 };
 
 const kinds = { v: 'addVoter', l: 'addLearner', r: 'remove', u: 'update' } as const;
 
-export function parseOperations(input: string): ConfChangeOperation[] {
+/** An operation of etcd. `update` changes only a member's metadata, which the core does not store. */
+export interface EtcdOperation {
+  readonly kind: ConfChangeOperation['kind'] | 'update';
+  readonly id: MemberId;
+}
+
+/** Translates `update` to an operation on member 0, which the core ignores. */
+export const toCoreOperation = ({ kind, id }: EtcdOperation): ConfChangeOperation =>
+  kind === 'update' ? { kind: 'remove', id: NO_MEMBER } : { kind, id };
+
+export function parseOperations(input: string): EtcdOperation[] {
   return input
     .split(/\s+/)
     .filter((word) => word !== '')
@@ -50,17 +61,18 @@ export function confChangeRunner(): (test: Case) => string {
     for (const id of began.keys()) if (!members.some((member) => member === id)) began.delete(id);
     for (const id of members) if (result.created.has(id)) began.set(id, next);
     const rows = members.map((id) => progressRow(conf, id, began.get(id) ?? next));
-    return [renderConf(conf), ...rows].join('\n');
+    const autoLeave = valuesOf(test.args, 'autoleave')[0] === 'true' ? ' autoleave' : '';
+    return [`${renderConf(conf)}${autoLeave}`, ...rows].join('\n');
   };
 }
 
 function change(conf: ConfState, test: Case): ConfChangeResult {
-  const operations = parseOperations(test.input);
+  const operations = parseOperations(test.input).map(toCoreOperation);
   switch (test.command) {
     case 'simple':
       return simpleChange(conf, operations);
     case 'enter-joint':
-      return enterJoint(conf, valuesOf(test.args, 'autoleave')[0] === 'true', operations);
+      return enterJoint(conf, operations);
     case 'leave-joint':
       if (operations.length > 0) return { ok: false, problem: 'this command takes no input' };
       return leaveJoint(conf);

@@ -76,7 +76,7 @@ describe('one hostile member', () => {
     const { cluster, victim, submit, say, dropped } = withHostileMember();
     const { term } = cluster.channelOf(victim);
     const voters = [1, 2, 3] as MemberId[];
-    const conf = { voters, outgoing: [], learners: [], learnersNext: [], autoLeave: false };
+    const conf = { voters, outgoing: [], learners: [], learnersNext: [] };
     const snapshot = { index: 2 ** 40, term, conf, data: new Uint8Array() };
     say(victim, { type: 'snapshot', term: term as Term, snapshot });
     expect(dropped(victim, 'kindNotInUse')).toBe(1);

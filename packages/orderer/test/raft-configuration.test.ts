@@ -9,7 +9,6 @@ function conf(voters: number[], rest: Partial<Record<keyof ConfState, number[]>>
     outgoing: ids(rest.outgoing),
     learners: ids(rest.learners),
     learnersNext: ids(rest.learnersNext),
-    autoLeave: false,
   };
 }
 
@@ -74,13 +73,13 @@ describe('the change between two configurations', () => {
     ],
   ])('%s: enters a joint configuration that is left on purpose', (_, from, to, operations) => {
     const change = confChangeBetween(from, to);
-    expect(change.transition).toBe('explicit');
+    expect(change.transition).toBe('joint');
     expect(change.operations.map(({ kind, id }) => [kind, id])).toEqual(operations);
   });
 
   test('the end of a change: leave', () => {
     expect(confChangeBetween(conf([1, 2, 4], old), conf([1, 2, 4]))).toEqual({
-      transition: 'auto',
+      transition: 'joint',
       operations: [],
     });
   });

@@ -5,8 +5,7 @@
  * C1 it has at least one incoming voter.
  * C2 without joint consensus at most one voter differs from the configuration before.
  * C3 no member is voter and learner at once; a demoted outgoing voter waits in `learnersNext`.
- * C4 outside a joint configuration `outgoing` and `learnersNext` are empty and `autoLeave` is
- *    false.
+ * C4 outside a joint configuration `outgoing` and `learnersNext` are empty.
  *
  * Source: Raft thesis chapter 4; the joint rules are those of etcd's confchange package.
  */
@@ -42,11 +41,7 @@ export function membersOf(conf: ConfState): readonly MemberId[] {
 /** Applies `change` to `conf` with the requested transition. */
 export function applyConfChange(conf: ConfState, change: ConfChange): ConfChangeResult {
   if (change.transition === 'simple') return simpleChange(conf, change.operations);
-  if (change.operations.length === 0) return leaveJoint(conf);
-  if (change.transition === 'auto' && change.operations.length === 1) {
-    return simpleChange(conf, change.operations);
-  }
-  return enterJoint(conf, change.transition !== 'explicit', change.operations);
+  return change.operations.length === 0 ? leaveJoint(conf) : enterJoint(conf, change.operations);
 }
 
 export function simpleChange(
@@ -60,12 +55,11 @@ export function simpleChange(
   if (countDifferences(conf.voters, draft.voters) > 1) {
     return reject('more than one voter changed without entering joint config');
   }
-  return finish(draft, false);
+  return finish(draft);
 }
 
 export function enterJoint(
   conf: ConfState,
-  autoLeave: boolean,
   operations: readonly ConfChangeOperation[],
 ): ConfChangeResult {
   if (isJoint(conf)) return reject('config is already joint');
@@ -73,7 +67,7 @@ export function enterJoint(
   const draft = { ...draftOf(conf), outgoing: new Set(conf.voters) };
   applyOperations(draft, operations);
   if (draft.voters.size === 0) return reject('removed all voters');
-  return finish(draft, autoLeave);
+  return finish(draft);
 }
 
 export function leaveJoint(conf: ConfState): ConfChangeResult {
@@ -82,13 +76,13 @@ export function leaveJoint(conf: ConfState): ConfChangeResult {
   for (const id of draft.learnersNext) draft.learners.add(id);
   draft.learnersNext.clear();
   draft.outgoing.clear();
-  return finish(draft, false);
+  return finish(draft);
 }
 
 function applyOperations(draft: Draft, operations: readonly ConfChangeOperation[]): void {
   const { voters, outgoing, learners, learnersNext, created } = draft;
   for (const { kind, id } of operations) {
-    if (id === 0 || kind === 'update' || (kind === 'addLearner' && learners.has(id))) continue;
+    if (id === 0 || (kind === 'addLearner' && learners.has(id))) continue;
     const isTracked = voters.has(id) || outgoing.has(id) || learners.has(id);
     if (kind !== 'remove' && !isTracked) created.add(id);
     for (const members of [voters, learners, learnersNext]) members.delete(id);
@@ -107,13 +101,12 @@ function draftOf(conf: ConfState): Draft {
   };
 }
 
-function finish(draft: Draft, autoLeave: boolean): ConfChangeResult {
+function finish(draft: Draft): ConfChangeResult {
   const conf: ConfState = {
     voters: sorted(draft.voters),
     outgoing: sorted(draft.outgoing),
     learners: sorted(draft.learners),
     learnersNext: sorted(draft.learnersNext),
-    autoLeave,
   };
   assertConf(conf);
   return { ok: true, conf, created: draft.created };
@@ -121,13 +114,12 @@ function finish(draft: Draft, autoLeave: boolean): ConfChangeResult {
 
 /** Asserts C3 and C4. An empty configuration is valid and means "not known yet". */
 export function assertConf(conf: ConfState): void {
-  const { voters, outgoing, learners, learnersNext, autoLeave } = conf;
+  const { voters, outgoing, learners, learnersNext } = conf;
   const isVoter = (id: MemberId): boolean => voters.includes(id) || outgoing.includes(id);
   assert(!learners.some(isVoter), 'a learner is also a voter');
   const areLeaving = learnersNext.every((id) => outgoing.includes(id));
   assert(areLeaving, 'a staged learner is not an outgoing voter');
   assert(!isJoint(conf) || voters.length > 0, 'a joint configuration has no voters');
-  assert(isJoint(conf) || !autoLeave, 'autoLeave outside a joint configuration');
 }
 
 function countDifferences(before: readonly MemberId[], after: ReadonlySet<MemberId>): number {
@@ -146,7 +138,6 @@ export function renderConf(conf: ConfState): string {
   const parts = [`voters=${ids(conf.voters)}${isJoint(conf) ? `&&${ids(conf.outgoing)}` : ''}`];
   if (conf.learners.length > 0) parts.push(`learners=${ids(conf.learners)}`);
   if (conf.learnersNext.length > 0) parts.push(`learners_next=${ids(conf.learnersNext)}`);
-  if (conf.autoLeave) parts.push('autoleave');
   return parts.join(' ');
 }
 

@@ -35,21 +35,16 @@ export interface ConfState {
   readonly outgoing: readonly MemberId[];
   readonly learners: readonly MemberId[];
   readonly learnersNext: readonly MemberId[];
-  /** The leader's host leaves the joint configuration unasked. Orderers never set it. */
-  readonly autoLeave: boolean;
 }
 
 export interface ConfChangeOperation {
-  readonly kind: 'addVoter' | 'addLearner' | 'remove' | 'update';
+  readonly kind: 'addVoter' | 'addLearner' | 'remove';
   readonly id: MemberId;
 }
 
-/**
- * `auto`: joint only if needed, with `autoLeave`; `implicit`: joint, with `autoLeave`; `explicit`:
- * joint; `simple`: never joint, so at most one voter changes.
- */
 export interface ConfChange {
-  readonly transition: 'auto' | 'implicit' | 'explicit' | 'simple';
+  /** A `simple` change skips joint consensus, so it may change at most one voter. */
+  readonly transition: 'simple' | 'joint';
   /** An empty list leaves a joint configuration, unless the change is `simple`. */
   readonly operations: readonly ConfChangeOperation[];
 }

@@ -13,7 +13,7 @@ import { describe, expect, test } from 'vitest';
 import { conf, id } from './network.ts';
 
 const operation: fc.Arbitrary<ConfChangeOperation> = fc.record({
-  kind: fc.constantFrom('addVoter', 'addLearner', 'remove', 'update'),
+  kind: fc.constantFrom('addVoter', 'addLearner', 'remove'),
   id: fc.integer({ min: 0, max: 6 }).map(id),
 });
 const operations = fc.array(operation, { minLength: 1, maxLength: 8 });
@@ -34,7 +34,7 @@ describe('configuration changes', () => {
   test('simple steps and one joint step lead to the same configuration', () => {
     fc.assert(
       fc.property(operations, (wanted) => {
-        const joint = enterJoint(start, false, wanted);
+        const joint = enterJoint(start, wanted);
         fc.pre(joint.ok);
         // Kept apart from steps that empty the voters on the way, which only simple ones refuse.
         const simple = wanted.reduce<{ now: ConfState; refused: boolean }>(
@@ -55,7 +55,8 @@ describe('configuration changes', () => {
       fc.property(fc.array(operations, { maxLength: 5 }), (rounds) => {
         let now: ConfState = start;
         for (const each of rounds) {
-          const result = applyConfChange(now, { transition: 'auto', operations: each });
+          const transition = each.length === 1 ? 'simple' : 'joint';
+          const result = applyConfChange(now, { transition, operations: each });
           if (result.ok) now = result.conf;
           expect(now.voters.length).toBeGreaterThan(0);
           expect(now.learners.filter((member) => now.voters.includes(member))).toEqual([]);
@@ -80,16 +81,13 @@ describe('configuration changes', () => {
     );
   });
 
-  test('member 0 and updates change nothing', () => {
-    const result = simpleChange(start, [
-      { kind: 'addVoter', id: id(0) },
-      { kind: 'update', id: id(2) },
-    ]);
+  test('an operation on member 0 changes nothing', () => {
+    const result = simpleChange(start, [{ kind: 'addVoter', id: id(0) }]);
     expect(must(result)).toEqual(start);
   });
 
   test('a member that was removed and added again starts anew [B-53]', () => {
-    const again = enterJoint(conf([1, 2]), false, [
+    const again = enterJoint(conf([1, 2]), [
       { kind: 'addLearner', id: id(3) },
       { kind: 'remove', id: id(3) },
       { kind: 'addVoter', id: id(3) },

@@ -21,7 +21,6 @@ const conf = fc.record({
   outgoing: ids,
   learners: ids,
   learnersNext: ids,
-  autoLeave: fc.boolean(),
 }) as unknown as fc.Arbitrary<ConfState>;
 
 const entry = fc.record({

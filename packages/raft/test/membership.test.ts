@@ -230,7 +230,7 @@ describe('joint configurations', () => {
   test('a voter demoted in one stays voter until it is left', () => {
     const net = network(3, 3);
     net.campaign(1);
-    net.change(1, change('l3 u1', 'explicit'));
+    net.change(1, change('l3', 'explicit'));
     expect(net.core(1).status.conf).toMatchObject({
       voters: [1, 2],
       learnersNext: [3],
@@ -370,12 +370,12 @@ describe('handing over', () => {
     const net = network(3, 4);
     net.campaign(1);
     net.node(1).slowApply = true;
-    net.change(1, change('v4 u1', 'implicit'));
+    net.change(1, change('v4', 'implicit'));
     net.drop = (message) => message.type === 'timeoutNow';
     handOver(net, 2);
     net.node(1).slowApply = false;
     net.settle();
-    expect(net.core(1).status.conf.autoLeave).toBe(true);
+    expect(net.core(1).status.conf.outgoing).toEqual([1, 2, 3]);
     net.tick(1, 12);
     expect(net.core(1).status.conf).toEqual(conf([1, 2, 3, 4]));
   });

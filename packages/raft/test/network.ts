@@ -54,36 +54,47 @@ export const defaults: Omit<NodeOptions, 'id'> = {
 
 export const conf = (
   voters: readonly number[],
-  rest: Partial<Record<'outgoing' | 'learners' | 'learnersNext', readonly number[]>> & {
-    readonly autoLeave?: boolean;
-  } = {},
+  rest: Partial<Record<'outgoing' | 'learners' | 'learnersNext', readonly number[]>> = {},
 ): ConfState => ({
   voters: voters.map(id),
   outgoing: (rest.outgoing ?? []).map(id),
   learners: (rest.learners ?? []).map(id),
   learnersNext: (rest.learnersNext ?? []).map(id),
-  autoLeave: rest.autoLeave ?? false,
 });
 
-/** Config entries carry their change as JSON; no data means: leave the joint configuration. */
-export const encodeChange = (change: ConfChange): Uint8Array => bytes(JSON.stringify(change));
-export const decodeChange = (entry: Entry): ConfChange =>
+/** A change, and whether the test's host leaves the resulting joint configuration by itself. */
+interface TestChange extends ConfChange {
+  readonly autoLeave?: boolean;
+}
+
+/** Config entries carry their change as JSON. An empty entry leaves the joint configuration. */
+export const encodeChange = (change: TestChange): Uint8Array => bytes(JSON.stringify(change));
+export const decodeChange = (entry: Entry): TestChange =>
   entry.data.byteLength === 0
-    ? { transition: 'auto', operations: [] }
-    : (JSON.parse(text(entry.data)) as ConfChange);
+    ? { transition: 'joint', operations: [] }
+    : (JSON.parse(text(entry.data)) as TestChange);
 
-const kinds = { v: 'addVoter', l: 'addLearner', r: 'remove', u: 'update' } as const;
+const kinds = { v: 'addVoter', l: 'addLearner', r: 'remove' } as const;
 
-/** `change('v4 r1')` adds voter 4 and removes 1. */
+/**
+ * `change('v4 r1')` adds voter 4 and removes 1. The transitions are etcd's: the host leaves an
+ * `implicit` joint configuration by itself, and `auto` is `simple` for one operation.
+ */
 export function change(
   operations: string,
-  transition: ConfChange['transition'] = 'auto',
+  transition: 'auto' | 'implicit' | 'explicit' | 'simple' = 'auto',
 ): Uint8Array {
   const parsed = operations
     .split(' ')
     .filter((word) => word !== '')
     .map((word) => ({ kind: kinds[word[0] as keyof typeof kinds], id: id(Number(word.slice(1))) }));
-  return encodeChange({ transition, operations: parsed });
+  const isSimple = transition === 'simple' || (transition === 'auto' && parsed.length === 1);
+  if (isSimple) return encodeChange({ transition: 'simple', operations: parsed });
+  return encodeChange({
+    transition: 'joint',
+    operations: parsed,
+    autoLeave: transition !== 'explicit',
+  });
 }
 
 /** Entries of the given terms from `first` on: `log(1, 1, 2)` is 1/1 1/2 2/3. */
@@ -117,7 +128,6 @@ const EMPTY_CONF: ConfState = {
   outgoing: [],
   learners: [],
   learnersNext: [],
-  autoLeave: false,
 };
 
 export const emptyDisk = (configuration: ConfState = EMPTY_CONF): Disk => ({
@@ -225,10 +235,15 @@ export class Node {
     this.#unapplied.push(...effects.commit);
     if (!this.slowDisk) out.push(...this.flush());
     if (!this.slowApply) this.apply();
-    if (this.core.isLeader && this.core.status.conf.autoLeave) {
-      this.core.proposeConfig(new Uint8Array(0));
-    }
+    if (this.core.isLeader && this.#mustLeaveJoint) this.core.proposeConfig(new Uint8Array(0));
     return out;
+  }
+
+  get #mustLeaveJoint(): boolean {
+    const { entries, applied, conf } = this.disk;
+    if (conf.outgoing.length === 0) return false;
+    const entered = entries.findLast((entry) => entry.kind === 'config' && entry.index <= applied);
+    return entered !== undefined && decodeChange(entered).autoLeave === true;
   }
 
   /** The oldest `count` pending writes reach the disk. */

@@ -52,8 +52,7 @@ describe('an election reads as in etcd', () => {
       outgoing: [1, 2],
       learners: [5],
       learnersNext: [1],
-      autoLeave: true,
     });
-    expect(renderConf(joint)).toBe('voters=(2 a)&&(1 2) learners=(5) learners_next=(1) autoleave');
+    expect(renderConf(joint)).toBe('voters=(2 a)&&(1 2) learners=(5) learners_next=(1)');
   });
 });

@@ -59,7 +59,6 @@ describe('a member is not believed', () => {
       outgoing: [],
       learners: [],
       learnersNext: [],
-      autoLeave: false,
     };
     const snapshot = { index: index(2 ** 40), term: term(5), conf, data: new Uint8Array(0) };
     const message: Message = { type: 'snapshot', from: id(2), to: id(1), term: term(5), snapshot };

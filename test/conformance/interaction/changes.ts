@@ -5,20 +5,35 @@
  * `v2 auto v3 l4`: the entry kind, the transition, the operations.
  */
 
-import type { ConfChange, ConfChangeOperation, Entry } from '@cairn/raft';
-import { parseOperations } from '../confchange.ts';
+import type { ConfChange, Entry } from '@cairn/raft';
+import { type EtcdOperation, parseOperations, toCoreOperation } from '../confchange.ts';
 
-const letters: Readonly<Record<ConfChangeOperation['kind'], string>> = {
+/**
+ * A configuration change of etcd, whose transitions the core does not have. `explicit` enters a
+ * joint configuration. `implicit` also leaves it automatically. `auto` is a simple change if it has
+ * one operation, and `implicit` otherwise.
+ */
+export interface EtcdChange {
+  readonly transition: 'auto' | 'implicit' | 'explicit';
+  readonly operations: readonly EtcdOperation[];
+}
+
+export function toCoreChange({ transition, operations }: EtcdChange): ConfChange {
+  const isSimple = transition === 'auto' && operations.length === 1;
+  return { transition: isSimple ? 'simple' : 'joint', operations: operations.map(toCoreOperation) };
+}
+
+const letters: Readonly<Record<EtcdOperation['kind'], string>> = {
   addVoter: 'v',
   addLearner: 'l',
   remove: 'r',
   update: 'u',
 };
 
-const operationText = (operation: ConfChangeOperation): string =>
+const operationText = (operation: EtcdOperation): string =>
   `${letters[operation.kind]}${operation.id}`;
 
-export function encodeChange(change: ConfChange, v1: boolean): Uint8Array {
+export function encodeChange(change: EtcdChange, v1: boolean): Uint8Array {
   if (change.operations.length === 0 && change.transition === 'auto') return new Uint8Array(0);
   const operations = change.operations.map(operationText);
   const words = [v1 ? 'v1' : 'v2', change.transition, ...operations];
@@ -29,10 +44,10 @@ function wordsOf(data: Uint8Array): readonly string[] {
   return data.byteLength === 0 ? ['v2', 'auto'] : new TextDecoder().decode(data).split(' ');
 }
 
-export function decodeChange(entry: Entry): ConfChange {
+export function decodeChange(entry: Entry): EtcdChange {
   const [, transition, ...operations] = wordsOf(entry.data);
   return {
-    transition: transition as ConfChange['transition'],
+    transition: transition as EtcdChange['transition'],
     operations: parseOperations(operations.join(' ')),
   };
 }

@@ -2,9 +2,10 @@
  * The directives of interaction files: what each makes the nodes do and writes to the transcript.
  */
 
-import { type ConfChange, type RaftOptions, toIndex, toMemberId, toTerm } from '@cairn/raft';
+import { type RaftOptions, toIndex, toMemberId, toTerm } from '@cairn/raft';
 import { EMPTY_CONF, parseOperations } from '../confchange.ts';
 import { type Argument, type Case, valuesOf } from '../datadriven.ts';
+import type { EtcdChange } from './changes.ts';
 import { Environment, type Level, levels, type Recipient } from './environment.ts';
 import { describeEntries, describeProgress, roleName } from './format.ts';
 import type { Bootstrap } from './node.ts';
@@ -151,7 +152,7 @@ function propose(environment: Environment, test: Case): void {
 }
 
 function proposeChange(environment: Environment, test: Case): void {
-  const transition = (valuesOf(test.args, 'transition')[0] ?? 'auto') as ConfChange['transition'];
+  const transition = (valuesOf(test.args, 'transition')[0] ?? 'auto') as EtcdChange['transition'];
   const operations = parseOperations(test.input);
   const v1 = isSet(test.args, 'v1');
   if (v1 && (operations.length > 1 || transition !== 'auto')) {

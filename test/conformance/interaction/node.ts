@@ -9,7 +9,6 @@
  */
 
 import {
-  type ConfChange,
   type ConfState,
   type Effects,
   type Entry,
@@ -27,7 +26,7 @@ import {
   toIndex,
   toTerm,
 } from '@cairn/raft';
-import { decodeChange, encodeChange } from './changes.ts';
+import { decodeChange, type EtcdChange, encodeChange, toCoreChange } from './changes.ts';
 import { Storage } from './storage.ts';
 
 export interface Ready {
@@ -80,6 +79,8 @@ export class HarnessNode {
   #hard: HardState;
   #applied: number;
   #pendingChange = 0;
+  /** Whether the change that entered the current joint configuration also leaves it. */
+  #autoLeave = false;
 
   constructor(settings: NodeSettings, onEvent: (event: RaftEvent) => void) {
     const { bootstrap, options } = settings;
@@ -99,7 +100,11 @@ export class HarnessNode {
     this.core = new RaftCore(options, init, {
       reader: { entries: (low, high, bytesMax) => this.storage.read(low, high, bytesMax) },
       random: { below: (limit) => this.#draw(limit) },
-      confChangeOf: decodeChange,
+      confChangeOf: (entry, current) => {
+        const change = decodeChange(entry);
+        if (!isJoint(current)) this.#autoLeave = change.transition !== 'explicit';
+        return toCoreChange(change);
+      },
       idleHeartbeatIn: () => options.heartbeatTicks,
     });
     this.#absorb(this.core.take());
@@ -195,8 +200,8 @@ export class HarnessNode {
   }
 
   #leaveJointIfDue(): void {
-    const { conf } = this.core.status;
-    if (!this.core.isLeader || !conf.autoLeave || this.#pendingChange > this.#applied) return;
+    const isDue = this.#autoLeave && isJoint(this.core.status.conf);
+    if (!this.core.isLeader || !isDue || this.#pendingChange > this.#applied) return;
     this.act((core) => core.proposeConfig(new Uint8Array(0)));
   }
 
@@ -234,7 +239,7 @@ export class HarnessNode {
     return this.act((core) => core.propose(data)).ok;
   }
 
-  proposeChange(change: ConfChange, v1: boolean): boolean {
+  proposeChange(change: EtcdChange, v1: boolean): boolean {
     if (this.#settings.refuseUnfitChanges && this.unfit(change) !== null) {
       return this.propose(new Uint8Array(0));
     }
@@ -242,7 +247,7 @@ export class HarnessNode {
   }
 
   /** Why etcd would put an empty entry in place of `change`, or null. */
-  unfit(change: ConfChange): string | null {
+  unfit(change: EtcdChange): string | null {
     const joint = isJoint(this.core.status.conf);
     const leaves = change.operations.length === 0;
     if (this.#pendingChange > this.#applied) {

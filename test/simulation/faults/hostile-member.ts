@@ -140,7 +140,7 @@ export class HostileMember {
 
   #snapshot(term: Term, index: Index): Body {
     const voters = [1, 2, 3] as MemberId[];
-    const conf = { voters, outgoing: [], learners: [], learnersNext: [], autoLeave: false };
+    const conf = { voters, outgoing: [], learners: [], learnersNext: [] };
     return { type: 'snapshot', term, snapshot: { index, term, conf, data: NO_BYTES } };
   }
 

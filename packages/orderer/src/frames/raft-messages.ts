@@ -112,11 +112,11 @@ function readMessage(
   switch (kind) {
     case 'vote': {
       const place = { lastIndex: readIndex(reader), lastTerm: readTerm(reader) };
-      const [pre, force] = readBits(reader, 3);
+      const [pre, force] = readBits(reader);
       return { ...heading, type: 'vote', ...place, pre, force };
     }
     case 'voteResponse': {
-      const [pre, granted] = readBits(reader, 3);
+      const [pre, granted] = readBits(reader);
       return { ...heading, type: 'voteResponse', granted, pre };
     }
     case 'append': {
@@ -150,10 +150,10 @@ const readTerm = (reader: ByteReader): Term => reader.u64() as Term;
 
 const bitsOf = (first: boolean, second: boolean): number => (first ? 1 : 0) | (second ? 2 : 0);
 
-/** Reads two flags. Every bit outside `mask` must be 0. */
-function readBits(reader: ByteReader, mask: 1 | 3): readonly [boolean, boolean] {
+/** Reads two flags. All other bits must be 0. */
+function readBits(reader: ByteReader): readonly [boolean, boolean] {
   const bits = reader.u8();
-  reader.expect((bits & ~mask) === 0, 'badField');
+  reader.expect((bits & ~3) === 0, 'badField');
   return [(bits & 1) !== 0, (bits & 2) !== 0];
 }
 
@@ -193,17 +193,19 @@ function writeConf(writer: FrameWriter, conf: ConfState): void {
     writer.u16(members.length);
     for (const member of members) writer.u32(member);
   }
-  writer.u8(bitsOf(conf.autoLeave, false));
+  writer.u8(0);
 }
 
 function readConf(reader: ByteReader): ConfState {
-  return {
+  const conf = {
     voters: readMembers(reader),
     outgoing: readMembers(reader),
     learners: readMembers(reader),
     learnersNext: readMembers(reader),
-    autoLeave: readBits(reader, 1)[0],
   };
+  // The last byte is reserved.
+  reader.expect(reader.u8() === 0, 'badField');
+  return conf;
 }
 
 /**

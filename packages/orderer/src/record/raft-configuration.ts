@@ -26,7 +26,6 @@ export function confStateOf(config: ChannelConfig): ConfState {
     outgoing: conf.outgoing.map(toMemberId),
     learners: conf.learners.map(toMemberId),
     learnersNext: conf.learnersNext.map(toMemberId),
-    autoLeave: false,
   };
 }
 
@@ -48,9 +47,9 @@ export function confChangeReader(crypto: Crypto): (entry: Entry, current: ConfSt
  */
 export function confChangeBetween(current: ConfState, target: ConfState): ConfChange {
   if (target.outgoing.length > 0) {
-    return { transition: 'explicit', operations: differenceOf(current, target) };
+    return { transition: 'joint', operations: differenceOf(current, target) };
   }
-  if (current.outgoing.length > 0) return { transition: 'auto', operations: [] };
+  if (current.outgoing.length > 0) return { transition: 'joint', operations: [] };
   return { transition: 'simple', operations: differenceOf(current, target) };
 }
 

@@ -22,7 +22,6 @@ const conf = fc.record({
   outgoing: members,
   learners: members,
   learnersNext: members,
-  autoLeave: fc.boolean(),
 });
 
 const snapshot: fc.Arbitrary<SnapshotMeta> = fc.record({ index, term, conf, data: bytes });
