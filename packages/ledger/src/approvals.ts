@@ -90,7 +90,7 @@ export interface RecoveryPlace {
   readonly orderer: string;
 }
 
-export function recoverySigningBytes(place: RecoveryPlace): Uint8Array {
+function recoverySigningBytes(place: RecoveryPlace): Uint8Array {
   const { channelId, previousHash, orderer } = place;
   return concatBytes(RECOVERY_DOMAIN, channelId, previousHash, utf8(orderer));
 }

@@ -3,7 +3,7 @@
  * package runs in a browser. Integers are big-endian. A u64 is represented as a safe integer:
  * readers return NaN for larger values, which callers must reject.
  */
-import { bytesToHex, concatBytes as joined } from '@noble/hashes/utils.js';
+import { bytesToHex, hexToBytes, concatBytes as joined } from '@noble/hashes/utils.js';
 import { assert, LedgerError } from './errors.ts';
 
 // This package is compiled without DOM or Node types, but both environments provide these.
@@ -126,10 +126,7 @@ export function fromHex(text: string): Uint8Array {
   if (text.length % 2 !== 0 || !/^[0-9a-f]*$/.test(text)) {
     throw new LedgerError('BAD_HEX', 'hex must be an even number of the characters 0-9a-f');
   }
-  const bytes = new Uint8Array(text.length / 2);
-  for (let i = 0; i < bytes.length; i++)
-    bytes[i] = Number.parseInt(text.slice(2 * i, 2 * i + 2), 16);
-  return bytes;
+  return hexToBytes(text);
 }
 
 /** Creates an unpadded RFC 4648 codec with `width` bits per character. */

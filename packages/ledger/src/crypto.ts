@@ -82,7 +82,7 @@ export function agreementKeyOf(publicKey: Uint8Array): Uint8Array {
 }
 
 /** Checks that R is canonical and torsion-free. This check requires curve arithmetic. */
-export function isTorsionFreeR(signature: Uint8Array): boolean {
+function isTorsionFreeR(signature: Uint8Array): boolean {
   return decodePoint(signature.subarray(0, 32))?.isTorsionFree() ?? false;
 }
 

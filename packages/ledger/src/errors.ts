@@ -104,7 +104,3 @@ export function attempt<T>(read: () => T): T | LedgerError {
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new LedgerError('ASSERTION', message);
 }
-
-export function unreachable(value: never): never {
-  throw new LedgerError('ASSERTION', `no case for ${String(value)}`);
-}

@@ -26,19 +26,7 @@ const text: Read<string> = (value, what) => {
 
 type FirstMember = Record<'id' | 'name' | 'role', unknown> & { readonly key: string };
 
-interface FirstDocument {
-  readonly version: unknown;
-  readonly channel: unknown;
-  readonly createdMs: unknown;
-  readonly batch: unknown;
-  readonly raft: unknown;
-  readonly policies: object;
-  readonly members: readonly FirstMember[];
-  readonly nextMemberId: unknown;
-  readonly outgoing: unknown;
-}
-
-const documentIn = object<FirstDocument>({
+const documentIn = object({
   version: anyValue,
   channel: anyValue,
   createdMs: anyValue,

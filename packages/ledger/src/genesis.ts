@@ -37,7 +37,7 @@ import {
 import { encodeBodyTransaction } from './transaction.ts';
 
 export const GENESIS_NUMBER: BlockNumber = parseBlockNumber(0);
-export const GENESIS_TERM = 1;
+const GENESIS_TERM = 1;
 
 export interface ChannelDefinition {
   readonly channel: ChannelName;

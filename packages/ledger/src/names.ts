@@ -57,7 +57,7 @@ const checkName =
     return new LedgerError(code, `${shown} is not ${kind} name: ${rule}`);
   };
 
-export const checkChannelName = checkName<ChannelName>('BAD_CHANNEL_NAME', 'a channel');
+const checkChannelName = checkName<ChannelName>('BAD_CHANNEL_NAME', 'a channel');
 const checkOrdererName = checkName<OrdererName>('BAD_ORDERER_NAME', 'an orderer');
 
 export const parseChannelName = (text: string): ChannelName => orThrow(checkChannelName(text));

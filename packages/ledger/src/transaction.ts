@@ -19,8 +19,8 @@ import {
 } from './limits.ts';
 import { asHash, type Hash, type TxId } from './names.ts';
 
-export const TRANSACTION_VERSION = 0x01;
-export const FLAG_SIGNED = 0x01;
+const TRANSACTION_VERSION = 0x01;
+const FLAG_SIGNED = 0x01;
 export const LEAF_PREFIX = 0x00;
 
 export const TRANSACTION_FIXED_BYTES = 3;

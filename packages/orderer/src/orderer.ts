@@ -93,7 +93,7 @@ export interface OrdererOptions {
 }
 
 /** How long a graceful shutdown waits for a successor before it stops anyway. */
-export const HAND_OVER_MS = 1_000;
+const HAND_OVER_MS = 1_000;
 /** Grace period for pending work when the orderer stops and before a channel is deleted. */
 const OPEN_WORK_MS = 500;
 const STOP_POLL_MS = 5;

@@ -78,7 +78,7 @@ const namesLengthBytes = 4;
 const namesBytesMax = 256;
 
 /** Version 6. Heartbeat frame := common layout | field names | byte length of the names (u32). */
-export const version6: FrameVersion = {
+const version6: FrameVersion = {
   number: codedVersion,
   extraBytes: namesBytesMax + namesLengthBytes,
   write(frame, configFields) {

@@ -33,7 +33,7 @@ export function broadcastAppend(state: RaftState, evenEmpty = true): void {
 }
 
 /** Sends one append. Returns false if it sent nothing, for example if entries are unreadable. */
-export function sendAppend(state: RaftState, member: Progress, evenEmpty: boolean): boolean {
+function sendAppend(state: RaftState, member: Progress, evenEmpty: boolean): boolean {
   if (member.isPaused) return false;
   const { id: from, log, term } = state;
   const { id: to } = member;
@@ -151,7 +151,7 @@ function isProbeMatch({ log }: RaftState, { state, match }: Progress, index: Ind
 }
 
 /** The receiver ignores the message if its term or log has changed since (thesis, 3.10). */
-export function sendTimeoutNow(state: RaftState, to: MemberId): void {
+function sendTimeoutNow(state: RaftState, to: MemberId): void {
   const { id: from, term, log } = state;
   queueMessage(state, { type: 'timeoutNow', from, to, term, lastIndex: log.last });
 }

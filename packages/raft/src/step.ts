@@ -33,8 +33,7 @@ export function stepMessage(state: RaftState, message: Message): void {
 /** Without a response, a stale leader or pre-candidate would never learn the current term. */
 function answerStale(state: RaftState, message: Message): void {
   const { preVote, checkQuorum } = state.options;
-  const fromLeader = message.type === 'append' || message.type === 'heartbeat';
-  if (fromLeader && (preVote || checkQuorum)) answerStaleLeader(state, message.from);
+  if (isFromLeader(message) && (preVote || checkQuorum)) answerStaleLeader(state, message.from);
   else if (message.type === 'vote' && message.pre) answerVote(state, message, false);
 }
 

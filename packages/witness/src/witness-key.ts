@@ -13,6 +13,7 @@ import {
   LedgerError,
   orThrow,
   parseNoteKey,
+  SEED_BYTES,
   type Signer,
   signatureTypes,
 } from '@cairn/ledger';
@@ -29,7 +30,6 @@ export interface WitnessKey {
   readonly isNew: boolean;
 }
 
-const SEED_BYTES = 32;
 /**
  * The name prefix reserved for voters and logs. Proof verification checks every signature line with
  * this prefix.

@@ -13,6 +13,7 @@ import {
   toHex,
 } from '@cairn/ledger';
 import { type BusMessage, cairnError, type JoinReply, joinStates, jsonIn } from '@cairn/transport';
+import { has, isBoolean, isOneOf, isString } from '../read/replies.ts';
 import { type ChannelWish, genesisIn, type JoinAnswers, planFounding } from './founding-plan.ts';
 import { type AdministrationPorts, administer } from './requests.ts';
 
@@ -113,8 +114,7 @@ async function join(
   step: object,
   ports: AdministrationPorts,
 ): Promise<JoinReply | null> {
-  const message = await administer(orderer, 'join', step, ports);
-  return message && replyIn(orderer, message);
+  return replyIn(orderer, await administer(orderer, 'join', step, ports));
 }
 
 /** A ledger that the other members removed without this orderer noticing. */
@@ -134,32 +134,30 @@ export async function leaveChannel(
   ports: AdministrationPorts,
   ended?: EndedLedger,
 ): Promise<JoinReply | null> {
-  const message = await administer(orderer, 'leave', { channel, ended }, ports);
-  return message && replyIn(orderer, message);
+  return replyIn(orderer, await administer(orderer, 'leave', { channel, ended }, ports));
 }
 
-function replyIn(orderer: string, message: BusMessage): JoinReply {
-  const value = jsonIn(message);
+function replyIn(orderer: string, message: BusMessage | null): JoinReply | null {
+  if (message === null) return null;
+  const value = jsonIn(message) as JoinReply;
   if (isJoinReply(value) && value.orderer === orderer) return value;
   throw cairnError('BAD_REPLY', {
     message: `The reply for ${orderer} is not from a Cairn orderer.`,
   });
 }
 
-function isJoinReply(value: unknown): value is JoinReply {
-  if (typeof value !== 'object' || value === null) return false;
-  const { orderer, key, directory, channel, channels, removed, left, ...standing } =
-    value as Partial<JoinReply>;
-  const { state, channelId, genesis } = standing;
-  return (
-    typeof orderer === 'string' &&
-    typeof key === 'string' &&
-    typeof directory === 'number' &&
-    typeof channel === 'string' &&
-    typeof channels === 'number' &&
-    typeof removed === 'boolean' &&
-    Array.isArray(left) &&
-    joinStates.some((known) => known === state) &&
-    [channelId, genesis].every((text) => text === null || typeof text === 'string')
-  );
-}
+const isNumber = (value: unknown): boolean => typeof value === 'number';
+const isStringOrNull = (value: unknown): boolean => value === null || isString(value);
+
+const isJoinReply = has({
+  orderer: isString,
+  key: isString,
+  directory: isNumber,
+  channel: isString,
+  channels: isNumber,
+  removed: isBoolean,
+  left: Array.isArray,
+  state: isOneOf(...joinStates),
+  channelId: isStringOrNull,
+  genesis: isStringOrNull,
+});

@@ -21,7 +21,7 @@ import {
   formatUpdate,
   HEADER_BYTES,
   LedgerError,
-  majorityOf,
+  majoritySignedAtMs,
   nobleCrypto,
   orThrow,
   parseBlockNumber,
@@ -172,11 +172,9 @@ export class CopyAudit {
     try {
       const update = orThrow(parseUpdate(certificate));
       const { found } = await tree.certify(this.#root, update.checkpoint);
-      const { cosignatures, trust } = orThrow(found);
-      const times = cosignatures.map(({ timeS }) => timeS).sort((left, right) => right - left);
+      const signedAtMs = majoritySignedAtMs(orThrow(found)) ?? 0;
       this.#certified = update;
-      const signedAtS = times[majorityOf(trust.cosigners.length) - 1] ?? 0;
-      return { blocks: update.oldSize, signedAtMs: signedAtS * 1000 };
+      return { blocks: update.oldSize, signedAtMs };
     } catch (error) {
       throw unverified('The certificate of the copy does not verify', error);
     }

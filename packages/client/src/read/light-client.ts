@@ -27,7 +27,7 @@ import {
   isSignedState,
   keyIdOf,
   LedgerError,
-  majorityOf,
+  majoritySignedAtMs,
   nobleCrypto,
   oldRootIn,
   orThrow,
@@ -348,19 +348,19 @@ export class LightClient {
     throw notCovered(configNumber);
   }
 
-  #headOf({ size, root }: Checkpoint, { cosignatures, trust }: Certified): CertifiedHead {
-    const times = cosignatures.map(({ timeS }) => timeS).sort((left, right) => right - left);
-    const signedAtS = times[majorityOf(trust.cosigners.length) - 1];
+  #headOf({ size, root }: Checkpoint, certified: Certified): CertifiedHead {
+    const { cosignatures, trust } = certified;
+    const signedAtMs = majoritySignedAtMs(certified);
     // The state's own checkpoint is accepted without signatures, but then nothing shows that it is
     // recent.
-    if (signedAtS === undefined)
+    if (signedAtMs === undefined)
       throw this.#error('STALE', 'no majority has signed this height again');
     return {
       channel: trust.config.channel,
       channelId: toHex(trust.channelId),
       height: size,
       root: toHex(root),
-      signedAtMs: signedAtS * 1000,
+      signedAtMs,
       voters: cosignatures.map(({ name, timeS }) => ({ name, timestampMs: timeS * 1000 })),
     };
   }

@@ -56,8 +56,6 @@ import { type Check, type StreamContent, streamBlocks } from './stream.ts';
 import { nullIfMissing } from './tree-source.ts';
 import { createVerifiedBlock, type VerifiedBlock } from './verified-block.ts';
 
-export type BlockKind = HeaderJson['kind'];
-
 /**
  * A partitioned orderer knows no leader even if one exists. After this many leaderless replies, the
  * channel is assumed to have none.

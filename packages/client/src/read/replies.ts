@@ -18,10 +18,10 @@ import type { ChannelPin } from '../pin.ts';
 type Fields = Readonly<Record<string, unknown>>;
 type Is = (value: unknown) => boolean;
 
-const isString: Is = (value) => typeof value === 'string';
-const isBoolean: Is = (value) => typeof value === 'boolean';
+export const isString: Is = (value) => typeof value === 'string';
+export const isBoolean: Is = (value) => typeof value === 'boolean';
 const isOrderer: Is = (value) => typeof value === 'string' && isName(value);
-const isOneOf =
+export const isOneOf =
   (...values: readonly unknown[]): Is =>
   (value) =>
     values.includes(value);
@@ -34,7 +34,7 @@ const isOptional =
   (value) =>
     value === undefined || is(value);
 /** Matches an object with at least these fields. Later releases may add more. */
-const has =
+export const has =
   (fields: Readonly<Record<string, Is>>): Is =>
   (value) =>
     Object.entries(fields).every(([name, is]) => is((Object(value) as Fields)[name]));

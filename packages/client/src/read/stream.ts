@@ -150,7 +150,7 @@ async function nextWithin(
 ): Promise<Arrival> {
   if (timeoutMs === null) return await delivery.next();
   const why = noAnswer(`No block arrived within ${timeoutMs} ms.`);
-  const timer = clock.after(timeoutMs, () => delivery.end(why));
+  const timer = clock.after(timeoutMs, () => delivery.fail(why));
   try {
     return await delivery.next();
   } finally {
@@ -248,13 +248,13 @@ export type StreamContent = 'bytes' | 'header';
 
 const NOTHING = new Uint8Array(0);
 
-export class Delivery {
+class Delivery {
   readonly #ports: AskingPorts;
   readonly #subscription: Subscription;
   readonly #watch: Cancellable;
   readonly #request: StreamOptions;
   /** Wakes the caller. The error is never reported, because the caller checks the signal first. */
-  readonly #aborted = () => this.#broken(notConnected(this.#ports.connection));
+  readonly #aborted = () => this.fail(notConnected(this.#ports.connection));
   #arrived: Arrival[] = [];
   #wake: (() => void) | null = null;
   #silence: Cancellable | null = null;
@@ -277,7 +277,7 @@ export class Delivery {
     const inbox = bus.createInbox();
     this.#subscription = bus.subscribe(inbox, (message) => this.#received(message));
     this.#watch = connection.onChange((connected) => {
-      if (!connected) this.#broken(notConnected(connection));
+      if (!connected) this.fail(notConnected(connection));
     });
     const body = { start, ...(stop !== null && { stop }), content };
     const headers = { [headerNames.blocksMax]: String(BATCH_BLOCKS_MAX), ...pinHeaders(pin) };
@@ -302,8 +302,9 @@ export class Delivery {
     return arrival;
   }
 
-  end(why: Refusal): void {
-    this.#broken(why);
+  /** Fails the stream after the messages that have already arrived. */
+  fail(why: Refusal): void {
+    this.#arrive({ kind: 'broken', refusal: why });
   }
 
   close(): void {
@@ -351,10 +352,6 @@ export class Delivery {
     this.#wake = null;
   }
 
-  #broken(why: Refusal): void {
-    this.#arrive({ kind: 'broken', refusal: why });
-  }
-
   #listen(longestMs: number): void {
     this.#wait(longestMs, longestMs, FIRST_PROBE_MS);
   }
@@ -366,7 +363,7 @@ export class Delivery {
     this.#silence = this.#ports.clock.after(isLast ? leftMs : pauseMs, () => {
       if (isLast && this.#wake === null) return this.#arrive({ kind: 'paused' });
       if (isLast)
-        return this.#broken(noAnswer(`The stream of blocks was silent for ${longestMs} ms.`));
+        return this.fail(noAnswer(`The stream of blocks was silent for ${longestMs} ms.`));
       this.#probeSender();
       this.#wait(longestMs, leftMs - pauseMs, PROBE_INTERVAL_MS);
     });
@@ -381,7 +378,7 @@ export class Delivery {
       NOTHING,
       options,
       (outcome) => {
-        if (outcome.kind === 'noResponders') this.#broken(noAnswer(SENDER_ENDED));
+        if (outcome.kind === 'noResponders') this.fail(noAnswer(SENDER_ENDED));
         if (outcome.kind !== 'reply') return;
         this.#mayProbe = refusalIn(outcome.message)?.error.code !== 'NOT_ALLOWED';
       },
@@ -433,4 +430,4 @@ function refusalOf(message: BusMessage, status: string | undefined): Refusal {
 
 const SENDER_ENDED = 'The orderer that was streaming blocks has stopped.';
 
-export const noAnswer = (message: string): Refusal => refusal('NO_ANSWER', { message });
+const noAnswer = (message: string): Refusal => refusal('NO_ANSWER', { message });

@@ -8,10 +8,10 @@ import {
   blockHash,
   blockInclusion,
   blockLeaf,
+  blockLeaves,
   type Certified,
   type Checkpoint,
   type Crypto,
-  concatBytes,
   configBlockIn,
   decodeHeader,
   documentOf,
@@ -145,7 +145,7 @@ export class TreeSource {
     const hashes = tile && hashesInEntryTile(tile, width);
     if (hashes === null) return null;
     // The inclusion proof of the last block depends on all other hashes in the tile.
-    const leaves = concatBytes(...hashes.map((hash) => blockLeaf(crypto, hash)));
+    const leaves = blockLeaves(crypto, hashes);
     const own = tilePath({ level: 0, index, width });
     const tree = new TreeSource(crypto, async (path) =>
       path === own ? leaves : this.#fetch(path),

@@ -8,6 +8,7 @@
  * same history, so one cache must be used only with the checkpoints of one light client.
  */
 import {
+  blockLeaves,
   type Checkpoint,
   type Crypto,
   equalBytes,
@@ -43,7 +44,7 @@ export function isInRange(
   number: number,
   hash: Uint8Array,
 ): boolean {
-  return number >= first && equalBytes(hashAt(leaves, number - first), leavesOf(crypto, [hash]));
+  return number >= first && equalBytes(hashAt(leaves, number - first), blockLeaves(crypto, [hash]));
 }
 
 export class VerifiedTiles {
@@ -114,7 +115,7 @@ export class VerifiedTiles {
       const entries = await fetch(tilePath({ ...tile, level: 'entries' })).catch(nullIfMissing);
       if (entries !== null) {
         const hashes = hashesInEntryTile(entries, tile.width);
-        return hashes && leavesOf(this.#crypto, hashes);
+        return hashes && blockLeaves(this.#crypto, hashes);
       }
     }
     const bytes = await fetch(tilePath(tile)).catch(nullIfMissing);
@@ -137,15 +138,4 @@ function tileAt({ size }: Checkpoint, level: number, index: number): HashTile {
 
 function hashAt(hashes: Uint8Array, position: number, count = 1): Uint8Array {
   return hashes.subarray(position * HASH_BYTES, (position + count) * HASH_BYTES);
-}
-
-/** Equivalent to `blockLeaf` for each hash, without allocating per leaf. */
-function leavesOf(crypto: Crypto, blockHashes: readonly Uint8Array[]): Uint8Array {
-  const leaves = new Uint8Array(blockHashes.length * HASH_BYTES);
-  const input = new Uint8Array(1 + HASH_BYTES);
-  for (const [position, hash] of blockHashes.entries()) {
-    input.set(hash, 1);
-    crypto.sha256Into(input, leaves, position * HASH_BYTES);
-  }
-  return leaves;
 }

@@ -12,17 +12,11 @@ import {
   readSettings,
   settingsOf,
 } from '@cairn/ledger';
-import {
-  describeIssues,
-  everyNameSchema,
-  linesOfValues,
-  parseAsMeant,
-  parseYaml,
-} from '@cairn/orderer/settings';
+import { everyNameSchema } from '@cairn/orderer/settings';
 import { readTextOrFail } from '@cairn/toolkit';
 import { stringify } from 'yaml';
 import { z } from 'zod';
-import { invalidFile, keySchema } from '../directory/channel-file.ts';
+import { invalidFile, keySchema, parseYamlFile } from '../directory/channel-file.ts';
 
 export interface ChangeFile {
   readonly channelId: string;
@@ -88,18 +82,9 @@ export function readChangeFile(path: string): ChangeFile {
 }
 
 export function parseChange(path: string, text: string): ChangeFile {
-  const parsed = parseAsMeant(schema, parseYaml(path, text, invalidFile));
-  if (!parsed.success) {
-    throw invalidFile(describeIssues(path, parsed.error.issues, linesOfValues(text)));
-  }
-  const { channelId, settledBy, config } = parsed.data;
+  const { channelId, settledBy, config, approvals } = parseYamlFile(path, text, schema);
   const settings = valid(path, readSettings(config));
-  return {
-    channelId,
-    settledBy,
-    settings,
-    approvals: valid(path, readApprovals(parsed.data.approvals)),
-  };
+  return { channelId, settledBy, settings, approvals: valid(path, readApprovals(approvals)) };
 }
 
 function valid<T>(path: string, read: T | LedgerError): T {

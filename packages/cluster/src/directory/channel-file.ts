@@ -35,7 +35,7 @@ const memberSchema = z.union([
   }),
 ]);
 
-export const channelFileSchema = z.strictObject({
+const channelFileSchema = z.strictObject({
   channel: nameSchema.describe('Name of the channel. It must match the file name.'),
   description: z
     .string()
@@ -114,18 +114,20 @@ export function channelJsonSchema(): object {
 export const invalidFile = (message: string): CommandError =>
   new CommandError('CHANNEL_FILE_INVALID', exitCodes.usage, message);
 
+/** Parses and validates a YAML file. Throws `CHANNEL_FILE_INVALID` with the line of each problem. */
+export function parseYamlFile<T>(path: string, text: string, schema: z.ZodType<T>): T {
+  const parsed = parseAsMeant(schema, parseYaml(path, text, invalidFile));
+  if (parsed.success) return parsed.data;
+  throw invalidFile(describeIssues(path, parsed.error.issues, linesOfValues(text)));
+}
+
 export function parseChannelFile(path: string, text: string): ChannelFile {
-  const parsed = parseAsMeant(channelFileSchema, parseYaml(path, text, invalidFile));
-  if (!parsed.success) {
-    throw invalidFile(describeIssues(path, parsed.error.issues, linesOfValues(text)));
-  }
+  const file = parseYamlFile(path, text, channelFileSchema);
   const stem = basename(path, extname(path));
-  if (parsed.data.channel !== stem) {
-    throw invalidFile(
-      `${path} defines the channel "${parsed.data.channel}". The file name must match the channel name.`,
-    );
-  }
-  return parsed.data;
+  if (file.channel === stem) return file;
+  throw invalidFile(
+    `${path} defines the channel "${file.channel}". The file name must match the channel name.`,
+  );
 }
 
 export function readChannelFile(path: string): ChannelFile {

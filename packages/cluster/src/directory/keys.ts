@@ -15,6 +15,7 @@ import {
   LedgerError,
   nobleCrypto,
   orThrow,
+  SEED_BYTES,
 } from '@cairn/ledger';
 import { readSeedFile } from '@cairn/orderer/settings';
 import { seedIn, withoutSpaces } from '@cairn/platform';
@@ -26,8 +27,6 @@ import {
   writeSecret,
 } from '@cairn/toolkit';
 import { administratorName, type ClusterDirectory, spareAdministratorName } from './paths.ts';
-
-const SEED_BYTES = 32;
 
 export const publicKeyOf = (seedFile: string): string => publicKeyOfSeed(readSeedFile(seedFile));
 

@@ -16,7 +16,13 @@ import {
   consoleName,
   natsServerName,
 } from '../directory/paths.ts';
-import { isRunning, launch, runningProcess, type StartedProcess } from '../directory/processes.ts';
+import {
+  isRunning,
+  type Launch,
+  launch,
+  runningProcess,
+  type StartedProcess,
+} from '../directory/processes.ts';
 import { cairnExecutable, environmentWithoutSettings } from '../directory/program.ts';
 import { natsServerEnvironment } from './nats-server.ts';
 import { fetchReadiness, firstProblem, isOpen } from './readiness.ts';
@@ -90,8 +96,17 @@ export async function waitFor<Result>(
   }
 }
 
-const answers = async (isReady: Promise<boolean>): Promise<PollResult<true>> =>
-  (await isReady.catch(() => false)) ? { result: true } : {};
+/** Starts a process and waits until `isReady` resolves to true. */
+async function launchAndWait(
+  clusterDir: ClusterDirectory,
+  program: Launch,
+  timeoutMs: number,
+  isReady: () => Promise<boolean>,
+): Promise<void> {
+  const started = launch(clusterDir, program);
+  const look = async () => ((await isReady().catch(() => false)) ? { result: true } : {});
+  await waitFor(clusterDir, { name: program.name, started, timeoutMs, look });
+}
 
 const natsAnswers = (clusterDir: ClusterDirectory): Promise<boolean> =>
   lookAtNats(requireClusterFile(clusterDir).nats).then(
@@ -107,24 +122,18 @@ export async function startNatsServer(
   clusterDir: ClusterDirectory,
   program: string,
 ): Promise<void> {
-  const started = launch(clusterDir, {
+  const server = {
     name: natsServerName,
     command: program,
     parameters: ['--config', clusterDir.natsConfiguration],
     environment: natsServerEnvironment(environmentWithoutSettings(process.env)),
-  });
-  const look = () => answers(natsAnswers(clusterDir));
-  await waitFor(clusterDir, {
-    name: natsServerName,
-    started,
-    timeoutMs: NATS_READY_TIMEOUT_MS,
-    look,
-  });
+  };
+  await launchAndWait(clusterDir, server, NATS_READY_TIMEOUT_MS, () => natsAnswers(clusterDir));
 }
 
 /** Starts the gateway with the web console, whose buttons control this cluster. */
 export async function startConsole(clusterDir: ClusterDirectory, url: string): Promise<void> {
-  const started = launch(clusterDir, {
+  const gateway = {
     name: consoleName,
     command: process.execPath,
     parameters: [
@@ -137,14 +146,9 @@ export async function startConsole(clusterDir: ClusterDirectory, url: string): P
       new URL(url).port,
     ],
     environment: environmentWithoutSettings(process.env),
-  });
-  const look = () => answers(fetch(url).then(({ ok }) => ok));
-  await waitFor(clusterDir, {
-    name: consoleName,
-    started,
-    timeoutMs: CONSOLE_READY_TIMEOUT_MS,
-    look,
-  });
+  };
+  const isReady = () => fetch(url).then(({ ok }) => ok);
+  await launchAndWait(clusterDir, gateway, CONSOLE_READY_TIMEOUT_MS, isReady);
 }
 
 export function ordererVariables(clusterDir: ClusterDirectory): Readonly<Record<string, string>> {

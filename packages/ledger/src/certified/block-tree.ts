@@ -36,6 +36,17 @@ export function blockLeaf(crypto: Crypto, hash: Uint8Array): Hash {
   return asHash(crypto.sha256(concatBytes(LEAF_PREFIX, hash)));
 }
 
+/** Returns the concatenated `blockLeaf` of each hash, without allocating per leaf. */
+export function blockLeaves(crypto: Crypto, hashes: readonly Uint8Array[]): Uint8Array {
+  const leaves = new Uint8Array(hashes.length * HASH_BYTES);
+  const input = new Uint8Array(LEAF_PREFIX.length + HASH_BYTES);
+  for (const [at, hash] of hashes.entries()) {
+    input.set(hash, LEAF_PREFIX.length);
+    crypto.sha256Into(input, leaves, at * HASH_BYTES);
+  }
+  return leaves;
+}
+
 /**
  * Returns the root of the first `size` blocks. For size 0, that is the hash of the empty string.
  */

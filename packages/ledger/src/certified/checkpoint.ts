@@ -123,7 +123,7 @@ export function signAsLog(crypto: Crypto, signer: Signer, checkpoint: Checkpoint
   };
 }
 
-export function cosigningBytes(checkpoint: Checkpoint, timeS: number): Uint8Array {
+function cosigningBytes(checkpoint: Checkpoint, timeS: number): Uint8Array {
   return utf8(`cosignature/v1\ntime ${timeS}\n${checkpointText(checkpoint)}`);
 }
 

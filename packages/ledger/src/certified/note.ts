@@ -15,8 +15,8 @@ import type { Hash } from '../names.ts';
 const badNote = errorsOf('BAD_NOTE', 'this is not a signed note: ');
 
 /** Allows a signature from every member of the largest possible configuration. */
-export const NOTE_CHARACTERS_MAX = 128 * 1024;
-export const NOTE_SIGNATURES_MAX = 1_000;
+const NOTE_CHARACTERS_MAX = 128 * 1024;
+const NOTE_SIGNATURES_MAX = 1_000;
 /** Allows the largest signature in the specification. */
 const SIGNATURE_CHARACTERS_MAX = 8_192;
 const KEY_ID_BYTES = 4;

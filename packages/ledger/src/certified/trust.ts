@@ -125,6 +125,7 @@ export function isInTree(crypto: Crypto, proof: ParsedProof, blockHash: Hash): b
   });
 }
 
+/** Like `successorsOf`, for the text of a handover. */
 export function handOver(crypto: Crypto, trust: Trust, text: string): Trust | LedgerError | null {
   const proof = parseProof(crypto, text);
   return proof instanceof LedgerError ? proof : successorsOf(crypto, trust, proof);
@@ -134,7 +135,7 @@ export function handOver(crypto: Crypto, trust: Trust, text: string): Trust | Le
  * Returns the `Trust` after a handover. Returns null if the handover is not for a later
  * configuration, or was not signed by a majority of the trusted voters.
  */
-export function successorsOf(
+function successorsOf(
   crypto: Crypto,
   trust: Trust,
   handover: ParsedProof,
@@ -234,6 +235,12 @@ export interface Certified {
   readonly weakest: Trust | null;
   /** The handovers that lead to these voters, oldest first. */
   readonly handovers: readonly string[];
+}
+
+/** Returns the time at or after which a majority signed, or undefined if there is no majority. */
+export function majoritySignedAtMs({ cosignatures, trust }: Certified): number | undefined {
+  const times = cosignatures.map(({ timeS }) => timeS * 1000).sort((left, right) => right - left);
+  return times[quorumOf(trust) - 1];
 }
 
 /**

@@ -11,8 +11,7 @@
  * root of their 256 blocks.
  */
 import {
-  blockLeaf,
-  concatBytes,
+  blockLeaves,
   decodeBlock,
   equalBytes,
   type Hash,
@@ -84,8 +83,7 @@ export class BlockRepair {
     const found = hashesInEntryTile(tile, TILE_WIDTH);
     const root = store.tree.root(1, index);
     if (found === null || root === null) return false;
-    const leaves = concatBytes(...found.map((hash) => blockLeaf(crypto, hash)));
-    if (!equalBytes(root, merkleRoot(crypto, leaves, TILE_WIDTH))) return false;
+    if (!equalBytes(root, merkleRoot(crypto, blockLeaves(crypto, found), TILE_WIDTH))) return false;
     const hashes = found.map((hash, at) => ({ number: index * TILE_WIDTH + at, hash }));
     store.tree.complete({ hashes, roots: [] }, () => {
       for (const each of hashes) damage.repaired('block', each.number);

@@ -27,6 +27,7 @@ import {
   verifyInclusion,
 } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';
+import type { InfoDelay } from '@cairn/transport';
 import { Reads } from '../blocks/visible.ts';
 import type { Head } from '../frames/index.ts';
 import type { ChannelRecord } from '../record/record.ts';
@@ -40,11 +41,6 @@ export type Proof =
   | { readonly text: string; readonly code?: never }
   | { readonly code: 'BAD_NUMBER' }
   | { readonly code: 'NOT_CERTIFIED'; readonly message?: string };
-
-export interface Delay {
-  readonly forMs: number;
-  readonly message: string;
-}
 
 /**
  * Shorter delays are not reported. Signatures take tens of milliseconds, or longer if many channels
@@ -213,7 +209,7 @@ export class Certification {
    * Describes a certification delay of at least `shownMs` and whose signatures are missing. Returns
    * null if certification is keeping up.
    */
-  delay(shownMs = DELAY_SHOWN_MS): Delay | null {
+  delay(shownMs = DELAY_SHOWN_MS): InfoDelay | null {
     const { log, orderer, host, peers, visible } = this.#channel;
     const { ordererName } = orderer;
     const { isComplete } = this.tree;

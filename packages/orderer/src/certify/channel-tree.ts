@@ -11,9 +11,11 @@
  *   recomputed.
  */
 import {
+  blockLeaves,
   type Crypto,
   equalBytes,
   Frontier,
+  HASH_BYTES,
   type Hash,
   merkleRoot,
   type ReadHashes,
@@ -33,9 +35,6 @@ export interface ChannelTreeNeeds {
   hashOf(number: number): Hash;
 }
 
-/** A leaf's hash input is a zero byte followed by the block hash. */
-const LEAF_INPUT_BYTES = 33;
-const HASH_BYTES = 32;
 /** Number of block hashes written per batch while backfilling older data. */
 const BACKFILL_BATCH_SIZE = 4 * TILE_WIDTH;
 
@@ -129,18 +128,9 @@ export class ChannelTree {
 
   /** Reads hashes from one level of the tree, in the form that the ledger package expects. */
   readonly read: ReadHashes = (level, first, count) =>
-    level === 0 ? this.#leaves(first, count) : this.#subtrees(level, first, count);
-
-  #leaves(first: number, count: number): Uint8Array {
-    const { crypto } = this.#needs;
-    const leaves = new Uint8Array(count * HASH_BYTES);
-    const input = new Uint8Array(LEAF_INPUT_BYTES);
-    for (const [at, hash] of this.hashes(first, first + count).entries()) {
-      input.set(hash, 1);
-      crypto.sha256Into(input, leaves, at * HASH_BYTES);
-    }
-    return leaves;
-  }
+    level === 0
+      ? blockLeaves(this.#needs.crypto, this.hashes(first, first + count))
+      : this.#subtrees(level, first, count);
 
   /** Returns the hashes of the applied blocks in [from, to). */
   hashes(from: number, to: number): Uint8Array[] {

@@ -18,6 +18,7 @@ import {
   equalBytes,
   formatFork,
   formatTwoBlocks,
+  HASH_BYTES,
   type Hash,
   hashTile,
   judgeEvidence,
@@ -66,7 +67,6 @@ export interface ContradictionsNeeds {
 
 const CONTRADICTION =
   'Voters have signed contradictory blocks. To identify them, run `cairn verify --evidence` on the file in evidence/';
-const HASH_BYTES = 32;
 
 /** Minimum time between investigations of different contradictions in a channel. */
 const SUSPECT_EVERY_MS = 10_000;

@@ -35,10 +35,11 @@ import {
   configBlockIn,
   configOf,
   cosignaturesOf,
-  cosignerName,
+  cosignersAmong,
   equalBytes,
   type Hash,
   handOver,
+  hasMajority,
   LedgerError,
   leavingVoters,
   majorityOf,
@@ -48,12 +49,10 @@ import {
   proveConfig,
   type ReadHashes,
   type SignedCheckpoint,
-  signersIn,
   type Trust,
   trustGenesis,
   utf8,
   utf8Decode,
-  verifierOf,
   votersOf,
 } from '@cairn/ledger';
 import type { ChannelRecord } from '../record/record.ts';
@@ -81,9 +80,6 @@ const LATE_MS = 1_000;
 /** How long a forced change still waits for signatures that may be on their way. */
 const FORCED_WAIT_MS = 2_000;
 const NO_NUMBERS: readonly number[] = [];
-
-const isMajority = (voters: readonly Node[], signed: readonly Signed[]): boolean =>
-  signersIn(voters, signed) >= majorityOf(voters.length);
 
 /**
  * Returns whether a majority of the outgoing voters still votes in this configuration and so keeps
@@ -267,7 +263,7 @@ export class Handovers {
   #make({ number, before }: MembershipChange): void {
     const { crypto, blocks } = this.#channel;
     if (this.#isWriting || this.#stored.has(number) || !this.mayKeep(number)) return;
-    const collected = this.#cosignatures.signedBy(number, (found) => isMajority(before, found));
+    const collected = this.#cosignatures.signedBy(number, (found) => hasMajority(before, found));
     if (collected === null) return;
     const checkpoint = this.#cosignatures.signedOf(collected);
     const source = { crypto, read: this.#read, checkpoint };
@@ -315,7 +311,7 @@ export class Handovers {
   leadingTo(checkpoint: SignedCheckpoint, signed: readonly Signed[]): readonly string[] | null {
     const texts: string[] = [];
     let trust = this.#firstTrust();
-    while (!isMajority(votersOf(trust.config), signed)) {
+    while (!hasMajority(votersOf(trust.config), signed)) {
       const next = this.#newestAfter(trust, checkpoint);
       if (next === null && this.isAwaiting) return null;
       // Return the partial chain. The reader reports what is missing.
@@ -387,12 +383,8 @@ export class Handovers {
     if (block instanceof LedgerError) return false;
     if (!equalBytes(block.hash, blocks.hashOf(number))) return false;
     const before = leavingVoters(orThrow(configOf(block)));
-    const cosigners = before.map(({ name, key }) => ({
-      name: cosignerName(name),
-      verifier: verifierOf(crypto, key),
-    }));
-    const signed = cosignaturesOf(crypto, proof.checkpoint, cosigners);
-    if (signed instanceof LedgerError || !isMajority(before, signed)) return false;
+    const signed = cosignaturesOf(crypto, proof.checkpoint, cosignersAmong(crypto, before));
+    if (signed instanceof LedgerError || !hasMajority(before, signed)) return false;
     this.#keep(number, Uint8Array.from(bytes));
     return true;
   }

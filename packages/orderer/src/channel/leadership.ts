@@ -56,10 +56,6 @@ export class Leadership {
     return this.#channel.state !== 'failed' && this.#channel.raft.isLeader;
   }
 
-  get hasKnownLeader(): boolean {
-    return this.#leaderTerm !== 0;
-  }
-
   get leaderName(): OrdererName | null {
     const { raft, nodes } = this.#channel;
     const led = raft.leader === raft.id;

@@ -6,9 +6,9 @@ import { concatBytes } from '@cairn/ledger';
 import { headerNames, type ServiceRequest } from '@cairn/transport';
 import type { EndpointContext } from './context.ts';
 
-export const BATCH_BLOCKS_MAX = 256;
+const BATCH_BLOCKS_MAX = 256;
 /** No further block is added to a batch that has reached this size. */
-export const BATCH_BYTES = 64 * 1024;
+const BATCH_BYTES = 64 * 1024;
 /** An upper bound on the size of our headers, which NATS counts toward `max_payload`. */
 export const HEADER_BYTES_MAX = 256;
 

@@ -5,7 +5,7 @@
  * Invariant: a request that waits for its block retains only its reply subject and a few parsed
  * values, never the message.
  */
-import { utf8Decode } from '@cairn/ledger';
+import { numberIn, utf8Decode } from '@cairn/ledger';
 import {
   accepts,
   contentTypes,
@@ -20,8 +20,6 @@ import { type EndpointContext, type Patience, senderOf } from './context.ts';
 import { respondBytes, respondJson, respondRefusal } from './replies.ts';
 import { formOfTreeRead, handleTreeRead, treeReadOf } from './tree-reads.ts';
 
-const NUMBER_PATTERN = /^(0|[1-9][0-9]{0,15})$/;
-
 const NEWEST_UNKNOWN =
   'The newest block is unknown because no leader is reachable. Retry, or fetch a block by its number.';
 
@@ -29,12 +27,11 @@ const NEWEST_UNKNOWN =
  * Resolves a block number or name, or returns null if it is invalid. `newest` and `config` refer to
  * the blocks committed on this orderer.
  */
-export function blockNumberOf(channel: Channel, text: string): number | null {
+function blockNumberOf(channel: Channel, text: string): number | null {
   if (text === 'newest') return channel.height - 1;
   if (text === 'oldest') return 0;
   if (text === 'config') return channel.configAt.number;
-  if (!NUMBER_PATTERN.test(text)) return null;
-  const number = Number(text);
+  const number = numberIn(text);
   return Number.isSafeInteger(number) ? number : null;
 }
 

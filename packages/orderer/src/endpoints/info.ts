@@ -78,7 +78,7 @@ function headersOf({ channel, clock, diskOutlook }: EndpointContext): HeaderReco
  * Returns why the channel has stopped here or what is wrong with its data or disk, or null if it is
  * healthy.
  */
-export function problemIn({ problem, damage, leadership }: Channel): InfoProblem | null {
+function problemIn({ problem, damage, leadership }: Channel): InfoProblem | null {
   if (problem !== null) return problem;
   const { summary } = damage;
   if (summary !== null) {

@@ -20,14 +20,13 @@ import {
   orThrow,
   readApprovals,
   utf8,
-  utf8Decode,
 } from '@cairn/ledger';
 import {
   type BackupReply,
   type DrainReply,
   type ErrorCode,
   EVERY_USER,
-  parseJson,
+  jsonIn,
   type RecoverReply,
   type ServiceEndpoint,
   type ServiceRequest,
@@ -130,7 +129,7 @@ export function serveOrderer(needs: OrdererEndpointsNeeds): Subscription {
     handle: (body: Body, request: ServiceRequest) => void,
   ): ServiceEndpoint => ({
     ...endpoint(verb, (request) => {
-      const { data } = schema.safeParse(parseJson(utf8Decode(request.payload) ?? ''));
+      const { data } = schema.safeParse(jsonIn(request));
       if (data === undefined) refuse(request, 'MALFORMED_REQUEST', usage[verb]);
       else handle(data, request);
     }),

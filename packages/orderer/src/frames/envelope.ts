@@ -42,7 +42,7 @@ export const channelIdBytes = 32;
 export const frameMembersMax = 255;
 
 /** The first byte of each frame. `release.ts` lists the versions that an orderer reads. */
-export const frameVersion = 5;
+const frameVersion = 5;
 export const codedVersion = 6;
 export const codeBytes = 16;
 const versionAt = 0;

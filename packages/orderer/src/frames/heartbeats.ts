@@ -31,7 +31,7 @@ import { sealBytes } from './raft-messages.ts';
 
 const startBytes = 4 + 4 + sealBytes;
 /** Offset of the first heartbeat's channel id. */
-export const firstHeartbeatAt = envelopeBytes + 1 + 8 + 2 + 2 * startBytes + 2;
+const firstHeartbeatAt = envelopeBytes + 1 + 8 + 2 + 2 * startBytes + 2;
 
 const belowDiskReserveFlag = 1;
 const asksForClockFlag = 2;

@@ -9,7 +9,7 @@
 import { setImmediate, setTimeout } from 'node:timers/promises';
 
 const PAUSE_FACTOR = 9;
-export const PAGE_PAUSE_MS_MAX = 1_000;
+const PAGE_PAUSE_MS_MAX = 1_000;
 
 export class SharedPage {
   readonly #render: () => Promise<string>;

@@ -130,8 +130,8 @@ const kibibytes = [1, 4, 16, 32, 64, 128, 256, 384, 512, 640];
 const states = { stopping: 0, active: 1, failed: 3 } as const;
 
 export const metricTable = {
-  cairn_raft_is_leader: perChannel('1 if this orderer leads the channel, else 0.', (each) =>
-    leads(each) ? 1 : 0,
+  cairn_raft_is_leader: perChannel('1 if this orderer leads the channel, else 0.', ({ channel }) =>
+    Number(channel.isLeader),
   ),
   cairn_raft_leader_id: perChannel(
     'Node id of the current leader, or 0 if no leader is known.',
@@ -412,11 +412,6 @@ export function metricType(name: MetricName): 'counter' | 'gauge' | 'histogram' 
   return name.endsWith('_total') ? 'counter' : 'gauge';
 }
 
-/** A failed channel is neither leader nor follower, regardless of its last Raft state. */
-function leads({ channel }: ChannelSnapshot): boolean {
-  return channel.isLeader && channel.state !== 'failed';
-}
-
 /** A removed member does not learn of later changes, and a removed channel needs no leader. */
 function clusterSize({ channel, status }: ChannelSnapshot): number {
   return channel.membership.isCurrent ? status.conf.voters.length : 0;
@@ -441,7 +436,7 @@ function leaderId({ channel, status }: ChannelSnapshot): number {
  */
 function activeNodes(each: ChannelSnapshot): number {
   const { channel } = each;
-  if (leads(each)) return channel.peers.activeVoters;
+  if (channel.isLeader) return channel.peers.activeVoters;
   const isSearching = leaderId(each) === 0 && clusterSize(each) > 0 && channel.state !== 'failed';
   return isSearching ? channel.peers.votersInReach : 0;
 }
@@ -452,10 +447,9 @@ function activeNodes(each: ChannelSnapshot): number {
  * acknowledged nothing to this leader, because they have been down since before the election or
  * have only just returned, are omitted.
  */
-function followerLags(each: ChannelSnapshot): ReadonlyMap<string, number> {
-  const { channel, status } = each;
+function followerLags({ channel, status }: ChannelSnapshot): ReadonlyMap<string, number> {
   const lags = new Map<string, number>();
-  if (!leads(each)) return lags;
+  if (!channel.isLeader) return lags;
   for (const { id, match } of status.progress.toSorted((left, right) => left.id - right.id)) {
     const peer = channel.nodes.nameOf(id) ?? String(id);
     lags.delete(peer);

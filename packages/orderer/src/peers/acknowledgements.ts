@@ -3,13 +3,20 @@
  * or verify, so a peer can prove only what this orderer really acknowledged. `lost-data.ts` uses
  * these proofs to detect lost data.
  */
-import { type Crypto, equalBytes, type Signer, utf8, writeU32, writeU64 } from '@cairn/ledger';
+import {
+  type Crypto,
+  equalBytes,
+  HASH_BYTES,
+  type Signer,
+  utf8,
+  writeU32,
+  writeU64,
+} from '@cairn/ledger';
 import type { Message, MessageOf } from '@cairn/raft';
 import { type SealedAcknowledgement, sealBytes } from '../frames/index.ts';
 
 export type Acknowledgement = Omit<SealedAcknowledgement, 'seal'>;
 
-const HASH_BYTES = 32;
 const CHANNEL_AT = HASH_BYTES;
 const DIRECTORY_AT = CHANNEL_AT + HASH_BYTES;
 const MEMBER_AT = DIRECTORY_AT + 8;

@@ -72,7 +72,7 @@ function withEnvironment(file: PlainObject, environment: Environment): PlainObje
 }
 
 /** Throws `SEED_EXPOSED` if other users of the machine can read or write the file. */
-export function requirePrivate(path: string, stats: Stats = statSync(path)): void {
+function requirePrivate(path: string, stats: Stats = statSync(path)): void {
   const exposure = exposureOf(path, stats);
   if (exposure !== null) throw new StartError('SEED_EXPOSED', exposure);
 }

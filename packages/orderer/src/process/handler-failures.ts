@@ -15,7 +15,7 @@ import type { Logger } from '../telemetry.ts';
 /** Logging is rate-limited, because a message that triggers a bug may arrive thousands of times. */
 const LOG_EVERY_MS = 1_000;
 
-export function endangersData(error: unknown): error is Error {
+function endangersData(error: unknown): error is Error {
   return (
     error instanceof InvariantError ||
     error instanceof RaftInvariantError ||

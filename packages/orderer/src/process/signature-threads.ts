@@ -11,6 +11,7 @@ import type { KeyObject } from 'node:crypto';
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import {
+  attempt,
   authorsOf,
   concatBytes,
   isCanonicalSignature,
@@ -149,12 +150,8 @@ export class SignatureThreads implements Signatures {
   /** Returns null if the key is not a valid public key. */
   #keyOf(author: Uint8Array): KeyObject | null {
     const read = (): KeyObject | null => {
-      try {
-        return keyObjectOf(author);
-      } catch (error) {
-        if (error instanceof LedgerError) return null;
-        throw error;
-      }
+      const key = attempt(() => keyObjectOf(author));
+      return key instanceof LedgerError ? null : key;
     };
     return getOrCreate(this.#keys, toHex(author), read, KEYS_MAX);
   }

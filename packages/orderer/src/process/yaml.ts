@@ -11,7 +11,7 @@ const separators =
   /(^|[:,[{-])[ \t\u00a0\u2000-\u200b\u202f\u205f\u3000]+|[ \t\u00a0\u2000-\u200b\u202f\u205f\u3000]+$/gm;
 
 /** Replaces Unicode spaces between values with ASCII spaces. Spaces within a value are kept. */
-export const withPlainSpaces = (text: string): string =>
+const withPlainSpaces = (text: string): string =>
   text.replace(separators, (spaces) => spaces.replace(otherSpaces, ' '));
 
 const TAB_WIDTHS = [2, 4, 8, 1, 3];

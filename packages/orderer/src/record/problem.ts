@@ -20,10 +20,13 @@ export const isDataLost = (code: string | undefined): boolean =>
   code === 'DATA_DAMAGED' || code === 'DATA_OLDER_THAN_ACKNOWLEDGED';
 
 export function problemOf(error: unknown): ChannelProblem {
-  if (error instanceof StartError) return { code: error.code, message: error.message };
   const damage = damageIn(error);
   if (damage !== null) return { code: 'DATA_DAMAGED', message: damage.message };
-  if (error instanceof StoreError || error instanceof InvariantError) {
+  if (
+    error instanceof StartError ||
+    error instanceof StoreError ||
+    error instanceof InvariantError
+  ) {
     return { code: error.code, message: error.message };
   }
   if (error instanceof RaftInvariantError) {

@@ -23,7 +23,7 @@ import { headerBytesOf } from './headers.ts';
 import type { BusCore, CoreSubscription } from './request-mux.ts';
 
 export const serviceName = 'cairn';
-export const serviceQueue = 'q';
+const serviceQueue = 'q';
 
 /**
  * The limit on replies per discovery verb and second. Above it, only clients that have had less

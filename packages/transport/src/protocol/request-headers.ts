@@ -1,5 +1,12 @@
 /** Parses request headers strictly. A malformed value is rejected rather than guessed at. */
-import { type Authorship, decodeKey, fromHex, LedgerError, SIGNATURE_BYTES } from '@cairn/ledger';
+import {
+  type Authorship,
+  attempt,
+  decodeKey,
+  fromHex,
+  LedgerError,
+  SIGNATURE_BYTES,
+} from '@cairn/ledger';
 import type { SubmissionCode } from './error-table.ts';
 import { headerNames } from './subjects.ts';
 
@@ -52,19 +59,11 @@ export function authorshipOf(source: HeaderSource): Authorship | null | RequestP
   }
   const key = decodeKey(author);
   if (key instanceof LedgerError) return badHeader(`Cairn-Author: ${key.message}`);
-  const signatureBytes = hexOrNull(signature);
-  if (signatureBytes?.length !== SIGNATURE_BYTES) {
+  const signatureBytes = attempt(() => fromHex(signature));
+  if (signatureBytes instanceof LedgerError || signatureBytes.length !== SIGNATURE_BYTES) {
     return badHeader('Cairn-Signature must be 64 bytes in hexadecimal.');
   }
   return { author: key, signature: signatureBytes };
-}
-
-function hexOrNull(text: string): Uint8Array | null {
-  try {
-    return fromHex(text);
-  } catch {
-    return null;
-  }
 }
 
 function badHeader(message: string): RequestProblem {

@@ -57,10 +57,6 @@ export class BlockCache {
     this.#clock = clock;
   }
 
-  get takenBytes(): number {
-    return this.#takenBytes;
-  }
-
   /** Whether any reader is waiting for memory. */
   get isAwaited(): boolean {
     return this.#lanes.size > 0;
