@@ -10,7 +10,7 @@ import {
   TILE_WIDTH,
 } from '@cairn/ledger';
 import type { Archive, ArchiveAnswer, ArchiveRead } from '@cairn/orderer';
-import { type Trouble, trouble } from '@cairn/platform';
+import { type NetworkFailure, networkFailure } from '@cairn/platform';
 
 export interface MemoryArchiveOptions {
   /** Has to call `action` later; `isSilent`: at the time limit of a request. */
@@ -30,7 +30,7 @@ export class MemoryArchive implements Archive {
   /** Addresses that do not answer. */
   readonly silent = new Set<string>();
   /** What a server says instead of giving a file, by `ADDRESS/PATH` or by address. */
-  readonly refused = new Map<string, Trouble>();
+  readonly refused = new Map<string, NetworkFailure>();
   readonly reads: ArchiveRead[] = [];
   readonly #schedule: MemoryArchiveOptions['schedule'];
 
@@ -43,10 +43,10 @@ export class MemoryArchive implements Archive {
     const { address, path, from, to } = read;
     const isSilent = this.silent.has(address);
     this.#schedule(() => {
-      if (isSilent) return done(trouble('silent'));
+      if (isSilent) return done(networkFailure('silent'));
       const file = `${address}/${path}`;
       const refused = this.refused.get(file) ?? this.refused.get(address);
-      done(refused ?? this.files.get(file)?.slice(from, to) ?? trouble('missing'));
+      done(refused ?? this.files.get(file)?.slice(from, to) ?? networkFailure('missing'));
     }, isSilent);
   }
 

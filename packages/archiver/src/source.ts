@@ -11,7 +11,7 @@ import {
   TILE_WIDTH,
   tilePath,
 } from '@cairn/ledger';
-import { type Trouble, troubleOf, troubleOfBody, troubleOfStatus } from '@cairn/platform';
+import { classifyBody, classifyError, classifyStatus, type NetworkFailure } from '@cairn/platform';
 import { readError } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 
@@ -64,7 +64,7 @@ export function httpSource(address: string, signal: AbortSignal): ArchiveSource 
       const url = nameOf(path);
       const unanswered = (cause: unknown) => {
         signal.throwIfAborted();
-        const message = `${url} cannot be read: ${troubleOf(cause).text}.`;
+        const message = `${url} cannot be read: ${classifyError(cause).text}.`;
         return cairnError('NO_ANSWER', { message }, cause);
       };
       const response = await fetch(url, { redirect: 'manual', signal }).catch((cause: unknown) => {
@@ -73,7 +73,7 @@ export function httpSource(address: string, signal: AbortSignal): ArchiveSource 
       const { status, body, headers } = response;
       if (status === 200) return filePieces(url, headers, piecesOf(body, unanswered));
       await body?.cancel();
-      const found = troubleOfStatus(status, headers.get('location'));
+      const found = classifyStatus(status, headers.get('location'));
       const { cause, text } = found;
       if (cause === 'notAllowed') notAllowed.set(path, text);
       if (cause === 'missing' || cause === 'notAllowed') return null;
@@ -82,7 +82,7 @@ export function httpSource(address: string, signal: AbortSignal): ArchiveSource 
   };
 }
 
-const badReply = (url: string, { text }: Trouble): Error =>
+const badReply = (url: string, { text }: NetworkFailure): Error =>
   cairnError('BAD_REPLY', { message: `${url} cannot be read: ${text}.` });
 
 /**
@@ -92,7 +92,7 @@ const badReply = (url: string, { text }: Trouble): Error =>
 async function* filePieces(url: string, headers: Headers, pieces: AsyncIterable<Uint8Array>) {
   let type = headers.get('content-type');
   for await (const piece of pieces) {
-    const page = troubleOfBody(type, piece);
+    const page = classifyBody(type, piece);
     if (page !== null) throw badReply(url, page);
     // Check only the first chunk: a later chunk may start with a payload that contains HTML.
     type = null;

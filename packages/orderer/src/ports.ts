@@ -7,7 +7,7 @@
  * time, generates random numbers or performs I/O except through these ports.
  */
 import type { SignedMessage } from '@cairn/ledger';
-import type { Clock, Random, Trouble } from '@cairn/platform';
+import type { Clock, NetworkFailure, Random } from '@cairn/platform';
 import type { Disk } from '@cairn/store';
 import type { Bus } from '@cairn/transport';
 
@@ -50,7 +50,7 @@ export interface ArchiveRead {
   readonly question: string | null;
 }
 
-export type ArchiveAnswer = Uint8Array | Trouble;
+export type ArchiveAnswer = Uint8Array | NetworkFailure;
 
 export const ARCHIVE_READ_BYTES_MAX = 4 * 1024 * 1024;
 

@@ -1,6 +1,6 @@
 /** Which blocks leave the disk, and when none does: rules of age, and of what the archives show and give back. */
 import { blockFilePath, TILE_WIDTH, toHex, utf8, utf8Decode } from '@cairn/ledger';
-import { trouble } from '@cairn/platform';
+import { networkFailure } from '@cairn/platform';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
@@ -198,7 +198,7 @@ describe('old blocks', () => {
       ['notAllowed', `${file} cannot be read: the server does not allow it (status 403).`],
       ['cached', `${file} could not be confirmed to exist: a cache answers instead of the server`],
     ] as const) {
-      refused.set(file, trouble(cause, cause === 'notAllowed' ? ' (status 403)' : ''));
+      refused.set(file, networkFailure(cause, cause === 'notAllowed' ? ' (status 403)' : ''));
       wait(KEEP_MS + 2 * HOUR_MS);
       expect(kept()).toEqual([0, 0, 0]);
       expect(staying()).toContain(said);

@@ -3,7 +3,7 @@
  * nothing else is affected.
  */
 import { TILE_WIDTH, toHex, utf8 } from '@cairn/ledger';
-import { trouble } from '@cairn/platform';
+import { networkFailure } from '@cairn/platform';
 import type { BusMessage } from '@cairn/transport';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
@@ -127,7 +127,7 @@ describe('a block that has left all disks', () => {
     // Orderers of 0.4 ask so, and know no other code that keeps them from deleting their own copy.
     const named = cluster.ask(subjects.fetchFrom(CHANNEL, 'orderer1'), '100').json;
     expect(named.error).toMatchObject({ code: 'ARCHIVE_UNREACHABLE', cause: 'ARCHIVE_DAMAGED' });
-    cluster.archive.refused.set(SECOND, trouble('notAllowed', ' (status 403)'));
+    cluster.archive.refused.set(SECOND, networkFailure('notAllowed', ' (status 403)'));
     cluster.world.runFor(20_000);
     expect(cluster.ask(fetch, '100').json.error).toMatchObject({
       code: 'ARCHIVE_UNREACHABLE',

@@ -35,14 +35,14 @@ const causes = {
 
 export type Cause = keyof typeof causes;
 
-export interface Trouble {
+export interface NetworkFailure {
   readonly cause: Cause;
   /** The clause for the cause, followed by any details from the server or the operating system. */
   readonly text: string;
 }
 
 /** Creates a failure. `detail` is appended to the clause and must include its own punctuation. */
-export const trouble = (cause: Cause, detail = ''): Trouble => ({
+export const networkFailure = (cause: Cause, detail = ''): NetworkFailure => ({
   cause,
   text: `${causes[cause]}${detail}`,
 });
@@ -80,28 +80,28 @@ interface Failure {
 /**
  * Classifies an error from a socket, TLS or `fetch`. A `fetch` error has its details in `cause`.
  */
-export function troubleOf(error: unknown): Trouble {
+export function classifyError(error: unknown): NetworkFailure {
   const { name, code, message, cause } = Object(error) as Failure;
-  if (name === 'TimeoutError') return trouble('silent');
-  if (typeof code !== 'string' && cause !== undefined) return troubleOf(cause);
+  if (name === 'TimeoutError') return networkFailure('silent');
+  if (typeof code !== 'string' && cause !== undefined) return classifyError(cause);
   const text = String(message || code || error);
-  if (typeof code !== 'string') return trouble('other', `: ${text}`);
+  if (typeof code !== 'string') return networkFailure('other', `: ${text}`);
   const known = byCode[code];
-  if (known !== undefined) return trouble(known);
-  if (CERTIFICATE_CODES.test(code)) return trouble('notTrusted', `: ${text}`);
-  if (NO_TLS_CODES.test(code)) return trouble('notSecure');
-  return trouble('other', `: ${text}`);
+  if (known !== undefined) return networkFailure(known);
+  if (CERTIFICATE_CODES.test(code)) return networkFailure('notTrusted', `: ${text}`);
+  if (NO_TLS_CODES.test(code)) return networkFailure('notSecure');
+  return networkFailure('other', `: ${text}`);
 }
 
 /** Classifies an HTTP status other than 200 and 206. `location` is the target of a redirect. */
-export function troubleOfStatus(status: number, location?: string | null): Trouble {
+export function classifyStatus(status: number, location?: string | null): NetworkFailure {
   const said = ` (status ${status})`;
   if (status >= 300 && status < 400) {
-    return trouble('redirected', location ? `, to ${location}${said}` : said);
+    return networkFailure('redirected', location ? `, to ${location}${said}` : said);
   }
-  if (status === 401 || status === 403) return trouble('notAllowed', said);
-  if (status === 404 || status === 410) return trouble('missing', said);
-  return trouble('failed', said);
+  if (status === 401 || status === 403) return networkFailure('notAllowed', said);
+  if (status === 404 || status === 410) return networkFailure('missing', said);
+  return networkFailure('failed', said);
 }
 
 const PAGE = /^\s*<(!doctype|!--|\?xml|html|head|body|meta|script|title)/i;
@@ -112,8 +112,11 @@ const PAGE_BEGINNING_BYTES = 256;
  * hosts return instead of the file. Returns null if the body may be the file. The body is checked
  * as well as the content type, because some servers label every file as HTML.
  */
-export function troubleOfBody(type: string | null | undefined, body: Uint8Array): Trouble | null {
+export function classifyBody(
+  type: string | null | undefined,
+  body: Uint8Array,
+): NetworkFailure | null {
   if (!/html/i.test(type ?? '')) return null;
   const beginning = new TextDecoder().decode(body.subarray(0, PAGE_BEGINNING_BYTES));
-  return PAGE.test(beginning) ? trouble('webPage') : null;
+  return PAGE.test(beginning) ? networkFailure('webPage') : null;
 }

@@ -1,5 +1,5 @@
 /** Classifies database errors as fatal or transient, and explains them to the user. */
-import { type Trouble, trouble, troubleOf } from '@cairn/platform';
+import { classifyError, type NetworkFailure, networkFailure } from '@cairn/platform';
 
 /**
  * An error whose message states the problem and the remedy. The CLI prints it and exits with
@@ -43,13 +43,13 @@ const remedyFor = (error: unknown): string =>
   REMEDIES[`${Object(error).code}${Object(error).table ?? ''}`] ?? '';
 
 /** Returns the reason why the database is unreachable, or null for any other error. */
-function connectionFailureOf(error: unknown): Trouble | null {
+function connectionFailureOf(error: unknown): NetworkFailure | null {
   const { code, syscall, message } = Object(error) as Record<string, unknown>;
   // Errors raised by the `pg` library itself have no code.
   const said = code === undefined ? String(message) : '';
-  if (/timeout/i.test(said)) return trouble('silent');
-  if (/not support SSL/i.test(said)) return trouble('notSecure');
-  const found = troubleOf(error);
+  if (/timeout/i.test(said)) return networkFailure('silent');
+  if (/not support SSL/i.test(said)) return networkFailure('notSecure');
+  const found = classifyError(error);
   const isOfConnection = syscall !== undefined || /connection|queryable/i.test(said);
   return found.cause !== 'other' || isOfConnection ? found : null;
 }

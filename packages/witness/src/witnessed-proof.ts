@@ -4,7 +4,7 @@
  */
 import { addWitness, type LightFetch } from '@cairn/client/verification';
 import { LedgerError, orThrow, parseCheckpoint, parseProof } from '@cairn/ledger';
-import { nodeCrypto, troubleOf, troubleOfBody, troubleOfStatus } from '@cairn/platform';
+import { classifyBody, classifyError, classifyStatus, nodeCrypto } from '@cairn/platform';
 import { retryOnCode } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { boundedGet } from './http-log.ts';
@@ -50,18 +50,18 @@ function signedByWitness(checkpoint: string, address: string): string {
 async function readCheckpoint(address: string): Promise<string> {
   const response = await boundedGet(address, ANSWER_TIMEOUT_MS).catch((cause: unknown) => {
     if (cause instanceof CairnError) throw cause;
-    const message = `Cannot read from the witness at ${address}: ${troubleOf(cause).text}.`;
+    const message = `Cannot read from the witness at ${address}: ${classifyError(cause).text}.`;
     throw cairnError('NO_ANSWER', { message }, cause);
   });
   const { status, headers } = response;
   const body = Buffer.from(await response.arrayBuffer());
-  const page = status === 200 ? troubleOfBody(headers.get('content-type'), body) : null;
+  const page = status === 200 ? classifyBody(headers.get('content-type'), body) : null;
   if (status === 200 && page === null) return signedByWitness(body.toString(), address);
   if (status === 404) {
     const message = `The witness has not signed this channel yet, or no witness is running at ${address}.`;
     throw cairnError('NOT_CERTIFIED', { message });
   }
-  const { text } = page ?? troubleOfStatus(status, headers.get('location'));
+  const { text } = page ?? classifyStatus(status, headers.get('location'));
   const message = `Cannot read from the witness at ${address}: ${text}.`;
   throw cairnError('BAD_REPLY', { message });
 }

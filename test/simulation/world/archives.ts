@@ -17,7 +17,7 @@ import {
   utf8,
 } from '@cairn/ledger';
 import type { Archive, ArchiveAnswer, ArchiveRead } from '@cairn/orderer';
-import { trouble } from '@cairn/platform';
+import { networkFailure } from '@cairn/platform';
 import { fileOfBlocks, pathOfBlocks } from '../../support/memory-archive.ts';
 import type { NodeName } from '../oracle/observer.ts';
 import type { SimulatedNode } from './node.ts';
@@ -112,7 +112,7 @@ export class Archives {
       read: (request, done) => {
         const server = this.#servers.get(request.address)!;
         if (server.fault === 'silent') {
-          this.#world.in(PATIENCE_MS, () => done(trouble('silent')));
+          this.#world.in(PATIENCE_MS, () => done(networkFailure('silent')));
           return;
         }
         this.#world.in(1 + this.#chance.around(5), () => done(this.#answer(node, server, request)));
@@ -122,11 +122,11 @@ export class Archives {
 
   #answer(node: NodeName, server: Server, read: ArchiveRead): ArchiveAnswer {
     const { address, path, from, to, question } = read;
-    if (server.fault === 'away') return trouble('notListening');
+    if (server.fault === 'away') return networkFailure('notListening');
     const name = `${path}?${question}`;
     const stored = server.cache?.get(name);
     const file = stored?.file ?? server.files.get(path);
-    if (file === undefined) return trouble('missing');
+    if (file === undefined) return networkFailure('missing');
     const { asker } = stored ?? { asker: node };
     server.cache?.set(name, { file, asker });
     const bytes = file.subarray(from, to);

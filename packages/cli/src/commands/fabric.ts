@@ -16,7 +16,7 @@ import {
 } from '@cairn/cluster';
 import type { BlockSigner, Cairn } from '@cairn/fabric';
 import { logLevels, nameSchema } from '@cairn/orderer/settings';
-import { keepFreedMemory, troubleOf } from '@cairn/platform';
+import { classifyError, keepFreedMemory } from '@cairn/platform';
 import type { FolderLock } from '@cairn/store';
 import {
   readFileOrFail,
@@ -206,7 +206,7 @@ async function copy(
   const adapter = new Adapter({ directory: blocksIn(input), signer, cairn, logOf: () => log });
   const from = { source, tls: { ...tls, ca: readFileOrFail(fromCa) } };
   const height = await adapter.copy(channel, from).catch((error: unknown) => {
-    const { cause, text } = troubleOf(error);
+    const { cause, text } = classifyError(error);
     if (cause === 'other' || error instanceof CairnError) throw error;
     throw cairnError('NO_ANSWER', { message: `${source} cannot be read: ${text}.` }, error);
   });

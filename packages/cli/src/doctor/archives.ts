@@ -1,7 +1,7 @@
 /** Checks that archives are readable and redundant, and which orderers still have old blocks. */
 import type { ChannelStatus } from '@cairn/client';
 import { HttpArchive, type OrdererConfig } from '@cairn/orderer/settings';
-import { type Cause, type Trouble, trouble } from '@cairn/platform';
+import { type Cause, type NetworkFailure, networkFailure } from '@cairn/platform';
 import { certificateOfWebServer } from '@cairn/transport';
 import { type Finding, finding } from './finding.ts';
 import { checkExpiry } from './nats.ts';
@@ -88,12 +88,12 @@ export async function unreportedArchiveFindings(
 /**
  * Reads the archive's id with a range request, so that it hits the same errors as an orderer would.
  */
-function readArchiveId(reader: HttpArchive, address: string): Promise<string | Trouble> {
+function readArchiveId(reader: HttpArchive, address: string): Promise<string | NetworkFailure> {
   return new Promise((resolve) =>
     reader.read({ address, path: 'place', from: 1, to: 64, question: null }, (answer) => {
       if ('cause' in answer) return resolve(answer);
       const place = Buffer.from(answer).toString().trim();
-      resolve(place === '' ? trouble('damaged') : place);
+      resolve(place === '' ? networkFailure('damaged') : place);
     }),
   );
 }

@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
 import { natsLoginOf, type OrdererConfig } from '@cairn/orderer/settings';
-import { troubleOf } from '@cairn/platform';
+import { classifyError } from '@cairn/platform';
 import { formatBytes, formatCount } from '@cairn/toolkit';
 import {
   type Bus,
@@ -65,7 +65,7 @@ export async function examineNatsServer(
   } catch (error) {
     const { name } = error as Error;
     if (name === 'TimeoutError') return fault(`No reply from ${host}:${port} within 2 s.`);
-    return fault(`Cannot reach a NATS server at ${host}:${port}: ${troubleOf(error).text}.`);
+    return fault(`Cannot reach a NATS server at ${host}:${port}: ${classifyError(error).text}.`);
   }
 }
 

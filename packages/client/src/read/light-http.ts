@@ -1,6 +1,6 @@
 /** An HTTP transport for light clients, which reads from a gateway or a cache in front of one. */
 
-import { troubleOf, troubleOfBody, troubleOfStatus } from '@cairn/platform/network';
+import { classifyBody, classifyError, classifyStatus } from '@cairn/platform/network';
 import { CairnError, cairnError, isRefusal } from '@cairn/transport/errors';
 import type { LightFetch } from './tree-source.ts';
 
@@ -21,7 +21,7 @@ export function fetchFromLog(log: string, get: Fetch = fetchWithTimeout): LightF
   return async (request) => {
     const unanswered = (cause: unknown): never => {
       if (cause instanceof CairnError) throw cause;
-      const message = `${base} cannot be read: ${troubleOf(cause).text}.`;
+      const message = `${base} cannot be read: ${classifyError(cause).text}.`;
       throw cairnError('NO_ANSWER', { message }, cause);
     };
     const badReply = ({ text }: { readonly text: string }): CairnError =>
@@ -30,13 +30,13 @@ export function fetchFromLog(log: string, get: Fetch = fetchWithTimeout): LightF
     const { status, headers } = response;
     if (response.ok && status !== 204) {
       const body = new Uint8Array(await response.arrayBuffer().catch(unanswered));
-      const page = troubleOfBody(headers.get('content-type'), body);
+      const page = classifyBody(headers.get('content-type'), body);
       if (page !== null) throw badReply(page);
       return body;
     }
     if (status === 404 && request.startsWith('handover')) return null;
     const refusal: unknown = await response.json().catch(() => null);
     if (isRefusal(refusal)) throw new CairnError(refusal);
-    throw badReply(troubleOfStatus(status, headers.get('location')));
+    throw badReply(classifyStatus(status, headers.get('location')));
   };
 }

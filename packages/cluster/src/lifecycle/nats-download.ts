@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
-import { clauseOf, troubleOf, troubleOfStatus } from '@cairn/platform';
+import { classifyError, classifyStatus, clauseOf } from '@cairn/platform';
 import { CommandError, unavailable, writeFileAtomically } from '@cairn/toolkit';
 
 /** Overrides the pinned release, for a mirror, another version or another platform. */
@@ -66,7 +66,7 @@ async function receive(url: string, progress: (step: string) => void): Promise<B
   try {
     const response = await fetch(url, { signal: silence.signal });
     if (!response.ok || response.body === null) {
-      const { cause } = troubleOfStatus(response.status);
+      const { cause } = classifyStatus(response.status);
       throw new Error(`the server returned ${response.status}: ${clauseOf(cause)}`);
     }
     const total = Number(response.headers.get('content-length') ?? 0);
@@ -112,7 +112,7 @@ function programIn(tar: Buffer): Buffer | null {
 /** Unwraps the cause of a `fetch` error, whose own message is only "fetch failed". */
 function reasonOf(error: unknown): string {
   const { message, cause } = error as Error;
-  return cause === undefined ? message : troubleOf(cause).text;
+  return cause === undefined ? message : classifyError(cause).text;
 }
 
 /** Writes the executable to `path`. On failure, throws `NATS_SERVER_MISSING` and leaves no file. */

@@ -156,10 +156,10 @@ export function bringMissing(
 function describeArchiveFailure(
   ordererName: string,
   number: number,
-  { isLost, trouble }: FetchFailure = { isLost: false, trouble: null },
+  { isLost, failure }: FetchFailure = { isLost: false, failure: null },
 ): ReadFailure {
-  if (trouble === null) return { code: 'ARCHIVE_UNREACHABLE' };
-  const clause = clauseOf(trouble.cause);
+  if (failure === null) return { code: 'ARCHIVE_UNREACHABLE' };
+  const clause = clauseOf(failure.cause);
   if (!isLost) {
     const message = `Block ${number} is in an archive that ${ordererName} cannot read now: ${clause}. Newer blocks and submissions are not affected.`;
     return { code: 'ARCHIVE_UNREACHABLE', message };

@@ -14,7 +14,7 @@ import {
 } from 'node:http';
 import { type AgentOptions, Agent as HttpsAgent, request as requestHttps } from 'node:https';
 import type { Socket } from 'node:net';
-import { trouble, troubleOf, troubleOfBody, troubleOfStatus } from '@cairn/platform';
+import { classifyBody, classifyError, classifyStatus, networkFailure } from '@cairn/platform';
 import { assert } from '../errors.ts';
 import {
   ARCHIVE_READ_BYTES_MAX,
@@ -69,7 +69,7 @@ export class HttpArchive implements Archive {
       if (answer === null) this.read(read, done);
       else done(answer);
     };
-    const giveUp = (): void => end(trouble(isConnected(request) ? 'slow' : 'silent'));
+    const giveUp = (): void => end(networkFailure(isConnected(request) ? 'slow' : 'silent'));
     const idleTimer = setTimeout(
       giveUp,
       question === null ? IDLE_TIMEOUT_MS : VERIFY_IDLE_TIMEOUT_MS,
@@ -77,23 +77,23 @@ export class HttpArchive implements Archive {
     const whole = setTimeout(giveUp, REQUEST_TIMEOUT_MS);
     request.on('socket', (socket) => whileConnecting(socket, () => idleTimer.refresh()));
     // The server may have closed a keep-alive connection just as it was reused, so retry.
-    request.on('error', (error) => end(request.reusedSocket ? null : troubleOf(error)));
+    request.on('error', (error) => end(request.reusedSocket ? null : classifyError(error)));
     request.on('response', (response) => {
       idleTimer.refresh();
-      response.on('error', (error) => end(troubleOf(error)));
-      if (isCached(response)) return end(trouble('cached'));
+      response.on('error', (error) => end(classifyError(error)));
+      if (isCached(response)) return end(networkFailure('cached'));
       const answer = answerWithoutBody(response, read);
       if (answer !== null) return end(answer);
       const body = new Body(to - from, response);
       // Only a full response is checked for an HTML error page, because a range from the middle of
       // a file can start with HTML that a client submitted.
       const type = response.statusCode === 200 ? response.headers['content-type'] : null;
-      const found = (): ArchiveAnswer => troubleOfBody(type, body.bytes) ?? body.bytes;
+      const found = (): ArchiveAnswer => classifyBody(type, body.bytes) ?? body.bytes;
       response.on('data', (chunk: Uint8Array) => {
         idleTimer.refresh();
         if (body.add(chunk)) end(found());
       });
-      response.on('end', () => end(response.complete ? found() : trouble('closed'), true));
+      response.on('end', () => end(response.complete ? found() : networkFailure('closed'), true));
     });
     request.end();
   }
@@ -139,14 +139,15 @@ function answerWithoutBody(
   // The file ends before the range.
   if (statusCode === 416) return new Uint8Array(0);
   if (statusCode !== 200 && statusCode !== 206) {
-    return troubleOfStatus(statusCode, headers.location && archiveAt(headers.location, path));
+    return classifyStatus(statusCode, headers.location && archiveAt(headers.location, path));
   }
   const encoding = headers['content-encoding'];
-  if (encoding !== undefined) return trouble('failed', `: it compresses files (${encoding})`);
+  if (encoding !== undefined)
+    return networkFailure('failed', `: it compresses files (${encoding})`);
   // Servers that do not support range requests send the whole file.
-  if (statusCode === 200) return from === 0 ? null : trouble('noRanges');
+  if (statusCode === 200) return from === 0 ? null : networkFailure('noRanges');
   const isAsked = headers['content-range']?.startsWith(`bytes ${from}-`) === true;
-  return isAsked ? null : trouble('failed', ': it returned the wrong byte range');
+  return isAsked ? null : networkFailure('failed', ': it returned the wrong byte range');
 }
 
 /** Collects a response body in a buffer no larger than the requested range. */

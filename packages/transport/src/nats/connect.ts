@@ -1,7 +1,7 @@
 /** Credentials, retries and errors for the initial NATS connection. Does not import the library. */
 import { unescape as percentDecode } from 'node:querystring';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { CERTIFICATE_CODES, troubleOf } from '@cairn/platform';
+import { CERTIFICATE_CODES, classifyError } from '@cairn/platform';
 import { errorRow } from '../protocol/error-table.ts';
 import { type CairnError, cairnError } from '../protocol/refusals.ts';
 import type { NatsCredentials } from './credentials.ts';
@@ -128,7 +128,7 @@ export function dialFailureOf(error: SocketError): DialFailure {
     const isAuthorityUnknown = /SELF_SIGNED|^UNABLE_TO_/.test(code);
     return { kind: 'notTrusted', detail: message, isAuthorityUnknown };
   }
-  const { cause, text } = troubleOf(error);
+  const { cause, text } = classifyError(error);
   const detail = cause === 'other' ? message : text;
   return { kind: 'unreachable', detail, isSlow: cause === 'silent' };
 }

@@ -1,11 +1,11 @@
 /** The state of one channel in one archive, as observed since this orderer started. */
-import type { Trouble } from '@cairn/platform';
+import type { NetworkFailure } from '@cairn/platform';
 
 /** A block that the archive failed to return. Nothing is pruned until the archive returns it. */
 export interface Doubt {
   readonly block: number;
   /** The cause, or null after a restart until the block has been checked again. */
-  readonly why: Trouble | null;
+  readonly why: NetworkFailure | null;
   /** Whether every other archive and member lacks the block too. */
   readonly isLost: boolean;
 }
@@ -18,7 +18,7 @@ export class ArchivedCopy {
   durable = 0;
   doubt: Doubt | null = null;
   /** Why the checkpoint cannot be read even though the archive responds. */
-  unreadable: Trouble | null = null;
+  unreadable: NetworkFailure | null = null;
   /** Whether the archive accepts a query string. If it does not, caches cannot be bypassed. */
   isAskable = true;
   /** A failed read is not retried before this time. */

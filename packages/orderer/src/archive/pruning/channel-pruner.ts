@@ -21,7 +21,7 @@ import {
   TILE_WIDTH,
   utf8Decode,
 } from '@cairn/ledger';
-import { clauseOf, type Trouble, trouble } from '@cairn/platform';
+import { clauseOf, type NetworkFailure, networkFailure } from '@cairn/platform';
 import { type ChannelStore, damagedRecord } from '@cairn/store';
 import type { Channel } from '../../channel/channel.ts';
 import type { ArchiveAnswer, ArchiveSettings, Random } from '../../ports.ts';
@@ -37,10 +37,10 @@ export interface ChannelPrunerNeeds extends ReadBackNeeds {
   readonly settings: CutSettings;
   readonly logger: Logger;
   /** Returns why the archive was recently unreachable, or null if it was reachable. */
-  whyAway(address: string): Trouble | null;
+  whyAway(address: string): NetworkFailure | null;
   /** Returns when the archive last responded, for any channel. */
   heardAtMs(address: string): number;
-  unanswered(address: string, why: Trouble): void;
+  unanswered(address: string, why: NetworkFailure): void;
   /** Reports that `bytes` of blocks were pruned, which had been eligible since `sinceMs`. */
   left(sinceMs: number, bytes: number): void;
 }
@@ -312,7 +312,7 @@ export class ChannelPruner {
     const isBlock: BlocksToRead['isBlock'] = (number, bytes) => this.#isBlock(number, bytes);
     readBack(this.#needs, { address, channelId, from, to, question, isBlock }, (found) => {
       const isProved = isAskable || found.bytes === undefined;
-      const outcome = isProved ? found : { trouble: trouble('unasked') };
+      const outcome = isProved ? found : { failure: networkFailure('unasked') };
       this.#note(copy, outcome, from);
       done(outcome.bytes ?? null);
     });
@@ -336,12 +336,12 @@ export class ChannelPruner {
   }
 
   /** Records the outcome of a read that started at block `from`. */
-  #note(copy: ArchivedCopy, { lacks, trouble }: ReadOutcome, from: number): void {
+  #note(copy: ArchivedCopy, { lacks, failure }: ReadOutcome, from: number): void {
     const { address, doubt } = copy;
-    if (trouble !== undefined) {
+    if (failure !== undefined) {
       this.#visitSoon(copy);
-      if (isOfFile(trouble)) this.#recordFailure(copy, lacks ?? from, trouble);
-      else this.#needs.unanswered(address, trouble);
+      if (isOfFile(failure)) this.#recordFailure(copy, lacks ?? from, failure);
+      else this.#needs.unanswered(address, failure);
       return;
     }
     if (doubt?.block !== from) return;
@@ -351,7 +351,7 @@ export class ChannelPruner {
     if (this.#copies.every((each) => each.doubt === null)) this.#remember(null);
   }
 
-  #recordFailure(copy: ArchivedCopy, block: number, why: Trouble): void {
+  #recordFailure(copy: ArchivedCopy, block: number, why: NetworkFailure): void {
     const { doubt: before } = copy;
     const isKnown = before?.block === block && before.why?.cause === why.cause;
     copy.doubt = { block, why, isLost: isKnown && before.isLost };
@@ -369,7 +369,7 @@ export class ChannelPruner {
   }
 
   /** Records that the archive's checkpoint could not be read. */
-  #noteUnread(copy: ArchivedCopy, why: Trouble): void {
+  #noteUnread(copy: ArchivedCopy, why: NetworkFailure): void {
     this.#visitSoon(copy);
     if (!isOfFile(why)) return this.#needs.unanswered(copy.address, why);
     const before = copy.unreadable;

@@ -5,7 +5,7 @@
  * All channels back off for a minute from an archive that does not respond.
  */
 
-import type { Trouble } from '@cairn/platform';
+import type { NetworkFailure } from '@cairn/platform';
 import type { ChannelStore } from '@cairn/store';
 import type { Channel } from '../../channel/channel.ts';
 import type { Clock } from '../../ports.ts';
@@ -24,7 +24,7 @@ export interface PrunerNeeds extends CommonNeeds {
 
 interface Backoff {
   readonly untilMs: number;
-  readonly why: Trouble;
+  readonly why: NetworkFailure;
 }
 
 const LOOK_EVERY_MS = 1_000;

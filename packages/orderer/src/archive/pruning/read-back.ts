@@ -13,7 +13,7 @@ import {
   LedgerError,
   TILE_WIDTH,
 } from '@cairn/ledger';
-import { type Trouble, trouble } from '@cairn/platform';
+import { type NetworkFailure, networkFailure } from '@cairn/platform';
 import type { Archive, Clock } from '../../ports.ts';
 import { archivedFileOf, isOfFile } from '../reading/archives.ts';
 
@@ -37,12 +37,12 @@ export interface BlocksToRead {
 
 /**
  * The result of a read. `bytes` is the total size if all blocks are intact. `lacks` is the first
- * block that is missing or differs. If only `trouble` is set, the file's contents are unknown.
+ * block that is missing or differs. If only `failure` is set, the file's contents are unknown.
  */
 export type ReadOutcome =
-  | { readonly lacks: number; readonly trouble: Trouble; readonly bytes?: never }
-  | { readonly trouble: Trouble; readonly lacks?: never; readonly bytes?: never }
-  | { readonly bytes: number; readonly lacks?: never; readonly trouble?: never };
+  | { readonly lacks: number; readonly failure: NetworkFailure; readonly bytes?: never }
+  | { readonly failure: NetworkFailure; readonly lacks?: never; readonly bytes?: never }
+  | { readonly bytes: number; readonly lacks?: never; readonly failure?: never };
 
 /**
  * Maximum size of a piece, unless a single block is larger. A piece is verified in one event loop
@@ -84,9 +84,9 @@ export function readBack(
     archive.read({ address, path, from: start, to: end, question }, (answer) => {
       if (!('cause' in answer)) {
         if (answer.length >= end - start) then(answer);
-        else done({ lacks: number, trouble: trouble('damaged') });
-      } else if (answer.cause === 'missing') done({ lacks: number, trouble: answer });
-      else if (isOfFile(answer) || tries === 1) done({ trouble: answer });
+        else done({ lacks: number, failure: networkFailure('damaged') });
+      } else if (answer.cause === 'missing') done({ lacks: number, failure: answer });
+      else if (isOfFile(answer) || tries === 1) done({ failure: answer });
       else clock.after(TRY_AGAIN_MS, () => read(range, number, then, tries - 1));
     });
   };
@@ -99,7 +99,7 @@ export function readBack(
       for (let at = number; at < next; at += 1) {
         const range = ranges[at - first]!;
         const isThere = isBlock(at, bytes.subarray(range.start - start, range.end - start));
-        if (!isThere) return done({ lacks: at, trouble: trouble('damaged') });
+        if (!isThere) return done({ lacks: at, failure: networkFailure('damaged') });
       }
       const pauseMs = PAUSE_FACTOR * (clock.monotonicMs() - beganAtMs);
       clock.after(Math.min(PAUSE_MS_MAX, pauseMs), () => {
@@ -110,7 +110,7 @@ export function readBack(
   };
   read({ start: 0, end: BLOCK_LENGTHS_BYTES }, from, (beginning) => {
     const ranges = blockRangesIn(beginning, TILE_WIDTH);
-    if (ranges instanceof LedgerError) done({ lacks: from, trouble: trouble('damaged') });
+    if (ranges instanceof LedgerError) done({ lacks: from, failure: networkFailure('damaged') });
     else readPiece(ranges, from);
   });
 }

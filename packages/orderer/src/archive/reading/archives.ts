@@ -16,7 +16,7 @@ import {
   TILE_WIDTH,
   toHex,
 } from '@cairn/ledger';
-import { type Random, type Trouble, trouble } from '@cairn/platform';
+import { type NetworkFailure, networkFailure, type Random } from '@cairn/platform';
 import { getOrCreate } from '../../get-or-create.ts';
 import {
   ARCHIVE_READ_BYTES_MAX,
@@ -51,27 +51,28 @@ export const archivedFileOf = (channelId: string, number: number): string =>
 export const newQuestion = (random: Random): string => toHex(random.bytes(16));
 
 /** Returns whether the archive responded but does not have the requested data intact. */
-export const isLack = ({ cause }: Trouble): boolean => cause === 'missing' || cause === 'damaged';
+export const isLack = ({ cause }: NetworkFailure): boolean =>
+  cause === 'missing' || cause === 'damaged';
 
 /**
  * Returns whether the bytes arrived but may have come from a cache rather than the archive itself.
  */
-export const isUnproved = ({ cause }: Trouble): boolean =>
+export const isUnproved = ({ cause }: NetworkFailure): boolean =>
   cause === 'cached' || cause === 'unasked';
 
 /**
  * Returns whether an error concerns only one file, so that other files at the address may be
  * readable.
  */
-export const isOfFile = (each: Trouble): boolean =>
+export const isOfFile = (each: NetworkFailure): boolean =>
   isLack(each) || isUnproved(each) || each.cause === 'notAllowed' || each.cause === 'webPage';
 
 /** The blocks starting at the requested one, or the error from each archive. */
 export type Found =
   | { readonly blocks: readonly Uint8Array[] }
-  | { readonly blocks: null; readonly troubles: readonly Trouble[] };
+  | { readonly blocks: null; readonly failures: readonly NetworkFailure[] };
 
-type TakeBlocks = (blocks: readonly Uint8Array[] | Trouble) => void;
+type TakeBlocks = (blocks: readonly Uint8Array[] | NetworkFailure) => void;
 
 /** Called when an archive responded but did not return a block. */
 type Missed = (address: string, wanted: WantedBlocks) => void;
@@ -92,7 +93,7 @@ interface ArchivesNeeds {
 
 interface Backoff {
   readonly untilMs: number;
-  readonly why: Trouble;
+  readonly why: NetworkFailure;
 }
 
 export class Archives {
@@ -129,12 +130,12 @@ export class Archives {
   #readFrom(
     [address, ...others]: readonly string[],
     wanted: WantedBlocks,
-    troubles: readonly Trouble[],
+    failures: readonly NetworkFailure[],
     done: (found: Found) => void,
   ): void {
-    if (address === undefined) return done({ blocks: null, troubles });
+    if (address === undefined) return done({ blocks: null, failures });
     const path = archivedFileOf(wanted.channelId, wanted.number);
-    const take = (found: readonly Uint8Array[] | Trouble, isUncached: boolean): void => {
+    const take = (found: readonly Uint8Array[] | NetworkFailure, isUncached: boolean): void => {
       if (!('cause' in found)) {
         this.#prefer(address);
         return done({ blocks: found });
@@ -147,7 +148,7 @@ export class Archives {
         );
       }
       if (isOfFile(found)) this.#needs.missed(address, wanted);
-      this.#readFrom(others, wanted, [...troubles, found], done);
+      this.#readFrom(others, wanted, [...failures, found], done);
     };
     this.#readVerified({ address, path, question: null }, wanted, (found) => take(found, false));
   }
@@ -159,7 +160,7 @@ export class Archives {
       if (isVerified) return take(found);
       // The file may have been replaced since its lengths were read.
       this.#ranges.delete(nameOf(file));
-      take('cause' in found ? found : trouble('damaged'));
+      take('cause' in found ? found : networkFailure('damaged'));
     });
   }
 

@@ -11,7 +11,7 @@
  * - Requests from other orderers are never forwarded to a third orderer.
  */
 import { toHex } from '@cairn/ledger';
-import type { Cancellable, Trouble } from '@cairn/platform';
+import type { Cancellable, NetworkFailure } from '@cairn/platform';
 import type { ChannelStore } from '@cairn/store';
 import { UNNAMED_USER } from '@cairn/transport';
 import { refusedBecause } from '../../errors.ts';
@@ -58,7 +58,7 @@ export interface FetchFailure {
   /**
    * The error from one of the archives. Null if there are no archives or none has responded yet.
    */
-  readonly trouble: Trouble | null;
+  readonly failure: NetworkFailure | null;
 }
 
 type Done = (isFound: boolean, why?: FetchFailure) => void;
@@ -75,7 +75,7 @@ interface Request {
   why: FetchFailure;
 }
 
-const UNKNOWN: FetchFailure = { isLost: false, trouble: null };
+const UNKNOWN: FetchFailure = { isLost: false, failure: null };
 
 export class OldBlocks {
   readonly #needs: OldBlocksNeeds;
@@ -191,7 +191,7 @@ export class OldBlocks {
         room.ended(Archives.bytesFor(bytesMax), piece);
         if (found.blocks !== null) return this.#end(request, true);
         request.hasAskedArchives = true;
-        request.why = summarizeFailures(found.troubles);
+        request.why = summarizeFailures(found.failures);
         const refused = request.waiting.filter(({ asksMembers }) => !asksMembers);
         request.waiting = request.waiting.filter(({ asksMembers }) => asksMembers);
         for (const { done } of refused) done(false, request.why);
@@ -246,9 +246,9 @@ export class OldBlocks {
 }
 
 /** Prefers a transient error to "not found", because another archive may still have the file. */
-function summarizeFailures(troubles: readonly Trouble[]): FetchFailure {
-  const transient = troubles.find((each) => !isLack(each));
-  return { isLost: transient === undefined, trouble: transient ?? troubles[0] ?? null };
+function summarizeFailures(failures: readonly NetworkFailure[]): FetchFailure {
+  const transient = failures.find((each) => !isLack(each));
+  return { isLost: transient === undefined, failure: transient ?? failures[0] ?? null };
 }
 
 interface PieceNeeds {
