@@ -118,20 +118,20 @@ function codesOf(
   build: Frames,
   written: readonly (readonly [string, Pieces])[],
 ): Readonly<Record<string, () => unknown>> {
-  const { addCodes, codeKeysOf, readCodes } = build;
+  const { addMacs, macKeysOf, readMacs } = build;
   const [own, ...others] = [1, 2, 3, 4, 5].map((seed) =>
     nodeCrypto.createSigner(new Uint8Array(32).fill(seed)),
   );
-  const keys = others.map(({ publicKey }) => codeKeysOf(nodeCrypto, own!, publicKey));
-  const receiver = codeKeysOf(nodeCrypto, others.at(-1)!, own!.publicKey);
+  const keys = others.map(({ publicKey }) => macKeysOf(nodeCrypto, own!, publicKey));
+  const receiver = macKeysOf(nodeCrypto, others.at(-1)!, own!.publicKey);
   const numbers = { version: 6, start: 1, count: 2, question: 3, answer: 4 };
   const works = written.flatMap(([name, frame]) => {
     const receivers = frame[0]![3] === 0 ? keys.slice(-1) : keys;
     const sending = receivers.map((each) => each.sending);
-    const add = () => addCodes(nodeCrypto, frame, sending, numbers);
+    const add = () => addMacs(nodeCrypto, frame, sending, numbers);
     const coded = whole(add());
     const check = () => {
-      const read = readCodes(coded);
+      const read = readMacs(coded);
       return typeof read !== 'string' && read.keyAmong(nodeCrypto, [receiver]);
     };
     if (check() !== receiver) throw new Error(`the code of ${name} does not fit`);

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodeSeed, fromHex, orThrow } from '@cairn/ledger';
-import { type CodedFrame, readCodes } from '@cairn/orderer/frames';
+import { type AuthenticatedFrame, readMacs } from '@cairn/orderer/frames';
 import { nodeCrypto } from '@cairn/platform';
 import { subjectsOf } from '@cairn/transport';
 import type { NatsConnection } from 'nats';
@@ -38,10 +38,10 @@ describe('frames of every kind without the signing key of their sender', () => {
   const terms = () => cluster.metricOfAll('cairn_raft_term{channel="mychannel"}');
 
   /** The newest frame that the orderer itself has sent, as its receiver sees it. */
-  async function newest(): Promise<CodedFrame> {
+  async function newest(): Promise<AuthenticatedFrame> {
     const receiver = await cluster.bare(to);
     for await (const { data } of receiver.subscribe(target.subjects.heartbeat({ to, from }))) {
-      const frame = readCodes(data);
+      const frame = readMacs(data);
       // An empty message is a probe.
       if (typeof frame !== 'string') return frame;
     }

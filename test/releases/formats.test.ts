@@ -9,7 +9,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { thisRelease } from '@cairn/orderer';
-import { addCodes, codeKeysOf, openFrame } from '@cairn/orderer/frames';
+import { addMacs, macKeysOf, openFrame } from '@cairn/orderer/frames';
 import { nodeCrypto } from '@cairn/platform';
 import type { Entry, Index, MemberId, Term } from '@cairn/raft';
 import {
@@ -212,13 +212,13 @@ test('frames have the bytes of their version', () => {
   const beyond = Uint8Array.from(first, (byte, at) => (at === 1 ? all.length + 1 : byte));
   expect(openFrame(beyond), 'a sample of every kind is here').toBe('unknownKind');
   const [own, other] = [1, 2].map((seed) => nodeCrypto.createSigner(bytesOf(32, seed)));
-  const { sending } = codeKeysOf(nodeCrypto, own!, other!.publicKey);
+  const { sending } = macKeysOf(nodeCrypto, own!, other!.publicKey);
   for (const { number, write } of thisRelease.frames) {
     const samples = all.map(([kind, bytes]) => {
       const numbers = { version: number, start: 12, count: 13, question: 14, answer: 15 };
       const keys = Array.from({ length: Math.max(1, bytes[3]!) }, () => sending);
       const written = write(bytes, ['policies.writers']);
-      const sent = addCodes(nodeCrypto, written, keys, numbers);
+      const sent = addMacs(nodeCrypto, written, keys, numbers);
       return [kind, hex(whole(sent))] as const;
     });
     expectKept('frames', number, Object.fromEntries(samples));

@@ -7,16 +7,16 @@
 import type { Crypto, KeyPair } from '@cairn/ledger';
 import { thisRelease } from '@cairn/orderer';
 import {
-  addCodes,
-  type CodedFrame,
-  type CodeKeys,
-  codeKeysOf,
+  type AuthenticatedFrame,
+  addMacs,
   type Frame,
   type FrameFault,
   type FrameNumbers,
   type Greeting,
+  type MacKeys,
+  macKeysOf,
   openFrame,
-  readCodes,
+  readMacs,
 } from '@cairn/orderer/frames';
 import { type Payload, whole } from '@cairn/transport';
 import { nextRelease } from './next-release.ts';
@@ -27,7 +27,7 @@ const versions = [...thisRelease.frames, ...nextRelease.frames];
 export function frameIn(payload: Uint8Array): Frame | FrameFault {
   const version = versions.find(({ number }) => number === payload[0]);
   if (version === undefined) return 'unknownVersion';
-  const coded = readCodes(payload);
+  const coded = readMacs(payload);
   const bytes = typeof coded === 'string' ? coded : version.read(coded.frame);
   return typeof bytes === 'string' ? bytes : openFrame(bytes);
 }
@@ -53,7 +53,7 @@ const AHEAD_MAX = 20;
 export class Forger {
   readonly #crypto: Crypto;
   readonly #sent = new Map<string, Sent[]>();
-  readonly #keys = new Map<string, CodeKeys>();
+  readonly #keys = new Map<string, MacKeys>();
   #ahead = 0;
 
   constructor(crypto: Crypto) {
@@ -79,13 +79,13 @@ export class Forger {
     if (numbers === null) return whole(frame);
     const version = versions.find(({ number }) => number === numbers.version)!;
     const keys = to.map((each) => this.#keysOf(from, each).sending);
-    return whole(addCodes(this.#crypto, version.write(frame, []), keys, numbers));
+    return whole(addMacs(this.#crypto, version.write(frame, []), keys, numbers));
   }
 
   /** The numbers of the newest frame that one orderer has sent to another. */
   newest(from: string, to: string): FrameNumbers {
     const isTo = ({ subject }: Sent) => subject.split('.').at(-2) === to;
-    return readCodes(whole(this.#sent.get(from)!.findLast(isTo)!.payload)) as CodedFrame;
+    return readMacs(whole(this.#sent.get(from)!.findLast(isTo)!.payload)) as AuthenticatedFrame;
   }
 
   #numbersFor(
@@ -101,11 +101,11 @@ export class Forger {
       return { version: 6, start: 1, count: this.#ahead, question: 1, answer };
     }
     const version = whole(newest.payload)[0]!;
-    const last = readCodes(whole(newest.payload));
+    const last = readMacs(whole(newest.payload));
     if (version < 6 || typeof last === 'string') return null;
     const free = sent.findLast(({ subject, payload, usedFor }) => {
       const receiver = subject.split('.').at(-2)!;
-      const isOfStart = (readCodes(whole(payload)) as CodedFrame).start === last.start;
+      const isOfStart = (readMacs(whole(payload)) as AuthenticatedFrame).start === last.start;
       const isFor = (each: Owner) => each.name === receiver || usedFor.has(each.name);
       return isOfStart && receiver !== 'members' && !to.some(isFor);
     });
@@ -115,7 +115,7 @@ export class Forger {
       return { version, start: last.start, count: last.count + ahead, ...greeting };
     }
     for (const each of to) free.usedFor.add(each.name);
-    const { count } = readCodes(whole(free.payload)) as CodedFrame;
+    const { count } = readMacs(whole(free.payload)) as AuthenticatedFrame;
     return { version, start: last.start, count, ...greeting };
   }
 
@@ -123,14 +123,14 @@ export class Forger {
   #questionOf({ name }: Owner, asked: string): number {
     const isTo = ({ subject }: Sent) => subject.endsWith(`.heartbeat.${asked}.${name}`);
     const greeting = this.#sent.get(name)?.findLast(isTo);
-    const read = greeting === undefined ? 'none' : readCodes(whole(greeting.payload));
+    const read = greeting === undefined ? 'none' : readMacs(whole(greeting.payload));
     return typeof read === 'string' ? 0 : read.question;
   }
 
-  #keysOf(from: Owner, to: Owner): CodeKeys {
+  #keysOf(from: Owner, to: Owner): MacKeys {
     const { publicKey } = to.signer;
     const pair = Buffer.concat([from.signer.publicKey, publicKey]).toString('hex');
-    const known = this.#keys.get(pair) ?? codeKeysOf(this.#crypto, from.signer, publicKey);
+    const known = this.#keys.get(pair) ?? macKeysOf(this.#crypto, from.signer, publicKey);
     this.#keys.set(pair, known);
     return known;
   }

@@ -5,10 +5,10 @@
 import type { KeyPair } from '@cairn/ledger';
 import { thisRelease } from '@cairn/orderer';
 import {
-  addCodes,
-  codeKeysOf,
+  addMacs,
   type Frame,
   type FrameNumbers,
+  macKeysOf,
   openFrame,
 } from '@cairn/orderer/frames';
 import { nodeCrypto } from '@cairn/platform';
@@ -88,10 +88,10 @@ function withCode(frame: Uint8Array, target: Target, attack: Attack): Uint8Array
     // Far ahead, so that it takes no number of the sender.
     count: attack.number === 'arrived' ? count : count + 2 ** 40,
   };
-  const keys = [codeKeysOf(nodeCrypto, signer, receiver).sending];
+  const keys = [macKeysOf(nodeCrypto, signer, receiver).sending];
   const greeting = { question: 0, answer: 0 };
   const settings = { version: version.number, ...numbers, ...greeting };
-  return whole(addCodes(nodeCrypto, version.write(frame, []), keys, settings));
+  return whole(addMacs(nodeCrypto, version.write(frame, []), keys, settings));
 }
 
 function altered(frame: Uint8Array, { below }: Target): Uint8Array {

@@ -5,6 +5,16 @@
 import './node-version.ts';
 
 export {
+  announceChannel,
+  askOrderer,
+  type EndedLedger,
+  type FoundingPorts,
+  type FoundingReport,
+  foundChannel,
+  leaveChannel,
+} from './administer/bootstrap.ts';
+export type { ChannelWish } from './administer/bootstrap-plan.ts';
+export {
   type ChannelAnswers,
   type ChannelStatus,
   type ClusterStatus,
@@ -18,16 +28,6 @@ export {
   type MemberStatus,
   type Problem,
 } from './administer/cluster-status.ts';
-export {
-  announceChannel,
-  askOrderer,
-  type EndedLedger,
-  type FoundingPorts,
-  type FoundingReport,
-  foundChannel,
-  leaveChannel,
-} from './administer/founding.ts';
-export type { ChannelWish } from './administer/founding-plan.ts';
 export { placeChannel } from './administer/placement.ts';
 export { type ProblemCode, remedies } from './administer/remedies.ts';
 export { type AdministrationPorts, administer } from './administer/requests.ts';

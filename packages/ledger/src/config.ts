@@ -29,7 +29,7 @@ import {
   type Read,
   wrongField,
 } from './fields.ts';
-import { isFirstDocument, isFirstName, withTodaysFields } from './first-config.ts';
+import { isFirstDocument, isFirstName, withCurrentFields } from './first-config.ts';
 import {
   BLOCK_BYTES_MAX,
   BODY_OFFSET,
@@ -431,7 +431,7 @@ const firstConfigIn = configWith(isFirstName);
 
 /** Outgoing voters that are not members have no node in the result. See `withOutgoingNodes`. */
 function readFirstDocument(value: Fields): ConfigDocument {
-  const fields = withTodaysFields(value);
+  const fields = withCurrentFields(value);
   const config = firstConfigIn({ ...fields, outgoing: [] }, 'configuration');
   const outgoing = list(nodeId)(fields.outgoing, 'outgoing');
   const isSorted = isAscending(outgoing) && outgoing.every((id) => id < config.nextNodeId);

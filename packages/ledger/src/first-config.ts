@@ -51,7 +51,7 @@ export const isFirstDocument = (value: unknown): value is Fields =>
   typeof value === 'object' && value !== null && (value as Fields).version === 1;
 
 /** Converts a document to the current format without validating it. Throws `CONFIG_FIELD`. */
-export function withTodaysFields(document: Fields): Fields {
+export function withCurrentFields(document: Fields): Fields {
   const { version, members, nextMemberId, raft, ...others } = documentIn(document, 'configuration');
   return {
     ...others,

@@ -52,7 +52,7 @@ export interface HostNeeds {
   readonly signatures: Signatures;
   readonly pace: SigningPace;
   readonly diskGrowth: DiskGrowth;
-  readonly room: BlockCache;
+  readonly cache: BlockCache;
   readonly archives: Archives;
   readonly served: Omit<ChannelServices, 'channel' | 'guard' | 'readFailed' | 'oldBlocks'>;
   /** Reports which of a channel's blocks are pruned and archived. */
@@ -71,7 +71,7 @@ export class HostedChannel implements ChannelHost {
   readonly spread: LeaderSpread;
   readonly versions: OtherReleases;
   readonly diskGrowth: DiskGrowth;
-  readonly elsewhere: ChannelHost['elsewhere'];
+  readonly prunedBlocks: ChannelHost['prunedBlocks'];
   readonly logger: Logger;
   readonly observer: ChannelObserver;
   readonly #needs: HostNeeds;
@@ -92,9 +92,9 @@ export class HostedChannel implements ChannelHost {
     this.spread = orderer.spread;
     this.versions = peers.versions;
     this.diskGrowth = needs.diskGrowth;
-    this.elsewhere = {
+    this.prunedBlocks = {
       clock: orderer.ports.clock,
-      room: needs.room,
+      cache: needs.cache,
       archives: needs.archives,
       askMember: (member, number, done) =>
         peers.fetchBlock({ orderer: member, channel: name, number }, done),

@@ -103,7 +103,7 @@ export class Orderer {
   readonly identity: Identity;
   readonly store: Store;
   /** Creates and deletes the channels of this data directory. */
-  readonly founding: ChannelBootstrap;
+  readonly bootstrap: ChannelBootstrap;
   readonly traffic = new Traffic();
   readonly #options: OrdererOptions;
   readonly #ports: Ports;
@@ -146,7 +146,7 @@ export class Orderer {
       publicKey: encodeKey(signer.publicKey),
       directory: this.store.directory,
     };
-    this.founding = this.#createLifecycle(crypto);
+    this.bootstrap = this.#createBootstrap(crypto);
     this.#turns = new Turns({
       clock,
       observer: telemetry.storeObserver ?? silentStoreObserver,
@@ -190,7 +190,7 @@ export class Orderer {
       diskReserve,
       traces,
       store: this.store,
-      founding: this.founding,
+      bootstrap: this.bootstrap,
       turns: this.#turns,
       traffic: this.traffic,
       spread: new LeaderSpread(),
@@ -249,7 +249,7 @@ export class Orderer {
       signatures: this.#signatures,
       served,
       diskGrowth: this.#diskGrowth,
-      room: this.#blockCache,
+      cache: this.#blockCache,
       archives: this.#archives,
       pace: this.#certifier.pace,
       oldBlocksOf: (channel, store) => this.#pruningInfoOf(channel, store),
@@ -288,7 +288,7 @@ export class Orderer {
   }
 
   /** Returns the channel's pruning state, or undefined if pruning is disabled. */
-  cutsOf(channel: Channel): ChannelPruner | undefined {
+  prunerOf(channel: Channel): ChannelPruner | undefined {
     return this.#pruner?.of(channel);
   }
 
@@ -296,13 +296,13 @@ export class Orderer {
     channel: Channel,
     { kept }: ChannelStore,
   ): Pick<InfoReply, 'kept' | 'archivedHeight' | 'staying'> {
-    const cuts = this.cutsOf(channel);
+    const pruner = this.prunerOf(channel);
     const isReadable = (this.#options.archive?.addresses ?? []).length > 0;
-    const staying = kept > 0 && !isReadable ? unreadable(kept) : cuts?.staying;
+    const staying = kept > 0 && !isReadable ? unreadable(kept) : pruner?.staying;
     return {
       kept,
       ...(staying !== undefined && { staying }),
-      ...(cuts?.archivedHeight !== undefined && { archivedHeight: cuts.archivedHeight }),
+      ...(pruner?.archivedHeight !== undefined && { archivedHeight: pruner.archivedHeight }),
     };
   }
 
@@ -310,7 +310,7 @@ export class Orderer {
     return (this.channel(channel)?.problem ?? this.#unopened.problemOf(channel))?.code;
   }
 
-  #createLifecycle(crypto: Crypto): ChannelBootstrap {
+  #createBootstrap(crypto: Crypto): ChannelBootstrap {
     return new ChannelBootstrap({
       store: this.store,
       crypto,

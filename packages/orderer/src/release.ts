@@ -17,7 +17,7 @@ import {
   utf8Decode,
 } from '@cairn/ledger';
 import { type Payload, whole } from '@cairn/transport';
-import { codedVersion, type FrameFault, isHeartbeatFrame } from './frames/index.ts';
+import { authenticatedVersion, type FrameFault, isHeartbeatFrame } from './frames/index.ts';
 
 export interface FrameVersion {
   /** The first byte of each frame. */
@@ -79,7 +79,7 @@ const namesBytesMax = 256;
 
 /** Version 6. Heartbeat frame := common layout | field names | byte length of the names (u32). */
 const version6: FrameVersion = {
-  number: codedVersion,
+  number: authenticatedVersion,
   extraBytes: namesBytesMax + namesLengthBytes,
   write(frame, configFields) {
     const bytes = frame instanceof Uint8Array ? frame : frame[0]!;

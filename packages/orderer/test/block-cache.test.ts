@@ -11,11 +11,11 @@ const MEBIBYTE = 1024 * 1024;
 const STEP = 4 * MEBIBYTE;
 
 let world: World;
-let room: BlockCache;
+let cache: BlockCache;
 
 beforeEach(() => {
   world = new World(1);
-  room = new BlockCache(world.clockOf(() => true));
+  cache = new BlockCache(world.clockOf(() => true));
 });
 
 interface Blocks extends CacheEntry {
@@ -25,36 +25,36 @@ interface Blocks extends CacheEntry {
 }
 
 function enter(bytes = STEP): Blocks {
-  const tenant: Blocks = {
+  const entry: Blocks = {
     ...{ bytes, isSpare: false, readAtMs: world.nowMs, hasLeft: false },
     leave: () => {
-      tenant.hasLeft = true;
+      entry.hasLeft = true;
     },
   };
-  expect(room.take(bytes)).toBe(true);
-  room.ended(bytes, tenant);
-  return tenant;
+  expect(cache.take(bytes)).toBe(true);
+  cache.ended(bytes, entry);
+  return entry;
 }
 
 const fill = (): Blocks[] => Array.from({ length: BLOCK_CACHE_BYTES / STEP }, () => enter());
 
 test('room is taken before a request leaves, and what did not come is given back', () => {
-  for (let taken = 0; taken < BLOCK_CACHE_BYTES; taken += STEP) expect(room.take(STEP)).toBe(true);
-  expect(room.take(1)).toBe(false);
-  room.ended(STEP, null);
-  expect(room.takenBytes).toBe(BLOCK_CACHE_BYTES - STEP);
-  expect(room.take(STEP)).toBe(true);
+  for (let taken = 0; taken < BLOCK_CACHE_BYTES; taken += STEP) expect(cache.take(STEP)).toBe(true);
+  expect(cache.take(1)).toBe(false);
+  cache.ended(STEP, null);
+  expect(cache.takenBytes).toBe(BLOCK_CACHE_BYTES - STEP);
+  expect(cache.take(STEP)).toBe(true);
 });
 
 test('blocks stay until they are read, unless their reader rests while others wait', () => {
   const [first, second, ...others] = fill();
-  expect(room.take(STEP)).toBe(false);
+  expect(cache.take(STEP)).toBe(false);
   second!.isSpare = true;
-  expect(room.take(STEP)).toBe(true);
+  expect(cache.take(STEP)).toBe(true);
   expect([first!.hasLeft, second!.hasLeft]).toEqual([false, true]);
   world.runFor(1_000);
   for (const each of others) each.readAtMs = world.nowMs;
-  expect(room.take(STEP)).toBe(true);
+  expect(cache.take(STEP)).toBe(true);
   expect([first!.hasLeft, others.some(({ hasLeft }) => hasLeft)]).toEqual([true, false]);
 });
 
@@ -62,7 +62,7 @@ test('who waits gets room in turn with other users, or hears after two seconds t
   const tenants = fill();
   const began: string[] = [];
   const wait = (user: string) =>
-    room.takeSoon(user, STEP, (hasRoom) => began.push(`${user} ${hasRoom}`));
+    cache.takeSoon(user, STEP, (isReserved) => began.push(`${user} ${isReserved}`));
   for (const user of ['a', 'a', 'a', 'b']) wait(user);
   for (const each of tenants) each.readAtMs = Number.POSITIVE_INFINITY;
   for (const each of tenants.slice(0, 3)) each.isSpare = true;
@@ -75,16 +75,16 @@ test('who waits gets room in turn with other users, or hears after two seconds t
 });
 
 test('blocks that nobody reads leave after ten seconds', () => {
-  const tenant = enter();
+  const entry = enter();
   world.runFor(9_000);
-  expect(tenant.hasLeft).toBe(false);
+  expect(entry.hasLeft).toBe(false);
   world.runFor(1_100);
-  expect([tenant.hasLeft, room.takenBytes]).toEqual([true, 0]);
+  expect([entry.hasLeft, cache.takenBytes]).toEqual([true, 0]);
 });
 
 test('a reader alone gets large pieces, and twenty get smaller ones', () => {
-  expect(room.shareBytes).toBe(BLOCK_CACHE_BYTES / 2);
+  expect(cache.shareBytes).toBe(BLOCK_CACHE_BYTES / 2);
   for (let each = 0; each < 40; each += 1) enter(MEBIBYTE / 2);
-  expect(room.shareBytes).toBeLessThan(MEBIBYTE / 2);
-  expect(room.shareBytes * 40).toBeGreaterThan(BLOCK_CACHE_BYTES / 3);
+  expect(cache.shareBytes).toBeLessThan(MEBIBYTE / 2);
+  expect(cache.shareBytes * 40).toBeGreaterThan(BLOCK_CACHE_BYTES / 3);
 });

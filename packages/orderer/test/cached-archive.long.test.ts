@@ -100,7 +100,7 @@ test.skipIf(!hasNginx)(
       await cluster.stopOrderer('orderer1');
       const config = { ...cluster.configOf('orderer1'), archive: [cache], keep: '1h' };
       await cluster.startOrderer('orderer1', config, {
-        cuts: { keepMs: 1_000, durableAfterMs: 500 },
+        pruning: { keepMs: 1_000, durableAfterMs: 500 },
       });
       return await until(
         `${cache} is judged`,

@@ -53,7 +53,7 @@ const kept = (): number[] =>
   );
 const staying = (name = 'orderer1'): string | undefined => {
   const { orderer } = cluster.node(name);
-  return orderer!.cutsOf(cluster.channelOf(name))!.staying;
+  return orderer!.prunerOf(cluster.channelOf(name))!.staying;
 };
 
 const hasCut = (blocks: number): boolean =>
@@ -64,7 +64,7 @@ const info = () => cluster.ask(subjects.infoFrom('mychannel', 'orderer1'), '').j
 function start(durableAfterMs: number): void {
   cluster = new MemoryCluster({
     ...{ seed: 5, orderers: 3, batch: { maxTransactions: 1 }, archives: [FIRST, SECOND] },
-    cuts: { keepMs: KEEP_MS, durableAfterMs },
+    pruning: { keepMs: KEEP_MS, durableAfterMs },
   });
   errors = [];
   blocks = [];
@@ -179,7 +179,7 @@ describe('old blocks', () => {
     const file = `${SECOND}/${fileOf(1)}`;
     expect(staying()).toContain(`${file} is missing block 300`);
     const metrics = cluster.node('orderer1').orderer!;
-    expect(metrics.cutsOf(cluster.channelOf('orderer1'))!.faultyFiles).toEqual([file]);
+    expect(metrics.prunerOf(cluster.channelOf('orderer1'))!.faultyFiles).toEqual([file]);
     expect(errors).toHaveLength(1);
     expect(errors[0]).toContain(file);
     archive(SECOND);
@@ -193,7 +193,7 @@ describe('old blocks', () => {
     const { refused } = cluster.archive;
     const file = `${SECOND}/${fileOf(0)}`;
     const faulty = () =>
-      cluster.node('orderer1').orderer!.cutsOf(cluster.channelOf('orderer1'))!.faultyFiles;
+      cluster.node('orderer1').orderer!.prunerOf(cluster.channelOf('orderer1'))!.faultyFiles;
     for (const [cause, said] of [
       ['notAllowed', `${file} cannot be read: the server does not allow it (status 403).`],
       ['cached', `${file} could not be confirmed to exist: a cache answers instead of the server`],

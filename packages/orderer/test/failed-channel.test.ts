@@ -4,7 +4,7 @@
 
 import { describe, expect, test, vi } from 'vitest';
 import { encodeHeartbeatFrames } from '../../../test/support/heartbeat-frames.ts';
-import { codesBytes } from '../src/frames/index.ts';
+import { macTrailerBytes } from '../src/frames/index.ts';
 import type { Traffic } from '../src/peers/traffic.ts';
 import { thisRelease } from '../src/release.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
@@ -93,7 +93,7 @@ const sender = { directory: 1, wallMs: 0, isBelowDiskReserve: false, leads: 0, i
 const [clockFrame] = encodeHeartbeatFrames(sender, [], 1024);
 const fields = thisRelease.configFields.map(({ name }) => name);
 const clockFrameBytes =
-  thisRelease.frames.at(-1)!.write(clockFrame!, fields).length + codesBytes(1);
+  thisRelease.frames.at(-1)!.write(clockFrame!, fields).length + macTrailerBytes(1);
 
 function channelBytesOut({ counts }: Traffic): number {
   return counts

@@ -124,7 +124,7 @@ function astray() {
     spread: { heard: vi.fn() } as Partial<LeaderSpread> as LeaderSpread,
     catchUp: { received: vi.fn() } as Partial<CatchUp> as CatchUp,
     turns: { isIdle: false, guard: (_, work) => work() === undefined, endSoon: vi.fn() },
-    founding: {
+    bootstrap: {
       heardOf: () => heard.push('unknown channel'),
     } as Partial<ChannelBootstrap> as ChannelBootstrap,
   } as Partial<OrdererRecord> as OrdererRecord;
@@ -134,14 +134,14 @@ function astray() {
   const inbound = new Inbound(orderer, {
     ...{ versions, table, outbound, starts },
     clocks: { received: vi.fn() },
-    probes: { doubt: vi.fn() },
+    probes: { suspectLeader: vi.fn() },
     lostData: { shown: () => heard.push('notice'), acknowledged: vi.fn(), judge: vi.fn() },
     invitations: {
       received: () => heard.push('invitation'),
       receivedForData: vi.fn(),
       strangerSpoke: vi.fn(),
     },
-    newerConfigs: { doubted: vi.fn() },
+    newerConfigs: { unauthenticated: vi.fn() },
   });
   inbound.add(channel);
   const say = (subject: string, frame: Uint8Array) => {

@@ -3,7 +3,7 @@ import { encodeKey, type OrdererName } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import type { Index, MemberId, Term } from '@cairn/raft';
 import { expect, test } from 'vitest';
-import { addCodes, codeKeysOf, encodeRaftMessage } from '../src/frames/index.ts';
+import { addMacs, encodeRaftMessage, macKeysOf } from '../src/frames/index.ts';
 import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 import { changeMembers } from './support/removal.ts';
 
@@ -87,10 +87,10 @@ test('a channel that gives an orderer another key lets nobody speak as that orde
   };
   const { directory } = cluster.node('orderer2');
   const frame = encodeRaftMessage({ channelId: victim.channelId, node: 2, directory }, vote);
-  const { sending } = codeKeysOf(nodeCrypto, stranger, cluster.node('orderer1').signer.publicKey);
+  const { sending } = macKeysOf(nodeCrypto, stranger, cluster.node('orderer1').signer.publicKey);
   const { start, count } = cluster.newestFrom('orderer2', 'orderer1');
   const numbers = { version: 6, start, count: count + 1_000, question: 0, answer: 0 };
-  const payload = addCodes(nodeCrypto, frame, [sending], numbers);
+  const payload = addMacs(nodeCrypto, frame, [sending], numbers);
   const subject = subjects.raft({ channel: 'mychannel', to: 'orderer1', from: 'orderer2' });
   const { dropped } = cluster.node('orderer1').orderer!.traffic;
   const before = dropped.get('badCode') ?? 0;

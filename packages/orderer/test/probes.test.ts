@@ -112,11 +112,11 @@ describe('probes', () => {
 
   test('are sent at every fourth tick by an idle orderer, and when another voter misses the leader', () => {
     const { probes, sent, ended, tick } = watched(['timeout', 'timeout', 'timeout'], true);
-    probes.doubt();
+    probes.suspectLeader();
     tick(16);
     expect(sent).toHaveLength(2);
-    probes.doubt();
-    probes.doubt();
+    probes.suspectLeader();
+    probes.suspectLeader();
     expect(sent).toHaveLength(3);
     tick(3);
     expect(ended).toEqual([]);

@@ -4,7 +4,7 @@
  * Invariants of every configuration returned:
  * C1 it has at least one incoming voter.
  * C2 without joint consensus at most one voter differs from the configuration before.
- * C3 no member is voter and learner at once; a demoted outgoing voter waits in `learnersNext`.
+ * C3 no member is both a voter and a learner; a demoted outgoing voter waits in `learnersNext`.
  * C4 outside a joint configuration `outgoing` and `learnersNext` are empty.
  *
  * Source: Raft thesis chapter 4; the joint rules are those of etcd's confchange package.

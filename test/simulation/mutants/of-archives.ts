@@ -31,9 +31,9 @@ export const archiveMutants: readonly Mutant[] = [
     bug: 'promise 3',
     does: 'an old block is served as an archive gives it',
     file: 'packages/orderer/src/blocks/channel-blocks.ts',
-    find: 'return hash !== null && !(block instanceof LedgerError) && this.isWhole(block, hash);',
+    find: 'return hash !== null && !(block instanceof LedgerError) && this.isIntact(block, hash);',
     replace:
-      'return hash !== null || (!(block instanceof LedgerError) && this.isWhole(block, hash!));',
+      'return hash !== null || (!(block instanceof LedgerError) && this.isIntact(block, hash!));',
     expects: ['promise 3', 'I-17', 'I-28'],
     profile: 'archives',
   },

@@ -224,7 +224,7 @@ export const ordererMutants: readonly Mutant[] = [
     bug: 'I-25',
     does: 'a leader dates blocks with its own clock',
     file: 'packages/orderer/src/channel/proposer.ts',
-    find: 'const wallMs = time.datingMs ?? 0;',
+    find: 'const wallMs = time.blockTimestampMs ?? 0;',
     replace: 'const wallMs = host.wallMs();',
     expects: ['I-25'],
     profile: 'clocks',

@@ -31,7 +31,6 @@ import {
   nobleCrypto,
   oldRootIn,
   orThrow,
-  otherThanVouched,
   type ParsedProof,
   type ProofSignature,
   parseProof,
@@ -43,13 +42,14 @@ import {
   TwoHistoriesError,
   toHex,
   trustAfter,
+  unsignedStateConflict,
   verifyConsistency,
 } from '@cairn/ledger';
 import { type CairnError, cairnError, type ErrorCode } from '@cairn/transport/errors';
 import { hasCode, unverified } from './fork-error.ts';
 import { type FromSeveralOptions, fromSeveral } from './from-several.ts';
 import { blockIn, type LightFetch, readConfigHistory, TreeSource } from './tree-source.ts';
-import { formatState, parseState, trustIn, vouched } from './verify-proof.ts';
+import { formatState, parseState, parseTrustedCheckpoint, trustIn } from './verify-proof.ts';
 
 export interface LightClientOptions {
   /** The bytes of the genesis block. */
@@ -128,7 +128,7 @@ export class LightClient {
     this.#state = { trust: this.#genesis, checkpoint: null };
     try {
       if (state !== null) this.#state = parseState(crypto, this.#genesis, state);
-      const given = checkpoint === null ? null : vouched(checkpoint);
+      const given = checkpoint === null ? null : parseTrustedCheckpoint(checkpoint);
       this.#supplied = given !== null && isNewer(given, this.#state) ? given : null;
     } catch (error) {
       throw unverified('The given checkpoint cannot be used', error);
@@ -313,7 +313,7 @@ export class LightClient {
     if (equalBytes(other.root, first.root)) return;
     const { checkpoint, trust } = this.#state;
     if (checkpoint !== null && isSignedState(crypto, trust, checkpoint) !== true) {
-      throw otherThanVouched(trust, checkpoint);
+      throw unsignedStateConflict(trust, checkpoint);
     }
     const otherRoot = asHash(other.root);
     throw new TwoHistoriesError(crypto, {

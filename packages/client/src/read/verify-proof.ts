@@ -237,7 +237,7 @@ function decodeState(crypto: Crypto, genesis: Trust, text: string): Root {
   if (channelId !== toHex(genesis.channelId)) {
     throw badState('it belongs to a different channel than the given block 0');
   }
-  const read = checkpoint === null ? null : vouched(checkpoint);
+  const read = checkpoint === null ? null : parseTrustedCheckpoint(checkpoint);
   const origin = read?.origin ?? genesis.origin;
   const block = configBlock === null ? null : orThrow(decodeBlock(crypto, fromBase64(configBlock)));
   const first = { ...genesis, origin };
@@ -265,7 +265,7 @@ function fieldsOf(text: string): StateText {
 }
 
 /** Parses a checkpoint that the caller trusts, with or without signatures. */
-export function vouched(text: string): SignedCheckpoint {
+export function parseTrustedCheckpoint(text: string): SignedCheckpoint {
   const tidy = tidied(text.trim());
   if (tidy.includes('\n\n')) return orThrow(parseCheckpoint(tidy));
   const checkpoint: Checkpoint = orThrow(parseCheckpointText(tidy));

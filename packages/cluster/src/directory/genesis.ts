@@ -54,14 +54,14 @@ export function resolveDefinition(
   return { channel, batch, raft, policies, members: named };
 }
 
-function settingsIn(wish: ChannelWish, createdMs: number): ChannelSettings {
-  const { channel } = wish;
+function settingsIn(spec: ChannelWish, createdMs: number): ChannelSettings {
+  const { channel } = spec;
   try {
     return initialSettings({
-      ...wish,
+      ...spec,
       channel: parseChannelName(channel),
       createdMs,
-      members: wish.members.map(({ name, role, key }) => {
+      members: spec.members.map(({ name, role, key }) => {
         if (key !== undefined) return { name: parseOrdererName(name), role, key };
         const why = `"${name}" is not an orderer of this cluster, so its public key must be specified`;
         throw invalidDefinition(channel, why);
@@ -115,10 +115,10 @@ export function isEdited(
   // have been rotated since.
   const all = kept?.members.map(({ name }) => `${name}`) ?? orderers;
   const keyOf = (name: string) => kept?.members.find((member) => member.name === name)?.key;
-  const wish = resolveDefinition(clusterDir, file, all, keyOf);
+  const spec = resolveDefinition(clusterDir, file, all, keyOf);
   // A definition without administrators was given those of the cluster directory.
-  const policies = { ...kept?.policies, ...wish.policies };
-  const defined = settingsIn({ ...wish, policies }, kept?.createdMs ?? 0);
+  const policies = { ...kept?.policies, ...spec.policies };
+  const defined = settingsIn({ ...spec, policies }, kept?.createdMs ?? 0);
   if (kept === null || sameSettings(defined, kept)) return false;
   return !sameSettings(withFormerDefaults(defined), kept);
 }

@@ -19,7 +19,7 @@ const SUBMIT_TIMEOUT_MS = 10_000;
 export class ClusterControls implements LocalControls {
   readonly key: string;
   load: Load | null = null;
-  readonly #home: ClusterDirectory;
+  readonly #clusterDir: ClusterDirectory;
   readonly #client: Client;
   #sending: NodeJS.Timeout | undefined;
   #polledAtMs = 0;
@@ -29,25 +29,25 @@ export class ClusterControls implements LocalControls {
 
   constructor(clusterDir: ClusterDirectory, client: Client) {
     this.key = readControlsKey(clusterDir);
-    this.#home = clusterDir;
+    this.#clusterDir = clusterDir;
     this.#client = client;
   }
 
   orderers(): readonly LocalOrdererProcess[] {
     this.#polledAtMs = performance.now();
-    return requireClusterFile(this.#home).orderers.map(({ name }) => {
-      const process = runningProcess(this.#home, name);
+    return requireClusterFile(this.#clusterDir).orderers.map(({ name }) => {
+      const process = runningProcess(this.#clusterDir, name);
       if (process === null) return { name, state: 'stopped' };
       return { name, state: isPaused(process) ? 'paused' : 'running' };
     });
   }
 
   async act(orderer: string, action: ProcessAction): Promise<void> {
-    const running = runningProcess(this.#home, orderer);
+    const running = runningProcess(this.#clusterDir, orderer);
     if (running === null) {
-      if (action === 'start') await launchOrderer(this.#home, orderer);
+      if (action === 'start') await launchOrderer(this.#clusterDir, orderer);
     } else if (action === 'kill' || action === 'stop') {
-      await stopOrderer(this.#home, orderer, action === 'kill');
+      await stopOrderer(this.#clusterDir, orderer, action === 'kill');
     } else {
       process.kill(running.pid, action === 'pause' ? 'SIGSTOP' : 'SIGCONT');
     }

@@ -31,16 +31,16 @@ import { administratorName, type ClusterDirectory } from '../directory/paths.ts'
  * directory.
  */
 export async function createChannel(
-  wish: ChannelWish,
+  spec: ChannelWish,
   connection: Connection,
 ): Promise<FoundingReport> {
   const { clusterDir } = connection;
-  const path = clusterDir.genesis(wish.channel);
-  const admins = wish.policies?.admins ?? administratorsOf(clusterDir);
-  const policies = { ...wish.policies, ...(admins !== undefined && { admins }) };
+  const path = clusterDir.genesis(spec.channel);
+  const admins = spec.policies?.admins ?? administratorsOf(clusterDir);
+  const policies = { ...spec.policies, ...(admins !== undefined && { admins }) };
   try {
     return await foundChannel(
-      { ...wish, policies },
+      { ...spec, policies },
       {
         ...connection.patient,
         crypto: nodeCrypto,
@@ -49,7 +49,7 @@ export async function createChannel(
       },
     );
   } catch (error) {
-    throw error instanceof LedgerError ? invalidDefinition(wish.channel, error.message) : error;
+    throw error instanceof LedgerError ? invalidDefinition(spec.channel, error.message) : error;
   }
 }
 
@@ -64,7 +64,7 @@ function channelsToCreate(
     .filter(({ channel }) => !isRemovedHere(clusterDir, channel))
     .map((file) => resolveDefinition(clusterDir, file, orderers));
   const undefinedHere = knownChannels(clusterDir)
-    .filter((channel) => !defined.some((wish) => wish.channel === channel))
+    .filter((channel) => !defined.some((spec) => spec.channel === channel))
     .map((channel) => readGenesisConfig(clusterDir.genesis(channel)));
   return [...defined, ...undefinedHere];
 }
@@ -84,17 +84,17 @@ export async function createChannels(
   const able: string[] = [];
   const problems: string[] = [];
   await withClusterUser(clusterDir, administratorName, async (connection) => {
-    for (const wish of channelsToCreate(clusterDir, cluster, directory)) {
-      const isKnown = existsSync(clusterDir.genesis(wish.channel));
+    for (const spec of channelsToCreate(clusterDir, cluster, directory)) {
+      const isKnown = existsSync(clusterDir.genesis(spec.channel));
       try {
-        const report = await createChannel(wish, connection);
-        await setChannelListed(clusterDir, wish.channel, true);
+        const report = await createChannel(spec, connection);
+        await setChannelListed(clusterDir, spec.channel, true);
         const isOld = report.outcome === 'existed';
         if (!isOld) progress(describeCreation(report));
         const lost = [...new Set([...(isOld ? empty : []), ...report.lost])].sort();
         const { isAble, losses } = await assessChannel({ ...report, lost }, connection);
         problems.push(...losses);
-        if (isAble) able.push(wish.channel);
+        if (isAble) able.push(spec.channel);
       } catch (error) {
         if (!isKnown) throw error;
         problems.push((error as Error).message);

@@ -64,16 +64,16 @@ const ORDERERS_DEFAULT = 5;
  */
 export const prepareCluster = (
   clusterDir: ClusterDirectory,
-  wish: ClusterSpec,
+  spec: ClusterSpec,
   { mustBeFree }: { readonly mustBeFree: boolean },
 ): Promise<InitReport> =>
   withFileLock(clusterDir, async () => {
     const present = readClusterFile(clusterDir);
-    const ordererCount = wish.orderers ?? present?.orderers.length ?? ORDERERS_DEFAULT;
-    const ports = await choosePorts(wish, ordererCount, present);
+    const ordererCount = spec.orderers ?? present?.orderers.length ?? ORDERERS_DEFAULT;
+    const ports = await choosePorts(spec, ordererCount, present);
     if (mustBeFree) await requireFreePorts(ports);
     return initialise(clusterDir, {
-      channelsDirectory: channelsDirectory(clusterDir, wish),
+      channelsDirectory: channelsDirectory(clusterDir, spec),
       ports,
     });
   });

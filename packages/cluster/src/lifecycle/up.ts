@@ -151,11 +151,11 @@ async function startConsoleIfNeeded(
 async function startAll(
   clusterDir: ClusterDirectory,
   cluster: ClusterFile,
-  wish: UpSpec,
+  spec: UpSpec,
   progress: Progress,
 ) {
   if (!(await isNatsRunning(clusterDir))) {
-    const download = { url: wish.natsDownloadUrl, sha256: wish.natsDownloadSha256 };
+    const download = { url: spec.natsDownloadUrl, sha256: spec.natsDownloadSha256 };
     const program = await ensureNatsServer(clusterDir, process.env, download, progress);
     progress(`starting ${program} on ${cluster.nats}`);
     await startNatsServer(clusterDir, program);
@@ -171,7 +171,7 @@ async function startAll(
   const created = await createChannels(
     clusterDir,
     cluster,
-    channelsDirectory(clusterDir, wish),
+    channelsDirectory(clusterDir, spec),
     empty,
     progress,
   );
@@ -205,7 +205,7 @@ export interface UpOptions {
  */
 export const bringUp = (
   clusterDir: ClusterDirectory,
-  wish: UpSpec,
+  spec: UpSpec,
   { foreground, signal, progress }: UpOptions,
 ) =>
   withProcessLock(clusterDir, async () => {
@@ -218,14 +218,14 @@ export const bringUp = (
     }
     const { cluster, channelsEdited } =
       running === null
-        ? await prepareCluster(clusterDir, wish, { mustBeFree: true })
+        ? await prepareCluster(clusterDir, spec, { mustBeFree: true })
         : { cluster: running.cluster, channelsEdited: [] };
     // A cluster started by another command must outlive this process.
     const releaseGuard = foreground && running === null ? guardCluster(clusterDir) : null;
     try {
       const started = await unlessInterrupted(
         signal,
-        startAll(clusterDir, cluster, wish, progress),
+        startAll(clusterDir, cluster, spec, progress),
       );
       return { ...started, channelsEdited, releaseGuard };
     } catch (error) {

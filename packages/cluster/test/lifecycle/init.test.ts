@@ -40,7 +40,7 @@ function setUp(ordererCount = 3) {
   return { clusterDir, options, channelsDirectory };
 }
 
-/** Block 0 of `mychannel` as founding keeps it. */
+/** Block 0 of `mychannel` as channel creation stores it. */
 function foundHere(clusterDir: ClusterDirectory): Buffer {
   const members = ['orderer1', 'orderer2', 'orderer3'].map((name) => ({
     name: parseOrdererName(name),

@@ -201,7 +201,7 @@ export function faultOfConfigBlock(crypto: Crypto, { block, config }: Trust): st
  * Creates the error for an unsigned trusted state that conflicts with a tree the voters signed.
  * Such a conflict is not evidence against the voters.
  */
-export function otherThanVouched(trust: Trust, { size }: SignedCheckpoint): LedgerError {
+export function unsignedStateConflict(trust: Trust, { size }: SignedCheckpoint): LedgerError {
   return new LedgerError(
     'BAD_STATE',
     `the given state has a different tree of ${size} blocks from the one that the voters signed. The state is not signed by a majority of voters, so it may be damaged. Get it again from an administrator: \`cairn channel info -c ${trust.config.channel} --state\``,
@@ -316,7 +316,7 @@ function contradictionOf(
   const { trust, checkpoint: first } = root;
   const { size, root: otherRoot } = second;
   if (first?.size !== size || equalBytes(first.root, otherRoot)) return null;
-  if (isSignedState(crypto, trust, first) !== true) return otherThanVouched(trust, first);
+  if (isSignedState(crypto, trust, first) !== true) return unsignedStateConflict(trust, first);
   const all = [...new Set([...trust.cosigners, ...later])];
   return new TwoHistoriesError(crypto, {
     cosigners: all,

@@ -127,7 +127,7 @@ function check(text: string, options: ProofOptions): VerifiedProof {
 /** Describes the trust assumption of a proof in human-readable form. */
 export function basisText({ restsOn }: Pick<VerifiedProof, 'restsOn'>): string {
   if (restsOn === null)
-    return 'the tree of your trusted state, and therefore on whoever gave you that state';
+    return 'the tree of your trusted state, and therefore on the source of that state';
   const { keys, voters, block } = restsOn;
   if (voters === 1) return `1 key, which belongs to the only voter of block ${block}`;
   return `${keys} keys, a majority of the ${voters} voters of block ${block}`;

@@ -41,7 +41,7 @@ import {
 import type { ChannelStore, StoredEntry } from '@cairn/store';
 import { assert } from '../errors.ts';
 import type { VerifyReason } from '../telemetry.ts';
-import { type BroughtBlocks, elsewhereIn } from './elsewhere.ts';
+import { type PrunedBlocks, prunedBlockIn } from './pruned-blocks.ts';
 
 export interface LogPoint {
   readonly index: Index;
@@ -321,7 +321,7 @@ export class ChainLog {
       const { reason, message } = verdict;
       // A learner's block must not stop the channel, because a learner may only propose a recovery.
       const hasVote = expectations.verifierOf(head.header.proposer, 'data') !== undefined;
-      if (isOfAnotherPlace(reason) || !hasVote) return { kind: 'drop', reason };
+      if (isMisplaced(reason) || !hasVote) return { kind: 'drop', reason };
       const isBodySigned = equalBytes(block.header.transactionsRoot, rootOf(this.#crypto, block));
       return !isBodySigned
         ? { kind: 'drop', reason: 'ROOT' }
@@ -339,7 +339,7 @@ export class ChainLog {
  * Anyone can replay a valid block at the wrong position in a chain, so these failures must not stop
  * the channel.
  */
-const isOfAnotherPlace = (reason: string): boolean =>
+const isMisplaced = (reason: string): boolean =>
   ['CHANNEL_ID', 'NUMBER', 'PREVIOUS_HASH', 'CONFIG_NUMBER', 'TERM'].includes(reason);
 
 /** Returns true if this log has an entry at the index with a different term. */
@@ -362,7 +362,7 @@ const NO_BYTES = new Uint8Array(0);
 export interface LogSources {
   readonly log: ChainLog;
   readonly store: ChannelStore;
-  readonly old: Pick<BroughtBlocks, 'find'>;
+  readonly old: Pick<PrunedBlocks, 'find'>;
   /** Called for each damaged entry that a member needs. */
   unreadable(error: unknown): void;
   /** Called for each pruned block that must be fetched before it can be sent to a member. */
@@ -375,7 +375,7 @@ export function logReader({ log, store, old, unreadable, missing }: LogSources):
     try {
       return entryOf(store.entries(at, toIndex(at + 1), 0)[0]!);
     } catch (error) {
-      const number = elsewhereIn(error);
+      const number = prunedBlockIn(error);
       if (number === null) {
         unreadable(error);
         return null;

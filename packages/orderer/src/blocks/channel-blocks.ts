@@ -33,10 +33,10 @@ import { assert } from '../errors.ts';
 import { getOrCreate } from '../get-or-create.ts';
 import type { ChainLog, LogPoint } from './chain-log.ts';
 import { type Damage, damageIn, decodeStored } from './damage.ts';
-import type { BroughtBlocks } from './elsewhere.ts';
 import type { IndexBacklog } from './index-backlog.ts';
 import type { KnownNodes } from './known-nodes.ts';
 import { type LeafMark, leafMarkIn } from './leaf-mark.ts';
+import type { PrunedBlocks } from './pruned-blocks.ts';
 import type { TransactionIds } from './transaction-ids.ts';
 
 const HEADS_KEPT = 256;
@@ -69,7 +69,7 @@ export interface ChainRecord {
   readonly ids: TransactionIds;
   readonly backlog: IndexBacklog;
   readonly damage: Damage;
-  readonly old: BroughtBlocks;
+  readonly old: PrunedBlocks;
   /** The configurations that were committed when the channel was opened, oldest first. */
   readonly configs: readonly ConfigAt[];
 }
@@ -193,14 +193,14 @@ export class ChannelBlocks {
   isBlock(number: number, bytes: Uint8Array): boolean {
     const hash = this.#hashInTree(number);
     const block = decodeBlock(this.#chain.crypto, bytes);
-    return hash !== null && !(block instanceof LedgerError) && this.isWhole(block, hash);
+    return hash !== null && !(block instanceof LedgerError) && this.isIntact(block, hash);
   }
 
   /**
    * Returns true if the block has this hash, its transactions match its header, and its proposer's
    * signature is valid.
    */
-  isWhole(block: Block, hash: Hash): boolean {
+  isIntact(block: Block, hash: Hash): boolean {
     const { crypto, nodes } = this.#chain;
     if (!equalBytes(hash, block.hash)) return false;
     if (!equalBytes(rootOf(crypto, block), block.header.transactionsRoot)) return false;
@@ -239,8 +239,8 @@ export class ChannelBlocks {
     if (recent !== undefined) return recent.bytes;
     // A damaged block is also served from a fetched copy until it is repaired. `store.block` throws
     // for a pruned block.
-    const isBrought = store.isElsewhere(number) || damage.count > 0;
-    const bytes = (isBrought ? old.find(number) : null) ?? store.block(number);
+    const isFetched = store.isElsewhere(number) || damage.count > 0;
+    const bytes = (isFetched ? old.find(number) : null) ?? store.block(number);
     assert(bytes !== null, `block ${number} is committed, so it is on disk`);
     return bytes;
   }

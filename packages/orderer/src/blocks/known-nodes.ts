@@ -50,7 +50,7 @@ export class KnownNodes {
   /**
    * Records the name of a node from a newer configuration, as given in the subject of its frame.
    */
-  noteStranger(id: number, name: string): void {
+  noteUnconfirmed(id: number, name: string): void {
     if (this.#unconfirmedNames.get(id) === name) return;
     if (this.#unconfirmedNames.size >= UNCONFIRMED_NAMES_MAX) this.#unconfirmedNames.clear();
     this.#unconfirmedNames.set(id, name as OrdererName);

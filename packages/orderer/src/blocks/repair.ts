@@ -96,7 +96,7 @@ export class BlockRepair {
     const block = decodeBlock(crypto, bytes);
     const proved = this.#hashOf(number);
     if (block instanceof LedgerError || proved === null) return false;
-    if (!blocks.isWhole(block, proved)) return false;
+    if (!blocks.isIntact(block, proved)) return false;
     const { bytes: whole, hash } = block;
     store.repairBlock({ number, bytes: whole, hash }, () => damage.repaired('block', number));
     return true;

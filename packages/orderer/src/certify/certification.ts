@@ -180,7 +180,7 @@ export class Certification {
   }
 
   /** Whether a membership change is waiting for signatures, either to start or to complete. */
-  get isExchangeHeld(): boolean {
+  get isMembershipChangeHeld(): boolean {
     return this.#heldSinceMs !== null || !this.handovers.mayEnd;
   }
 
@@ -216,8 +216,8 @@ export class Certification {
     const lateSinceMs = isComplete
       ? this.#cosignatures.lateSinceMs(visible.height)
       : this.#openedAtMs;
-    const exchangeSinceMs = this.handovers.awaitedSinceMs ?? this.#heldSinceMs;
-    const sinceMs = lateSinceMs ?? exchangeSinceMs;
+    const changeSinceMs = this.handovers.awaitedSinceMs ?? this.#heldSinceMs;
+    const sinceMs = lateSinceMs ?? changeSinceMs;
     const forMs = sinceMs === null ? 0 : Math.floor(host.monotonicMs() - sinceMs);
     if (sinceMs === null || forMs < shownMs) return null;
     if (!isComplete) {

@@ -356,7 +356,7 @@ function whyNotNamed(own: Identity, { config }: Genesis): string | null {
   return `The data directory of ${ordererName} is not the one listed in block 0. Run the command again.`;
 }
 
-export function notFounded(orderer: string, channel: string): string {
+export function noDataMessage(orderer: string, channel: string): string {
   return `${orderer} holds no data of channel ${channel}: a member receives an existing channel from its leader, and "cairn channel create" creates a new one.`;
 }
 

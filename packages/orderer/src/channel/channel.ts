@@ -385,7 +385,7 @@ export class Channel {
    * block is available, and asks again on each heartbeat. Raft is notified in the next turn because
    * it may be in the middle of a step.
    */
-  bringForMember(number: number): void {
+  fetchForMember(number: number): void {
     const done = (isFound: boolean): void => {
       this.#hasFetchedOldBlocks ||= isFound;
       if (isFound) this.#host.markDirty();

@@ -223,7 +223,7 @@ export class Membership {
     if (id === null || id < this.#newest.nextNodeId) return id;
     const { leader } = raft;
     if (id !== leader && leader !== NO_MEMBER && peers.isActive(leader)) return null;
-    nodes.noteStranger(id, sender.name);
+    nodes.noteUnconfirmed(id, sender.name);
     return id;
   }
 

@@ -60,7 +60,7 @@ export function openChannel({ store, identity: orderer, host }: OpenOptions): Ch
   const { log, ids, backlog, configs, raftInit } = recovered;
   const damage = new Damage((message) => host.logger.error({ code: 'DATA_DAMAGED' }, message));
   const old = new OldBlocks({
-    ...host.elsewhere,
+    ...host.prunedBlocks,
     store,
     isBlock: (number, bytes) => channel.blocks.isBlock(number, bytes),
     members: () => {
@@ -78,7 +78,7 @@ export function openChannel({ store, identity: orderer, host }: OpenOptions): Ch
       store,
       old,
       unreadable: (error) => channel.leadership.noteDamage(error),
-      missing: (number) => channel.bringForMember(number),
+      missing: (number) => channel.fetchForMember(number),
     }),
     random: host.random,
     confChangeOf: confChangeReader(crypto),

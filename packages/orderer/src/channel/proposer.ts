@@ -150,7 +150,7 @@ export class Proposer {
   }
 
   #hasTime(): boolean {
-    if (this.#channel.time.datingMs !== null) return true;
+    if (this.#channel.time.blockTimestampMs !== null) return true;
     this.#wakeIn(CLOCK_POLL_MS);
     return false;
   }
@@ -215,7 +215,7 @@ export class Proposer {
     const { crypto, host, raft, log, time } = this.#channel;
     const { state } = log.newest;
     const { term, id: proposer } = raft;
-    const wallMs = time.datingMs ?? 0;
+    const wallMs = time.blockTimestampMs ?? 0;
     return nextBlock({ crypto, signer: host.signer, term, proposer, wallMs }, state, content);
   }
 

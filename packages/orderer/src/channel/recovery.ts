@@ -42,7 +42,7 @@ import type { LogPoint } from '../blocks/chain-log.ts';
 import { nextBlock } from '../blocks/next-block.ts';
 import type { Ports } from '../ports.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
-import { type ChannelBootstrap, notFounded, type StepRefusal } from './bootstrap.ts';
+import { type ChannelBootstrap, noDataMessage, type StepRefusal } from './bootstrap.ts';
 import type { Channel } from './channel.ts';
 
 /** The orderer that continues alone. */
@@ -50,12 +50,12 @@ interface Survivor {
   readonly crypto: Crypto;
   readonly signer: Signer;
   readonly ordererName: string;
-  readonly founding: ChannelBootstrap;
+  readonly bootstrap: ChannelBootstrap;
   readonly ports: Pick<Ports, 'clock'>;
 }
 
 /** An administrator's recovery request. It needs `approvals` if the channel has administrators. */
-export interface RecoveryWish {
+export interface RecoveryRequest {
   readonly channel: string;
   /**
    * Hash of the latest block that the administrator saw on this orderer. If null, the request only
@@ -82,19 +82,19 @@ type Done = (outcome: RecoverReply | StepRefusal) => void;
 /**
  * Recovers a channel on this orderer alone, or only describes its log if the request has no hash.
  */
-export function recover(survivor: Survivor, request: RecoveryWish, done: Done): void {
-  const { founding, ordererName } = survivor;
-  founding.step(request.channel, done, (end) => {
-    const channel = founding.channel(request.channel);
+export function recover(survivor: Survivor, request: RecoveryRequest, done: Done): void {
+  const { bootstrap, ordererName } = survivor;
+  bootstrap.step(request.channel, done, (end) => {
+    const channel = bootstrap.channel(request.channel);
     if (channel !== undefined) return recoverOpen(survivor, channel, request, end);
-    end({ code: 'NOT_FOUNDED', message: notFounded(ordererName, request.channel) });
+    end({ code: 'NOT_FOUNDED', message: noDataMessage(ordererName, request.channel) });
   });
 }
 
 function recoverOpen(
   survivor: Survivor,
   channel: Channel,
-  { hash, approvals }: RecoveryWish,
+  { hash, approvals }: RecoveryRequest,
   done: Done,
 ): void {
   const continuation = continuationOf(survivor, channel);
@@ -102,7 +102,7 @@ function recoverOpen(
   if (hash === null) return done(standing);
   const refusal = refusalOfRecovery(survivor, channel, continuation, { hash, approvals });
   if (refusal !== null) return done(refusal);
-  survivor.founding.renumber(
+  survivor.bootstrap.renumber(
     channel.name,
     channel.channelId,
     ({ directory }) => recoveryUpdate(survivor, continuation, directory, approvals),
@@ -204,7 +204,7 @@ function refusalOfRecovery(
   { crypto, ordererName: orderer }: Survivor,
   { name, channelId, leadership }: Channel,
   { state }: Continuation,
-  { hash, approvals }: Pick<RecoveryWish, 'hash' | 'approvals'>,
+  { hash, approvals }: Pick<RecoveryRequest, 'hash' | 'approvals'>,
 ): StepRefusal | null {
   if (leadership.hasMajority) {
     const message = `A majority of the voters of ${name} is responding, so the channel needs no recovery.`;

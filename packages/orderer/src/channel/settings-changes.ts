@@ -102,7 +102,7 @@ export class SettingsChanges {
   #isRepeated({ settings, settledBy, force }: SettingsChange): boolean {
     const { config, settledBy: present } = this.#channel.log.configAt;
     const isInForce = settledBy === toHex(present) && sameSettings(config, settings);
-    return force && isInForce && this.#certification.isExchangeHeld;
+    return force && isInForce && this.#certification.isMembershipChangeHeld;
   }
 
   #force({ settings, approvals, dryRun }: SettingsChange): ChangeOutcome {

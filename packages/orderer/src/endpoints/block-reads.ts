@@ -1,5 +1,5 @@
 /**
- * Block reads for requests and streams. Callers read the block directly, and `bringMissing` handles
+ * Block reads for requests and streams. Callers read the block directly, and `fetchMissing` handles
  * a read that throws.
  *
  *   block state      | action                                   | error on failure
@@ -20,8 +20,8 @@ import { clauseOf } from '@cairn/platform';
 import type { ServiceRequest } from '@cairn/transport';
 import type { FetchFailure } from '../archive/reading/old-blocks.ts';
 import { damageIn } from '../blocks/damage.ts';
-import { elsewhereIn } from '../blocks/elsewhere.ts';
-import type { ChannelServices, EndpointContext, Patience, Reader } from './context.ts';
+import { prunedBlockIn } from '../blocks/pruned-blocks.ts';
+import type { ChannelServices, EndpointContext, PendingRead, Reader } from './context.ts';
 import { respondRefusal, TOO_MANY } from './replies.ts';
 
 /**
@@ -34,23 +34,23 @@ const NOT_HERE =
   'This orderer does not have the block, and no leader is reachable to confirm whether it exists. Retry the request.';
 const BEHIND = 'This orderer is still catching up with the leader. Retry to reach another orderer.';
 
-/** Calls `answerOrBring` once the block is visible on this orderer. */
+/** Calls `answerOrFetch` once the block is visible on this orderer. */
 export function answerWhenVisible(
   context: EndpointContext,
   request: ServiceRequest,
   number: number,
-  patience: Patience,
+  pending: PendingRead,
   answer: () => void,
 ): void {
   const { channel, slices } = context;
-  const { user, waitMs } = patience;
-  const respond = (): void => answerOrBring(context, request, patience, answer);
+  const { user, waitMs } = pending;
+  const respond = (): void => answerOrFetch(context, request, pending, answer);
   let hasWaited = false;
   const done = (isVisible: boolean): void => {
-    if (!isVisible) rejectMissing(context, request, number, patience);
+    if (!isVisible) rejectMissing(context, request, number, pending);
     // Thousands of requests may wait for the same block, so each reply is scheduled in its user's
     // turn.
-    else if (hasWaited) slices.goOn(user, respond);
+    else if (hasWaited) slices.resume(user, respond);
     else respond();
   };
   const refusal = channel.visible.whenVisible(number, waitMs, done, user);
@@ -66,7 +66,7 @@ function rejectMissing(
   { channel, askLeader }: EndpointContext,
   request: ServiceRequest,
   number: number,
-  { user, isShared, whyLeft }: Patience,
+  { user, isShared, whyLeft }: PendingRead,
 ): void {
   const { identity } = channel;
   const left = whyLeft();
@@ -86,7 +86,7 @@ function rejectMissing(
  * and retries. An error fails only this request. `reader` is null for a request that needs no
  * block.
  */
-export function answerOrBring(
+export function answerOrFetch(
   context: ChannelServices,
   request: ServiceRequest,
   reader: Reader | null,
@@ -100,10 +100,10 @@ export function answerOrBring(
     const sinceMs = clock.monotonicMs();
     const again = (): void => {
       const leftMs = waitMs - (clock.monotonicMs() - sinceMs);
-      answerOrBring(context, request, reader, answer, Math.max(0, leftMs));
+      answerOrFetch(context, request, reader, answer, Math.max(0, leftMs));
     };
-    bringMissing(context, error, reader, waitMs, (failure) => {
-      if (failure === null) slices.goOn(reader!.user, again);
+    fetchMissing(context, error, reader, waitMs, (failure) => {
+      if (failure === null) slices.resume(reader!.user, again);
       else rejectRead(context, request, reader, failure);
     });
   }
@@ -122,7 +122,7 @@ export interface ReadFailure {
  * read can be retried. Nothing is fetched if `reader` is null. Damage is recorded immediately, so
  * that it gets repaired.
  */
-export function bringMissing(
+export function fetchMissing(
   { channel, ordererName, readFailed }: ChannelServices,
   error: unknown,
   reader: Reader | null,
@@ -133,10 +133,10 @@ export function bringMissing(
     if (reader === null) return done(failureOf());
     // A request addressed to this orderer comes from a peer, which queries the other members
     // itself.
-    const wish = { user: reader.user, waitMs, asksMembers: reader.isShared };
-    channel.old.bring(number, (isFound, why) => done(isFound ? null : failureOf(why)), wish);
+    const options = { user: reader.user, waitMs, asksMembers: reader.isShared };
+    channel.old.bring(number, (isFound, why) => done(isFound ? null : failureOf(why)), options);
   };
-  const old = elsewhereIn(error);
+  const old = prunedBlockIn(error);
   if (old !== null) return bring(old, (why) => describeArchiveFailure(ordererName, old, why));
   const damaged = channel.damage.note(error);
   if (damaged === null) {

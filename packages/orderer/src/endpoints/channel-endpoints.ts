@@ -25,7 +25,7 @@ import {
   subjectsOf,
 } from '@cairn/transport';
 import { countReason } from '../telemetry.ts';
-import { answerOrBring } from './block-reads.ts';
+import { answerOrFetch } from './block-reads.ts';
 import { handleConfigure } from './configure.ts';
 import { type ChannelServices, type EndpointContext, senderOf } from './context.ts';
 import { DeliverEndpoint } from './deliver.ts';
@@ -75,7 +75,7 @@ export class ChannelEndpoints {
   #receive(request: ServiceRequest, handle: Handle): void {
     const { channel, slices } = this.#context;
     const work = (): void =>
-      answerOrBring(this.#context, request, null, () => {
+      answerOrFetch(this.#context, request, null, () => {
         if (this.#isForThisLedger(request)) handle(request);
       });
     if (slices.run(senderOf(request), request.payload, work)) return;

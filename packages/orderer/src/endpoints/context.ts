@@ -73,7 +73,7 @@ export interface Reader {
 }
 
 /** How long a request may wait for its block. */
-export interface Patience extends Reader {
+export interface PendingRead extends Reader {
   readonly waitMs: number;
   /**
    * Returns why another orderer must be used for new blocks, or null if this one still receives

@@ -23,7 +23,7 @@ import {
 import { z } from 'zod';
 import type { VisibleBlocks } from '../blocks/visible.ts';
 import { BAD_BLOCKS_MAX, fillBatch, HEADER_BYTES_MAX, readBlocksMax } from './block-batch.ts';
-import { bringMissing, OLD_BLOCK_WAIT_MS } from './block-reads.ts';
+import { fetchMissing, OLD_BLOCK_WAIT_MS } from './block-reads.ts';
 import { type EndpointContext, senderOf } from './context.ts';
 import { respondRefusal } from './replies.ts';
 
@@ -262,7 +262,7 @@ class DeliverStream {
   send(): void {
     if (this.#isDue || !this.#hasNext) return;
     this.#isDue = true;
-    this.#context.slices.goOn(this.#user, () => {
+    this.#context.slices.resume(this.#user, () => {
       this.#isDue = false;
       if (this.#context.guard(() => this.#sendNext())) this.send();
     });
@@ -322,7 +322,7 @@ class DeliverStream {
     } catch (error) {
       this.#isFetching = true;
       const reader = { user: this.#user, isShared: true };
-      bringMissing(this.#context, error, reader, OLD_BLOCK_WAIT_MS, (failure) => {
+      fetchMissing(this.#context, error, reader, OLD_BLOCK_WAIT_MS, (failure) => {
         this.#isFetching = false;
         if (failure === null) this.send();
         else if (this.#open) this.end(failure.code, failure.message);

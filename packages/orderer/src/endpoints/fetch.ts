@@ -16,7 +16,7 @@ import {
 import type { Channel } from '../channel/channel.ts';
 import { BAD_BLOCKS_MAX, fillBatch, readBlocksMax } from './block-batch.ts';
 import { answerWhenVisible } from './block-reads.ts';
-import { type EndpointContext, type Patience, senderOf } from './context.ts';
+import { type EndpointContext, type PendingRead, senderOf } from './context.ts';
 import { respondBytes, respondJson, respondRefusal } from './replies.ts';
 import { formOfTreeRead, handleTreeRead, treeReadOf } from './tree-reads.ts';
 
@@ -42,7 +42,7 @@ function blockNumberOf(channel: Channel, text: string): number | null {
 export function handleFetch(
   context: EndpointContext,
   request: ServiceRequest,
-  whyLeft: Patience['whyLeft'] | null,
+  whyLeft: PendingRead['whyLeft'] | null,
 ): void {
   const { channel } = context;
   const { identity, visible } = channel;
@@ -64,12 +64,12 @@ export function handleFetch(
   // Orderers of release 0.3 forward a request if their own copy of the block is damaged.
   const isShared = whyLeft !== null || request.header(headerNames.damagedOn) !== undefined;
   const user = senderOf(request);
-  const patience = { user, isShared, waitMs, whyLeft: whyLeft ?? (() => null) };
+  const pending = { user, isShared, waitMs, whyLeft: whyLeft ?? (() => null) };
   const wantsBytes = accepts(request.header(headerNames.accept), contentTypes.bytes);
   request.release();
-  if (treeRead !== null) return handleTreeRead(context, request, treeRead, patience);
+  if (treeRead !== null) return handleTreeRead(context, request, treeRead, pending);
   const answer = (known: number): void =>
-    answerWhenVisible(context, request, known, patience, () => {
+    answerWhenVisible(context, request, known, pending, () => {
       if (!wantsBytes) return respondJson(request, identity, visible.with(known).jsonOf(known));
       const { payload, count } = fillBatch(context, known, visible.bytesOf(known), blocksMax);
       if (count === 1) return respondBytes(request, identity, payload);

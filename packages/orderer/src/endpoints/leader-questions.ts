@@ -21,7 +21,7 @@ import {
   subjectsOf,
 } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
-import { answerOrBring } from './block-reads.ts';
+import { answerOrFetch } from './block-reads.ts';
 import type { ChannelServices, LeaderAnswer } from './context.ts';
 import { respondRefusal, TOO_MANY } from './replies.ts';
 
@@ -55,7 +55,7 @@ export class LeaderQuestions {
     request.release();
     const onAnswer: OnAnswer = (answer) => {
       this.#shares.giveBack(user);
-      slices.goOn(user, () => answerOrBring(this.#context, request, null, () => done(answer)));
+      slices.resume(user, () => answerOrFetch(this.#context, request, null, () => done(answer)));
     };
     this.#dispatch([onAnswer]);
   }

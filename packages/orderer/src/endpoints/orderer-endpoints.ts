@@ -34,7 +34,7 @@ import {
   subjectsOf,
 } from '@cairn/transport';
 import { z } from 'zod';
-import { type ChannelBootstrap, notFounded, type StepOutcome } from '../channel/bootstrap.ts';
+import { type ChannelBootstrap, noDataMessage, type StepOutcome } from '../channel/bootstrap.ts';
 import { recover } from '../channel/recovery.ts';
 import type { OrdererRecord } from '../peers/orderer-record.ts';
 import { respondRefusal } from './replies.ts';
@@ -116,7 +116,7 @@ const usage = {
 };
 
 export function serveOrderer(needs: OrdererEndpointsNeeds): Subscription {
-  const { founding, ports, subjects, ordererName: orderer, version } = needs;
+  const { bootstrap, ports, subjects, ordererName: orderer, version } = needs;
   const endpoint = (name: string, handle: ServiceEndpoint['handle']): ServiceEndpoint => ({
     name,
     subject: subjects.admin(orderer, name),
@@ -142,9 +142,9 @@ export function serveOrderer(needs: OrdererEndpointsNeeds): Subscription {
     description: 'Cairn: an orderer, independent of its channels',
     metadata: { orderer },
     endpoints: [
-      jsonEndpoint('join', joinSchema, (body, request) => join(founding, body, answerTo(request))),
+      jsonEndpoint('join', joinSchema, (body, request) => join(bootstrap, body, answerTo(request))),
       jsonEndpoint('leave', leaveSchema, ({ channel, ended }, request) =>
-        founding.leave(channel, ended ?? null, answerTo(request)),
+        bootstrap.leave(channel, ended ?? null, answerTo(request)),
       ),
       endpoint('drain', drain(true)),
       endpoint('undrain', drain(false)),
@@ -168,13 +168,13 @@ export function serveOrderer(needs: OrdererEndpointsNeeds): Subscription {
 }
 
 function join(
-  founding: ChannelBootstrap,
+  bootstrap: ChannelBootstrap,
   body: z.output<typeof joinSchema>,
   answer: (outcome: StepOutcome) => void,
 ): void {
-  if (body.step === 'ask') founding.ask(body.channel, answer);
-  else if (body.step === 'prepare') founding.prepare(body.genesis, body.instead, answer);
-  else founding[body.step](body.channel, body.channelId, answer);
+  if (body.step === 'ask') bootstrap.ask(body.channel, answer);
+  else if (body.step === 'prepare') bootstrap.prepare(body.genesis, body.instead, answer);
+  else bootstrap[body.step](body.channel, body.channelId, answer);
 }
 
 const answerTo =
@@ -199,7 +199,7 @@ function handleBackup(
 function handleInfo(needs: OrdererEndpointsNeeds, request: ServiceRequest): void {
   const [, channel = ''] = request.subject.split('.');
   if (!needs.answerInfo(channel, request)) {
-    refuse(request, 'NOT_FOUNDED', notFounded(needs.ordererName, channel));
+    refuse(request, 'NOT_FOUNDED', noDataMessage(needs.ordererName, channel));
   }
 }
 

@@ -92,7 +92,7 @@ export class RequestSlices {
   }
 
   /** Like `run`, but for follow-up work on an accepted request, which is never rejected. */
-  goOn(user: string, work: () => void): void {
+  resume(user: string, work: () => void): void {
     if (this.#beginSlice() && this.#lanes.size === 0) work();
     else this.#enqueue(user, { bytes: null, work });
   }

@@ -139,7 +139,7 @@ function respondAll(
   const text = form === 'line' ? linesOf(identity, parts, false) : rangesOf(identity, parts);
   if (request.respond(utf8(text))) return;
   const message =
-    'The reply exceeds the max_payload of this NATS server: submit fewer transactions at once.';
+    'The reply exceeds the max_payload of this NATS server: submit fewer transactions per request.';
   respondRefusal(request, identity, 'OUTCOME_UNKNOWN', { message });
 }
 
@@ -152,6 +152,6 @@ function frameIn(payload: Uint8Array, countMax: number): SubmittedFrame | Reques
   if ('code' in frame) return frame;
   const count = frame.bounds.length - 1;
   if (count <= countMax) return frame;
-  const message = `The frame has ${count} transactions; a reply has room for ${countMax}. Submit fewer at once, or accept ranges (${contentTypes.ranges}).`;
+  const message = `The frame has ${count} transactions; a reply has room for ${countMax}. Submit fewer per request, or accept ranges (${contentTypes.ranges}).`;
   return { code: 'BATCH_TOO_LARGE', message };
 }

@@ -12,7 +12,7 @@ import type { ErrorCode, ServiceRequest, TransactionReply } from '@cairn/transpo
 import type { DatedPlace } from '../blocks/channel-blocks.ts';
 import type { Channel } from '../channel/channel.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
-import { answerOrBring } from './block-reads.ts';
+import { answerOrFetch } from './block-reads.ts';
 import { type EndpointContext, type LeaderAnswer, senderOf } from './context.ts';
 import { respondJson, respondRefusal, TOO_MANY } from './replies.ts';
 
@@ -52,7 +52,7 @@ function whenCaughtUp(
 ): void {
   const { channel, slices } = context;
   if (channel.height >= logHeight) return done();
-  const later = () => slices.goOn(user, () => answerOrBring(context, request, null, done));
+  const later = () => slices.resume(user, () => answerOrFetch(context, request, null, done));
   const refusal = channel.visible.whenVisible(logHeight - 1, WAIT_MS, later, user);
   if (refusal !== null) respondRefusal(request, channel.identity, refusal, { message: TOO_MANY });
 }

@@ -13,8 +13,8 @@ import {
 } from '@cairn/ledger';
 import { contentTypes, headerNames, type ServiceRequest } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
-import { answerOrBring, answerWhenVisible } from './block-reads.ts';
-import type { EndpointContext, Patience } from './context.ts';
+import { answerOrFetch, answerWhenVisible } from './block-reads.ts';
+import type { EndpointContext, PendingRead } from './context.ts';
 import { respondRefusal, TOO_MANY } from './replies.ts';
 
 export type TreeRead =
@@ -59,12 +59,12 @@ export function handleTreeRead(
   context: EndpointContext,
   request: ServiceRequest,
   read: TreeRead,
-  patience: Patience,
+  pending: PendingRead,
 ): void {
   const { channel } = context;
   if (read.kind === 'tile') respondTile(channel, request, read.tile);
   else if (read.kind === 'handover') respondHandover(channel, request, read.block);
-  else if (read.kind === 'proof') answerWhenCertified(context, request, read, patience);
+  else if (read.kind === 'proof') answerWhenCertified(context, request, read, pending);
   else respondCheckpoint(channel, request, read.kind === 'update' ? read.size : null);
 }
 
@@ -120,16 +120,16 @@ function answerWhenCertified(
   context: EndpointContext,
   request: ServiceRequest,
   read: ProofRead,
-  patience: Patience,
+  pending: PendingRead,
 ): void {
   const { channel, slices } = context;
-  const { user, waitMs } = patience;
+  const { user, waitMs } = pending;
   const respond = (): void => respondProof(channel, request, read);
   const done = (isCertified: boolean): void => {
-    if (isCertified) slices.goOn(user, () => answerOrBring(context, request, patience, respond));
+    if (isCertified) slices.resume(user, () => answerOrFetch(context, request, pending, respond));
     else rejectUncertified(channel, request);
   };
-  answerWhenVisible(context, request, read.block, patience, () => {
+  answerWhenVisible(context, request, read.block, pending, () => {
     const code = channel.certification.whenCertified(read.block, waitMs, done, user);
     if (code !== null) respondRefusal(request, channel.identity, code, { message: TOO_MANY });
   });

@@ -43,8 +43,8 @@ export const frameMembersMax = 255;
 
 /** The first byte of each frame. `release.ts` lists the versions that an orderer reads. */
 const frameVersion = 5;
-export const codedVersion = 6;
-export const codeBytes = 16;
+export const authenticatedVersion = 6;
+export const macBytes = 16;
 const versionAt = 0;
 const kindAt = 1;
 const macBytesAt = 2;
@@ -108,9 +108,9 @@ export const kindOf = (frame: Uint8Array): FrameKind => kinds[frame[kindAt]! - 1
 export const isHeartbeatFrame = (frame: Uint8Array): boolean => frame[kindAt] === byteOf.heartbeats;
 
 /** Marks the envelope to indicate that MACs follow the body. */
-export function withCodes(frame: Uint8Array, version: number): void {
+export function markAuthenticated(frame: Uint8Array, version: number): void {
   frame[versionAt] = version;
-  frame[macBytesAt] = codeBytes;
+  frame[macBytesAt] = macBytes;
 }
 
 /**
@@ -123,7 +123,7 @@ export function envelopeOf(
   if (bytes.length < envelopeBytes) return 'truncated';
   const kind = kinds[bytes[kindAt]! - 1];
   if (kind === undefined) return 'unknownKind';
-  if (bytes[macBytesAt] !== codeBytes) return 'badField';
+  if (bytes[macBytesAt] !== macBytes) return 'badField';
   return { kind, receivers: Math.max(1, bytes[memberCountAt]!) };
 }
 
@@ -192,12 +192,12 @@ const bodyAtOf = (memberCount: number): number => membersAt + memberCount * memb
  * the body.
  */
 export function openFrame(bytes: Uint8Array): Frame | FrameFault {
-  const hasMacs = bytes[versionAt] === codedVersion;
+  const hasMacs = bytes[versionAt] === authenticatedVersion;
   if (!hasMacs && bytes[versionAt] !== frameVersion) return 'unknownVersion';
   if (bytes.length < envelopeBytes) return 'truncated';
   const kind = kinds[bytes[kindAt]! - 1];
   if (kind === undefined) return 'unknownKind';
-  if (bytes[macBytesAt] !== (hasMacs ? codeBytes : 0)) return 'badField';
+  if (bytes[macBytesAt] !== (hasMacs ? macBytes : 0)) return 'badField';
   if (Number.isNaN(readU64(bytes, directoryAt))) return 'unsafeInteger';
   return bytes.length >= bodyAtOf(bytes[memberCountAt]!) ? new Frame(kind, bytes) : 'truncated';
 }

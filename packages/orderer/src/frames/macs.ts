@@ -11,7 +11,7 @@
  * `question` and `answer` appear only in `heartbeats` frames. `start` is the random id of the
  * sending process, and `count` is its frame counter. The MAC covers block headers, which contain
  * the Merkle roots of the bodies, so a receiver must verify the body of every block that it
- * accepts. docs/reasons.md explains why. No function here throws on received bytes.
+ * accepts. docs/internals/design-decisions.md explains why. No function here throws on received bytes.
  */
 import {
   BODY_OFFSET,
@@ -25,7 +25,7 @@ import {
 } from '@cairn/ledger';
 import { isPieces, type Payload, type Pieces, whole } from '@cairn/transport';
 import type { FrameFault } from './bytes.ts';
-import { codeBytes, envelopeBytesOf, envelopeOf, kindOf, withCodes } from './envelope.ts';
+import { envelopeBytesOf, envelopeOf, kindOf, macBytes, markAuthenticated } from './envelope.ts';
 import { entryHeaderBytes } from './raft-messages.ts';
 
 const hashBytes = 32;
@@ -36,7 +36,7 @@ const greetingBytes = 8 + 8;
 const appendBytes = 4 * 8 + 4;
 
 /** HMAC-SHA256 with a fixed key, for 32-byte messages. */
-export class CodeKey {
+export class MacKey {
   readonly #crypto: Crypto;
   /** The inputs of the inner and outer hash (padded key, then message), reused for every MAC. */
   readonly #inner = new Uint8Array(padBytes + hashBytes).fill(0x36, 0, padBytes);
@@ -52,7 +52,7 @@ export class CodeKey {
   }
 
   /** Computes a MAC. The result is valid only until the next call. */
-  codeOf(digest: Uint8Array): Uint8Array {
+  macOf(digest: Uint8Array): Uint8Array {
     this.#inner.set(digest, padBytes);
     this.#crypto.sha256Into(this.#inner, this.#outer, padBytes);
     this.#crypto.sha256Into(this.#outer, this.#mac, 0);
@@ -60,18 +60,18 @@ export class CodeKey {
   }
 }
 
-export interface CodeKeys {
-  readonly sending: CodeKey;
-  readonly receiving: CodeKey;
+export interface MacKeys {
+  readonly sending: MacKey;
+  readonly receiving: MacKey;
 }
 
 /** Derives the MAC keys between the owner of a key pair and the owner of another signing key. */
-export function codeKeysOf(crypto: Crypto, own: KeyPair, other: Uint8Array): CodeKeys {
+export function macKeysOf(crypto: Crypto, own: KeyPair, other: Uint8Array): MacKeys {
   // HKDF (RFC 5869) without a salt; one block is enough for 32 bytes.
   const secret = hmac(crypto, new Uint8Array(hashBytes), own.agree(other));
-  const keyOf = (from: Uint8Array, to: Uint8Array): CodeKey => {
+  const keyOf = (from: Uint8Array, to: Uint8Array): MacKey => {
     const info = concatBytes(utf8('cairn-mac-v1\0'), from, to, Uint8Array.of(1));
-    return new CodeKey(crypto, hmac(crypto, secret, info));
+    return new MacKey(crypto, hmac(crypto, secret, info));
   };
   return { sending: keyOf(own.publicKey, other), receiving: keyOf(other, own.publicKey) };
 }
@@ -98,17 +98,17 @@ export interface Greeting {
 }
 
 /** Returns the maximum number of bytes that authentication adds to a frame. */
-export const codesBytes = (receivers: number): number =>
-  greetingBytes + numbersBytes + receivers * codeBytes;
+export const macTrailerBytes = (receivers: number): number =>
+  greetingBytes + numbersBytes + receivers * macBytes;
 
 /**
  * Appends the MACs without copying large pieces. `keys` must be in the order of the frame's
  * receivers.
  */
-export function addCodes(
+export function addMacs(
   crypto: Crypto,
   frame: Payload,
-  keys: readonly CodeKey[],
+  keys: readonly MacKey[],
   {
     version,
     start,
@@ -118,8 +118,8 @@ export function addCodes(
   }: FrameNumbers & Greeting & { readonly version: number },
 ): Payload {
   const [first, ...others] = isPieces(frame) ? frame : [frame];
-  const head = new ByteWriter(first!.length + codesBytes(keys.length)).put(first!);
-  withCodes(head.finish(), version);
+  const head = new ByteWriter(first!.length + macTrailerBytes(keys.length)).put(first!);
+  markAuthenticated(head.finish(), version);
   const end = others.length === 0 ? head : new ByteWriter();
   const written = (): Pieces =>
     end === head ? [head.finish()] : [head.finish(), ...others, end.finish()];
@@ -127,12 +127,12 @@ export function addCodes(
   end.u32(start).u64(count);
   if (!digestInto(crypto, written()))
     throw new RangeError('cannot authenticate a malformed outgoing frame');
-  for (const key of keys) end.put(key.codeOf(digest).subarray(0, codeBytes));
+  for (const key of keys) end.put(key.macOf(digest).subarray(0, macBytes));
   return written();
 }
 
 /** A received frame whose MACs have not been verified yet. */
-export class CodedFrame implements FrameNumbers, Greeting {
+export class AuthenticatedFrame implements FrameNumbers, Greeting {
   /** A view of the frame up to the end of its body. */
   readonly frame: Uint8Array;
   readonly start: number;
@@ -157,21 +157,21 @@ export class CodedFrame implements FrameNumbers, Greeting {
   /**
    * Returns the owner whose key verifies one of the frame's MACs, or undefined if there is none.
    */
-  keyAmong<Owner extends { readonly receiving: CodeKey }>(
+  keyAmong<Owner extends { readonly receiving: MacKey }>(
     crypto: Crypto,
     owners: readonly Owner[],
   ): Owner | undefined {
     if (owners.length === 0 || !digestInto(crypto, [this.#bytes.subarray(0, this.#macsAt)])) {
       return undefined;
     }
-    return owners.find(({ receiving }) => this.#hasMac(receiving.codeOf(digest)));
+    return owners.find(({ receiving }) => this.#hasMac(receiving.macOf(digest)));
   }
 
   #hasMac(mac: Uint8Array): boolean {
-    for (let from = this.#macsAt; from < this.#bytes.length; from += codeBytes) {
+    for (let from = this.#macsAt; from < this.#bytes.length; from += macBytes) {
       // Compare in constant time.
       let difference = 0;
-      for (let at = 0; at < codeBytes; at++) difference |= this.#bytes[from + at]! ^ mac[at]!;
+      for (let at = 0; at < macBytes; at++) difference |= this.#bytes[from + at]! ^ mac[at]!;
       if (difference === 0) return true;
     }
     return false;
@@ -179,14 +179,14 @@ export class CodedFrame implements FrameNumbers, Greeting {
 }
 
 /** Parses the authentication trailer of a frame of any version. */
-export function readCodes(bytes: Uint8Array): CodedFrame | FrameFault {
+export function readMacs(bytes: Uint8Array): AuthenticatedFrame | FrameFault {
   const envelope = envelopeOf(bytes);
   if (typeof envelope === 'string') return envelope;
   const { kind, receivers } = envelope;
-  const macsAt = bytes.length - receivers * codeBytes;
+  const macsAt = bytes.length - receivers * macBytes;
   const frameBytes = macsAt - numbersBytes - (kind === 'heartbeats' ? greetingBytes : 0);
   if (frameBytes < envelopeBytesOf(bytes)) return 'truncated';
-  const parsed = new CodedFrame(bytes, macsAt, frameBytes);
+  const parsed = new AuthenticatedFrame(bytes, macsAt, frameBytes);
   const { count, question, answer } = parsed;
   return [count, question, answer].includes(Number.NaN) ? 'unsafeInteger' : parsed;
 }

@@ -68,7 +68,7 @@ export class Metrics {
       orderer.channels.map((channel) => ({
         channel,
         status: channel.status,
-        cuts: orderer.cutsOf(channel),
+        pruner: orderer.prunerOf(channel),
         blocksBehind: orderer.blocksBehind(channel),
       }));
     const { busDropped } = this;

@@ -26,7 +26,7 @@ import type { Sample } from './weighted-histogram.ts';
 interface ChannelSnapshot {
   readonly channel: Channel;
   /** Undefined if pruning is disabled. */
-  readonly cuts: ChannelPruner | undefined;
+  readonly pruner: ChannelPruner | undefined;
   readonly status: RaftStatus;
   readonly blocksBehind: number;
 }
@@ -98,10 +98,10 @@ const perChannelAnd = (
     ),
   );
 
-const perArchivedChannel = (help: string, read: (cuts: ChannelPruner) => number): Reading =>
+const perArchivedChannel = (help: string, read: (pruner: ChannelPruner) => number): Reading =>
   reading(['channel'], help, ({ channels }) =>
-    channels.flatMap(({ channel, cuts }) =>
-      cuts === undefined ? [] : ofChannel(channel.name, read(cuts)),
+    channels.flatMap(({ channel, pruner }) =>
+      pruner === undefined ? [] : ofChannel(channel.name, read(pruner)),
     ),
   );
 
@@ -339,12 +339,12 @@ export const metricTable = {
   cairn_archive_staying_seconds: perChannelAnd(
     'cause',
     'How long pruning has been blocked because an archive is unreadable or lacks blocks older than `keep`, or 0 if it is not blocked. The cause label gives the reason and is empty at 0.',
-    ({ cuts }) => (cuts ? [[cuts.stayingClause, cuts.stayingMs / 1000] as const] : []),
+    ({ pruner }) => (pruner ? [[pruner.stayingClause, pruner.stayingMs / 1000] as const] : []),
   ),
   cairn_archive_faulty: perChannelAnd(
     'file',
     'Always 1. The file label identifies an archive file that is missing a block. Pruning is suspended until the file is repaired.',
-    ({ cuts }) => (cuts?.faultyFiles ?? []).map((file) => [file, 1] as const),
+    ({ pruner }) => (pruner?.faultyFiles ?? []).map((file) => [file, 1] as const),
   ),
   cairn_transport_messages_total: perKindAndDirection(
     'Frames between orderers, by kind and direction (in, out).',

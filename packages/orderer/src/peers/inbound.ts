@@ -38,7 +38,7 @@ import {
   isMemberNotice,
   openFrame,
   type Reassembler,
-  readCodes,
+  readMacs,
 } from '../frames/index.ts';
 import type { FrameVersion } from '../release.ts';
 import type { LinkDropReason } from '../telemetry.ts';
@@ -76,10 +76,10 @@ export interface InboundNeeds {
   readonly clocks: Pick<ClockExchange, 'received'>;
   readonly outbound: Outbound;
   readonly starts: Pick<Starts, 'received'>;
-  readonly probes: Pick<Probes, 'doubt'>;
+  readonly probes: Pick<Probes, 'suspectLeader'>;
   readonly lostData: Pick<LostData, 'acknowledged' | 'judge' | 'shown'>;
   readonly invitations: Pick<Invitations, 'received' | 'receivedForData' | 'strangerSpoke'>;
-  readonly newerConfigs: Pick<NewerConfigs, 'doubted'>;
+  readonly newerConfigs: Pick<NewerConfigs, 'unauthenticated'>;
 }
 
 /** Maximum number of heartbeats per frame, in addition to four for each open channel. */
@@ -163,7 +163,8 @@ export class Inbound {
       const frame = openFrame(payload);
       if (typeof frame !== 'string' && !channel.membership.isNamedBy(frame)) return null;
     }
-    if (checked === 'badCode' || checked === 'notMember') this.#needs.newerConfigs.doubted(from);
+    if (checked === 'badCode' || checked === 'notMember')
+      this.#needs.newerConfigs.unauthenticated(from);
     return checked;
   }
 
@@ -177,7 +178,7 @@ export class Inbound {
     const version = versions.versionOf(from, payload);
     if (version === null) return 'unknownVersion';
     if (peers.length === 0) return 'notMember';
-    const coded = readCodes(payload);
+    const coded = readMacs(payload);
     if (typeof coded === 'string') return coded;
     const peer = coded.keyAmong(crypto, peers);
     if (peer === undefined) return 'badCode';
@@ -197,7 +198,7 @@ export class Inbound {
   #unchecked(from: string, payload: Uint8Array): Frame | LinkDropReason {
     const version = this.#needs.versions.versionOf(from, payload);
     if (version === null) return 'unknownVersion';
-    const coded = readCodes(payload);
+    const coded = readMacs(payload);
     return typeof coded === 'string' ? coded : opened(coded.frame, version);
   }
 
@@ -243,7 +244,7 @@ export class Inbound {
    * all, other channels may provide the sender's key. Without a key, an invitation is only a hint.
    */
   #receiveUnopened(address: RaftAddress, payload: Uint8Array): Refusal {
-    const { store, founding } = this.#orderer;
+    const { store, bootstrap } = this.#orderer;
     const { channel, from, to } = address;
     // Ignore multicast frames of channels that this orderer is not in.
     if (to === MEMBERS) return null;
@@ -256,7 +257,7 @@ export class Inbound {
       const { peer, frame } = checked;
       const { channelId, kind } = frame;
       if (kind === 'invitation') this.#receiveInvitation(channel, from, peer, channelId);
-      else founding.heardOf(peer, channelId);
+      else bootstrap.heardOf(peer, channelId);
     } else if (to === this.#orderer.ordererName && from !== to) {
       const frame = this.#unchecked(from, payload);
       if (typeof frame === 'string') return frame;
@@ -283,15 +284,15 @@ export class Inbound {
     peer: Peer | null,
     channelId: Uint8Array,
   ): void {
-    const { founding, store } = this.#orderer;
+    const { bootstrap, store } = this.#orderer;
     const { table, newerConfigs, invitations } = this.#needs;
     const held = store.channels().find(({ name }) => name === channel);
     if (held === undefined) {
       const isCredible = peer !== null || table.named(from).length === 0;
-      founding.invited(from, channel, channelId, isCredible);
+      bootstrap.invited(from, channel, channelId, isCredible);
     } else if (peer !== null && equalBytes(held.channelId, channelId)) {
       if (table.isLearned(channel, peer)) invitations.receivedForData(channel, from);
-      else newerConfigs.doubted(from);
+      else newerConfigs.unauthenticated(from);
     }
   }
 
@@ -350,7 +351,7 @@ export class Inbound {
     if (fault !== null) return fault;
     this.#needs.lostData.judge(channel, message);
     this.#guard(channel, () => channel.receive(message));
-    if (message.type === 'vote' && message.pre) this.#needs.probes.doubt();
+    if (message.type === 'vote' && message.pre) this.#needs.probes.suspectLeader();
     this.#orderer.catchUp.received(channel, message);
     return null;
   }
@@ -406,7 +407,7 @@ export class Inbound {
     const { channelId, node, term, probe } = heartbeat;
     const channel = this.#channelOf(channelId);
     if (channel === undefined) {
-      this.#orderer.founding.heardOf(sender, channelId);
+      this.#orderer.bootstrap.heardOf(sender, channelId);
       return 'unknownChannel';
     }
     // This channel may list the sender's name with a different key.

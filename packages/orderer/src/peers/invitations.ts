@@ -116,7 +116,7 @@ export class Invitations {
 
   /** Discards unusable data after enough consecutive invitations from the same leader. */
   receivedForData(channel: string, from: string): void {
-    const { ports, problemOf, founding } = this.#orderer;
+    const { ports, problemOf, bootstrap } = this.#orderer;
     if (!isDataLost(problemOf(channel))) return;
     const atMs = ports.clock.monotonicMs();
     const before = this.#invited.get(channel);
@@ -125,6 +125,6 @@ export class Invitations {
     this.#invited.set(channel, { from, atMs, count });
     if (count < INVITATIONS_TO_REJOIN) return;
     this.#invited.delete(channel);
-    founding.renew(channel, from);
+    bootstrap.renew(channel, from);
   }
 }

@@ -55,7 +55,7 @@ export class NewerConfigs {
   }
 
   /** Called when no locally known key of an orderer authenticates its frame. */
-  doubted(orderer: string): void {
+  unauthenticated(orderer: string): void {
     const count = this.#pauses.size + this.#waiting.size;
     if (this.#pauses.has(orderer) || count >= ORDERERS_MAX) return;
     this.#pauses.set(orderer, PAUSE_TICKS);

@@ -23,7 +23,7 @@ export interface OrdererRecord {
   readonly ports: Ports;
   readonly subjects: Subjects;
   readonly store: Store;
-  readonly founding: ChannelBootstrap;
+  readonly bootstrap: ChannelBootstrap;
   readonly turns: {
     readonly isIdle: boolean;
     /** Runs `work` for a channel. If it throws, only that channel fails. */

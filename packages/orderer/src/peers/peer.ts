@@ -18,7 +18,7 @@
  * only exception.
  */
 import { type Crypto, decodeKey, type KeyPair, orThrow } from '@cairn/ledger';
-import { type CodeKey, type CodeKeys, codeKeysOf } from '../frames/index.ts';
+import { type MacKey, type MacKeys, macKeysOf } from '../frames/index.ts';
 import type { Ports } from '../ports.ts';
 import { Arrivals } from './arrivals.ts';
 import { PeerClock } from './peer-clock.ts';
@@ -48,7 +48,7 @@ export class Peer {
   /** Whether the peer has stored this process's start on its disk. */
   hasStoredStart = false;
   readonly #needs: PeerNeeds;
-  #codeKeys: CodeKeys | null = null;
+  #codeKeys: MacKeys | null = null;
 
   constructor(name: string, key: string, needs: PeerNeeds) {
     this.name = name;
@@ -65,18 +65,18 @@ export class Peer {
     return this.arrivals.isOpen ? 'open' : 'silent';
   }
 
-  get sending(): CodeKey {
+  get sending(): MacKey {
     return this.#keys.sending;
   }
 
-  get receiving(): CodeKey {
+  get receiving(): MacKey {
     return this.#keys.receiving;
   }
 
   /** Derived lazily, because key agreement is expensive. */
-  get #keys(): CodeKeys {
+  get #keys(): MacKeys {
     const { crypto, signer } = this.#needs;
-    this.#codeKeys ??= codeKeysOf(crypto, signer, this.publicKey);
+    this.#codeKeys ??= macKeysOf(crypto, signer, this.publicKey);
     return this.#codeKeys;
   }
 }

@@ -79,7 +79,7 @@ export class Probes {
    * Called when another voter has lost its leader. Probes immediately, even when idle, because an
    * early election needs both voters to agree.
    */
-  doubt(): void {
+  suspectLeader(): void {
     if (this.#hasProbedOnSuspicion || this.#connectedTicks <= CONNECTED_TICKS) return;
     this.#hasProbedOnSuspicion = true;
     this.#probeLeaders();

@@ -5,7 +5,7 @@
 import { readU32 } from '@cairn/ledger';
 import { bytesIn, type Payload, whole } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
-import { addCodes, codesBytes, splitFrame } from '../frames/index.ts';
+import { addMacs, macTrailerBytes, splitFrame } from '../frames/index.ts';
 import type { FrameVersion } from '../release.ts';
 import type { OrdererRecord } from './orderer-record.ts';
 import type { Peer } from './peer.ts';
@@ -75,7 +75,7 @@ export class Publisher {
    */
   frameBytesMax(receivers: number): number {
     const { extraBytes } = this.#versions.newest;
-    return this.#orderer.ports.memberBus.payloadBytesMax - extraBytes - codesBytes(receivers);
+    return this.#orderer.ports.memberBus.payloadBytesMax - extraBytes - macTrailerBytes(receivers);
   }
 
   #publish(route: Route, kind: TrafficKind, frame: Payload): void {
@@ -89,15 +89,19 @@ export class Publisher {
   #publishOne({ subject, version, receivers }: Route, kind: TrafficKind, frame: Payload): void {
     const { ports, traffic } = this.#orderer;
     const written = this.#versions.write(frame, version);
-    const payload = this.#withCodes(written, version, receivers);
+    const payload = this.#markAuthenticated(written, version, receivers);
     traffic.count(kind, 'out', bytesIn(payload));
     if (!ports.memberBus.publish(subject, payload)) traffic.drop('notSent');
   }
 
-  #withCodes(frame: Payload, { number }: FrameVersion, receivers: readonly Peer[]): Payload {
+  #markAuthenticated(
+    frame: Payload,
+    { number }: FrameVersion,
+    receivers: readonly Peer[],
+  ): Payload {
     this.#count += 1;
     const keys = receivers.map(({ sending }) => sending);
-    return addCodes(this.#orderer.crypto, frame, keys, {
+    return addMacs(this.#orderer.crypto, frame, keys, {
       version: number,
       start: this.#start,
       count: this.#count,

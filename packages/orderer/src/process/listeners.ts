@@ -98,13 +98,13 @@ function factsOf(
   orderer: Orderer,
   disk: FileDisk,
 ): ReadinessFacts {
-  const { store, founding } = orderer;
+  const { store, bootstrap } = orderer;
   // A channel that this orderer has left does not count as missing.
   const left = store.left().map(({ name }) => name);
   const pinned = config.channels.map(({ name }) => name).filter((name) => !left.includes(name));
   const held = store.channels().map(({ name }) => name);
   return {
-    wanted: [...new Set([...held, ...founding.preparedNames, ...pinned])],
+    wanted: [...new Set([...held, ...bootstrap.preparedNames, ...pinned])],
     open: orderer.isOpen,
     connected: orderer.connected,
     whyDisconnected: nats.sentence,

@@ -74,7 +74,7 @@ export interface RunOptions {
   /** Cancels the data file check at startup. `runOrderer` then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
   /** Lets tests prune blocks after seconds instead of hours. */
-  readonly cuts?: Pick<ArchiveSettings, 'keepMs' | 'durableAfterMs'>;
+  readonly pruning?: Pick<ArchiveSettings, 'keepMs' | 'durableAfterMs'>;
 }
 
 /** Rejects with a `StartError`, `StoreError` or `CairnError` whose message includes a remedy. */
@@ -144,7 +144,7 @@ export async function runOrderer(
       memberBus,
       signatures,
       signer,
-      cuts: options.cuts,
+      pruning: options.pruning,
     });
     gateway = await startGateway(context, orderer, bus, disk);
     openChannels(config, orderer, logger);
@@ -252,14 +252,14 @@ const common = { clock: realClock, random: realRandom };
 interface OrdererResources extends Pick<Ports, 'bus' | 'memberBus' | 'signatures'> {
   readonly disk: FileDisk;
   readonly signer: KeyPair;
-  readonly cuts: RunOptions['cuts'];
+  readonly pruning: RunOptions['pruning'];
 }
 
 function createOrderer(
   { config, metrics, log }: ProcessContext,
   resources: OrdererResources,
 ): Orderer {
-  const { disk, signer, cuts, ...ports } = resources;
+  const { disk, signer, pruning, ...ports } = resources;
   const { limits } = config;
   const orderer = new Orderer(
     {
@@ -274,7 +274,7 @@ function createOrderer(
       archive: {
         addresses: config.archive,
         keepMs: config.keep === undefined ? null : keepMsOf(config.keep),
-        ...cuts,
+        ...pruning,
       },
       limits: {
         ...limits,

@@ -47,7 +47,7 @@ export interface ChannelHost {
   readonly versions: OtherReleases;
   readonly diskGrowth: DiskGrowth;
   /** The sources of blocks that have been pruned from this disk. */
-  readonly elsewhere: Omit<OldBlocksNeeds, 'store' | 'isBlock' | 'members'>;
+  readonly prunedBlocks: Omit<OldBlocksNeeds, 'store' | 'isBlock' | 'members'>;
   readonly logger: Logger;
   readonly observer: ChannelObserver;
   wallMs(): number;

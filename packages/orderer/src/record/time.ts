@@ -62,7 +62,7 @@ export class ChannelTime {
    * clocks of a majority. For up to one election timeout after its election, it also waits for the
    * clocks of the other active voters.
    */
-  get datingMs(): number | null {
+  get blockTimestampMs(): number | null {
     const leadsForMs = this.#channel.host.monotonicMs() - this.#leadsSinceMs;
     const isNew = leadsForMs < this.#peers.electionTimeoutMs;
     const awaitsClock = (id: MemberId) => this.#clockOf(id) === null && this.#peers.isActive(id);

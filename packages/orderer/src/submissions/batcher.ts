@@ -16,7 +16,7 @@
 import type { BatchConfig } from '@cairn/ledger';
 import type { PipelineLimits } from '../record/orderer-services.ts';
 
-export type BlockRoom = Pick<BatchConfig, 'maxTransactions' | 'preferredBytes'>;
+export type BlockCapacity = Pick<BatchConfig, 'maxTransactions' | 'preferredBytes'>;
 
 export interface BatchSituation {
   readonly waitingTransactions: number;
@@ -45,7 +45,7 @@ export function decideBatch(
  * Returns how many transactions go into the next block, given their sizes, oldest first. A
  * transaction larger than `preferredBytes` gets its own block.
  */
-export function countToCut(sizes: Iterable<number>, batch: BlockRoom): number {
+export function countToCut(sizes: Iterable<number>, batch: BlockCapacity): number {
   let count = 0;
   let bytes = 0;
   for (const size of sizes) {

@@ -17,14 +17,14 @@ import { Lanes } from '@cairn/transport';
 import { IdTable, NO_PLACE } from '../blocks/id-table.ts';
 import { assert } from '../errors.ts';
 import type { QueueLimits } from '../record/orderer-services.ts';
-import { type BlockRoom, countToCut } from './batcher.ts';
+import { type BlockCapacity, countToCut } from './batcher.ts';
 import type { SubmitRequest } from './request.ts';
 
 /**
  * How much one user may add to a block before the next user's turn. It is always at least one
  * transaction.
  */
-const TURN: BlockRoom = { maxTransactions: 50, preferredBytes: 64 * 1024 };
+const TURN: BlockCapacity = { maxTransactions: 50, preferredBytes: 64 * 1024 };
 
 /** Exceeds every position in a request, so a request number and a position pack into one number. */
 const POSITIONS = 8192;
@@ -159,9 +159,9 @@ export class SubmissionQueue {
    * Dequeues the next block's transactions, taking each user's oldest in turn until the block is
    * full.
    */
-  takeFor(room: BlockRoom): Run[] {
+  takeFor(capacity: BlockCapacity): Run[] {
     const taken: Run[] = [];
-    let { maxTransactions, preferredBytes } = room;
+    let { maxTransactions, preferredBytes } = capacity;
     for (const [user, lane] of this.#lanes) {
       if (maxTransactions <= 0) break;
       const [size = 0] = lane.sizes();
@@ -177,12 +177,12 @@ export class SubmissionQueue {
   }
 
   /** A single user may fill the block. Multiple users take turns. */
-  #takeTurn(lane: UserLane, room: BlockRoom): Run[] {
+  #takeTurn(lane: UserLane, capacity: BlockCapacity): Run[] {
     const turn = {
-      maxTransactions: Math.min(room.maxTransactions, TURN.maxTransactions),
-      preferredBytes: Math.min(room.preferredBytes, TURN.preferredBytes),
+      maxTransactions: Math.min(capacity.maxTransactions, TURN.maxTransactions),
+      preferredBytes: Math.min(capacity.preferredBytes, TURN.preferredBytes),
     };
-    return lane.take(countToCut(lane.sizes(), this.#lanes.size === 1 ? room : turn));
+    return lane.take(countToCut(lane.sizes(), this.#lanes.size === 1 ? capacity : turn));
   }
 
   take(count: number): Run[] {

@@ -9,15 +9,15 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { encodeHeartbeatFrames } from '../../../../test/support/heartbeat-frames.ts';
 import {
-  addCodes,
-  type CodedFrame,
-  type CodeKeys,
-  codeKeysOf,
+  type AuthenticatedFrame,
+  addMacs,
   encodeRaftMessage,
   type FramedMessage,
+  type MacKeys,
+  macKeysOf,
   NO_START,
   openFrame,
-  readCodes,
+  readMacs,
   splitFrame,
 } from '../../src/frames/index.ts';
 
@@ -26,8 +26,8 @@ const [alice, bob, carol] = [1, 2, 3].map((seed) =>
 ) as [KeyPair, KeyPair, KeyPair];
 type KeyPair = ReturnType<typeof nodeCrypto.createSigner>;
 
-const keysOf = (own: KeyPair, other: KeyPair): CodeKeys =>
-  codeKeysOf(nodeCrypto, own, other.publicKey);
+const keysOf = (own: KeyPair, other: KeyPair): MacKeys =>
+  macKeysOf(nodeCrypto, own, other.publicKey);
 const toBob = keysOf(alice, bob);
 const toCarol = keysOf(alice, carol);
 const atBob = keysOf(bob, alice);
@@ -54,9 +54,9 @@ function appendOf(lengths: readonly number[], members: readonly number[] = []): 
   return encodeRaftMessage(origin, message, { members: members as MemberId[] });
 }
 
-const coded = (frame: Payload, ...keys: CodeKeys[]): Uint8Array =>
+const coded = (frame: Payload, ...keys: MacKeys[]): Uint8Array =>
   whole(
-    addCodes(
+    addMacs(
       nodeCrypto,
       frame,
       keys.map(({ sending }) => sending),
@@ -64,8 +64,8 @@ const coded = (frame: Payload, ...keys: CodeKeys[]): Uint8Array =>
     ),
   );
 
-function isFrom(bytes: Uint8Array, keys: CodeKeys): boolean {
-  const read = readCodes(bytes);
+function isFrom(bytes: Uint8Array, keys: MacKeys): boolean {
+  const read = readMacs(bytes);
   return typeof read !== 'string' && read.keyAmong(nodeCrypto, [keys]) === keys;
 }
 
@@ -81,14 +81,14 @@ describe('the key of two orderers', () => {
     const key = Buffer.from(hkdfSync('sha256', shared, new Uint8Array(0), info, 32));
     const digest = new Uint8Array(32).fill(9);
     const expected = createHmac('sha256', key).update(digest).digest();
-    expect(Buffer.from(toBob.sending.codeOf(digest))).toEqual(expected);
-    expect(Buffer.from(atBob.receiving.codeOf(digest))).toEqual(expected);
+    expect(Buffer.from(toBob.sending.macOf(digest))).toEqual(expected);
+    expect(Buffer.from(atBob.receiving.macOf(digest))).toEqual(expected);
   });
 
   test('differs in each direction, and from every other pair', () => {
     const digest = new Uint8Array(32);
     const all = [toBob, atBob, toCarol, atCarol, keysOf(bob, carol)];
-    const codes = all.map(({ sending }) => Buffer.from(sending.codeOf(digest)).toString('hex'));
+    const codes = all.map(({ sending }) => Buffer.from(sending.macOf(digest)).toString('hex'));
     expect(new Set(codes).size).toBe(codes.length);
   });
 });
@@ -96,7 +96,7 @@ describe('the key of two orderers', () => {
 describe('a frame with codes', () => {
   test('arrives with its numbers, as the frame that it was', () => {
     for (const frame of [heartbeats(), appendOf([300, 40_000, 0, 100]), appendOf([])]) {
-      const read = readCodes(coded(frame, toBob)) as CodedFrame;
+      const read = readMacs(coded(frame, toBob)) as AuthenticatedFrame;
       const isGreeting = whole(frame)[1] === 8;
       expect(read).toMatchObject({ start: numbers.start, count: numbers.count });
       expect([read.question, read.answer]).toEqual(isGreeting ? [8, 9] : [0, 0]);

@@ -45,7 +45,7 @@ export interface ClusterOptions {
   /** Addresses of archives, which all orderers read. */
   readonly archives?: readonly string[];
   /** When blocks may leave the disks, as in the settings of an orderer. Left out: they stay. */
-  readonly cuts?: Pick<ArchiveSettings, 'keepMs' | 'durableAfterMs'>;
+  readonly pruning?: Pick<ArchiveSettings, 'keepMs' | 'durableAfterMs'>;
 }
 
 export interface Node {
@@ -106,13 +106,13 @@ export class MemoryCluster {
 
   readonly #limits: OrdererOptions['limits'];
   readonly #archives: readonly string[];
-  readonly #cuts: ClusterOptions['cuts'];
+  readonly #pruning: ClusterOptions['pruning'];
 
   constructor(options: ClusterOptions) {
     const { deliverStreamsMax = limits.deliverStreamsMax } = options;
     this.#limits = { ...limits, deliverStreamsMax };
     this.#archives = options.archives ?? [];
-    this.#cuts = options.cuts;
+    this.#pruning = options.pruning;
     this.world = new World(options.seed);
     this.archive = new MemoryArchive({
       schedule: (action, isSilent) => void this.world.after(isSilent ? 1_000 : 5, action),
@@ -232,7 +232,7 @@ export class MemoryCluster {
         limits: this.#limits,
         archive: {
           addresses: this.archivesOf.get(node.name) ?? this.#archives,
-          ...(this.#cuts ?? { keepMs: null }),
+          ...(this.#pruning ?? { keepMs: null }),
         },
       },
       {

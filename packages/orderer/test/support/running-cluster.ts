@@ -112,7 +112,7 @@ export class RunningCluster {
   async startOrderer(
     name: string,
     config = this.configOf(name),
-    options: Pick<RunOptions, 'cuts'> = {},
+    options: Pick<RunOptions, 'pruning'> = {},
   ): Promise<void> {
     const fatal = (error: Error): void => {
       throw error;
@@ -155,7 +155,7 @@ export class RunningCluster {
   }
 }
 
-/** Puts the channels of a configuration into the orderer's directory, as founding them does. */
+/** Puts the channels of a configuration into the orderer's directory, as creating them does. */
 async function foundChannels({ name, directory, channels }: OrdererConfig): Promise<void> {
   const fatal = (error: Error): void => {
     throw error;

@@ -20,10 +20,10 @@ export function diskDaysLeft({ roomBytes, bytesPerDay }: DiskOutlook): number | 
 
 export function diskHeaders({ roomBytes, bytesPerDay }: DiskOutlook): Record<string, string> {
   if (!Number.isFinite(roomBytes)) return {};
-  const room = { [headerNames.diskRoomBytes]: String(roomBytes) };
+  const headers = { [headerNames.diskRoomBytes]: String(roomBytes) };
   return bytesPerDay === null
-    ? room
-    : { ...room, [headerNames.diskBytesPerDay]: String(bytesPerDay) };
+    ? headers
+    : { ...headers, [headerNames.diskBytesPerDay]: String(bytesPerDay) };
 }
 
 /** Returns null if the orderer does not report its disk usage. */

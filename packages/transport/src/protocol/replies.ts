@@ -89,8 +89,8 @@ const REPLY_HEADER_BYTES_MAX = 4 * 1024;
 
 /** Returns how many answers fit in one message, given the server's `max_payload`. */
 export function answersMax(payloadBytesMax: number, form: keyof typeof ANSWER_BYTES_MAX): number {
-  const room = payloadBytesMax - REPLY_HEADER_BYTES_MAX;
-  return Math.max(1, Math.floor(room / ANSWER_BYTES_MAX[form]));
+  const availableBytes = payloadBytesMax - REPLY_HEADER_BYTES_MAX;
+  return Math.max(1, Math.floor(availableBytes / ANSWER_BYTES_MAX[form]));
 }
 
 /**
@@ -159,7 +159,7 @@ export interface InfoReply {
   /** Why old blocks are not being pruned although pruning is configured. Omitted otherwise. */
   readonly staying?: string;
   /** Membership changes that no member can prove. Omitted if there are none. */
-  readonly unproved?: readonly InfoExchange[];
+  readonly unproved?: readonly InfoMembershipChange[];
   /** Timestamp of the newest block minus the median of the voters' clocks, if positive. */
   readonly timeAheadMs: number;
   /** The name of the channel's leader. Null if there is none, in which case nothing is ordered. */
@@ -193,7 +193,7 @@ export interface InfoDelay {
   readonly message: string;
 }
 
-export interface InfoExchange {
+export interface InfoMembershipChange {
   /** The config block that lists the new voters. */
   readonly block: number;
   /** The previous voters. A majority of them can still sign the change with their old keys. */

@@ -38,7 +38,7 @@ export interface CacheEntry {
 interface Waiting {
   readonly bytes: number;
   readonly sinceMs: number;
-  readonly begin: (hasRoom: boolean) => void;
+  readonly begin: (isReserved: boolean) => void;
 }
 
 export class BlockCache {
@@ -55,6 +55,10 @@ export class BlockCache {
 
   constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  get takenBytes(): number {
+    return this.#takenBytes;
   }
 
   /** Whether any reader is waiting for memory. */
@@ -84,7 +88,7 @@ export class BlockCache {
    * Calls `begin` with true once memory is reserved, or with false if none becomes available in
    * time.
    */
-  takeSoon(user: string, bytes: number, begin: (hasRoom: boolean) => void): void {
+  takeSoon(user: string, bytes: number, begin: (isReserved: boolean) => void): void {
     if (this.#lanes.size === 0 && this.take(bytes)) return begin(true);
     const lane = this.#lanes.of(user);
     if (lane.length === WAITING_MAX) return begin(false);

@@ -29,7 +29,7 @@ const ENDS_MAX = 1_000;
 export interface OldBlocksNeeds {
   readonly store: Pick<ChannelStore, 'channelId' | 'isElsewhere' | 'kept'>;
   readonly clock: Clock;
-  readonly room: BlockCache;
+  readonly cache: BlockCache;
   readonly archives: Archives;
   /** Verifies a block's bytes against the local Merkle tree. */
   isBlock(number: number, bytes: Uint8Array): boolean;
@@ -98,7 +98,7 @@ export class OldBlocks {
       const bytes = piece.at(number);
       if (bytes === undefined) continue;
       if (!piece.verified.has(number) && !this.#needs.isBlock(number, bytes)) {
-        this.#needs.room.leave(piece);
+        this.#needs.cache.leave(piece);
         continue;
       }
       piece.read(number, this.#needs.clock.monotonicMs());
@@ -123,8 +123,8 @@ export class OldBlocks {
     if (known !== undefined) return;
     const bytesMax = this.#bytesFrom(number);
     this.#requests.set(number, request);
-    this.#needs.room.takeSoon(user, Archives.bytesFor(bytesMax), (hasRoom) => {
-      if (hasRoom) this.#fetch(request, bytesMax);
+    this.#needs.cache.takeSoon(user, Archives.bytesFor(bytesMax), (isReserved) => {
+      if (isReserved) this.#fetch(request, bytesMax);
       else this.#end(request, false);
     });
   }
@@ -146,17 +146,17 @@ export class OldBlocks {
   #bytesFrom(number: number): number {
     const before = this.#ends.get(number);
     if (before === undefined) return FIRST_BYTES;
-    const most = Math.min(this.#needs.room.shareBytes, ARCHIVE_READ_BYTES_MAX);
+    const most = Math.min(this.#needs.cache.shareBytes, ARCHIVE_READ_BYTES_MAX);
     return Math.max(FIRST_BYTES, Math.min(before * READ_AHEAD_FACTOR, most));
   }
 
   /** Prefetches the blocks after a piece, if the cache has room right now. */
   #readAhead(piece: Piece): void {
-    const { store, room } = this.#needs;
+    const { store, cache } = this.#needs;
     const number = this.#nextAfter(piece);
     if (number >= store.kept || this.#requests.has(number) || this.#has(number)) return;
     const bytesMax = this.#bytesFrom(number);
-    if (room.isAwaited || !room.take(Archives.bytesFor(bytesMax))) return;
+    if (cache.isAwaited || !cache.take(Archives.bytesFor(bytesMax))) return;
     piece.hasPrefetched = true;
     const request = { number, waiting: [], hasAskedArchives: false, why: UNKNOWN };
     this.#requests.set(number, request);
@@ -177,7 +177,7 @@ export class OldBlocks {
   }
 
   #fetch(request: Request, bytesMax: number): void {
-    const { archives, room, isBlock, guard } = this.#needs;
+    const { archives, cache, isBlock, guard } = this.#needs;
     const { number } = request;
     const wanted = {
       channelId: this.#channelId,
@@ -188,7 +188,7 @@ export class OldBlocks {
     archives.read(wanted, (found) =>
       guard(() => {
         const piece = found.blocks && this.#keep(number, found.blocks, bytesMax);
-        room.ended(Archives.bytesFor(bytesMax), piece);
+        cache.ended(Archives.bytesFor(bytesMax), piece);
         if (found.blocks !== null) return this.#end(request, true);
         request.hasAskedArchives = true;
         request.why = summarizeFailures(found.failures);
@@ -201,11 +201,11 @@ export class OldBlocks {
   }
 
   #askMembers(request: Request, [member, ...others]: readonly string[]): void {
-    const { room, askMember, isBlock, guard } = this.#needs;
+    const { cache, askMember, isBlock, guard } = this.#needs;
     const { number, waiting } = request;
     const bytesMax = Archives.bytesFor(0);
     if (member === undefined || waiting.length === 0) return this.#end(request, false);
-    if (!room.take(bytesMax)) {
+    if (!cache.take(bytesMax)) {
       request.why = { ...request.why, isLost: false };
       return this.#end(request, false);
     }
@@ -214,7 +214,7 @@ export class OldBlocks {
         const isVerified = bytes !== null && isBlock(number, bytes);
         // Copy the bytes, because the message may be a view of a larger buffer.
         const piece = isVerified ? this.#keep(number, [Uint8Array.from(bytes)], FIRST_BYTES) : null;
-        room.ended(bytesMax, piece);
+        cache.ended(bytesMax, piece);
         if (isVerified) return this.#end(request, true);
         const isLost = bytes !== null && refusedBecause(bytes) === 'ARCHIVE_DAMAGED';
         request.why = { ...request.why, isLost: request.why.isLost && isLost };

@@ -14,7 +14,7 @@ import {
 } from '@cairn/ledger';
 import { type BusMessage, cairnError, type JoinReply, joinStates, jsonIn } from '@cairn/transport';
 import { has, isBoolean, isOneOf, isString } from '../read/replies.ts';
-import { type ChannelWish, genesisIn, type JoinAnswers, planFounding } from './founding-plan.ts';
+import { type ChannelWish, genesisIn, type JoinAnswers, planBootstrap } from './bootstrap-plan.ts';
 import { type AdministrationPorts, administer } from './requests.ts';
 
 export interface FoundingPorts extends AdministrationPorts {
@@ -50,13 +50,13 @@ export const announceChannel = (
 
 /** Creates a channel. After a `CairnError`, either nothing was created or a retry completes it. */
 export async function foundChannel(
-  wish: ChannelWish,
+  spec: ChannelWish,
   ports: FoundingPorts,
 ): Promise<FoundingReport> {
   const { crypto, clock } = ports;
   const saved = ports.kept === null ? null : orThrow(decodeGenesis(crypto, ports.kept));
-  const answers = await askAll(wish, saved, ports);
-  const plan = planFounding({ wish, answers, crypto, nowMs: clock.wallMs(), saved });
+  const answers = await askAll(spec, saved, ports);
+  const plan = planBootstrap({ spec, answers, crypto, nowMs: clock.wallMs(), saved });
   const { genesis, isNew, waiting, lost } = plan;
   if (isNew) await prepareAll(genesis, answers, ports);
   if (isNew || saved === null) ports.keep(genesis.block.bytes);

@@ -38,8 +38,8 @@ export interface ChannelWish {
 /** Maps each orderer's name to its reply, or to null if it did not respond. */
 export type JoinAnswers = ReadonlyMap<string, JoinReply | null>;
 
-export interface FoundingFacts {
-  readonly wish: ChannelWish;
+export interface BootstrapFacts {
+  readonly spec: ChannelWish;
   /** The genesis block that an earlier attempt saved after all members were prepared. */
   readonly saved: Genesis | null;
   readonly answers: JoinAnswers;
@@ -47,7 +47,7 @@ export interface FoundingFacts {
   readonly nowMs: number;
 }
 
-export interface FoundingPlan {
+export interface BootstrapPlan {
   readonly genesis: Genesis;
   /** True if no member has started the channel, so all members must be prepared first. */
   readonly isNew: boolean;
@@ -57,19 +57,19 @@ export interface FoundingPlan {
 }
 
 /** Throws a `CairnError` with the reason and the remedy if the channel must not be created. */
-export function planFounding(facts: FoundingFacts): FoundingPlan {
-  const { wish, answers } = facts;
+export function planBootstrap(facts: BootstrapFacts): BootstrapPlan {
+  const { spec, answers } = facts;
   rejectRemoved(facts);
   const existing = existingGenesis(facts);
   if (existing !== null) return planCompletion(existing, answers);
-  const silent = namesOf(wish.members).filter((name) => answers.get(name) == null);
-  if (silent.length > 0) throw unanswered(wish.channel, silent);
+  const silent = namesOf(spec.members).filter((name) => answers.get(name) == null);
+  if (silent.length > 0) throw unanswered(spec.channel, silent);
   const genesis = preparedGenesis(facts) ?? newGenesis(facts);
   return { genesis, isNew: true, waiting: namesOf(genesis.config.members), lost: [], silent };
 }
 
 /** Prevents a removed channel from being completed or restored. */
-function rejectRemoved({ wish: { channel }, saved, answers }: FoundingFacts): void {
+function rejectRemoved({ spec: { channel }, saved, answers }: BootstrapFacts): void {
   const known = [...answers.values()].filter((answer) => answer !== null);
   const still = known.filter(({ removed }) => removed).map(({ orderer }) => orderer);
   if (still.length > 0) {
@@ -100,7 +100,7 @@ export function genesisIn(
 const namesOf = (members: readonly { readonly name: string }[]): string[] =>
   members.map(({ name }) => name);
 
-function existingGenesis({ wish, saved, answers, crypto }: FoundingFacts): Genesis | null {
+function existingGenesis({ spec, saved, answers, crypto }: BootstrapFacts): Genesis | null {
   const found = [...answers.values()].flatMap((answer) =>
     answer?.state === 'active' ? (genesisIn(answer, crypto) ?? []) : [],
   );
@@ -112,11 +112,11 @@ function existingGenesis({ wish, saved, answers, crypto }: FoundingFacts): Genes
   if (other === undefined) return first;
   const [one, two] = [first, other].map(({ block }) => toHex(block.hash));
   throw cairnError('CHANNEL_EXISTS', {
-    message: `There are two channels named ${wish.channel}, with channel ids ${one} and ${two}.`,
+    message: `There are two channels named ${spec.channel}, with channel ids ${one} and ${two}.`,
   });
 }
 
-function planCompletion(genesis: Genesis, answers: JoinAnswers): FoundingPlan {
+function planCompletion(genesis: Genesis, answers: JoinAnswers): BootstrapPlan {
   const channelId = toHex(genesis.block.hash);
   const { channel, members } = genesis.config;
   const holders = (state: JoinReply['state']): string[] =>
@@ -139,7 +139,7 @@ function planCompletion(genesis: Genesis, answers: JoinAnswers): FoundingPlan {
 }
 
 /** Reuses a prepared genesis block that matches the request, choosing deterministically. */
-function preparedGenesis(facts: FoundingFacts): Genesis | null {
+function preparedGenesis(facts: BootstrapFacts): Genesis | null {
   const fits = ({ config }: Genesis): boolean =>
     equalBytes(encodeConfig(configOf(facts, config.createdMs)), encodeConfig(config));
   const fitting = [...facts.answers.values()]
@@ -149,17 +149,17 @@ function preparedGenesis(facts: FoundingFacts): Genesis | null {
   return fitting[0] ?? null;
 }
 
-function newGenesis(facts: FoundingFacts): Genesis {
+function newGenesis(facts: BootstrapFacts): Genesis {
   const config = configOf(facts, facts.nowMs);
   return { block: genesisBlock(config, facts.crypto), config };
 }
 
-function configOf({ wish, answers }: FoundingFacts, createdMs: number): ChannelConfig {
+function configOf({ spec, answers }: BootstrapFacts, createdMs: number): ChannelConfig {
   const definition = {
-    ...wish,
-    channel: parseChannelName(wish.channel),
+    ...spec,
+    channel: parseChannelName(spec.channel),
     createdMs,
-    members: wish.members.map(({ name, role, key }) => ({
+    members: spec.members.map(({ name, role, key }) => ({
       name: parseOrdererName(name),
       role,
       key: key ?? answers.get(name)!.key,

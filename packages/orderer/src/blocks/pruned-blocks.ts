@@ -1,7 +1,7 @@
 /** The interface through which readers access pruned blocks. `archive/reading` implements it. */
 import { StoreError } from '@cairn/store';
 
-export interface BroughtBlocks {
+export interface PrunedBlocks {
   /** Returns the verified bytes of a block, or null if the block has not been fetched. */
   find(number: number): Uint8Array | null;
   /** Fetches a block. Calls `done` with true once `find` returns it, or with false on failure. */
@@ -9,7 +9,7 @@ export interface BroughtBlocks {
 }
 
 /** Returns the block number if the error reports a pruned block, or null otherwise. */
-export function elsewhereIn(error: unknown): number | null {
+export function prunedBlockIn(error: unknown): number | null {
   const isElsewhere = error instanceof StoreError && error.code === 'BLOCK_ELSEWHERE';
   return isElsewhere ? (error.details.number ?? null) : null;
 }

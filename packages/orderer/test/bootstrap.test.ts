@@ -21,7 +21,7 @@ function unfounded(seed: number) {
 
 const NAMES = ['orderer1', 'orderer2', 'orderer3'];
 
-describe('founding a channel', () => {
+describe('creating a channel', () => {
   test('takes two steps on every member, each harmless when repeated', () => {
     const { cluster, join, prepare, begin, ask } = unfounded(81);
     const { channelId, genesis } = { ...begin, ...prepare };
@@ -113,7 +113,7 @@ function invited(
   const { genesis, nodes } = new MemoryCluster({ seed: 88, orderers: 3, channels });
   const begun: string[] = [];
   const named = new Set<string>();
-  const founding = new ChannelBootstrap({
+  const bootstrap = new ChannelBootstrap({
     store: {
       ...{ created, prepared: () => new Map(), channels: () => [], left: () => [] },
       hasLeft: () => hasLeft,
@@ -134,8 +134,8 @@ function invited(
   });
   const idOf = (channel: string) => genesis.get(channel)!.hash;
   const invite = (by: string, channel: string): void =>
-    founding.invited(by, channel, idOf(channel), isCredible);
-  return { founding, invite, begun, named, idOf };
+    bootstrap.invited(by, channel, idOf(channel), isCredible);
+  return { bootstrap, invite, begun, named, idOf };
 }
 
 test('one orderer brings few channels that do not name this data directory', () => {
@@ -165,8 +165,8 @@ describe('a channel that one orderer alone has', () => {
   });
 
   test('comes to an orderer that an administrator has told of it', () => {
-    const { founding, invite, begun, idOf } = invited(['mychannel', 'another'], ['orderer1']);
-    founding.expect('mychannel', toHex(idOf('mychannel')), () => {});
+    const { bootstrap, invite, begun, idOf } = invited(['mychannel', 'another'], ['orderer1']);
+    bootstrap.expect('mychannel', toHex(idOf('mychannel')), () => {});
     invite('orderer1', 'another');
     invite('orderer1', 'mychannel');
     expect(begun).toEqual(['mychannel']);

@@ -10,13 +10,13 @@ import {
 } from '@cairn/ledger';
 import type { JoinReply, JoinState } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
-import { type JoinAnswers, planFounding } from '../../src/administer/founding-plan.ts';
+import { type JoinAnswers, planBootstrap } from '../../src/administer/bootstrap-plan.ts';
 
 const NAMES = ['orderer1', 'orderer2', 'orderer3'];
 const keyOf = (name: string): string =>
   encodeKey(nobleCrypto.createSigner(new Uint8Array(32).fill(NAMES.indexOf(name) + 1)).publicKey);
 const directoryOf = (name: string): number => NAMES.indexOf(name) + 1;
-const wish = {
+const spec = {
   channel: 'mychannel',
   members: NAMES.map((name) => ({ name, role: 'voter' as const })),
 };
@@ -62,7 +62,7 @@ function answers(...standings: readonly Standing[]): JoinAnswers {
 }
 
 const plan = (given: JoinAnswers, saved: typeof first | null = null) =>
-  planFounding({ wish, answers: given, saved, crypto: nobleCrypto, nowMs: 7 });
+  planBootstrap({ spec, answers: given, saved, crypto: nobleCrypto, nowMs: 7 });
 
 describe('a channel', () => {
   test('that no member has is founded with the keys that the members name', () => {
