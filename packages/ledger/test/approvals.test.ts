@@ -47,7 +47,7 @@ const judge = (next: ChannelConfig, approvals: Approval[], at = before) =>
   checkApprovals(crypto, channelId, at, { config: next, approvals });
 
 describe('a change of settings', () => {
-  test('needs as many administrators as the policy says', () => {
+  test('needs as many administrators as the policy requires', () => {
     expect(judge(faster, approvalsBy([11, 12], faster))).toBeNull();
     expect(judge(faster, approvalsBy([11, 12, 13], faster))).toBeNull();
     expectReturned(judge(faster, approvalsBy([11], faster)), 'CONFIG_APPROVAL');
@@ -69,7 +69,7 @@ describe('a change of settings', () => {
     );
   });
 
-  test('that brings in a policy needs the signatures of the new administrators, too', () => {
+  test('that introduces a policy also needs the signatures of the new administrators', () => {
     const keyOf = (id: number): string => encodeKey(signerOf(id).publicKey);
     const policyOf = (ids: readonly number[], required: number) => ({
       policies: { admins: { keys: ids.map(keyOf).sort(), required } },
@@ -99,7 +99,7 @@ describe('a change of settings', () => {
     expect(judge(open, approvalsBy([11, 12], open))).toBeNull();
   });
 
-  test('needs nobody without a policy, and then takes no approvals', () => {
+  test('needs no approvals without a policy, and accepts none', () => {
     const next = changeSettings(config, { frozen: true });
     expect(
       checkApprovals(crypto, genesis.hash, configAt, { config: next, approvals: [] }),

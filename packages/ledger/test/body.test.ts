@@ -85,7 +85,7 @@ describe('scanning a body', () => {
     expectReturned(scan(large, 1), 'TX_TOO_LARGE');
   });
 
-  test('never throws on bytes of a stranger', () => {
+  test('never throws on arbitrary bytes', () => {
     const changed = fc.tuple(fc.nat(run.length - 1), fc.nat(255)).map(([at, byte]) => {
       const bytes = run.slice();
       bytes[at] = byte;
@@ -130,7 +130,7 @@ test('an id that stands in a body twice is found', () => {
   expect(duplicateId(orThrow(scan(run)))).toBeNull();
 });
 
-test('the first id that stands in a body twice is told, in whatever order the ids are', () => {
+test('the first duplicate id in a body is reported, regardless of the order of the ids', () => {
   const ids = fc.array(fc.stringMatching(/^[a-c]{1,3}$/), { minLength: 1, maxLength: 12 });
   fc.assert(
     fc.property(ids, (list) => {

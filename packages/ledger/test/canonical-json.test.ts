@@ -36,7 +36,7 @@ test('keys are sorted by UTF-16 code units, as in the example of RFC 8785', () =
   ).toEqual([2, 4, 6, 7, 1, 5, 3]);
 });
 
-test('strings are escaped as RFC 8785 says', () => {
+test('strings are escaped as RFC 8785 specifies', () => {
   expect(canonicalJson('\u20ac$\u000f\nA\'B"\\"/')).toBe('"€$\\u000f\\nA\'B\\"\\\\\\"/"');
 });
 

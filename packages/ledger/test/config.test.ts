@@ -280,7 +280,7 @@ describe('settings that people write', () => {
     expect((written(change) as LedgerError).message).toMatch(sentence);
   });
 
-  test('with another key for a member say how to change it', () => {
+  test('with another key for a member explain how to change the key', () => {
     const change = { members: [member(1, { key: memberOf(9).key }), ...config.members.slice(1)] };
     expect((parseConfig(bytesWith(change)) as LedgerError).message).toMatch(
       /the key of orderer1 cannot be changed: remove this member first/,

@@ -130,7 +130,7 @@ describe('a chain that begins with version 1', () => {
     expect(verdictOf(begun(), change)).toMatchObject({ ok: false, reason: 'CONFIG_CHANGE' });
   });
 
-  test('goes on with version 2, and never back', () => {
+  test('continues with version 2, and never returns to version 1', () => {
     const state = begun();
     const next: ChannelConfig = changeSettings(state.config.config, { frozen: true });
     const verdict = advanceChain(crypto, state, nextConfigBlock(state, next));

@@ -75,7 +75,7 @@ describe('a header', () => {
     );
   });
 
-  test('is laid out as the format says', () => {
+  test('has the specified layout', () => {
     expect(toHex(encodeHeader(sample))).toBe(
       `0100${'c1'.repeat(32)}0000000000000102${'b0'.repeat(32)}${'70'.repeat(32)}` +
         `0000000300001234${timeHex()}` +

@@ -76,7 +76,7 @@ test('a header as JSON is the block without its transactions', () => {
   expect(jsonOfHeader(block, naming)).toEqual(rest);
 });
 
-test('nobody proposed block 0', () => {
+test('block 0 has no proposer', () => {
   expect(jsonOfHeader(genesis, naming)).toMatchObject({
     number: 0,
     kind: 'config',

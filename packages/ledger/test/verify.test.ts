@@ -73,8 +73,8 @@ describe('a block that follows its predecessor', () => {
   });
 });
 
-describe('a block nobody entitled has signed', () => {
-  test('is told apart before anything else is looked at', () => {
+describe('a block without an authorized signature', () => {
+  test('is detected before any other check', () => {
     const header = { number: parseBlockNumber(77) };
     const byStranger = nextBlock(state, { proposer: 4, header });
     expect(reasonOf(judge(byStranger))).toBe('PROPOSER');
@@ -218,7 +218,7 @@ describe('a config block', () => {
   });
 });
 
-test('every refusal says in a sentence what is wrong', () => {
+test('every rejection has a message that explains the problem', () => {
   const verdict = judge(nextBlock(state, { header: { channelId: asHash(new Uint8Array(32)) } }));
   expect(verdict).toEqual({
     ok: false,

@@ -35,7 +35,7 @@ describe('frames of a process', () => {
     expect(frame(7, 9_000 - 1_023)).toBe('repeated');
   });
 
-  test('end with the next process, whose answer nobody can repeat', () => {
+  test('end with the next process, whose response cannot be replayed', () => {
     const { arrivals, frame, open } = arriving();
     open(7, 50);
     const { question } = arrivals.greeting;

@@ -38,7 +38,7 @@ function enter(bytes = STEP): Blocks {
 
 const fill = (): Blocks[] => Array.from({ length: BLOCK_CACHE_BYTES / STEP }, () => enter());
 
-test('room is taken before a request leaves, and what did not come is given back', () => {
+test('memory is reserved before a request is sent, and the unused part is released', () => {
   for (let taken = 0; taken < BLOCK_CACHE_BYTES; taken += STEP) expect(cache.take(STEP)).toBe(true);
   expect(cache.take(1)).toBe(false);
   cache.ended(STEP, null);
@@ -58,7 +58,7 @@ test('blocks stay until they are read, unless their reader rests while others wa
   expect([first!.hasLeft, others.some(({ hasLeft }) => hasLeft)]).toEqual([true, false]);
 });
 
-test('who waits gets room in turn with other users, or hears after two seconds that there is none', () => {
+test('waiting users get memory in turn, or fail after two seconds', () => {
   const tenants = fill();
   const began: string[] = [];
   const wait = (user: string) =>
@@ -74,7 +74,7 @@ test('who waits gets room in turn with other users, or hears after two seconds t
   expect(began.at(-1)).toBe('a false');
 });
 
-test('blocks that nobody reads leave after ten seconds', () => {
+test('unread blocks are evicted after ten seconds', () => {
   const entry = enter();
   world.runFor(9_000);
   expect(entry.hasLeft).toBe(false);

@@ -138,7 +138,7 @@ function invited(
   return { bootstrap, invite, begun, named, idOf };
 }
 
-test('one orderer brings few channels that do not name this data directory', () => {
+test('one orderer can invite to only a few channels that do not list this data directory', () => {
   const names = Array.from({ length: INVITED_MAX + 4 }, (_, at) => `channel-${at}`);
   const { invite, begun, named } = invited(names, ['orderer1', 'orderer2']);
   for (const name of names) invite('orderer1', name);
@@ -157,14 +157,14 @@ describe('a channel that one orderer alone has', () => {
     expect(begun).toEqual([]);
   });
 
-  test('comes to nobody who is no member, though another orderer has it, too', () => {
+  test('does not reach a non-member, even if a second orderer has the channel', () => {
     const fetchable = ['orderer1', 'orderer2'];
     const { invite, begun } = invited(['mychannel'], fetchable, { ordererName: 'orderer9' });
     invite('orderer1', 'mychannel');
     expect(begun).toEqual([]);
   });
 
-  test('comes to an orderer that an administrator has told of it', () => {
+  test('reaches an orderer to which an administrator has announced it', () => {
     const { bootstrap, invite, begun, idOf } = invited(['mychannel', 'another'], ['orderer1']);
     bootstrap.expect('mychannel', toHex(idOf('mychannel')), () => {});
     invite('orderer1', 'another');
@@ -185,7 +185,7 @@ describe('a channel that one orderer alone has', () => {
   });
 });
 
-test('an orderer without the channel says so by name, and shares no endpoint of it', () => {
+test('an orderer without the channel reports that when addressed by name, and joins no shared endpoint', () => {
   const { cluster } = unfounded(87);
   const answer = cluster.ask(subjects.infoFrom('mychannel', 'orderer2'), '');
   expect(answer.json).toMatchObject({

@@ -84,7 +84,7 @@ describe('the checkpoint of a channel', () => {
     }
   });
 
-  test('is made by the remaining majority, and by nobody without one', () => {
+  test('is created by the remaining majority, and never by a minority', () => {
     const world = cluster();
     const leader = world.leader()!.name;
     const [one, other] = world.nodes.map(({ name }) => name).filter((name) => name !== leader);

@@ -96,14 +96,14 @@ describe('a handover that an orderer lacks', () => {
   }
   const none = refusal('BLOCK_NOT_FOUND');
 
-  test('is given up once every other member says that it has none', () => {
+  test('is given up once every other member reports that it has none', () => {
     expect(search({ orderer2: none, orderer3: none })).toEqual([
       ...['orderer2', 'orderer3', 'given up'],
     ]);
   });
 
   test.each([null, refusal('THROTTLED'), refusal('DATA_DAMAGED')])(
-    'is asked for again if one of them says nothing of it',
+    'is requested again if a member gives no clear answer',
     (answer) => {
       expect(search({ orderer2: none, orderer3: answer })).toEqual([
         ...['orderer2', 'orderer3', 'asked for again'],

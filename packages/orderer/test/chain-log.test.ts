@@ -199,7 +199,7 @@ describe('what an entitled proposer signed', () => {
   });
 });
 
-describe('what nobody entitled said', () => {
+describe('input from an unauthorized sender', () => {
   test.each<[string, string, Wish]>([
     ['PROPOSER', 'of no member', { header: { proposer: 9 } }],
     ['PROPOSER', 'of a learner', { header: { proposer: 3 }, signer: signers[2]! }],
@@ -324,7 +324,7 @@ describe('the configuration that judges', () => {
     });
   });
 
-  test('is told apart from another one by who is asked for', () => {
+  test('is distinguished from another one by the recipient of the request', () => {
     const { log, joined } = aboutToVote();
     const later = blockFor({ after: joined.state });
     const before = log.known;

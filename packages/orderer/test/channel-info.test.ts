@@ -5,7 +5,7 @@ import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 const ofAll = (cluster: MemoryCluster) =>
   cluster.alive.map(({ name }) => cluster.ask(subjects.infoFrom('mychannel', name), '').json);
 
-describe('what an orderer says of a channel', () => {
+describe('the channel info of an orderer', () => {
   test('names what it is itself: one leader, the others followers', () => {
     const cluster = new MemoryCluster({ seed: 11, orderers: 3 });
     cluster.start();
@@ -16,7 +16,7 @@ describe('what an orderer says of a channel', () => {
     expect(channelInfo(cluster.channelOf(leader))).toMatchObject({ state: 'leader', leader });
   });
 
-  test('says pre-candidate while nobody can be asked for a vote', () => {
+  test('reports pre-candidate while no voter is reachable', () => {
     const cluster = new MemoryCluster({ seed: 12, orderers: 3 });
     cluster.start('orderer1');
     cluster.world.runFor(3_000);

@@ -35,7 +35,7 @@ const recordsOf = (cluster: MemoryCluster, name: string): number =>
   [...cluster.node(name).content.keys()].filter((key) => key.startsWith('\x10\0\0\0\0')).length;
 
 describe('a channel that was removed', () => {
-  test('refuses new transactions for good, tells of old ones, and serves its blocks', () => {
+  test('permanently rejects new transactions, looks up old ones, and serves its blocks', () => {
     const cluster = started(501);
     removeChannel(cluster);
     expect(cluster.ask(submit, 'x', { 'Nats-Msg-Id': 'after' }).json).toMatchObject({

@@ -54,7 +54,7 @@ describe('the time of blocks', () => {
     }
   });
 
-  test('stands still after a majority was ahead, and ordering goes on', () => {
+  test('stands still after a majority was ahead, and ordering continues', () => {
     const cluster = started(3);
     for (const name of ['orderer1', 'orderer2']) cluster.clockAheadMs.set(name, 60_000);
     cluster.world.runFor(4_000);

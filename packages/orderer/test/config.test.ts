@@ -66,13 +66,13 @@ describe('an orderer configuration that is right', () => {
     expect(config.log.level).toBe('debug');
   });
 
-  test('can be told to log to standard output, whatever the file says', () => {
+  test('can log to standard output, overriding the file', () => {
     const path = write(`${MINIMAL}log: { file: ../logs/orderer1.log }\n`);
     expect(loadOrdererConfig(path, {}).log.file).toBe(join(folder, '..', 'logs', 'orderer1.log'));
     expect(loadOrdererConfig(path, { CAIRN_LOG_FILE: '-' }).log).toEqual({ level: 'info' });
   });
 
-  test('says where old blocks lie, and after what time they may leave the disk', () => {
+  test('specifies the archives, and how long blocks are kept before pruning', () => {
     const archives = 'archive: [https://archive.example/cairn, http://127.0.0.1:8000]\n';
     const config = loadOrdererConfig(write(`${MINIMAL}${archives}keep: 30d\n`), {});
     expect(config.archive).toEqual(['https://archive.example/cairn', 'http://127.0.0.1:8000']);
@@ -141,7 +141,7 @@ describe('an orderer configuration that is wrong', () => {
 });
 
 describe('a seed file', () => {
-  test('is refused when other users can read it, and the sentence says what to run', () => {
+  test('is rejected if other users can read it, with the command that fixes it', () => {
     chmodSync(join(folder, 'signing.nk'), 0o640);
     const error = refusal(MINIMAL);
     expect(error.code).toBe('SEED_EXPOSED');

@@ -60,7 +60,7 @@ describe('a change of members', () => {
     expect(problems(cluster)).toEqual([null, null, null]);
   });
 
-  test('a removed leader finishes the change, steps down, and the others go on', () => {
+  test('a removed leader completes the change and steps down, and the others continue', () => {
     const cluster = new MemoryCluster({ seed: 5, orderers: 5 });
     cluster.start();
     const leader = cluster.awaitLeader();

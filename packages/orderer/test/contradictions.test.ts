@@ -74,7 +74,7 @@ test('a leader that shows two followers different blocks is named by both', () =
   expect(cluster.channelOf(followers[1]!).counters.evidence).toBeGreaterThan(0);
 });
 
-test('a wrong record here accuses nobody: the tree is computed from the blocks again', () => {
+test('a wrong local record accuses no member: the tree is recomputed from the blocks', () => {
   const { cluster, kept, followers } = running(22);
   const [name] = followers;
   const { certification } = cluster.channelOf(name!);

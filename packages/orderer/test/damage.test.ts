@@ -121,7 +121,7 @@ describe('a damaged block', () => {
     expectToGoOn(cluster, name);
   });
 
-  test('that holds the configuration stops no channel when a stranger speaks and there is no leader', () => {
+  test('that holds the configuration stops no channel when an unknown sender appears without a leader', () => {
     const { cluster, name } = damaged();
     damageBlock(cluster, name, 0);
     for (const other of cluster.alive) if (other.name !== name) other.bus!.disconnect();

@@ -86,7 +86,7 @@ describe('batches', () => {
 });
 
 describe('a stream of blocks', () => {
-  test('brings a range in order and ends with 200', () => {
+  test('delivers a range in order and ends with 200', () => {
     const cluster = clusterOf(40);
     const reader = deliver(cluster, { start: 'oldest', stop: 40 });
     cluster.world.runFor(500);
@@ -94,7 +94,7 @@ describe('a stream of blocks', () => {
     expect(reader.status.at(-1)).toBe('200');
   });
 
-  test('follows, and says every two seconds that it lives', () => {
+  test('follows the channel, and sends a heartbeat every two seconds', () => {
     const cluster = clusterOf(1);
     const reader = deliver(cluster, { start: 'next', content: 'header' });
     cluster.world.runFor(5_000);
@@ -104,7 +104,7 @@ describe('a stream of blocks', () => {
     expect(reader.numbers).toEqual([2]);
   });
 
-  test('brings a block as soon as it is committed and on disk, from any orderer', () => {
+  test('delivers a block as soon as it is committed and on disk, from any orderer', () => {
     const cluster = new MemoryCluster({ seed: 16, orderers: 3 });
     cluster.start();
     cluster.awaitLeader();
@@ -153,7 +153,7 @@ describe('a stream of blocks', () => {
     expect(another.numbers, 'a reader that acknowledges goes on').toEqual(range(0, 20));
   });
 
-  test('ends at once when the reader is gone', () => {
+  test('ends immediately when the reader is gone', () => {
     const cluster = clusterOf(1);
     for (let each = 0; each < 30; each++) {
       cluster.clientBus.publish(subjects.deliver('mychannel'), utf8('{"start":"oldest"}'), {
@@ -166,7 +166,7 @@ describe('a stream of blocks', () => {
     expect(reader.numbers).toEqual([0, 1]);
   });
 
-  test('says so when a block as JSON does not fit a message, headers included', () => {
+  test('reports a block whose JSON does not fit in a message, headers included', () => {
     const small = clusterOf(1);
     const genesis = deliver(small, { start: 0, stop: 0 });
     small.world.runFor(100);

@@ -104,7 +104,7 @@ describe('the growth of the data', () => {
     expect(after.growth.bytesPerDay).toBe(24_000);
   });
 
-  test('does not rise because old blocks arrive all at once', () => {
+  test('does not rise when old blocks arrive in a burst', () => {
     const { growth, commit, nowMs } = measured({ startMs: 400 * DAY_MS });
     for (let hour = 365 * 24; hour > 0; hour -= 1) commit(1_000, nowMs() - hour * HOUR_MS);
     expect(growth.bytesPerDay).toBeCloseTo(24_000, -3);
@@ -127,7 +127,7 @@ test.each([
   expect(diskDaysLeft(outlook)).toBe(days);
 });
 
-test('an orderer says in info how long its disk lasts, also after a restart', () => {
+test('an orderer reports in info how long its disk will last, even after a restart', () => {
   const cluster = new MemoryCluster({ seed: 3, orderers: 1 });
   for (const { name } of cluster.nodes) cluster.freeBytes.set(name, 1_064 * MEBIBYTE);
   cluster.start();

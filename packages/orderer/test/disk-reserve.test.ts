@@ -23,7 +23,7 @@ function running() {
 }
 
 describe('the disk reserve', () => {
-  test('has limits that are left with a quarter more room', () => {
+  test('leaves a degraded state only when free space exceeds the threshold by a quarter', () => {
     let nowMs = 0;
     let freeBytes = 100;
     let reusableBytes = 0;
@@ -52,7 +52,7 @@ describe('the disk reserve', () => {
 });
 
 describe('a disk that fills up', () => {
-  test('stops submissions when a majority has no room, while blocks are served', () => {
+  test('stops submissions when a majority is out of space, and still serves blocks', () => {
     const { cluster, submit, leave } = running();
     leave(50, 'orderer1', 'orderer2');
     const refused = submit();
@@ -62,7 +62,7 @@ describe('a disk that fills up', () => {
     expect(submit().status).toBe(200);
   });
 
-  test('hands leadership to an orderer that has room, and ordering goes on', () => {
+  test('transfers leadership to an orderer with free space, and ordering continues', () => {
     const { cluster, leader, submit, leave } = running();
     leave(50, leader);
     expect(cluster.awaitLeader()).not.toBe(leader);

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { describe, expect, test } from 'vitest';
 import { engineFlags, growingPercent } from '../src/process/engine.ts';
 
-describe('what an orderer tells V8', () => {
+describe('the V8 flags of an orderer', () => {
   test('is known to the V8 that runs here', () => {
     const known = execFileSync(process.execPath, ['--v8-options'], {
       encoding: 'utf8',

@@ -44,7 +44,7 @@ describe('a channel that failed', () => {
     expect(refused.json.error.code).toBe('CHANNEL_FAILED');
   });
 
-  test('says so to those whose transactions it had queued', () => {
+  test('notifies the senders of its queued transactions', () => {
     const { cluster, leader } = clusterWithBlock();
     const answers = ['a', 'b', 'c'].map((id) =>
       cluster.request(subjects.submit('mychannel'), 'x', { 'Nats-Msg-Id': id }),

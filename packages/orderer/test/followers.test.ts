@@ -15,7 +15,7 @@ import { ChainLog } from '../src/blocks/chain-log.ts';
 
 const FIRST = { index: 1 as Index, term: 1 as Term };
 
-test('a follower takes a block exactly if the ledger says that it is valid', () => {
+test('a follower accepts a block if and only if the ledger package finds it valid', () => {
   const channelId = genesis.hash;
   let valid = 0;
   for (let seed = 1; seed <= 20; seed++) {

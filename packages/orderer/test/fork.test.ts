@@ -79,7 +79,7 @@ describe('a fork', () => {
     },
   );
 
-  test('is remembered over a restart, also when no majority is there to name it', () => {
+  test('is remembered across a restart, even without a majority to confirm it', () => {
     const fork = forked(5);
     const { cluster, alone, others } = fork;
     cluster.start(alone);

@@ -115,7 +115,7 @@ describe('a handover', () => {
     expect(answers).toContain('NOT_CERTIFIED');
   }, 60_000);
 
-  test('is on the disks of a majority before an exchange ends', () => {
+  test('is on the disks of a majority before a membership change completes', () => {
     const cluster = started(12);
     const leader = cluster.leader()!.name;
     const [first, second] = NAMES.filter((name) => name !== leader);
@@ -134,7 +134,7 @@ describe('a handover', () => {
     }
   });
 
-  test('is certain before an exchange begins, and until then members can be changed again', () => {
+  test('is assured before a membership change starts, and until then the members can be changed again', () => {
     const cluster = started(13);
     const leader = cluster.leader()!.name;
     let isLost = true;
@@ -210,7 +210,7 @@ describe('a handover', () => {
     expect(orThrow(prove())).toMatchObject({ id: 'first', block: 1 });
   });
 
-  test('outlives the disk of a leader that is lost as soon as the exchange has ended', () => {
+  test('survives the loss of the disk of the leader right after the membership change', () => {
     const cluster = started(17, 5);
     const lost = cluster.leader()!.name;
     const others = FIVE.filter((name) => name !== lost);

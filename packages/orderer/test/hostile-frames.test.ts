@@ -15,7 +15,7 @@ describe('with the NATS login of an orderer, frames of every kind', () => {
   });
 });
 
-test('an invitation brings no channel that its sender has made up', () => {
+test('an invitation does not create a channel that its sender invented', () => {
   const cluster = new MemoryCluster({ seed: 46, orderers: 3 });
   cluster.start();
   cluster.awaitLeader();

@@ -151,7 +151,7 @@ describe('a notice of removal', () => {
   });
 });
 
-describe('a member that says that another has lost its data', () => {
+describe('a member that claims that another has lost its data', () => {
   const position = { directory: 1_000, term: 2 ** 20, index: 2 ** 20, seal: new Uint8Array(8) };
 
   test('changes nothing by an acknowledgement that was never given', () => {
@@ -206,7 +206,7 @@ describe('a group that an older version let be driven to the end of the terms', 
     return cluster;
   }
 
-  test('goes on where it is, and takes with it the member that was down at the time', () => {
+  test('continues at its term, and brings along the member that was down', () => {
     const cluster = drivenUp();
     cluster.start('orderer1', 'orderer2');
     cluster.awaitLeader();

@@ -53,7 +53,7 @@ function read(from: number, to: number, question: string | null = null): Promise
 }
 
 describe('a range of a file', () => {
-  test('is read with a request that says nothing else', async () => {
+  test('is read with a request that reveals nothing else', async () => {
     expect(await read(10, 90_000)).toEqual(FILE.subarray(10, 90_000));
     expect(asked[0]!.url).toBe('/archives/id/blocks/000');
     expect(Object.keys(asked[0]!.headers).sort()).toEqual([
@@ -73,7 +73,7 @@ describe('a range of a file', () => {
     expect(await read(100_000, 200_000)).toEqual(new Uint8Array(0));
   });
 
-  test('is also read where the server sends the whole file, if it is its beginning', async () => {
+  test('is also read from a server that ignores ranges, if the range starts at byte 0', async () => {
     answer = (_, response) => response.end(FILE);
     expect(await read(0, 1_024)).toEqual(FILE.subarray(0, 1_024));
     expect(await read(0, 200_000)).toEqual(FILE);
@@ -215,7 +215,7 @@ describe('a server', () => {
     expect(given).toEqual({ cause: 'notListening', text: 'no process listens there' });
   });
 
-  test('with a certificate is read far away, and only if somebody trusts it', async () => {
+  test('with a certificate is read over TLS only if the certificate is trusted', async () => {
     const folder = makeGuardedDirectory('cairn-tls-');
     onTestFinished(() => folder.remove());
     const authority = makeAuthority(folder.path);
@@ -260,7 +260,7 @@ describe('a cache on the way', () => {
     { 'x-cache-status': 'STALE' },
     { 'cache-status': 'edge.example; hit; ttl=30' },
     { 'x-varnish': '32770 3' },
-  ])('that says %o has the answer from an earlier question', async (headers) => {
+  ])('that returns %o has a cached answer to an earlier request', async (headers) => {
     stored(headers);
     expect(await ask('a1')).toMatchObject({ cause: 'cached' });
     expect(await ask(null)).toEqual(FILE.subarray(0, 10));
@@ -273,7 +273,7 @@ describe('a cache on the way', () => {
     { 'cache-status': 'edge.example; fwd=miss' },
     { 'x-varnish': '32770' },
     { 'cache-control': 'max-age=3600, stale-if-error=60' },
-  ])('that says %o has asked the server', async (headers) => {
+  ])('that returns %o has queried the origin server', async (headers) => {
     stored(headers);
     expect(await ask(JSON.stringify(headers).length.toString(16))).toEqual(FILE.subarray(0, 10));
   });

@@ -71,7 +71,7 @@ function expectRefused(answer: { status: number; json: Json }, status: number, c
 }
 
 describe('submitting over HTTP', () => {
-  test('at any door gives a receipt, at the leader and at followers', async () => {
+  test('returns a receipt from any orderer, leader or follower', async () => {
     for (const name of names) {
       const answer = await submit(
         `from ${name}`,
@@ -83,7 +83,7 @@ describe('submitting over HTTP', () => {
     }
   });
 
-  test('works for a channel the orderer of the door is no member of', async () => {
+  test('works for a channel of which the receiving orderer is not a member', async () => {
     const answer = await submit('x', {}, channel('/transactions', 'alone'));
     expect(answer.json).toMatchObject({ status: 200, channel: 'alone' });
   });
@@ -268,13 +268,13 @@ describe('a block whose JSON is larger than a NATS message', () => {
 });
 
 describe('telling over HTTP', () => {
-  test('the channels of the whole cluster', async () => {
+  test('the channels of the entire cluster', async () => {
     const { json } = await get(door('/channels'));
     const { channels } = channelsSchema.parse(json);
     expect(channels.map((each) => each.channel)).toEqual(['alone', 'mychannel']);
   });
 
-  test('one channel, as the door info does', async () => {
+  test('one channel, as the info endpoint does', async () => {
     const { status, json } = await get(channel());
     expect(status).toBe(200);
     expect(names).toContain(infoSchema.parse(json).leader);
@@ -337,7 +337,7 @@ describe('following over HTTP', () => {
 });
 
 describe('the rest of the REST API', () => {
-  test('is 404 in JSON that says where to look', async () => {
+  test('is a JSON 404 that explains where to look', async () => {
     const answer = await get(`${cluster.door('orderer1')}/v2/nothing`);
     expectRefused(answer, 404, 'NOT_FOUND');
     expect(answer.json.error.message).toContain('/openapi.json');
@@ -387,7 +387,7 @@ describe('the rest of the REST API', () => {
     expect(parameters.find((each: Json) => each.name === 'Idempotency-Key').required).toBe(false);
   });
 
-  test('has a page at / that says what there is', async () => {
+  test('has a page at / that lists the routes', async () => {
     const text = await (await fetch(cluster.door('orderer1'))).text();
     expect(text).toContain('/v1/channels/{channel}/transactions');
   });

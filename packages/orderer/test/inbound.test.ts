@@ -293,7 +293,7 @@ describe('frames that change nothing', () => {
       expect(problem).toBeNull();
   });
 
-  test('heartbeats of strangers, of unknown channels, and a heartbeat with a commit beyond the log', () => {
+  test('heartbeats from non-members, for unknown channels, or with a commit beyond the log', () => {
     const { cluster, dropped } = running();
     const channelId = cluster.genesis.get('mychannel')!.hash;
     const follower = cluster.nodes.find(({ name }) => name !== cluster.leader()!.name)!.name;
@@ -356,14 +356,14 @@ describe('what the server gives to the wrong orderer', () => {
     expect([...traffic.dropped]).toEqual([['unknownChannel', 1]]);
   });
 
-  test('is its own word: nobody writes to itself', () => {
+  test('claims to come from the receiver itself', () => {
     const { say, elsewhere, traffic, heard, frame } = astray();
     say(elsewhere.raft({ channel, to: 'orderer1', from: 'orderer1' }), frame);
     expect(heard).toEqual([]);
     expect([...traffic.dropped]).toEqual([['ownName', 1]]);
   });
 
-  test('is for several, and does not say for whom', () => {
+  test('is a multicast that lists no receivers', () => {
     const { say, elsewhere, traffic, heard, channel: own, frame } = astray();
     say(elsewhere.raftToMembers(channel, 'orderer2'), frame);
     expect(heard).toEqual([]);
@@ -373,7 +373,7 @@ describe('what the server gives to the wrong orderer', () => {
     expect(new Set(heard)).toEqual(new Set(['vote of 2']));
   });
 
-  test('is what it said to several: dropped without a count', () => {
+  test('is its own multicast: dropped without being counted', () => {
     const { say, elsewhere, traffic, heard, channel: own } = astray();
     const origin = { channelId: own.channelId, node: 0, directory: 2 };
     say(elsewhere.raftToMembers(channel, 'orderer1'), wholeGroup(origin, vote, [me]));
@@ -383,7 +383,7 @@ describe('what the server gives to the wrong orderer', () => {
 });
 
 describe('a voter with an older copy of its directory', () => {
-  test('is told by the leader it had acknowledged more to, says why and steps back', () => {
+  test('learns from the leader that it had acknowledged more, logs why and steps back', () => {
     const { cluster } = running();
     const victim = cluster.nodes.find(({ name }) => name !== cluster.leader()!.name)!;
     cluster.ask(subjects.submit('mychannel'), 'one');
@@ -424,7 +424,7 @@ describe('a voter with an empty directory', () => {
     return { cluster, victim };
   };
 
-  test('becomes a voter again by itself, and the others go on', () => {
+  test('becomes a voter again automatically, and the others continue', () => {
     const { cluster, victim } = wiped();
     expect(cluster.ask(subjects.submit('mychannel'), 'two').status).toBe(200);
     const isBack = () => cluster.channelOf(victim)?.membership.isMember === true;
@@ -435,7 +435,7 @@ describe('a voter with an empty directory', () => {
 });
 
 describe('a channel of one', () => {
-  test('elects itself, orders, restarts with everything, and stops at once', () => {
+  test('elects itself, orders, restarts with all its data, and stops immediately', () => {
     const cluster = new MemoryCluster({ seed: 32, orderers: 1 });
     cluster.start();
     cluster.awaitLeader();

@@ -35,7 +35,7 @@ function indexedIds({ sources }: IndexBatch): string[] {
 }
 
 describe('the index backlog', () => {
-  test('is due by transactions, by bytes and by time, and not twice at once', () => {
+  test('is due by transactions, by bytes and by time, but not while a batch is being written', () => {
     expect(backlogOf().isDue(1e9)).toBe(false);
     expect(backlogOf(...blocks(1, 9)).isDue(999)).toBe(false);
     expect(backlogOf(...blocks(1, 9)).isDue(1_000)).toBe(true);
@@ -81,7 +81,7 @@ describe('the index backlog', () => {
     expect(block.body.ids).toBeUndefined();
   });
 
-  test('never leaves a whole batch of bytes behind, however much arrived at once', () => {
+  test('never leaves a full batch of bytes behind, however much arrives in a burst', () => {
     const backlog = backlogOf(...blocks(1, 40, 10, 60));
     backlog.stage(nodeCrypto);
     backlog.staged(0);

@@ -49,6 +49,6 @@ test.each([
   ['of another orderer', 101],
   ['that it has already', 103],
   ['that no directory can have', 0],
-])('a directory %s is no new node, and the leader goes on', (_, directory) => {
+])('a directory %s does not become a node, and the leader continues', (_, directory) => {
   expect(askedFor(directory)).toBeNull();
 });

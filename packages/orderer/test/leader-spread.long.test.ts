@@ -70,7 +70,7 @@ describe('leaders', () => {
 });
 
 describe('an orderer that is drained', () => {
-  test('hands all its channels over at once, without an error for clients, until it is undrained', () => {
+  test('transfers all its channels immediately, without client errors, until it is undrained', () => {
     const channels = namesOf(6);
     const cluster = started(604, 3, channels);
     giveAllTo(cluster, 'orderer1', channels);
@@ -91,7 +91,7 @@ describe('an orderer that is drained', () => {
     expect(countsOf(cluster, channels)).toEqual([3, 0, 3]);
   });
 
-  test('leads where no other voter can, also if all of them are drained', () => {
+  test('leads where no other voter can, even if all of them are drained', () => {
     const cluster = started(605, 3, ['mychannel']);
     for (const { name } of cluster.nodes) ask(cluster, name, 'drain');
     cluster.world.runFor(2_000);

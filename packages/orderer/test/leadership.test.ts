@@ -88,7 +88,7 @@ describe('the best successor', () => {
     }));
   }
 
-  test('has room on its disk, if there is one', () => {
+  test('has free disk space, if any voter does', () => {
     expect(successorAmong([1, 2, 4], heard(2, 7), heard(4, 8))).toBe(2);
     expect(successorAmong([1, 2, 4], silent(2, 7), heard(4, 8))).toBe(4);
   });
@@ -115,7 +115,7 @@ describe('the best successor', () => {
     expect(successorAmong([1, 2], heard(2, 7), heard(3, 8))).toBe(2);
   });
 
-  test('is nobody where no other voter was heard', () => {
+  test('does not exist if no other voter is active', () => {
     expect(successorAmong([1, 2], silent(2, 7), heard(3, 8))).toBeNull();
     expect(successorAmong([1])).toBeNull();
   });

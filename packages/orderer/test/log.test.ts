@@ -84,7 +84,7 @@ describe('a log', () => {
     expect(lines()[0]).toMatchObject({ msg: 'heard' });
   });
 
-  test('goes on in a new file when its file was moved away, and loses nothing', async () => {
+  test('continues in a new file after its file was moved, and loses nothing', async () => {
     const log = create();
     const write = (from: number) => {
       for (let line = from; line < from + 1000; line++) log.channelLog(null).info({}, `${line}`);
@@ -189,7 +189,7 @@ describe('an election in the log', () => {
     }
   });
 
-  test('of a follower that comes back is refused by the lease, and says so', () => {
+  test('of a returning follower is rejected because of the lease, and logged', () => {
     const { cluster, said } = recordingCluster();
     cluster.start();
     const leader = cluster.awaitLeader();

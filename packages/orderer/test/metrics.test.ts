@@ -168,7 +168,7 @@ describe('a scrape', () => {
     expect(lags).toHaveLength(2);
   });
 
-  test('says at all times of a stop and a start that there is one leader', async () => {
+  test('reports exactly one leader throughout a stop and a start', async () => {
     const { cluster, scrape, sum } = watchedCluster();
     cluster.start();
     const first = cluster.awaitLeader();
@@ -209,7 +209,7 @@ describe('a scrape', () => {
     }
   });
 
-  test('does not say that a member lacks every block because it was down at the election', async () => {
+  test('does not report that a member lacks every block because it was down during the election', async () => {
     const { cluster, scrape } = watchedCluster();
     cluster.start();
     const down = cluster.awaitLeader();
@@ -339,7 +339,7 @@ describe('a scrape', () => {
     expect(readingOf(samples, 'cairn_ledger_clock_skewed_total', 'mychannel')).toBe(0);
   });
 
-  test('of a channel that failed says that it does not lead', async () => {
+  test('of a failed channel reports that it does not lead', async () => {
     const { cluster, scrape } = watchedCluster();
     cluster.start();
     const leader = cluster.awaitLeader();

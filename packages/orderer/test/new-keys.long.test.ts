@@ -60,7 +60,7 @@ test('an orderer that was down while all others got new keys learns them, with a
   expect(submit(cluster, 'after')).toMatchObject({ status: 200 });
 });
 
-test('a channel that gives an orderer another key lets nobody speak as that orderer in other channels', () => {
+test('a channel that gives an orderer another key does not allow impersonation in other channels', () => {
   const cluster = new MemoryCluster({ seed: 53, orderers: 3, channels: ['mychannel', 'another'] });
   const stranger = nodeCrypto.createSigner(new Uint8Array(32).fill(0x51));
   cluster.start();

@@ -179,7 +179,7 @@ describe('a block that has left all disks', () => {
 describe('while no archive answers', () => {
   beforeEach(() => silence());
 
-  test('readers are told to ask again within two seconds, and ordering does not notice', () => {
+  test('readers get a retryable error within two seconds, and ordering is unaffected', () => {
     cut();
     const startedMs = cluster.world.nowMs;
     const answer = cluster.request(fetch, '100');
@@ -257,7 +257,7 @@ describe('an orderer that begins again with an empty disk', () => {
     expect(cluster.channelOf(leader).damage.count).toBe(0);
   });
 
-  test('waits while no archive answers, and its leader goes on leading', () => {
+  test('waits while no archive responds, and its leader keeps leading', () => {
     cut();
     silence();
     const { name, leader, term } = wipe();

@@ -29,14 +29,14 @@ async function sumOf(metric: string): Promise<number> {
 }
 
 describe('the operations listener', () => {
-  test('says that the process lives and that its channels are ready', async () => {
+  test('reports that the process is live and its channels are ready', async () => {
     expect((await answerOf(at('/livez'))).status).toBe(200);
     const { status, json } = await answerOf(at('/readyz'));
     expect(status).toBe(200);
     expect(json).toEqual({ ready: true, channels: [{ channel: 'mychannel', problem: null }] });
   });
 
-  test('says which version runs', async () => {
+  test('reports the running version', async () => {
     const { json } = await answerOf(at('/version'));
     expect(json).toMatchObject({ name: 'orderer1', version: expect.stringMatching(/^\d+\.\d+/) });
   });
@@ -151,7 +151,7 @@ describe('when members are gone', () => {
     await until(async () => (await sumOf('cairn_raft_is_leader')) === 1);
   });
 
-  test('readyz is 503 without NATS, and the REST API says so too', async () => {
+  test('readyz is 503 without NATS, and the REST API reports the same', async () => {
     await cluster.nats.stop();
     await until(async () => (await fetch(at('/readyz'))).status === 503);
     expect((await answerOf(at('/readyz'))).json.channels[0].problem).toContain('NATS');

@@ -82,7 +82,7 @@ test('the same append twice for one node leaves once, as a frame of its own', ()
   expect(subjectsOf([append, append])).toEqual([to('orderer2')]);
 });
 
-test('the next entries for a member say what is committed, so it is not told on its own', () => {
+test('the next entries for a member carry the commit index, so no separate notification is sent', () => {
   const { subjectsOf } = sending();
   const toSecond = to('orderer2');
   expect(subjectsOf([withEntry], [append], [withEntry])).toEqual([toSecond, toSecond]);

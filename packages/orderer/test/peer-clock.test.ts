@@ -12,7 +12,7 @@ describe('the clock of another orderer', () => {
     return { time, clock: new PeerClock({ monotonicMs: () => time.ms }) };
   };
 
-  test('is known from its first frame on, and goes on while nothing is heard', () => {
+  test('is known from its first frame, and keeps running between frames', () => {
     const { time, clock } = started();
     expect(clock.wallMs).toBeNull();
     clock.received(WALL_MS);
@@ -31,7 +31,7 @@ describe('the clock of another orderer', () => {
     expect(clock.wallMs).toBe(WALL_MS + ms + 2_200);
   });
 
-  test('is not changed by single frames that say something else', () => {
+  test('is not changed by isolated outliers', () => {
     const { time, clock } = started();
     clock.received(WALL_MS);
     for (let sinceMs = 200; sinceMs <= 10_000; sinceMs += 200) {
@@ -73,7 +73,7 @@ describe('the median of clocks', () => {
   const right = fc.integer({ min: -5, max: 5 });
   const wrong = fc.oneof(fc.maxSafeInteger(), fc.constantFrom(null, 0, Number.MAX_SAFE_INTEGER));
 
-  test('lies among the right ones whatever a minority says', () => {
+  test('is within the range of the correct clocks, whatever a minority reports', () => {
     const clocks = fc
       .integer({ min: 0, max: 4 })
       .chain((faulty) =>

@@ -6,7 +6,7 @@ import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 import { changeTo } from './support/settings.ts';
 
 describe('a channel that the configuration of an orderer names', () => {
-  test('is only a warning once it was removed, also if there is a new one of its name', () => {
+  test('is only a warning after its removal, even if a new channel has its name', () => {
     const cluster = new MemoryCluster({ seed: 701, orderers: 1 });
     cluster.start();
     const name = cluster.awaitLeader();

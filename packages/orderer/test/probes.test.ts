@@ -40,7 +40,7 @@ describe('a leader', () => {
     }
   });
 
-  test('that is only cut off keeps its lease', () => {
+  test('that is only partitioned keeps its lease', () => {
     const leader = cluster.awaitLeader();
     cluster.isCut = (from, to) => from === leader || to === leader;
     expect(msUntilReplaced(leader)).toBeGreaterThan(ELECTION_MS - 300);
@@ -124,7 +124,7 @@ describe('probes', () => {
     expect(ended).toEqual(['orderer2']);
   });
 
-  test('tell of an end after two answers in a row, and once', () => {
+  test('report an exit once, after two consecutive answers', () => {
     const { ended, tick } = watched(['noResponders', 'timeout', 'noResponders']);
     tick(11);
     expect(ended).toEqual([]);
@@ -134,7 +134,7 @@ describe('probes', () => {
     expect(ended).toEqual(['orderer2']);
   });
 
-  test('begin anew with each connection', () => {
+  test('restart with each connection', () => {
     const { bus, sent, ended, tick } = watched([]);
     tick(10);
     bus.connected = false;

@@ -75,7 +75,7 @@ describe('readiness', () => {
     expect(channels[0]?.problem).toMatch(/^[A-Z].+/);
   });
 
-  test('says why there is no connection to NATS', () => {
+  test('reports why there is no connection to NATS', () => {
     const why = 'certificate has expired.';
     const { channels } = readinessWith({ connected: false, whyDisconnected: why });
     expect(channels[0]?.problem).toBe(`There is no connection to NATS. ${why}`);
@@ -101,13 +101,13 @@ describe('readiness', () => {
     expect(readinessWith({ wanted: [], open: false })).toMatchObject({ code: 'NOT_OPEN' });
   });
 
-  test('says why a channel has failed', () => {
+  test('reports why a channel has failed', () => {
     const problem = { code: 'PREVIOUS_HASH', message: 'Block refused: other chain.' };
     const { channels } = readinessWith({}, { state: 'failed', problem });
     expect(channels[0]?.problem).toContain('Block refused: other chain.');
   });
 
-  test('tells a fork from other failures', () => {
+  test('distinguishes a fork from other failures', () => {
     const problem = { code: 'CHANNEL_FORKED', message: 'Other blocks.' };
     const { ready, channels } = readinessWith({}, { state: 'failed', problem });
     expect(ready).toBe(false);
@@ -176,7 +176,7 @@ describe('what an orderer knows of its distance', () => {
     expect(catchUp.behind(channel)).toBe(200);
   });
 
-  test('is not told by another member, nor by heartbeats', () => {
+  test('is not taken from another member or from heartbeats', () => {
     const { channel, catchUp } = follower();
     catchUp.received(channel, append(500, 3));
     catchUp.received(channel, { type: 'heartbeat', from: 2, term: 7, commit: 500 } as never);

@@ -39,7 +39,7 @@ describe('reads', () => {
     expect(reads.height).toBe(5);
   });
 
-  test('are worth a write when somebody wants what is committed', () => {
+  test('justify a write when a reader waits for a committed block', () => {
     const reads = new Reads(host, 5);
     expect(reads.isWantedBelow(9)).toBe(false);
     waiting(reads, 7);
@@ -48,7 +48,7 @@ describe('reads', () => {
     stop();
   });
 
-  test('followers hear every advance until they stop, also when they stop in it', () => {
+  test('followers are notified of every advance until they stop, even if they stop during one', () => {
     const reads = new Reads(host);
     const heard: number[] = [];
     const stop = reads.follow(() => {

@@ -45,7 +45,7 @@ function recover(cluster: MemoryCluster, name: string, wish: object = {}) {
 }
 
 describe('after the loss of a majority', () => {
-  test('one orderer goes on with everything it has, and the others follow it', () => {
+  test('one orderer continues with all its blocks, and the others follow it', () => {
     const { cluster, lost, left } = bereft(61);
     const [chosen] = left;
     expect(recover(cluster, chosen!)).toMatchObject({ recovered: true, orderer: chosen });
@@ -73,7 +73,7 @@ describe('after the loss of a majority', () => {
     expect(verifyChain(nodeCrypto, blocks)).toMatchObject({ ok: true });
   });
 
-  test('a learner that is left notices it, goes on alone, and follows a voter that comes back', () => {
+  test('a surviving learner detects the loss, continues alone, and follows a returning voter', () => {
     const cluster = new MemoryCluster({ seed: 64, orderers: 2 });
     cluster.start();
     const voter = cluster.awaitLeader();
@@ -105,7 +105,7 @@ describe('after the loss of a majority', () => {
     expect(verifyChain(nodeCrypto, blocks)).toMatchObject({ ok: true });
   });
 
-  test('an exchange of voters that was under way is ended first, also with a policy', () => {
+  test('a pending membership change is completed first, even with a policy', () => {
     const cluster = new MemoryCluster({ seed: 65, orderers: 3 });
     cluster.start();
     const administrator = nodeCrypto.createSigner(new Uint8Array(32).fill(9));
@@ -141,7 +141,7 @@ describe('after the loss of a majority', () => {
     expect(verifyChain(nodeCrypto, blocks)).toMatchObject({ ok: true });
   });
 
-  test('a second request waits for the first, and is not told that the blocks are gone', () => {
+  test('a second request waits for the first, and does not report the blocks as lost', () => {
     const { cluster, left } = bereft(63);
     const [name] = left;
     const subject = subjects.admin(name!, 'recover');
@@ -154,7 +154,7 @@ describe('after the loss of a majority', () => {
     expect(second.json.error.code).toMatch(/^(MAJORITY_ANSWERS|CONFIG_STALE)$/);
   });
 
-  test('is refused while a majority answers, and for blocks that nobody has seen', () => {
+  test('is rejected while a majority responds, and for a hash other than the newest', () => {
     const cluster = new MemoryCluster({ seed: 62, orderers: 3 });
     cluster.start();
     const leader = cluster.awaitLeader();

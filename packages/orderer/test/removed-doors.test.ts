@@ -114,22 +114,25 @@ function followersOfLeaving(seed: number): readonly Follower[] {
 }
 
 describe('an orderer that was removed from a channel', () => {
-  test.each(['follower', 'leader'])('answers as %s nobody who asks any orderer', (role) => {
-    const cluster = started(81);
-    const removed = role === 'leader' ? cluster.awaitLeader() : followerIn(cluster);
-    expect(servedBy(cluster, removed)).toEqual(expect.arrayContaining(shared));
-    remove(cluster, removed);
-    cluster.awaitLeader();
-    expect(cluster.ask(submit, 'after', { 'Nats-Msg-Id': 'after' }).status).toBe(200);
-    cluster.world.runFor(100);
-    expect(askAll(cluster, 'after')).toEqual(new Set(['height 6, newest 5, committed']));
-    expect(servedBy(cluster, removed)).toEqual(ownOf(removed));
-    restart(cluster, removed);
-    expect(servedBy(cluster, removed)).toEqual(ownOf(removed));
-    expect(askAll(cluster, 'after')).toEqual(new Set(['height 6, newest 5, committed']));
-    expect(cluster.ask(subjects.fetchFrom(CHANNEL, removed), '3').status).toBe(200);
-    expect(cluster.ask(subjects.infoFrom(CHANNEL, removed), '').json.height).toBe(5);
-  });
+  test.each(['follower', 'leader'])(
+    'as %s, does not answer requests addressed to any orderer',
+    (role) => {
+      const cluster = started(81);
+      const removed = role === 'leader' ? cluster.awaitLeader() : followerIn(cluster);
+      expect(servedBy(cluster, removed)).toEqual(expect.arrayContaining(shared));
+      remove(cluster, removed);
+      cluster.awaitLeader();
+      expect(cluster.ask(submit, 'after', { 'Nats-Msg-Id': 'after' }).status).toBe(200);
+      cluster.world.runFor(100);
+      expect(askAll(cluster, 'after')).toEqual(new Set(['height 6, newest 5, committed']));
+      expect(servedBy(cluster, removed)).toEqual(ownOf(removed));
+      restart(cluster, removed);
+      expect(servedBy(cluster, removed)).toEqual(ownOf(removed));
+      expect(askAll(cluster, 'after')).toEqual(new Set(['height 6, newest 5, committed']));
+      expect(cluster.ask(subjects.fetchFrom(CHANNEL, removed), '3').status).toBe(200);
+      expect(cluster.ask(subjects.infoFrom(CHANNEL, removed), '').json.height).toBe(5);
+    },
+  );
 
   test('serves its other channels as before', () => {
     const cluster = started(82);
@@ -153,7 +156,7 @@ describe('an orderer that was removed from a channel', () => {
     expect(servedBy(cluster, removed)).toEqual(ownOf(removed));
   });
 
-  test('ends its streams so that their readers go on with the next number elsewhere', () => {
+  test('ends its streams, so that readers resume on another orderer at the next number', () => {
     const cluster = started(84);
     const followers = NAMES.flatMap(() => [new Follower(cluster), new Follower(cluster)]);
     cluster.world.runFor(500);
@@ -168,7 +171,7 @@ describe('an orderer that was removed from a channel', () => {
     ]);
   });
 
-  test('tells who waits for a block to ask another, and does not say that there is none', () => {
+  test('redirects waiting readers to another orderer, and does not report the block as missing', () => {
     const cluster = started(87);
     const removed = followerIn(cluster);
     const number = String(cluster.channelOf(removed).height + 3);

@@ -71,7 +71,7 @@ describe('an orderer that was removed from one of its channels', () => {
     expect(cluster.channelOf(removed).membership.isMember).toBe(false);
   });
 
-  test('says in its log what happened, since when, and what to do, and says it there only', () => {
+  test('logs what happened, since when and what to do, and reports it nowhere else', () => {
     const cluster = started(63);
     const removed = followerIn(cluster);
     remove(cluster, removed);
@@ -91,7 +91,7 @@ describe('an orderer that was removed from one of its channels', () => {
     ]);
   });
 
-  test('stands in no election there, however long it hears nobody', () => {
+  test('never campaigns there, however long it hears from no member', () => {
     const cluster = started(64);
     const removed = followerIn(cluster);
     remove(cluster, removed);
@@ -155,7 +155,7 @@ describe('an orderer that was removed from one of its channels', () => {
     },
   );
 
-  test('hears of every block at once when it was added again', () => {
+  test('receives every block immediately after it is added again', () => {
     const cluster = started(71);
     const removed = followerIn(cluster);
     remove(cluster, removed);
@@ -206,7 +206,7 @@ describe('an orderer that was removed from one of its channels', () => {
     });
   });
 
-  test('is ready, and does not count in what the metrics say of that channel', async () => {
+  test('is ready, and is not counted in the metrics of that channel', async () => {
     const cluster = started(66);
     const removed = followerIn(cluster);
     remove(cluster, removed);

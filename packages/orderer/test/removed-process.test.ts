@@ -116,7 +116,7 @@ describe('an orderer that was removed from one of its two channels', () => {
     expect(sizes.map(({ value }) => value).sort()).toEqual([0, 3]);
   });
 
-  test('has an REST API that says of the channel what its members say', async () => {
+  test('has a REST API that reports the channel as its members do', async () => {
     const channel = `${cluster.door(REMOVED)}/v1/channels/mychannel`;
     const id = 'through-its-door';
     const events = await readEvents(`${channel}/events`);
@@ -137,7 +137,7 @@ describe('an orderer that was removed from one of its two channels', () => {
     expect((await answerOf(`${channel}/blocks/4`)).json.block.number).toBe(4);
   });
 
-  test('says so in its log', () => {
+  test('logs the removal', () => {
     const lines = readFileSync(cluster.logFile(REMOVED), 'utf8').trimEnd().split('\n');
     const [warning, ...others] = lines.map((line) => JSON.parse(line)).filter(isOfRemoval);
     expect(others).toEqual([]);

@@ -7,7 +7,7 @@ const identity = { channel: 'mychannel', channelId: 'ab'.repeat(32) };
 const blockHash = 'cd'.repeat(32);
 const timestampMs = 1_766_530_800_000;
 
-test('no answer is longer than room is kept for it in a message', () => {
+test('no answer exceeds the space reserved for it in a message', () => {
   const longest = { channel: `c${'x'.repeat(62)}`, channelId: 'ab'.repeat(32) };
   const idAt = () => '"'.repeat(64);
   const place = { block: Number.MAX_SAFE_INTEGER, index: 4_999, blockHash, timestampMs };
@@ -51,7 +51,7 @@ const parts = fc
     });
   });
 
-test('the time of a block is told where it is known', () => {
+test('the timestamp of a block is included if it is known', () => {
   const receiptAt = (knownMs: number) => {
     const place = { block: 7, index: 0, blockHash, timestampMs: knownMs };
     const part = { at: 0, count: 1, verdict: { place, duplicate: false }, idAt: () => 'order-17' };
@@ -61,7 +61,7 @@ test('the time of a block is told where it is known', () => {
   expect(receiptAt(0)).not.toHaveProperty('timestampMs');
 });
 
-test('ranges say the same as lines, whatever the ids', () => {
+test('ranges are equivalent to lines for any ids', () => {
   fc.assert(
     fc.property(parts, (outcomes) => {
       const lines = linesOf(identity, outcomes)

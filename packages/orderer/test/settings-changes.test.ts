@@ -176,7 +176,7 @@ describe('with a policy, a change', () => {
 });
 
 describe('a frozen channel', () => {
-  test('takes no new transaction, and still tells what became of an old one', () => {
+  test('accepts no new transaction, and still reports the outcome of an old one', () => {
     const before = cluster.ask(submit, 'x', { 'Nats-Msg-Id': 'before' }).json;
     change({ frozen: true });
     const refused = cluster.ask(submit, 'x', { 'Nats-Msg-Id': 'after' }).json;

@@ -46,7 +46,7 @@ test('a change is signed with the key of the administrator, from a file or at ha
   expect(await freezeAs(second)).toMatchObject({ status: 200, block: 1 });
 });
 
-test('the key of nobody whom the channel names signs nothing', async () => {
+test('a key that the channel does not list cannot sign', async () => {
   await expect(freezeAs(stranger)).rejects.toMatchObject({ code: 'NOT_APPROVED' });
   await expect(freezeAs(undefined)).rejects.toMatchObject({ code: 'NOT_APPROVED' });
 });

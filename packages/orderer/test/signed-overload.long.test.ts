@@ -66,7 +66,7 @@ async function submit(
   return { ordered, lastMs };
 }
 
-test('many at once are ordered in their order, without a long silence, and each is verified once', async () => {
+test('a burst is ordered in sequence, without a long silence, and each is verified once', async () => {
   const running = clusterWith(() => PER_SECOND);
   const { world } = running.cluster;
   const lines = Array.from({ length: 1_200 }, (_, number) => ({ payload: `line ${number}` }));

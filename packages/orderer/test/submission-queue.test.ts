@@ -35,7 +35,7 @@ function sizesIn(runs: readonly Run[]): number[] {
 }
 
 describe('the submission queue', () => {
-  test('has room by count and by bytes', () => {
+  test('is limited by count and by bytes', () => {
     const bytes = encoded('a', 'x').length;
     const queue = new SubmissionQueue({ transactionsMax: 2, bytesMax: bytes + 10 }, 1);
     queue.push(requestOf(['a']), 0);
@@ -131,7 +131,7 @@ describe('a queue that users share', () => {
     for (const user of users) expect(partOf(user, taken)).toEqual(idsOf(user, 100));
   });
 
-  test('gives a turn to more users than a block has room for', () => {
+  test('gives a turn to more users than fit in one block', () => {
     const queue = new SubmissionQueue(roomy, 1);
     const users = Array.from({ length: 30 }, (_, at) => `user${at}x`);
     for (const user of users) pushAll(queue, requestOf(idsOf(user, 20), 'x', user));
@@ -139,7 +139,7 @@ describe('a queue that users share', () => {
     for (const user of users) expect(partOf(user, runs)).toHaveLength(20);
   });
 
-  test('has room for the equal part of a user, though another has filled it', () => {
+  test('accepts the equal share of a user, even if another user has filled it', () => {
     const queue = new SubmissionQueue({ transactionsMax: 100, bytesMax: 1e9 }, 1);
     pushAll(queue, requestOf(idsOf('flood', 100), 'x', 'flood'));
     expect([queue.hasRoomFor('flood', 1), queue.refusalFor('flood')]).toEqual([
@@ -158,7 +158,7 @@ describe('a queue that users share', () => {
     expect([queue.hasRoomFor('flood', 1), queue.refusalFor('flood')]).toEqual([false, 'THROTTLED']);
   });
 
-  test('refuses a frame that does not fit as a whole, unless nothing else of its user waits', () => {
+  test('rejects a frame that does not fit completely, unless its user has nothing else queued', () => {
     const queue = new SubmissionQueue({ transactionsMax: 100, bytesMax: 1e9 }, 1);
     const frame = frameOf(idsOf('next', 60).map((id) => encoded(id, 'x')));
     expect(queue.refusalOfFrame('alice', frame)).toBeNull();
@@ -167,7 +167,7 @@ describe('a queue that users share', () => {
     expect(queue.refusalOfFrame('bob', frame)).toBeNull();
   });
 
-  test('returns what could not be proposed to the front of each user', () => {
+  test('requeues rejected proposals at the front of the lane of each user', () => {
     const queue = new SubmissionQueue(roomy, 1);
     for (const user of ['a', 'b']) pushAll(queue, requestOf(idsOf(user, 120), 'x', user));
     queue.putBack(queue.takeFor({ ...block, maxTransactions: 130 }));

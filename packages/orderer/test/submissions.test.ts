@@ -83,7 +83,7 @@ describe('the way of a submission', () => {
     expect(proposed.lines).toMatchObject(refused(504, 'OUTCOME_UNKNOWN'));
   });
 
-  test('nobody is left without an answer at the end', () => {
+  test('every request has an answer at the end', () => {
     const desk = new Desk();
     const all = [desk.submit([['a', 'x']])];
     desk.propose(5, 2);
@@ -177,7 +177,7 @@ describe('deadlines', () => {
     expect(early.lines).toBeNull();
   });
 
-  test('what nobody waits for any more leaves the queue', () => {
+  test('a transaction without waiters leaves the queue', () => {
     const desk = new Desk();
     const late = desk.submit([['a', 'x']], 100);
     desk.submissions.sweep(100);
@@ -187,7 +187,7 @@ describe('deadlines', () => {
     expect(desk.submissions.queue.bytes).toBe(0);
   });
 
-  test('"never ordered" is not said while another request for the same id goes on', () => {
+  test('"never ordered" is not reported while another request for the same id is pending', () => {
     const desk = new Desk();
     const late = desk.submit([['a', 'x']], 100);
     const other = desk.submit([['a', 'other bytes']], 1_000);
@@ -267,7 +267,7 @@ describe('a refusal that names an id', () => {
     expect(submitted.lines).toMatchObject([{ id: 'a', error: { code } }]);
   });
 
-  test.each(refusals)('%s is not told by a leader that nobody confirms', (_, refuse) => {
+  test.each(refusals)('%s is not reported by an unconfirmed leader', (_, refuse) => {
     const desk = unconfirmed();
     const submitted = refuse(desk);
     desk.proof.prove();
@@ -276,14 +276,14 @@ describe('a refusal that names an id', () => {
     expect(desk.proof.isWanted).toBe(false);
   });
 
-  test('is told at once if this orderer made the id', () => {
+  test('is reported immediately if this orderer generated the id', () => {
     const desk = unconfirmed();
     desk.isFrozen = true;
     const frame = { ...frameOf([encoded('a', 'x')]), id: 'made' } as const;
     expect(desk.submitFrame(frame).lines).toMatchObject(refused(503, 'FROZEN'));
   });
 
-  test('is not told by an orderer that does not lead', () => {
+  test('is not reported by an orderer that does not lead', () => {
     const desk = new Desk();
     const [request, batch] = [{ id: 'chosen' } as const, {}].map((id) => {
       const frame = { ...frameOf([encoded('a', 'x')]), ...id };
@@ -306,7 +306,7 @@ describe('a refusal that names an id', () => {
 });
 
 describe('memory', () => {
-  test('of those who wait for what others submitted is bounded: who comes later is told to ask again', () => {
+  test('of waiters for transactions of other requests is bounded: later ones must retry', () => {
     const desk = new Desk({ transactionsMax: 1, bytesMax: 1024 });
     const first = desk.submit([['a', 'x']]);
     const waiting = Array.from({ length: 4 }, () => desk.submit([['a', 'x']]));
@@ -337,7 +337,7 @@ describe('memory', () => {
     expect(Buffer.from(body.bytes).includes(Buffer.from(encoded('b', 'y')))).toBe(true);
   });
 
-  test('a frame that is taken whole is not copied', () => {
+  test('a frame that is accepted completely is not copied', () => {
     const desk = new Desk();
     const frame = frameOf([encoded('a', 'x'.repeat(1_000))]);
     desk.submitFrame(frame);

@@ -18,8 +18,8 @@ const nats = { servers: [] };
 const expiryOf = (credentials: NatsCredentials): number =>
   surroundingsOf(tmpdir(), credentials, nats).credentialsExpireSeconds;
 
-describe('what metrics tell of the surroundings', () => {
-  test('credentials expire when their token says so', () => {
+describe('the metrics about the environment', () => {
+  test('credentials expire at the time in their token', () => {
     const file = credsFile({ exp: 1_900_000_000, name: 'orderer1' });
     expect(expiryOf({ kind: 'credsFile', credsFile: file })).toBe(1_900_000_000);
   });

@@ -55,7 +55,7 @@ test.each([
   expect(without(idle!)).toMatchObject({ dryRun: true });
 });
 
-test('an orderer that has used up half of its disk reserve says that it has stopped', () => {
+test('an orderer that has used up half of its disk reserve reports that it has stopped', () => {
   const cluster = new MemoryCluster({ seed: 8, orderers: 3 });
   cluster.start();
   const idle = cluster.nodes.find(({ name }) => name !== cluster.awaitLeader())!.name;

@@ -6,7 +6,7 @@ import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
 const CHANNEL = 'mychannel';
 
-test('no orderer says "unknown" of a transaction whose receipt was given', () => {
+test('no orderer reports "unknown" for a transaction that has a receipt', () => {
   const cluster = new MemoryCluster({ seed: 8, orderers: 3 });
   cluster.start();
   const leader = cluster.awaitLeader();
@@ -33,7 +33,7 @@ test('no orderer says "unknown" of a transaction whose receipt was given', () =>
   expect(states).not.toContain('unknown');
 });
 
-test('every orderer says "committed" of a transaction whose receipt was given', () => {
+test('every orderer reports "committed" for a transaction that has a receipt', () => {
   const cluster = new MemoryCluster({ seed: 9, orderers: 3 });
   cluster.start();
   cluster.awaitLeader();
@@ -56,7 +56,7 @@ test('every orderer says "committed" of a transaction whose receipt was given', 
   expect(states).toEqual(new Set(['committed']));
 });
 
-test('questions of one user that wait for the leader leave room for those of another', () => {
+test('queries of one user that wait for the leader do not crowd out those of another', () => {
   const cluster = new MemoryCluster({ seed: 10, orderers: 3 });
   cluster.start();
   const leader = cluster.awaitLeader();

@@ -75,7 +75,7 @@ test('copies of an append that waits are not verified', () => {
   expect(stepped).toEqual(['took 1+3, commit 1', 'took 4+1, commit 1']);
 });
 
-test('what only tells the commit index takes no room, and the newest comes last', () => {
+test('an append with only a commit index takes no queue slot, and the newest comes last', () => {
   const { receive, answer, stepped } = follower();
   for (let index = 2; index <= 61; index++) {
     receive(index, index);

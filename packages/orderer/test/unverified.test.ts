@@ -65,7 +65,7 @@ test('a known id needs no signature: its transaction is answered with what it be
   expect(idsOf(admitted)).toEqual(['known']);
 });
 
-test('what an earlier attempt has brought into the queue meanwhile is not verified again', () => {
+test('a transaction that an earlier attempt has queued in the meantime is not verified again', () => {
   const { add, fill, known, verified, answers } = waiting();
   fill();
   add('one', 0, 'a', 'b');
@@ -74,7 +74,7 @@ test('what an earlier attempt has brought into the queue meanwhile is not verifi
   expect(verified).toEqual([256, 1]);
 });
 
-test('those who waited too long are refused, unverified, while what is being verified goes on', () => {
+test('expired requests are rejected unverified, while running verifications continue', () => {
   const { add, fill, verified, answers, admitted, unverified } = waiting();
   fill();
   add('one', 0, 'late');
@@ -88,7 +88,7 @@ test('those who waited too long are refused, unverified, while what is being ver
   expect(idsOf(admitted)).toEqual(['first-0', 'early']);
 });
 
-test('a user with more waiting than can be ordered in time is refused at once, and no other one', () => {
+test('only a user with more waiting than can be ordered in time is rejected, and immediately', () => {
   const { add, fill, unverified } = waiting();
   fill();
   // 100 transactions a second.
@@ -107,7 +107,7 @@ test('users take turns', () => {
   expect(idsOf(admitted)).toEqual(['first-0', 'a', 'd', 'b', 'c']);
 });
 
-test('one user may fill the room, and leaves an equal share to others', () => {
+test('one user may fill the queue, and other users still get an equal share', () => {
   const { add } = waiting(4);
   expect(add('one', 0, 'a', 'b', 'c', 'd')).toBeNull();
   expect(add('one', 0, 'e')).toBe('OVERLOADED');

@@ -50,7 +50,7 @@ describe('configuration changes', () => {
     );
   });
 
-  test('whatever is asked, there is a voter, and nobody is voter and learner at once [B-56]', () => {
+  test('after any change there is a voter, and no member is both a voter and a learner [B-56]', () => {
     fc.assert(
       fc.property(fc.array(operations, { maxLength: 5 }), (rounds) => {
         let now: ConfState = start;

@@ -55,7 +55,7 @@ describe.each(modes)('elections with preVote %s', (preVote) => {
     expect(logs.size).toBe(1);
   });
 
-  test('a single voter elects itself at once [SingleNodeCandidate, B-28]', () => {
+  test('a single voter elects itself immediately [SingleNodeCandidate, B-28]', () => {
     const net = new Network(1, { preVote });
     net.campaign(1);
     expect(net.roles).toBe('1:leader@1');
@@ -115,7 +115,7 @@ describe('votes', () => {
     [[2, 2], true],
     [[1, 3], true],
   ] as const)(
-    'a pre-vote for [index, term] %j is granted: %s, whoever has the vote [RecvMsgPreVote]',
+    'a pre-vote for [index, term] %j is granted: %s, regardless of the vote cast [RecvMsgPreVote]',
     (log, grants) => {
       const solo = new Solo({ terms: [2, 2], term: 3, vote: 3 });
       const answer = grants ? '2<grant@4' : '2<refuse@3';
@@ -155,7 +155,7 @@ describe('votes', () => {
     expect([solo.core.role, solo.core.term]).toEqual(['leader', 1]);
   });
 
-  test('strangers and learners are not counted [B-33]', () => {
+  test('non-members and learners are not counted [B-33]', () => {
     const solo = new Solo({ learners: [4] });
     solo.campaign();
     solo.step(granted(4, 1));
@@ -249,7 +249,7 @@ describe('votes', () => {
     expect(solo.core.term).toBe(5);
   });
 
-  test('learners never stand, not even when told to [LearnerElectionTimeout, LearnerCampaign]', () => {
+  test('learners never campaign, even on request [LearnerElectionTimeout, LearnerCampaign]', () => {
     const solo = new Solo({ voters: [2, 3], learners: [1] });
     solo.tick(50);
     solo.campaign();
@@ -399,7 +399,7 @@ describe('PreVote', () => {
     expect(ignored).toMatchObject([{ from: 3, pre: true }]);
   });
 
-  test('without a live leader, voters that start elect one at once', () => {
+  test('without a live leader, starting voters elect one immediately', () => {
     const net = new Network(3, both);
     net.campaign(1);
     for (const member of [1, 2, 3]) net.node(member).crash();
@@ -445,7 +445,7 @@ describe('PreVote', () => {
   });
 });
 
-test('messages to others and from nobody are ignored [B-67]', () => {
+test('messages to other members and from member 0 are ignored [B-67]', () => {
   const solo = new Solo();
   const before = solo.core.status;
   solo.step({ ...vote(2, 5, [0, 0]), to: id(2) });

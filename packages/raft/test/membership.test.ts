@@ -129,7 +129,7 @@ describe('changing members', () => {
     expect(votersOf(net, 1)).toEqual([1, 2, 3, 4]);
   });
 
-  test('adding a dead member does not depose the leader at once [AddNodeCheckQuorum, B-55]', () => {
+  test('adding a dead member does not immediately depose the leader [AddNodeCheckQuorum, B-55]', () => {
     const net = network(1, 1, { checkQuorum: true });
     net.campaign(1);
     net.tick(1, 8);
@@ -173,7 +173,7 @@ describe('changing members', () => {
 });
 
 describe('joint configurations', () => {
-  test('two changes at once enter one and leave it automatically [JointAutoLeave]', () => {
+  test('two simultaneous changes enter one and leave it automatically [JointAutoLeave]', () => {
     const net = network(3, 5);
     net.campaign(1);
     net.change(1, change('v4 v5'));
@@ -252,7 +252,7 @@ describe('handing over', () => {
     net.settle();
   };
 
-  test('an up-to-date member takes over at once, lease or not [LeaderTransferToUpToDateNode, WithCheckQuorum]', () => {
+  test('an up-to-date member takes over immediately, despite a lease [LeaderTransferToUpToDateNode, WithCheckQuorum]', () => {
     const net = elected({ preVote: true, checkQuorum: true });
     net.tick(1);
     handOver(net, 2);
@@ -357,7 +357,7 @@ describe('handing over', () => {
     expect(brief(solo.step(timeoutNow(2, 1, 2)))).toEqual(['2<vote@2 1/2', '3<vote@2 1/2']);
   });
 
-  test('a removed member does not stand when told to [TransferNonMember]', () => {
+  test('a removed member does not campaign on request [TransferNonMember]', () => {
     const solo = new Solo({ voters: [2, 3, 4] });
     solo.step(heartbeat(2, 1));
     solo.step(timeoutNow(2, 1, 0));

@@ -155,7 +155,7 @@ describe('replication (5.3)', () => {
     expect(brief(said)).toEqual(['2<append 1/1 [1/2] commit 1', '3<append 1/1 [1/2] commit 1']);
   });
 
-  test('a replicated entry is committed, applied, and its commit index told [LeaderCommitEntry]', () => {
+  test('a replicated entry is committed and applied, and its commit index is sent [LeaderCommitEntry]', () => {
     const solo = established();
     solo.propose('x');
     const said = solo.step(acknowledged(2, 1, 2));
@@ -197,7 +197,7 @@ describe('replication (5.3)', () => {
   );
 
   test.each([1, 2, 3])(
-    'a follower applies %i entries in order once told [FollowerCommitEntry]',
+    'a follower applies %i entries in order once it learns the commit index [FollowerCommitEntry]',
     (commit) => {
       const solo = new Solo();
       solo.step(append(2, 1, { entries: entriesOf([1, 1, 1]), commit }));

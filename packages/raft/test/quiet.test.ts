@@ -125,7 +125,7 @@ describe('a quiet group', () => {
     expect(quiet.filter((ticks) => ticks === 0).length).toBeLessThanOrEqual(quiet.length / 4 + 1);
   });
 
-  test('keeps its idle leader while a majority hears it, whoever asks for votes', () => {
+  test('keeps its idle leader while a majority hears it, despite vote requests', () => {
     const leader = leading({ checkQuorum: true, restsWhenIdle: true });
     for (let tick = 0; tick < 150; tick++) {
       tickHeard(leader);
@@ -143,7 +143,7 @@ describe('a quiet group', () => {
     expect(solo.core.quietTicks).toBe(0);
   });
 
-  test('hears nothing quietly that tells something new', () => {
+  test('does not take the fast path for a message with new information', () => {
     const follower = new Solo({ terms: [1, 1], term: 2, commit: 1 });
     const hear = (from: number, at: number, commit: number) =>
       follower.core.hearQuietHeartbeat(id(from), term(at), index(commit));

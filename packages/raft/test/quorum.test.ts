@@ -49,7 +49,7 @@ describe('the committed index', () => {
 });
 
 describe('votes', () => {
-  test('a result, once final, stays whatever the missing ballots say', () => {
+  test('a final result does not depend on the missing ballots', () => {
     fc.assert(
       fc.property(ballots, fc.boolean(), (known, rest) => {
         const result = majorityVote(known);

@@ -45,7 +45,7 @@ const progressOf = (solo: Solo, member: number): ProgressStatus => {
 };
 
 describe('commit', () => {
-  test('proposals reach everybody and commit, whoever leads [LogReplication]', () => {
+  test('proposals reach every member and commit under any leader [LogReplication]', () => {
     const net = new Network(3);
     net.campaign(1);
     net.propose(1, 'a');
@@ -118,7 +118,7 @@ describe('commit', () => {
     },
   );
 
-  test('the moved commit index is told at once', () => {
+  test('a new commit index is sent immediately', () => {
     const solo = leader();
     solo.propose('x');
     expect(brief(solo.step(acknowledged(2, 1, 2)))).toEqual([
@@ -200,7 +200,7 @@ describe('the receiver', () => {
     expect(solo.node.log).toBe('1/1 1/2 1/3');
   });
 
-  test('what is committed is not cut, whatever is said [B-38]', () => {
+  test('no message truncates committed entries [B-38]', () => {
     const solo = new Solo();
     solo.step(append(2, 1, { entries: entriesOf([1, 1]), commit: 2 }));
     const said = solo.step(append(3, 9, { entries: entriesOf([9]) }));
@@ -325,7 +325,7 @@ describe('progress', () => {
     }
   });
 
-  test('a member that answers many heartbeats at once gets one copy of an append', () => {
+  test('a member that answers many heartbeats in a burst gets one copy of an append', () => {
     const solo = new Solo();
     solo.lead();
     const answers = Array.from({ length: 5 }, () => brief(solo.step(heartbeatAnswer(2, 1))));
@@ -353,7 +353,7 @@ describe('progress', () => {
     expect(progressOf(solo, 2)).toMatchObject({ state: 'probe', match: 1, next: 2 });
   });
 
-  test('a member that rejects what it acknowledged gets the next append with a heartbeat, not at once', () => {
+  test('a member that rejects what it acknowledged gets the next append only after a heartbeat', () => {
     const solo = leader();
     solo.propose('a');
     solo.core.unreachable(id(2));
@@ -381,7 +381,7 @@ describe('progress', () => {
     ['an acknowledgement of nothing', acknowledged(2, 1, 0), 'replicate', 0, 3],
     ['an acknowledgement beyond the log', acknowledged(2, 1, 99), 'probe', 0, 2],
   ] as const)(
-    '%s moves progress as the table says [LeaderAppResp]',
+    '%s changes the progress according to the table [LeaderAppResp]',
     (_, message, state, match, next) => {
       const solo = new Solo({ terms: [1], term: 0 + 1, vote: 0 });
       solo.campaign();
@@ -391,7 +391,7 @@ describe('progress', () => {
     },
   );
 
-  test('who only told its term to the leader of an older one is not taken for an empty log', () => {
+  test('a response that only reports the term to a stale leader does not imply an empty log', () => {
     // As that of an orderer, the log begins after an entry that every member has.
     const solo = leader({ base: [1, 1] });
     solo.propose('a');
@@ -415,7 +415,7 @@ describe('progress', () => {
     expect(brief(solo.step(acknowledged(3, 1, 1)))).toEqual(['3<append 1/1 [1/2] commit 1']);
   });
 
-  test('heartbeats tell min(match, commit) [BcastBeat]', () => {
+  test('heartbeats carry min(match, commit) [BcastBeat]', () => {
     const solo = leader();
     solo.propose('x');
     solo.step(acknowledged(2, 1, 2));

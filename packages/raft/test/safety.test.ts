@@ -6,7 +6,7 @@ const total = (reports: readonly StormReport[], key: keyof StormReport): number 
   reports.reduce((sum, report) => sum + report[key], 0);
 
 describe('under loss, repetition, reordering, slow disks, crashes and changing members', () => {
-  test('there is one leader a term, one log, one committed chain, and it goes on after healing', {
+  test('there is one leader per term, one log and one committed chain, and progress after healing', {
     timeout: 120_000,
   }, () => {
     const reports: StormReport[] = [];

@@ -36,7 +36,7 @@ describe('an election reads as in etcd', () => {
     );
   });
 
-  test('losing the quorum is a warning, and the loss of the leader is told as by its node', () => {
+  test('losing the quorum is a warning, and the loss of the leader is logged as etcd does', () => {
     const net = new Network(3, { preVote: true, checkQuorum: true });
     net.campaign(1);
     expect(linesOf(net, 2)).toContain('raft.node: 2 elected leader 1 at term 1');

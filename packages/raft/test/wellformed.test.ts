@@ -80,7 +80,7 @@ describe('a member is not believed', () => {
     expect(judge(append(2, 5, { prev: [3, 2], entries: [entry(4, 3)] }))).toBe('badNumber');
   });
 
-  test('with more entries than a leader sends at once', () => {
+  test('with more entries than a leader sends in one append', () => {
     const entries = Array.from({ length: appendEntriesMax + 1 }, (_, at) => entry(at + 2, 2));
     expect(judge(append(2, 5, { prev: [1, 2], entries }))).toBe('badNumber');
     expect(judge(append(2, 5, { prev: [1, 2], entries: entries.slice(1) }))).toBe('badNumber');
@@ -88,7 +88,7 @@ describe('a member is not believed', () => {
   });
 });
 
-test('a leader sends no more entries at once than are taken', () => {
+test('a leader sends no more entries in one append than a follower accepts', () => {
   const terms = Array.from({ length: appendEntriesMax + 10 }, () => 1);
   const solo = new Solo({ terms });
   const sent = [...solo.lead(), ...solo.step(rejected(2, solo.core.term, terms.length, [0, 0]))];
@@ -96,7 +96,7 @@ test('a leader sends no more entries at once than are taken', () => {
   expect(Math.max(...counts)).toBe(appendEntriesMax);
 });
 
-test('the highest numbers that are taken leave room to count on', () => {
+test('the highest accepted numbers can still be incremented safely', () => {
   const solo = new Solo({ terms: [1, 1, 1] });
   solo.lead();
   solo.step(rejected(2, solo.core.term, 3, [2 ** 53 - 1, 0]));

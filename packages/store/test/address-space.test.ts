@@ -45,7 +45,7 @@ test('what is left is known from the limit of the process, and from its mappings
   expect(mappableBytes({ limits: unlimited, status, maps })).toBe(0x7ff0000000 - 0x500000);
 });
 
-test('a machine without the native code of LMDB is told what to install', async () => {
+test('a machine without the native LMDB module gets installation instructions', async () => {
   const broken = join(directory, 'lmdb.mjs');
   writeFileSync(broken, "throw new Error('No native build was found');\n");
   const child = await bundleChild('writer', directory, broken);

@@ -70,7 +70,7 @@ describe('a damaged data file', () => {
     expect(count(outcomes, 'died')).toBeLessThan(5);
   }, 60_000);
 
-  test('that was cut anywhere is refused with a sentence and kills nobody', async () => {
+  test('that was truncated anywhere is rejected with a message, without a crash', async () => {
     const lengths = [1, 23, 167, 168, 4095, 4096, 4263, 8191, 8192, liveBytes - 1];
     const jobs = [...lengths, ...places(40, liveBytes)].map((truncateTo) => ({ truncateTo }));
     const outcomes = await run(jobs);
@@ -89,7 +89,7 @@ describe('a damaged data file', () => {
   }, 60_000);
 });
 
-describe('a file of somebody else', () => {
+describe('a file of another application', () => {
   const foreign = {
     text: Buffer.from('root:x:0:0\n'.repeat(2_000)),
     zeros: Buffer.alloc(3 * PAGE_BYTES),

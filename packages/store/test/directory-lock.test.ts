@@ -55,7 +55,7 @@ describe('a data directory', () => {
     await (await open(data)).close();
   });
 
-  test('that several processes start on at once is held by one of them', async () => {
+  test('that several processes open concurrently is held by one of them', async () => {
     const data = `${directory}/race`;
     const writer = await bundleChild('writer', directory);
     const command = [process.execPath, writer, data, '1000000', '1'];

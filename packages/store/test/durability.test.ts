@@ -57,20 +57,23 @@ describe.skipIf(!canTrace)('a disk that fails', () => {
     ['a full disk', 'pwrite64:error=ENOSPC:when=9+', 'fatal WRITE_FAILED', /No space left/],
     ['a failed header', 'pwrite64:error=EIO:when=8+', 'fatal WRITE_FAILED', /Input\/output error/],
     ['a stalled sync', 'fdatasync:delay_enter=2000000:when=4', 'fatal WRITE_STALLED', /400 ms/],
-  ])('%s ends it: told once, nothing acknowledged afterwards', async (name, fault, told, why) => {
-    const data = `${directory}/${name.replaceAll(' ', '-')}`;
-    const end = await traced(
-      data,
-      ['1000', '3', '400'],
-      ['-e', `inject=${fault}`, '-o', '/dev/null'],
-    );
-    expect(end.code).toBe(3);
-    const lines = end.output.trim().split('\n');
-    expect(lines.filter((line) => line.startsWith('fatal'))).toHaveLength(1);
-    expect(lines.at(-1)).toMatch(new RegExp(`^${told}`));
-    expect(lines.at(-1)).toMatch(why);
-    await expectAcknowledged(data, end);
-  });
+  ])(
+    '%s is fatal: reported once, with nothing acknowledged afterwards',
+    async (name, fault, told, why) => {
+      const data = `${directory}/${name.replaceAll(' ', '-')}`;
+      const end = await traced(
+        data,
+        ['1000', '3', '400'],
+        ['-e', `inject=${fault}`, '-o', '/dev/null'],
+      );
+      expect(end.code).toBe(3);
+      const lines = end.output.trim().split('\n');
+      expect(lines.filter((line) => line.startsWith('fatal'))).toHaveLength(1);
+      expect(lines.at(-1)).toMatch(new RegExp(`^${told}`));
+      expect(lines.at(-1)).toMatch(why);
+      await expectAcknowledged(data, end);
+    },
+  );
 });
 
 async function expectAcknowledged(data: string, { output }: ChildEnd): Promise<void> {

@@ -40,7 +40,7 @@ describe('of the starts of an orderer', () => {
     expect(known).toEqual([start(5, 3, key(1))]);
   });
 
-  test('a few of each key are kept, whatever other keys bring', () => {
+  test('a few are kept for each key, regardless of other keys', () => {
     const own = [1, 2, 3, 4, 5].map((directory) => start(directory, 1, key(1)));
     const others = Array.from({ length: 200 }, (_, at) => start(at, 1, key(2 + (at % 50))));
     const known = knownAfter(...own, ...others);
@@ -48,7 +48,7 @@ describe('of the starts of an orderer', () => {
     expect(known.length).toBeLessThanOrEqual(64);
   });
 
-  test('a release without codes begins anew', () => {
+  test('a release without MACs starts over', () => {
     expect(knownAfter(start(4, 8, key(1)), start(5, 3, null))).toEqual([
       ...[start(4, 8, null), start(5, 3, null)],
     ]);

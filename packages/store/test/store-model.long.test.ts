@@ -80,7 +80,7 @@ class Bench {
   }
 }
 
-test('the store says what a naive model says, through crashes, with updates ahead of the disk', () => {
+test('the store agrees with a naive model, across crashes and with updates ahead of the disk', () => {
   fc.assert(
     fc.property(fc.array(action, { minLength: 5, maxLength: 40 }), (actions) => {
       const bench = new Bench();
@@ -95,7 +95,7 @@ test('the store says what a naive model says, through crashes, with updates ahea
   );
 });
 
-test('over LMDB it says the same, closed and opened again after every step', async () => {
+test('it also agrees on LMDB, closed and reopened after every step', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(stepDraw, { minLength: 3, maxLength: 12 }), async (draws) => {
       runs += 1;

@@ -84,7 +84,7 @@ const batch = (mark: number, ...ids: readonly [string, number][]): IndexBatch =>
 const refused = (code: string) => expect.objectContaining({ code });
 
 describe('a store', () => {
-  test('is created once, keeps its directory number, and says whether it was created', () => {
+  test('is created once, keeps its directory number, and reports whether it was created', () => {
     expect(store.created).toBe(true);
     const again = Store.open(disk, { directory: () => 99 });
     expect(again.created).toBe(false);
@@ -365,7 +365,7 @@ describe('damaged records', () => {
     expect(() => read(channel)).toThrow(refused('RECORD_DAMAGED'));
   });
 
-  test('a block in the place of another is told, with channel and number', () => {
+  test('a block in the place of another is reported, with channel and number', () => {
     const other = channel.block(1)!;
     disk.damage(numberedKey(0, TABLES.block, 2), () => other);
     const error = caught(() => channel.block(2));

@@ -93,7 +93,7 @@ describe('the roots of subtrees', () => {
     root: hashOf(level * 100 + at),
   });
 
-  test('come with a batch of the transaction index, and say how far they reach', () => {
+  test('are written with a batch of the id index, and record how far they reach', () => {
     write(600);
     expect(channel.tree.covered).toBe(0);
     index({ mark: 300, sources: [], roots: [root(1, 0)] });

@@ -19,7 +19,7 @@ const isSuperuser = process.getuid?.() === 0;
 const NOBODY = 65_534;
 const { pid: ended } = spawnSync(process.execPath, ['--version']);
 
-test('what a killed process has written of a file is removed with the next whole one', () => {
+test('the partial file of a killed process is removed by the next complete write', () => {
   const folder = join(directory, 'files');
   mkdirSync(folder);
   const others = [`key.${process.ppid}.tmp`, `other.${ended}.tmp`, 'key.old.tmp'];

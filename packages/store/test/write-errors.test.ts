@@ -36,7 +36,7 @@ function watched(): { clock: JumpingClock; stalls: () => number; callOff: () => 
 
 afterEach(() => void vi.unstubAllGlobals());
 
-test('a commit that takes the whole time is reported once', () => {
+test('a commit that reaches its timeout is reported once', () => {
   const { clock, stalls } = watched();
   for (let second = 0; second < 29; second += 1) clock.jump(1_000);
   expect(stalls()).toBe(0);

@@ -70,7 +70,7 @@ describe('a limited resource', () => {
     );
   });
 
-  test('has room for a newcomer, however greedy the others are', () => {
+  test('has capacity for a newcomer, however greedy the others are', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 20 }), (greedy) => {
         const shares = new Shares(1_000);

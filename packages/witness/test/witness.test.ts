@@ -81,7 +81,7 @@ async function startWitness(
 
 const originOf = (channel: ModelChannel): string => channel.checkpoint().origin;
 
-test('a witness says that its key is new, and no later start does', async () => {
+test('a witness reports a new key on its first start only', async () => {
   const channel = newChannel();
   const log = await startLog(channel);
   const folder = temporaryFolder();
@@ -222,7 +222,7 @@ describe('cairn witness', () => {
     expect(second.vkey).toBe(first.vkey);
   });
 
-  test('signs nothing smaller, nothing false and nothing old, and goes on afterwards', async () => {
+  test('signs no smaller, false or stale checkpoint, and continues afterwards', async () => {
     const channel = newChannel();
     const log = await startLog(channel);
     const witness = await startWitness(temporaryFolder(), channel.genesis, [log.url]);

@@ -32,7 +32,7 @@ function followed() {
   return { follower, chain, failures };
 }
 
-test('a follower is given every block by whoever is there', () => {
+test('a follower receives every block from any available orderer', () => {
   const { follower, chain, failures } = followed();
   expect(follower.height).toBe(chain.blocks.length);
   expect(chain.blocks.length).toBeGreaterThan(50);

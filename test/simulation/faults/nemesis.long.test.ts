@@ -88,7 +88,7 @@ test('a directory that is emptied while its disk lies is lost, and no lie that c
   expect(failure).toBeNull();
 });
 
-test('a trap that nobody fell into is gone once everything is whole', () => {
+test('a trap that was never triggered is removed once the cluster is healed', () => {
   const point = { at: 'disk', moment: 'beforeSync' } as const;
   const trap: PlannedAction = [5_000, { kind: 'ambush', point, downMs: 60_000 }];
   expect(
@@ -96,7 +96,7 @@ test('a trap that nobody fell into is gone once everything is whole', () => {
   ).toBeNull();
 });
 
-test('what an operator does is seen at once, and not laid to what arrives next', () => {
+test('an action of an operator is observed immediately, and not attributed to the next message', () => {
   const cluster = new Cluster({ seed: 1, orderers: 1 }, observerOf([]));
   const node = cluster.node('orderer1');
   node.start();

@@ -115,7 +115,7 @@ describe('a failing plan made small', () => {
   });
 });
 
-test('on fewer nodes nobody is named who is not there, and nobody is cut from itself', () => {
+test('on fewer nodes, no missing node is referred to, and no node is partitioned from itself', () => {
   const actions: PlannedAction[] = [
     [
       1,

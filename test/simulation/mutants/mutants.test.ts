@@ -13,7 +13,7 @@ test('there are at least 45 mutants, each with a name of its own', () => {
 });
 
 describe('the mutant', () => {
-  test.each(mutants)('$name changes exactly one place, into a program', (mutant) => {
+  test.each(mutants)('$name changes exactly one place, and compiles', (mutant) => {
     expect(compiled(mutant)).not.toBe(compiled({ ...mutant, replace: mutant.find }));
   });
 

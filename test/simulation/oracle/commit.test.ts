@@ -53,7 +53,7 @@ describe('the commit index', () => {
     expect(stage.failures.map(({ invariant }) => invariant)).toContain('I-9');
   });
 
-  test('I-10: a leader commits what its own disk and nobody else holds', () => {
+  test('I-10: a leader commits an entry that only its own disk holds', () => {
     const stage = Stage.led();
     stage.store(A, {}, [entry(3, 2, 'a')]);
     for (const node of [B, C]) stage.write(node, {}, [entry(3, 2, 'a')]);

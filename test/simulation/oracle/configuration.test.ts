@@ -17,7 +17,7 @@ describe('configurations (I-14)', () => {
     expect(stage.broken).toBe('I-14');
   });
 
-  test('somebody stands with a committed configuration not applied', () => {
+  test('a member campaigns with a committed but unapplied configuration', () => {
     const stage = Stage.led();
     stage.configs.set('config 1', configWith(3));
     replicated(stage, 'config 1');
@@ -26,13 +26,13 @@ describe('configurations (I-14)', () => {
     expect(stage.broken).toBe('I-14');
   });
 
-  test('somebody leads by the votes of a minority', () => {
+  test('a member leads with the votes of a minority', () => {
     const stage = Stage.led();
     stage.elect(B, 3, []);
     expect(stage.broken).toBe('I-14');
   });
 
-  test('a vote of somebody who is no voter counts for nothing', () => {
+  test('the vote of a non-voter does not count', () => {
     const stage = Stage.led();
     const config = configWith(3);
     stage.configs.set('config 1', { ...config, nodes: config.nodes.slice(0, 2) });
@@ -67,7 +67,7 @@ describe('configurations (I-14)', () => {
     expect(stage.broken).toBe('I-14');
   });
 
-  test('a member counts by another configuration than its log says', () => {
+  test('a member counts votes by a configuration other than the one in its log', () => {
     const stage = Stage.led();
     const config = configWith(3);
     stage.configs.set('config 1', { ...config, nodes: config.nodes.slice(0, 2) });

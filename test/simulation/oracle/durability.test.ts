@@ -53,7 +53,7 @@ describe('durability', () => {
     expect(stage.broken).toBe('I-4');
   });
 
-  test('what waited behind a higher term binds nobody', () => {
+  test('a message that waited behind a higher term is not binding', () => {
     const stage = Stage.led();
     stage.store(C, { term: 4, vote: 0 });
     stage.send(C, A, acknowledgement(2, 3));
@@ -119,7 +119,7 @@ describe('durability', () => {
     expect(stage.broken).toBe('I-4');
   });
 
-  test('a copy whose bits have flipped contradicts nobody', () => {
+  test('a copy with flipped bits is not a contradiction', () => {
     const stage = replicated(Stage.led());
     stage.crash(C);
     const copy = [entry(1, 1, 'config 0'), entry(2, 2), entry(3, 2, 'flipped')];

@@ -3,7 +3,7 @@ import { MESSAGES_A_SECOND_MAX } from './bounds.ts';
 import { A, acknowledgement, append, B, CHANNEL, memberOf, Stage } from './stage.ts';
 
 describe('machines, wires and limits', () => {
-  test('I-18: somebody sends a snapshot', () => {
+  test('I-18: a member sends a snapshot', () => {
     const stage = Stage.led();
     stage.send(A, B, { type: 'snapshot', term: 2, snapshot: { index: 2, term: 2 } });
     expect(stage.broken).toBe('I-18');

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { A, B, C, CHANNEL, entry, replicated, Stage } from './stage.ts';
 
-describe('what clients and readers are told', () => {
+describe('the answers to clients and readers', () => {
   const committed = { status: 200, code: null, duplicate: false } as const;
 
   test.each([
@@ -19,7 +19,7 @@ describe('what clients and readers are told', () => {
 
   const place = { block: 1, index: 0, blockHash: 'hash of a' };
 
-  test('a leader that dies as it commits has told its client only', () => {
+  test('a leader that dies as it commits has notified only its client', () => {
     const stage = Stage.led();
     const submission = stage.submit('a');
     replicated(stage);

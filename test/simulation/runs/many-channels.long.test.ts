@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { runManyChannels } from './many-channels.ts';
 
-test('fifty channels keep every promise while all of them elect at once', {
+test('fifty channels keep every promise while all of them elect simultaneously', {
   timeout: 120_000,
 }, () => {
   const { failures, elected } = runManyChannels({ channels: 50, simulatedMs: 20_000, seed: 2 });

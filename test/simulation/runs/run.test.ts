@@ -17,7 +17,7 @@ test('a seed is the same run each time', () => {
   expect(hashOf()).toBe(hashOf());
 });
 
-test('a run in which nobody was served is a failure', () => {
+test('a run in which no client was served is a failure', () => {
   const crashed = { kind: 'crashAll', downMs: 60_000 } as const;
   const plan = {
     seed: 2,

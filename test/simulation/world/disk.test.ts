@@ -75,7 +75,7 @@ describe('a simulated disk', () => {
     expect(disk.stopLying(), 'the crash ended it').toBe(false);
   });
 
-  test('goes on at once when a long stall ends early', () => {
+  test('resumes immediately when a long stall ends early', () => {
     const { world, disk, open } = openDisk();
     disk.behaviour.stalledUntilMs = 25_000;
     let isDone = false;
@@ -97,7 +97,7 @@ describe('a simulated disk', () => {
     expect(errors).toEqual(['WRITE_STALLED']);
   });
 
-  test('is damaged alone: whoever wrote the bytes keeps them', () => {
+  test('is damaged in isolation: the writer keeps its own bytes', () => {
     const { world, disk, open } = openDisk();
     const value = Buffer.from('0123456789');
     open().commit([{ type: 'put', key: key('tablea1'), value }], () => {});

@@ -80,7 +80,7 @@ describe('a network', () => {
     expect(arrived.length).toBeGreaterThan(110);
   });
 
-  test('carries at once again when a clog ends early', () => {
+  test('delivers again immediately when a clog ends early', () => {
     const { world, network, arrived, send } = twoParties();
     network.clog('a', 'b', 10_000);
     send(1, true);
@@ -101,14 +101,17 @@ describe('a network', () => {
     expect(arrived).toEqual([2]);
   });
 
-  test.each([true, false])('brings the last words of a process that has ended: %s', (isLate) => {
-    const { world, network, arrived, send } = twoParties();
-    network.hasLateWords = isLate;
-    send(1, true);
-    network.end('a');
-    world.runFor(100);
-    expect(arrived).toEqual(isLate ? [1] : []);
-  });
+  test.each([true, false])(
+    'delivers the last messages of a process that has exited: %s',
+    (isLate) => {
+      const { world, network, arrived, send } = twoParties();
+      network.hasLateWords = isLate;
+      send(1, true);
+      network.end('a');
+      world.runFor(100);
+      expect(arrived).toEqual(isLate ? [1] : []);
+    },
+  );
 
   test('follows a list instead of chance', () => {
     const { world, network, arrived, send } = twoParties();

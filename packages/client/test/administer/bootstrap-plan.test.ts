@@ -65,14 +65,14 @@ const plan = (given: JoinAnswers, saved: typeof first | null = null) =>
   planBootstrap({ spec, answers: given, saved, crypto: nobleCrypto, nowMs: 7 });
 
 describe('a channel', () => {
-  test('that no member has is founded with the keys that the members name', () => {
+  test('that no member has is created with the keys that the members report', () => {
     const { isNew, genesis } = plan(answers('none', 'none', 'none'));
     expect(isNew).toBe(true);
     expect(genesis.config).toMatchObject({ createdMs: 7 });
     expect(genesis.config.members.map(({ key }) => key)).toEqual(NAMES.map(keyOf));
   });
 
-  test('that some have prepared is founded with the same block 0, chosen alike by everybody', () => {
+  test('that some members have prepared is created with the same deterministically chosen genesis block', () => {
     const both = [second, first].map(({ block }) => toHex(block.hash)).sort();
     for (const standings of [
       [['prepared', first], 'none', ['prepared', second]],
@@ -83,7 +83,7 @@ describe('a channel', () => {
     }
   });
 
-  test('that was prepared from another definition is founded from this one', () => {
+  test('that was prepared from another definition is created from this one', () => {
     const other = genesisMadeAt(1, { timeoutMs: 5 });
     expect(plan(answers(['prepared', other], 'none', 'none')).genesis.config.createdMs).toBe(7);
   });
@@ -96,7 +96,7 @@ describe('a channel', () => {
     });
   });
 
-  test('is never founded where one member has begun: those that hold nothing have lost it', () => {
+  test('is never created again once a member has started it: empty members have lost their data', () => {
     expect(plan(answers('none', 'none', 'active'))).toMatchObject({
       isNew: false,
       waiting: [],
@@ -108,8 +108,8 @@ describe('a channel', () => {
   });
 });
 
-describe('nothing is founded', () => {
-  test('while a member is silent, whatever the others say', () => {
+describe('nothing is created', () => {
+  test('while a member is unresponsive, regardless of the other replies', () => {
     expect(() => plan(answers('none', null, 'none'))).toThrow(/no answer from orderer2/);
   });
 

@@ -75,7 +75,7 @@ describe('the state of a channel', () => {
     }
   });
 
-  test('says that keys have to be compared where there are no administrators', async () => {
+  test('reports that keys must be compared if there are no administrators', async () => {
     const channel = grown(3, []);
     channel.recover(2);
     expect(await find(channel)).toMatchObject({ isProved: false, lost: null });
@@ -93,7 +93,7 @@ describe('the state of a channel', () => {
     expect(await find(channel, state)).toMatchObject({ isProved: true, lost: null });
   });
 
-  test('says which blocks of the older one a recovery has lost', async () => {
+  test('reports which blocks of the older state a recovery discarded', async () => {
     const before = await find(grown(9));
     const channel = grown(5);
     channel.recover(1);
@@ -165,7 +165,7 @@ describe('a proof for a reader who has a state', () => {
       new TreeSource(crypto, over(answersOf(channel))),
     );
 
-  test('lies in the tree of the state, or has the handovers since', async () => {
+  test('is in the tree of the state, or includes the handovers since that state', async () => {
     const channel = grown(300, []);
     const { state } = await find(channel);
     for (const voters of [

@@ -187,7 +187,7 @@ describe('two histories', () => {
     ['longer, where the proof omits the old root', 6, 9],
     ['of the same size', 5, 5],
     ['shorter', 9, 5],
-  ])('are told apart if the second is %s, with evidence', async (_, first, second) => {
+  ])('are detected if the second is %s, with evidence', async (_, first, second) => {
     const [left, right] = split(first, second);
     const client = lightClient(left);
     await client.update();

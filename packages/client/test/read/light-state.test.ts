@@ -38,7 +38,7 @@ const changedAt = (text: string, at: number): string =>
   text.slice(0, at) + (text[at] === 'A' ? 'B' : 'A') + text.slice(at + 1);
 
 describe('a state with one changed character', () => {
-  test('is refused, or says the same as before', () => {
+  test('is rejected, or has the same meaning as before', () => {
     expect(verdictWith(state)).toBe(valid);
     const verdicts = Array.from({ length: Math.floor(state.length / 7) }, (_, at) =>
       verdictWith(changedAt(state, at * 7)),
@@ -83,7 +83,7 @@ describe('a state that an application vouched for without signatures', () => {
   });
 });
 
-test('a state that ends with an exchange is valid with the signatures of the voters before it', () => {
+test('a state that ends with a membership change is valid with the signatures of the outgoing voters', () => {
   const { number } = channel.handovers[0]!;
   const block = channel.blocks[number]!;
   const trust = orThrow(trustAfter(crypto, orThrow(trustGenesis(crypto, genesis)), block));

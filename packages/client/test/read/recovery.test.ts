@@ -53,7 +53,7 @@ const numberAndCertified = (block: unknown) => {
   return [number, certified];
 };
 
-describe('after a recovery that administrators approved, a program', () => {
+describe('after a recovery that administrators approved, an application', () => {
   test('reads the blocks that have not changed, and the new ones, certified as before', async () => {
     const { before, after } = recovered();
     const world = stage();
@@ -148,7 +148,7 @@ describe('after a recovery that administrators approved, a program', () => {
   });
 });
 
-describe('a recovery is believed by a program that has seen certified blocks', () => {
+describe('a recovery is accepted by an application that has seen certified blocks', () => {
   test.each([
     ['never if nobody approved it, where the channel has administrators', administrators, []],
     ['never if a stranger approved it', administrators, [signerOf(103)]],

@@ -104,7 +104,7 @@ describe('reading a range of blocks', () => {
     expect(seen.error?.message).toContain('PREVIOUS_HASH');
   });
 
-  test('refuses a block signed by a stranger', async () => {
+  test('rejects a block signed by a non-member', async () => {
     const world = stage();
     const channel = channelOf(3);
     channel.addData(['forged'], signerOf(66));
@@ -143,7 +143,7 @@ describe('reading a range of blocks', () => {
     expect(seen.numbers).toEqual([0, 1, 2, 3, 4, 5]);
   });
 
-  test('of a channel that does not exist says so', async () => {
+  test('of a channel that does not exist reports that', async () => {
     const world = stage();
     serveOthers(world);
     const seen = collect(world.client.channel(CHANNEL).blocks());
@@ -207,7 +207,7 @@ describe('following', () => {
     expect(log.starts).toEqual([0, 3]);
   });
 
-  test('leaves an orderer whose process has ended at once, and no other that is silent', async () => {
+  test('immediately leaves an orderer whose process has exited, but not one that is only silent', async () => {
     const world = stage();
     const channel = channelOf(5);
     serve(world, channel);
@@ -230,7 +230,7 @@ describe('following', () => {
     expect(third.starts).toEqual([5]);
   });
 
-  test('tells when the connection or the orderer was lost, and when blocks can come again', async () => {
+  test('reports the loss of the connection or the orderer, and the recovery', async () => {
     const world = stage();
     const channel = channelOf(3);
     serve(world, channel);
@@ -255,7 +255,7 @@ describe('following', () => {
     expect(told.slice(2)).toEqual(['NO_ANSWER']);
   });
 
-  test('goes on at once, and elsewhere, when its orderer leaves the channel', async () => {
+  test('resumes immediately on another orderer when its orderer leaves the channel', async () => {
     const world = stage();
     const channel = channelOf(5);
     serve(world, channel);
@@ -268,7 +268,7 @@ describe('following', () => {
     expect(log.starts).toEqual([0, 3]);
   });
 
-  test('starts again at once when the connection comes back', async () => {
+  test('restarts immediately when the connection is restored', async () => {
     const world = stage();
     const channel = channelOf(3);
     serve(world, channel);
@@ -285,7 +285,7 @@ describe('following', () => {
     expect(log.starts).toEqual([0, 3]);
   });
 
-  test('goes on through a time in which nobody serves the channel', async () => {
+  test('survives a period in which no orderer serves the channel', async () => {
     const world = stage();
     const channel = channelOf(3);
     serve(world, channel);

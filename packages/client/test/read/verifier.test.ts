@@ -113,7 +113,7 @@ describe('a fetched block', () => {
     );
   });
 
-  test('signed by a stranger is refused', async () => {
+  test('signed by a non-member is rejected', async () => {
     const world = stage();
     const channel = sampleChannel();
     channel.addData(['forged'], signerOf(66));
@@ -123,7 +123,7 @@ describe('a fetched block', () => {
     );
   });
 
-  test('under a configuration that a stranger signed is refused', async () => {
+  test('under a configuration that a non-member signed is rejected', async () => {
     const world = stage();
     const channel = sampleChannel();
     channel.addConfig(200, signerOf(66));
@@ -181,7 +181,7 @@ describe('a fetched block', () => {
   });
 });
 
-test('a failed configuration is not remembered: the next orderer may tell the truth', async () => {
+test('a failed configuration is not cached, because the next orderer may be honest', async () => {
   const world = stage();
   const channel = threeConfigs();
   let lies = true;

@@ -2,7 +2,7 @@ import type { ChannelClient, Configuration } from '@cairn/client';
 import { expect, test, vi } from 'vitest';
 import { waitForMembership } from '../../src/channels/change.ts';
 
-test('a change that is not followed for long names the command that says why', async () => {
+test('a change that takes long to apply suggests the command that shows why', async () => {
   const looks = [[1], [1], [1], []];
   const configuration = async () =>
     ({

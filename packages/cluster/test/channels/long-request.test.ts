@@ -50,7 +50,7 @@ test('an orderer that works for longer than the timeout is waited for', async ()
   await own.close();
 });
 
-test('the wait ends with the process, also if another one of that name follows', async () => {
+test('the wait ends when the process exits, even if another process takes its name', async () => {
   let next: Bus | null = null;
   const own = await serveBackups('orderer2', () => {
     void own.close().then(async () => {

@@ -4,7 +4,7 @@ import { describeKeyMismatches } from '../../src/channels/members.ts';
 import { generateMissingKeys, publicKeyOf } from '../../src/directory/keys.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 
-test('a new member that reports another signing key than the home has of it is named', () => {
+test('a new member whose signing key differs from the one in the cluster directory is reported', () => {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
   generateMissingKeys(clusterDir, ['orderer1', 'orderer2']);
   const keyOf = (name: string) => publicKeyOf(clusterDir.signingSeed(name));

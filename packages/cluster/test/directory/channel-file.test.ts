@@ -22,7 +22,7 @@ describe('the channel definitions of this repository', () => {
     }
   });
 
-  test('have a JSON Schema that is what the zod schema says (else: node packages/cli/dist/write-schemas.js)', () => {
+  test('have a JSON Schema that matches the zod schema (to update: node packages/cli/dist/write-schemas.js)', () => {
     const committed = JSON.parse(readFileSync(`${channels}/channel.schema.json`, 'utf8'));
     expect(committed).toEqual(JSON.parse(JSON.stringify(channelJsonSchema())));
   });
@@ -39,9 +39,12 @@ describe('a channel definition', () => {
     ['batch: {preferredBytes: 512.000}', /line 2: 512\.000 can mean 512 or 512000\. Write/],
     ['batch: {timeoutMs: "2.000"}', /"batch\.timeoutMs" must be a/],
     ['description: 2026', /"description" must be text: put it in quotes/],
-  ])('with "%s" is refused, because block 0 would have something else for ever', (line, cause) => {
-    expect(() => parseChannelFile('a.yaml', `channel: a\n${line}\n`)).toThrow(cause);
-  });
+  ])(
+    'with "%s" is rejected, because the genesis block would permanently contain another value',
+    (line, cause) => {
+      expect(() => parseChannelFile('a.yaml', `channel: a\n${line}\n`)).toThrow(cause);
+    },
+  );
 
   test.each(['101', '1e3', '0x10'])('called %s is not advised to use quotes', (name) => {
     const rule = /"channel" must be lower-case letters, digits and "-", beginning with a letter/;

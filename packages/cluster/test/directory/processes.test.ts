@@ -59,7 +59,7 @@ test('a damaged record counts as nothing running', () => {
   expect(runningNames(clusterDir)).toEqual([]);
 });
 
-test('a program that cannot be started ends at once', async () => {
+test('an executable that cannot be started is reported immediately', async () => {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
   const launchIt = { name: 'x', command: '/nonexistent', parameters: [], environment: {} };
   const started = launch(clusterDir, launchIt);

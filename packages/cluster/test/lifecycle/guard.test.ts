@@ -16,7 +16,7 @@ function running() {
   return { clusterDir, identity };
 }
 
-test('a guard ends the processes also if their directory was removed with the command', async () => {
+test('a guard stops the processes even if their directory was removed with the command', async () => {
   const { clusterDir, identity } = running();
   async function* killed() {
     await sleep(600);

@@ -78,7 +78,7 @@ describe('init', () => {
     expect(new Set(keys.map(publicKeyOf)).size).toBe(10);
   });
 
-  test('makes orderer files that load, and founds no channel', () => {
+  test('writes orderer files that load, and creates no channel', () => {
     const { clusterDir, options } = setUp();
     const { cluster } = initialise(clusterDir, options);
     expect(cluster.channels).toEqual(['mychannel']);
@@ -114,7 +114,7 @@ describe('init', () => {
     expect(readFileSync(clusterDir.genesis('mychannel')).equals(before)).toBe(true);
   });
 
-  test('names channels that are defined and those that were founded', () => {
+  test('lists both defined and created channels', () => {
     const { clusterDir, options, channelsDirectory } = setUp();
     initialise(clusterDir, options);
     foundHere(clusterDir);
@@ -136,7 +136,7 @@ describe('init', () => {
     expect(loadOrdererConfig(path, {}).http.port).toBe(40_010);
   });
 
-  test('says which orderer file is no YAML any more, and where', () => {
+  test('reports which orderer file is no longer valid YAML, and where', () => {
     const { clusterDir, options } = setUp();
     initialise(clusterDir, options);
     const path = clusterDir.ordererFile('orderer1');
@@ -219,7 +219,7 @@ describe('init', () => {
 });
 
 describe('the command init', () => {
-  test('says what it did and what comes next, or JSON', async () => {
+  test('prints what it did and the next step, or JSON', async () => {
     const { clusterDir, channelsDirectory } = setUp();
     const words = ['init', '--dir', clusterDir.directory, '--channels-dir', channelsDirectory];
     const first = await cairn([...words, '--orderers', '3']);

@@ -33,7 +33,7 @@ describe('an orderer', () => {
     expect(isOpen((await fetchReadiness(await answering(503, body)))!)).toBe(expected);
   });
 
-  test('says nothing when it does not answer', async () => {
+  test('returns null if the orderer does not respond', async () => {
     expect(await fetchReadiness('http://127.0.0.1:9')).toBeNull();
   });
 });

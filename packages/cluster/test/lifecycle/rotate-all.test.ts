@@ -40,7 +40,7 @@ async function round(first: string | null, interruptedAt = Number.POSITIVE_INFIN
   return { rotated, notes: notes.join('\n') };
 }
 
-test('the same command goes on with an interrupted round, and says so', async () => {
+test('the same command resumes an interrupted round, and reports that', async () => {
   expect((await round('orderer2', 2)).rotated).toEqual(['orderer2', 'orderer1']);
   const { rotated, notes } = await round('orderer2');
   expect(rotated).toEqual(['orderer1', 'orderer3']);
@@ -76,7 +76,7 @@ test('a list that is damaged, or has no time, begins a new round', async () => {
   }
 });
 
-test('the advice is the whole command until all keys are replaced', async () => {
+test('the advice is the complete command until all keys are replaced', async () => {
   await round('orderer1', 2);
   const command = 'cairn orderer rotate-key orderer1 --all';
   expect(unfinishedRotations(clusterDir)).toEqual([{ names: ['orderer2', 'orderer3'], command }]);
@@ -89,7 +89,7 @@ test('the advice is the whole command until all keys are replaced', async () => 
   ]);
 });
 
-test('Ctrl-C says which command finishes the round', async () => {
+test('Ctrl-C prints the command that finishes the round', async () => {
   await round('orderer1', 2);
   const words = ['orderer', 'rotate-key', 'orderer1', '--all', '--dir', clusterDir.directory];
   // The lock keeps the command from a cluster that does not run.

@@ -58,7 +58,7 @@ test('the seed is replaced, and the data gets another number, under which it may
   await after.disk.close();
 });
 
-test('an interrupted replacement goes on with the seed that it had made', async () => {
+test('an interrupted replacement resumes with the seed that it generated', async () => {
   const { directory, seedFile, words } = await orderer();
   await (await opened(directory)).disk.close();
   writeFileSync(`${seedFile}.next`, `${encodeSeed(new Uint8Array(32).fill(2))}\n`, { mode: 0o600 });

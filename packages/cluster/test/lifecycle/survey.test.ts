@@ -21,7 +21,7 @@ function channel(name: string, height: number, node: number): ChannelAnswers {
   return { channel: name, answers: [answer('orderer1', { height, node }), answer('orderer2', {})] };
 }
 
-test('what an orderer lacks is said for each channel, with its height', () => {
+test('reports the missing blocks of an orderer for each channel, with its height', () => {
   const channels = [channel('audit', 120, 0), channel('late', 300, 1), channel('well', 399, 1)];
   expect(catchUpProgress(channels, 'orderer1')?.lacking).toEqual([
     'audit: 120 of 400 blocks, no vote yet',

@@ -71,7 +71,7 @@ describe('cairn user add', () => {
     }
   });
 
-  test('changes nothing for a user that exists, and says so', async () => {
+  test('changes nothing for an existing user, and reports that', async () => {
     const { clusterDir } = clusterThatIsDown();
     const words = ['user', 'add', 'billing', '--dir', clusterDir.directory];
     await cairn(words);

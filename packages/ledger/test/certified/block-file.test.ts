@@ -31,7 +31,7 @@ describe('a file of blocks', () => {
     );
   });
 
-  test('is refused with another number of blocks, or cut off within the lengths', () => {
+  test('is rejected if its block count is wrong or its length table is truncated', () => {
     fc.assert(
       fc.property(lengths, fc.nat(), (sizes, seed) => {
         const { length } = sizes;

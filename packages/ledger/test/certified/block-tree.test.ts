@@ -154,7 +154,7 @@ describe('tiles', () => {
     expectReturned(parseTilePath(path), 'BAD_TILE');
   });
 
-  test('of 70,000 blocks are as wide as the specification says', () => {
+  test('of 70,000 blocks have the widths in the specification', () => {
     const widths: [number, number, number][] = [
       [0, 272, 256],
       [0, 273, 112],

@@ -163,7 +163,7 @@ describe('cosignatures', () => {
     expect(isCertified(config, found.slice(1))).toBe(false);
   });
 
-  test('of another checkpoint, time or key make the whole note false', () => {
+  test('of another checkpoint, time or key invalidate the note', () => {
     const other = { ...checkpoint, size: checkpoint.size + 1 };
     const later = cosign(signerOf(2), nameOf(2), checkpoint, TIME_S);
     const short = { ...lineOf(2), signature: lineOf(2).signature.subarray(1) };
@@ -181,7 +181,7 @@ describe('cosignatures', () => {
     expect(read(lineOf(2, signerOf(4)))).toEqual([]);
   });
 
-  test('certify an exchange of voters only with a majority of both sets', () => {
+  test('certify a membership change only with a majority of both sets', () => {
     const [first, ...others] = config.nodes;
     const joint = {
       ...config,

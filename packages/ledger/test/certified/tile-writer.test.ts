@@ -59,7 +59,7 @@ test('each tile is written once, when it is complete, and the rest at the end', 
   expect(toHex(tiles.root(crypto))).toBe(toHex(treeRoot(crypto, read, BLOCKS)));
 });
 
-test('the tree goes on from its incomplete tiles', () => {
+test('the tree resumes from its partial tiles', () => {
   for (const size of [256, 512, 65_280, 65_536, 65_792]) {
     const tiles = TileWriter.at(read, size);
     expect(toHex(tiles.root(crypto))).toBe(toHex(treeRoot(crypto, read, size)));

@@ -172,7 +172,7 @@ describe('a proof of a transaction', () => {
     expectReturned(judge([lineOf('a.example/w', liar)], oneKey), 'TOO_FEW_SIGNATURES');
   });
 
-  test('says of a witness key for ML-DSA-44 what it is', () => {
+  test('identifies an ML-DSA-44 witness key in the error', () => {
     const publicKey = new Uint8Array(1_312).fill(7);
     const witnesses = [formatNoteKey(crypto, { name: 'w.example', type: 6, publicKey })];
     const refusal = checkProof(text, { ...options, witnesses });

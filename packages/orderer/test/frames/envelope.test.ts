@@ -56,13 +56,13 @@ describe('the envelope', () => {
     );
   });
 
-  test('has the bytes that its description says', () => {
+  test('has the documented layout', () => {
     const bytes = frameOf({ kind: 'append', members: [2, 3] }, origin, Uint8Array.of(0xbb));
     const expected = `05 03 00 02 00000009 0001020304050607 ${'c1'.repeat(32)} 00000002 00000003 bb`;
     expect(Buffer.from(bytes).toString('hex')).toBe(expected.replaceAll(' ', ''));
   });
 
-  test('with one byte changed is refused, or says something else', () => {
+  test('with one byte changed is rejected, or decodes to something else', () => {
     const bytes = frameOf({ kind: 'vote', members: [2] });
     fc.assert(
       fc.property(fc.nat(), fc.nat({ max: 255 }), (position, value) => {
@@ -103,7 +103,7 @@ describe('the envelope', () => {
     expect(openFrame(changedAt(bytes, position, value))).toBe(fault);
   });
 
-  test('names so many members and no more, and one whole channel id', () => {
+  test('lists a bounded number of members, and a complete channel id', () => {
     const many = Array.from({ length: frameMembersMax + 1 }, (_, at) => at + 1);
     expect(() => frameOf({ kind: 'append', members: many })).toThrow('not 256');
     expect(opened(frameOf({ kind: 'append', members: many.slice(1) })).names(256)).toBe(true);

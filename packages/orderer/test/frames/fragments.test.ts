@@ -143,7 +143,7 @@ describe('putting together', () => {
     });
   });
 
-  test('refuses a whole frame whose envelope is another one, and a fragment in fragments', () => {
+  test('rejects a reassembled frame with a different envelope, and a nested fragment', () => {
     const refused = { kind: 'refused', fault: 'badField' };
     const changedPieces = (frame: Uint8Array, position: number, value: number) =>
       splitFrame(frame, 1, 200).map((piece) => opened(changedAt(piece, position, value)));

@@ -77,14 +77,14 @@ describe('a heartbeat frame', () => {
     );
   });
 
-  test('is one for a hundred channels, and tells the clock alone without any', () => {
+  test('is shared by a hundred channels, and carries only the clock if there are no heartbeats', () => {
     const sent = decodeAll([one(100)]);
     expect(encodeHeartbeatFrames(sender, sent, 1_048_576)).toHaveLength(1);
     const frames = encodeHeartbeatFrames(sender, [], 1_048_576);
     expect(frames.map(decode)).toEqual([{ heartbeats: [], asksForClock: false, ...sender }]);
   });
 
-  test('has the bytes that its description says', () => {
+  test('has the documented layout', () => {
     const [frame] = encodeHeartbeatFrames(
       {
         ...sender,

@@ -105,7 +105,7 @@ describe('a frame with codes', () => {
     }
   });
 
-  test('has a code for each receiver, and for nobody else', () => {
+  test('has one MAC for each receiver, and no others', () => {
     const both = coded(appendOf([300], [2, 3]), toBob, toCarol);
     expect([isFrom(both, atBob), isFrom(both, atCarol)]).toEqual([true, true]);
     expect(isFrom(both, keysOf(carol, bob))).toBe(false);

@@ -106,7 +106,7 @@ describe('the trace of a submission', () => {
     }
   });
 
-  test('goes on from the REST API of any orderer', async () => {
+  test('is propagated from the REST API of any orderer', async () => {
     const { id, header } = newTrace();
     const leading = await leader();
     const other = names.find((name) => name !== leading)!;
@@ -140,7 +140,7 @@ describe('the trace of a submission', () => {
     expect(linesAt(leading, id)[1]).toMatchObject({ committed: 2, refused: ['RESERVED_ID'] });
   });
 
-  test('that is not sampled is told at debug, and to nobody else', async () => {
+  test('that is not sampled is logged at debug level, and is not forwarded', async () => {
     const { id, header } = newTrace('00');
     const leading = await leader();
     await submit('quiet', header);
@@ -168,7 +168,7 @@ describe('the trace of a submission', () => {
     expect(all).not.toContain('"trace_id":"0000');
   });
 
-  test('is not believed of a stranger: a notice for another channel is dropped', async () => {
+  test('is not accepted from a non-member: a notice for another channel is dropped', async () => {
     const { id } = newTrace();
     const bytes = Buffer.concat([
       Buffer.from([0x54, 1]),

@@ -45,7 +45,7 @@ test('a table finds exactly what matches, in the order it came', () => {
   );
 });
 
-test.each(['a', 'a.*', 'a.>'])('what is taken out twice takes nobody else out: %s', (pattern) => {
+test.each(['a', 'a.*', 'a.>'])('removing a subscription twice removes no other: %s', (pattern) => {
   const table = new SubjectTable<string>();
   const remove = table.add(pattern, 'first');
   remove();

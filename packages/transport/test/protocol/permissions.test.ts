@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { deniedRequest } from '../../src/protocol/permissions.ts';
 import { subjectsOf } from '../../src/protocol/subjects.ts';
 
-test('what NATS refuses is said in words of the product', () => {
+test('a denial by NATS is explained in the terms of Cairn', () => {
   const own = subjectsOf('cairn', 'support');
   expect(deniedRequest(own.batch('payments'))).toMatch(
     /^The user support may not submit to payments \(/,

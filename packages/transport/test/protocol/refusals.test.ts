@@ -12,14 +12,14 @@ import {
 } from '../../src/index.ts';
 
 describe('the error table', () => {
-  test.each(errorCodes)('%s says what happened and what to do, in sentences', (code) => {
+  test.each(errorCodes)('%s explains what happened and what to do, in sentences', (code) => {
     const row = errorRow(code);
     expect(code).toMatch(/^[A-Z][A-Z0-9]*(_[A-Z0-9]+)*$/);
     expect(row.meaning).toMatch(/^[A-Z].*\.$/);
     expect(row.whatToDo).toMatch(/^[A-Z].*\.$/);
   });
 
-  test.each(errorCodes)('%s says when to come back if and only if it is retryable', (code) => {
+  test.each(errorCodes)('%s has a retry delay if and only if it is retryable', (code) => {
     const row = errorRow(code);
     expect(row.retryAfterMs !== undefined).toBe(row.retryable);
   });
@@ -31,7 +31,7 @@ describe('the error table', () => {
     );
   });
 
-  test('tells its codes from other words', () => {
+  test('distinguishes its codes from other strings', () => {
     expect(isErrorCode('NOT_LEADER')).toBe(true);
     expect(isErrorCode('toString')).toBe(false);
     expect(isErrorCode('NOT_A_CODE')).toBe(false);
@@ -52,7 +52,7 @@ describe('a refusal', () => {
     });
   });
 
-  test('says more where more is known, and nothing that is not', () => {
+  test('includes the known details, and no others', () => {
     const details = { message: 'Block 9 is not there yet.', height: 5, leader: undefined };
     expect(
       refusal('BLOCK_NOT_FOUND', { ...details, channel: 'mychannel', id: 'order-17' }),
@@ -74,12 +74,12 @@ describe('a refusal', () => {
     expect('leader' in refusal('NOT_LEADER').error).toBe(false);
   });
 
-  test('of a passed deadline says that the transaction was never proposed', () => {
+  test('of a passed deadline reports that the transaction was never proposed', () => {
     expect(refusal('DEADLINE_PASSED').error.proposed).toBe(false);
     expect('proposed' in refusal('OUTCOME_UNKNOWN').error).toBe(false);
   });
 
-  test('never says when to come back if that is of no use', () => {
+  test('has no retry delay if a retry cannot succeed', () => {
     expect('retryAfterMs' in refusal('ID_CONFLICT', { retryAfterMs: 5 }).error).toBe(false);
     expect(refusal('OVERLOADED', { retryAfterMs: 5 }).error.retryAfterMs).toBe(5);
   });
@@ -105,7 +105,7 @@ describe('a CairnError', () => {
     expect(error.refusal).toEqual(refusal('NO_NATS', { message: 'No NATS server answers.' }));
   });
 
-  test('has the exit code of its status, and of a failed verification its own', () => {
+  test('has the exit code of its status, except for a failed verification', () => {
     expect(exitCodeOfError(cairnError('CHANNEL_NOT_FOUND'))).toBe(3);
     expect(exitCodeOfError(cairnError('VERIFICATION_FAILED'))).toBe(5);
   });

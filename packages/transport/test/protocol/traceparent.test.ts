@@ -22,7 +22,7 @@ describe('traceparent', () => {
     });
   });
 
-  test('says whether the trace is sampled by the lowest bit alone', () => {
+  test('only the lowest bit determines whether the trace is sampled', () => {
     const sampled = (flags: string) =>
       parseTraceparent(`00-${TRACE_ID}-${SPAN_ID}-${flags}`)?.isSampled;
     expect(['00', '01', '02', '03', 'ff'].map(sampled)).toEqual([false, true, false, true, true]);
