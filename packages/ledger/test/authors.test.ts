@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { crypto, signerOf } from './sample.ts';
 
 const channelId = asHash(new Uint8Array(32).fill(7));
-const content = { id: parseTxId('order-17'), payload: utf8('hello') };
+const content = { id: parseTxId('payment-17'), payload: utf8('hello') };
 const signed = signTransaction(crypto, signerOf(4), channelId, content);
 const verifier = authorsOf(crypto);
 

@@ -32,7 +32,7 @@ const authored = signTransaction(crypto, signerOf(9), asHash(genesis.hash), {
 });
 const block = nextBlock(firstState(), {
   proposer: 3,
-  parts: [part('order-17', 'hello'), encodeBodyTransaction(authored)],
+  parts: [part('payment-17', 'hello'), encodeBodyTransaction(authored)],
 });
 
 test('a block as JSON has the published fields in the published order', () => {
@@ -56,7 +56,7 @@ test('a block as JSON has the published fields in the published order', () => {
         configNumber: 0,
         signature: toHex(block.signature),
         transactions: [
-          { id: 'order-17', payload: 'aGVsbG8=' },
+          { id: 'payment-17', payload: 'aGVsbG8=' },
           {
             id: 'order-18',
             payload: '+/8=',

@@ -34,7 +34,7 @@ function rootByDefinition(leaves: Uint8Array): Uint8Array {
 }
 
 describe('the Merkle root', () => {
-  test('is the one RFC 6962 defines, for every size to 70', () => {
+  test('is the one RFC 6962 defines, forevery size to 70', () => {
     for (let count = 1; count <= 70; count++) {
       const leaves = leavesOfSize(count);
       expect(toHex(merkleRoot(crypto, leaves, count))).toBe(toHex(rootByDefinition(leaves)));
@@ -69,7 +69,7 @@ const sizeAndIndex = fc
   .chain((size) => fc.tuple(fc.constant(size), fc.nat(size - 1)));
 
 describe('an inclusion proof', () => {
-  test('holds for every leaf of every tree, and only there', () => {
+  test('holds forevery leaf of every tree, and only there', () => {
     fc.assert(
       fc.property(sizeAndIndex, fc.nat(40), ([treeSize, index], other) => {
         const leaves = leavesOfSize(treeSize);

@@ -36,7 +36,7 @@ describe('names of channels and orderers', () => {
 
 describe('transaction ids', () => {
   test('are 1 to 64 characters of 0x21 to 0x7E', () => {
-    for (const text of ['!', '~', 'order-17', 'x'.repeat(64)]) expect(parseTxId(text)).toBe(text);
+    for (const text of ['!', '~', 'payment-17', 'x'.repeat(64)]) expect(parseTxId(text)).toBe(text);
     for (const text of ['', 'a b', 'a\n', '\x7f', 'é', 'x'.repeat(65)]) {
       expectThrown(() => parseTxId(text), 'BAD_TX_ID');
     }

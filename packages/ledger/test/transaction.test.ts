@@ -116,7 +116,7 @@ describe('a transaction', () => {
 
 describe('the signature of an author', () => {
   const channelId = asHash(new Uint8Array(32).fill(9));
-  const content = { id: parseTxId('order-17'), payload: pay };
+  const content = { id: parseTxId('payment-17'), payload: pay };
   const signer = signerOf(1);
   const signed = signTransaction(nobleCrypto, signer, channelId, content);
   const holds = (value: Transaction, channel = channelId) =>

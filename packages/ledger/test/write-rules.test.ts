@@ -33,7 +33,7 @@ const closed = after(
   nextConfigBlock(open, changeSettings(config, { policies: { writers } })),
 );
 
-const content = { id: parseTxId('order-17'), payload: utf8('hello') };
+const content = { id: parseTxId('payment-17'), payload: utf8('hello') };
 
 function signedBy(signer: Signer, change: Partial<Authorship & typeof content> = {}): Uint8Array {
   const signed = signTransaction(crypto, signer, open.channelId, content);
@@ -53,7 +53,7 @@ describe('a channel that names its writers', () => {
   });
 
   test.each([
-    ['an unsigned transaction', part('order-17', 'hello')],
+    ['an unsigned transaction', part('payment-17', 'hello')],
     ['the transaction of a stranger', signedBy(stranger)],
     [
       "a stranger's signature under a writer's name",

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import type { Certification } from '../src/certify/certification.ts';
 import { Certifier } from '../src/certify/certifier.ts';
 
-/** A channel that lacks one handover for ever, as during an exchange whose voters are down. */
+/** A channel that lacks one handover forever, as during an exchange whose voters are down. */
 const lacking = (name: string, number: number) =>
   channelWith(name, false, { missing: [number], notFound() {}, giveUp() {}, accept: () => false });
 

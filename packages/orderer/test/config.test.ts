@@ -82,7 +82,7 @@ describe('an orderer configuration that is right', () => {
     expect(loadOrdererConfig(write(MINIMAL), {}).keep).toBeUndefined();
   });
 
-  test('can be given a variable for every key but the channels', () => {
+  test('can be given a variable forevery key but the channels', () => {
     expect(ordererSettings.map(({ variable }) => variable)).toContain('CAIRN_OPERATIONS_HOST');
     expect(variableName(['keys', 'signingSeedFile'])).toBe('CAIRN_KEYS_SIGNING_SEED_FILE');
     expect(ordererSettings.some(({ path }) => path[0] === 'channels')).toBe(false);

@@ -215,7 +215,7 @@ describe('a handover', () => {
     const lost = cluster.leader()!.name;
     const others = FIVE.filter((name) => name !== lost);
     const channel = cluster.channelOf(lost);
-    // Signatures reach the leader alone, for ever: the others can only fetch the handover.
+    // Signatures reach the leader alone, forever: the others can only fetch the handover.
     loseSignatures(cluster, others, () => true);
     changeMembers(cluster, (members) => members.filter(({ name }) => name !== others[0]));
     const hasEnded = () =>

@@ -89,10 +89,10 @@ describe('submitting over HTTP', () => {
   });
 
   test('takes the id from Idempotency-Key: again gives the same place, other bytes 409', async () => {
-    const first = await submit('same', { 'Idempotency-Key': 'order-17' });
-    const again = await submit('same', { 'Idempotency-Key': 'order-17' });
+    const first = await submit('same', { 'Idempotency-Key': 'payment-17' });
+    const again = await submit('same', { 'Idempotency-Key': 'payment-17' });
     expect(again.json).toEqual({ ...first.json, duplicate: true });
-    expectRefused(await submit('other', { 'Idempotency-Key': 'order-17' }), 409, 'ID_CONFLICT');
+    expectRefused(await submit('other', { 'Idempotency-Key': 'payment-17' }), 409, 'ID_CONFLICT');
   });
 
   test('keeps every byte of the payload', async () => {

@@ -54,10 +54,15 @@ const parts = fc
 test('the timestamp of a block is included if it is known', () => {
   const receiptAt = (knownMs: number) => {
     const place = { block: 7, index: 0, blockHash, timestampMs: knownMs };
-    const part = { at: 0, count: 1, verdict: { place, duplicate: false }, idAt: () => 'order-17' };
+    const part = {
+      at: 0,
+      count: 1,
+      verdict: { place, duplicate: false },
+      idAt: () => 'payment-17',
+    };
     return JSON.parse(linesOf(identity, [part]));
   };
-  expect(receiptAt(timestampMs)).toMatchObject({ id: 'order-17', timestampMs });
+  expect(receiptAt(timestampMs)).toMatchObject({ id: 'payment-17', timestampMs });
   expect(receiptAt(0)).not.toHaveProperty('timestampMs');
 });
 

@@ -43,7 +43,7 @@ describe('requests in slices', () => {
     expect(loop.done).toHaveLength(5);
   });
 
-  test('of a flood leave time for everything else, and are all handled', () => {
+  test('of a flood leave time foreverything else, and are all handled', () => {
     const loop = new Loop();
     for (let at = 0; at < 100; at++) loop.ask('flood');
     expect(loop.nowMs).toBe(SLICE_MS);

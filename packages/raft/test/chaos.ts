@@ -63,7 +63,7 @@ class Oracle {
     }
   }
 
-  /** Log matching: the same index and term is the same entry, everywhere, for ever. */
+  /** Log matching: the same index and term is the same entry, everywhere, forever. */
   append(entry: Entry): void {
     const key = `${entry.index}@${entry.term}`;
     const before = this.#logged.get(key) ?? describeEntry(entry);

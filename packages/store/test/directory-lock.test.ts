@@ -80,7 +80,7 @@ describe('a data directory', () => {
   });
 
   test.skipIf(process.platform !== 'linux')(
-    'is locked by what lies in it, where no other user can reach',
+    'is locked by a file inside it, which no other user can reach',
     async () => {
       const data = `${directory}/private`;
       await (await open(data)).close();

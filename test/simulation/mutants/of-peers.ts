@@ -6,7 +6,7 @@ import type { Mutant } from './mutant.ts';
 export const peerMutants: readonly Mutant[] = [
   {
     name: 'any term is entered',
-    bug: 'one word for ever',
+    bug: 'one word forever',
     does: 'a member that names an absurd term takes all others there',
     file: 'packages/raft/src/wellformed.ts',
     find: 'if (message.term > termMax)',
@@ -16,7 +16,7 @@ export const peerMutants: readonly Mutant[] = [
   },
   {
     name: 'one member is a majority',
-    bug: 'one word for ever',
+    bug: 'one word forever',
     does: 'terms beyond all clocks are entered when one member names them',
     file: 'packages/orderer/src/channel/term-limit.ts',
     find: 'length >= majorityOf(voters.size)',
@@ -26,7 +26,7 @@ export const peerMutants: readonly Mutant[] = [
   },
   {
     name: 'any seal proves',
-    bug: 'one word for ever',
+    bug: 'one word forever',
     does: 'an orderer believes in an acknowledgement that it never gave',
     file: 'packages/orderer/src/peers/lost-data.ts',
     find: 'if (!this.#seal.isOwn(channel.channelId, notice))',
@@ -36,7 +36,7 @@ export const peerMutants: readonly Mutant[] = [
   },
   {
     name: 'far behind by hearsay',
-    bug: 'one word for ever',
+    bug: 'one word forever',
     does: 'an orderer believes every commit index that it was ever told',
     file: 'packages/orderer/src/channel/catch-up.ts',
     find: 'if (leader !== message.from || term !== message.term)',

@@ -3,7 +3,7 @@
  *
  * Each address has files of its own, and each can lose, shorten or change them, be out of reach, or not answer at all. What
  * an orderer was truly served is remembered, because only that allows it to delete anything. Before half of the servers is
- * a cache that keeps every file for ever, also after its server has lost it.
+ * a cache that keeps every file forever, also after its server has lost it.
  */
 import {
   BLOCK_LENGTHS_BYTES,
@@ -68,7 +68,7 @@ export class Archives {
     }
   }
 
-  /** The archiver runs for ever: what is written below a certified checkpoint never changes. */
+  /** The archiver runs forever: what is written below a certified checkpoint never changes. */
   copyFrom(nodes: readonly SimulatedNode[], channels: readonly string[]): void {
     for (const channel of channels) this.#copy(nodes, channel);
     this.#world.in(COPY_MS, () => this.copyFrom(nodes, channels));

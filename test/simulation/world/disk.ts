@@ -174,12 +174,12 @@ export class SimulatedDisk {
     if (isFoundOut) this.#observer.diskDamaged(this.#node, 'rolledBack');
   }
 
-  /** From now on what it calls durable lies in its cache. */
+  /** From now on what it calls durable is in its cache. */
   lie(): void {
     this.#truth ??= this.content.copy();
   }
 
-  /** What lies in its cache is written. False: it was lost before, or there was no lie. */
+  /** What is in its cache is written. False: it was lost before, or there was no lie. */
   stopLying(): boolean {
     const wasLying = this.#truth !== null;
     this.#truth = null;

@@ -1,7 +1,7 @@
 /**
  * What is to happen: a list for each millisecond, in the order it was asked for.
  *
- * The lists are the slots of a wheel: what is due a whole turn later, which is little, lies in the same list and waits.
+ * The lists are the slots of a wheel: what is due a whole turn later, which is little, is in the same list and waits.
  *
  * Invariant: of two events of one instant the one that was added first is taken first, so that nothing but the code under
  * test and the seed decides an order.

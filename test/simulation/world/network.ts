@@ -102,7 +102,7 @@ export class Network {
     this.fates = new Fates(chance, this.behaviour);
   }
 
-  /** `overflowed` is called when more lies in front of the party than it may leave unread. */
+  /** `overflowed` is called when more is in front of the party than it may leave unread. */
   add(name: string, overflowed: () => void, capacity = 50_000): void {
     const pairs = new Map<string, Pair>();
     this.#parties.set(name, {

@@ -1,4 +1,4 @@
-/** Codes of frames: under the right key alone, and for every byte but those of block bodies. */
+/** Codes of frames: under the right key alone, and forevery byte but those of block bodies. */
 
 import { createHmac, hkdfSync } from 'node:crypto';
 import { BODY_OFFSET } from '@cairn/ledger';

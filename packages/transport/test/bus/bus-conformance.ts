@@ -212,10 +212,12 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
           ...['Nats-Msg-Id', 'nats-msg-id', 'Status', 'Absent'].map((name) => message.header(name)),
         );
       });
-      bus.publish('headed', bytesOf(''), { headers: { 'Nats-Msg-Id': 'order-17', Status: '100' } });
+      bus.publish('headed', bytesOf(''), {
+        headers: { 'Nats-Msg-Id': 'payment-17', Status: '100' },
+      });
       bus.publish('headed', bytesOf(''), { headers: {} });
       await settled(bus);
-      expect(received.slice(0, 4)).toEqual(['order-17', undefined, '100', undefined]);
+      expect(received.slice(0, 4)).toEqual(['payment-17', undefined, '100', undefined]);
       expect(received.slice(4)).toEqual([undefined, undefined, undefined, undefined]);
     });
 

@@ -55,11 +55,11 @@ describe('a refusal', () => {
   test('includes the known details, and no others', () => {
     const details = { message: 'Block 9 is not there yet.', height: 5, leader: undefined };
     expect(
-      refusal('BLOCK_NOT_FOUND', { ...details, channel: 'mychannel', id: 'order-17' }),
+      refusal('BLOCK_NOT_FOUND', { ...details, channel: 'mychannel', id: 'payment-17' }),
     ).toEqual({
       status: 404,
       channel: 'mychannel',
-      id: 'order-17',
+      id: 'payment-17',
       error: {
         code: 'BLOCK_NOT_FOUND',
         message: 'Block 9 is not there yet.',
