@@ -1,5 +1,6 @@
 /**
- * Exports for administrators and for programs that watch a cluster: its status, founding channels, requests to one orderer.
+ * Exports for administration and monitoring: cluster status, channel creation and requests to a
+ * single orderer.
  */
 
 import './node-version.ts';

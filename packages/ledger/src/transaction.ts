@@ -110,7 +110,7 @@ function checkEncodable(transaction: Transaction): void {
   if (id.length < 1 || id.length > ID_BYTES_MAX) orThrow(faults.badId);
   if (payload.length === 0) orThrow(faults.emptyPayload);
   if (encodedTransactionBytes(transaction) > TRANSACTION_BYTES_MAX) {
-    throw tooLarge(TRANSACTION_BYTES_MAX);
+    throw tooLarge();
   }
   const authorOk = author === undefined || author.length === PUBLIC_KEY_BYTES;
   const signatureOk = signature === undefined || signature.length === SIGNATURE_BYTES;
@@ -147,9 +147,8 @@ export function checkTransaction(
   bytes: Uint8Array,
   start: number,
   end: number,
-  bytesMax = TRANSACTION_BYTES_MAX,
 ): LedgerError | null {
-  if (end - start > bytesMax) return tooLarge(bytesMax);
+  if (end - start > TRANSACTION_BYTES_MAX) return tooLarge();
   if (end - start < TRANSACTION_FIXED_BYTES) return faults.truncated;
   if (bytes[start] !== TRANSACTION_VERSION) return faults.version;
   const flags = bytes[start + 1]!;
@@ -217,9 +216,9 @@ export function signTransaction(
   return { ...content, author: signer.publicKey, signature: signer.sign(message) };
 }
 
-function tooLarge(bytesMax: number): LedgerError {
+function tooLarge(): LedgerError {
   return new LedgerError(
     'TX_TOO_LARGE',
-    `an encoded transaction can have at most ${bytesMax} bytes`,
+    `an encoded transaction can have at most ${TRANSACTION_BYTES_MAX} bytes`,
   );
 }

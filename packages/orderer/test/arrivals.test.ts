@@ -7,7 +7,7 @@ function arriving() {
   const bytes = () => Uint8Array.of(0xff, 0, 0, 0, 0, 0, 0, ++drawn);
   const arrivals = new Arrivals({ bytes });
   const frame = (start: number, count: number, answer = 0, question = 0) =>
-    arrivals.judge({ start, count, question, answer });
+    arrivals.classify({ start, count, question, answer });
   const open = (start: number, count: number) =>
     frame(start, count, arrivals.greeting.question, start);
   return { arrivals, frame, open };

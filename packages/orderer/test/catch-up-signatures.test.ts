@@ -52,7 +52,7 @@ function follower() {
     };
     let verdict: AppendVerdict | undefined;
     const step = () => {
-      verdict = log.judge(message, raft);
+      verdict = log.checkAppend(message, raft);
     };
     if (!appends.isHeld(message, step)) step();
     return verdict;

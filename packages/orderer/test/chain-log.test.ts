@@ -111,7 +111,7 @@ function newLog(): ChainLog {
   });
 }
 
-const judge = (...entries: Entry[]) => newLog().judge(append(...entries), raft);
+const judge = (...entries: Entry[]) => newLog().checkAppend(append(...entries), raft);
 
 const configWish = (next: typeof config, after = start): Wish => ({
   header: { kind: 'config' },
@@ -165,7 +165,7 @@ describe('what an entitled proposer signed', () => {
     const { bytes } = blockFor({ after: log.newest.state });
     const view = { ...raft, termAt: () => 1 as Term };
     const message = { ...append(entry(bytes, 'data', 3)), prevIndex: 2 as Index };
-    expect(log.judge(message, view)).toMatchObject({ kind: 'violation', reason: 'AUTHOR' });
+    expect(log.checkAppend(message, view)).toMatchObject({ kind: 'violation', reason: 'AUTHOR' });
   });
 
   test('ROOT, a byte of the body changed, is dropped: no signature covers the body itself', () => {
@@ -235,12 +235,12 @@ describe('what is not judged', () => {
     ['no entries', { entries: [] }],
   ])('%s: Raft answers it', (_, change) => {
     const message = { ...append(forged), ...change };
-    expect(newLog().judge(message, raft)).toEqual({ kind: 'pass', fresh: [] });
+    expect(newLog().checkAppend(message, raft)).toEqual({ kind: 'pass', fresh: [] });
   });
 
   test('entries the log holds already', () => {
     const view = { ...raft, lastIndex: 2 as Index, termAt: (at: Index) => at as unknown as Term };
-    expect(newLog().judge(append(forged), view)).toEqual({ kind: 'pass', fresh: [] });
+    expect(newLog().checkAppend(append(forged), view)).toEqual({ kind: 'pass', fresh: [] });
   });
 });
 
@@ -259,7 +259,7 @@ describe('a leader that contradicts what is committed', () => {
 
   const judged = (change: Partial<AppendMessage>) => {
     const { log, view } = committed();
-    return log.judge({ ...append(), ...change }, view);
+    return log.checkAppend({ ...append(), ...change }, view);
   };
 
   test('has another term before its entries', () => {
@@ -313,12 +313,12 @@ describe('the configuration that judges', () => {
     const message = { ...append(entry(later.bytes, 'data', 4)), prevIndex: 3 as Index };
     const view = { ...raft, lastIndex: 3 as Index, termAt: () => 1 as Term };
     log.append(joined);
-    expect(log.judge(message, view).kind).toBe('pass');
+    expect(log.checkAppend(message, view).kind).toBe('pass');
     expect(log.truncateFrom(3 as Index)).toEqual([joined]);
     expect(log.newest.state.config.number).toBe(1);
     log.truncateFrom(2 as Index);
     const onBase = blockFor({ header: { proposer: 3 }, signer: signers[2]! });
-    expect(log.judge(append(entry(onBase.bytes)), raft)).toEqual({
+    expect(log.checkAppend(append(entry(onBase.bytes)), raft)).toEqual({
       kind: 'drop',
       reason: 'PROPOSER',
     });

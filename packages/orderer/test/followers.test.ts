@@ -30,7 +30,7 @@ test('a follower accepts a block if and only if the ledger package finds it vali
       const isAuthentic = (bytes: Uint8Array, start: number, end: number): boolean =>
         authorsOf(crypto).isSigned(readTransaction(bytes, start, end), channelId);
       const log = new ChainLog(crypto, isAuthentic, { ...FIRST, state });
-      const judged = log.judge(
+      const judged = log.checkAppend(
         {
           ...{ type: 'append', from: 1 as MemberId, to: 2 as MemberId, term, commit: FIRST.index },
           ...{ prevIndex: FIRST.index, prevTerm: FIRST.term },

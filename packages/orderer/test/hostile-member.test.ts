@@ -136,13 +136,13 @@ describe('a notice of removal', () => {
   test('counts only without a leader, and from an orderer with a newer configuration', () => {
     const { cluster, hostile, victim, leader } = withHostileMember();
     const channel = cluster.channelOf(victim);
-    channel.toldOfRemoval(hostile, 9);
+    channel.receiveRemoval(hostile, 9);
     expect(channel.membership.isOutdated).toBe(false);
     for (const name of [hostile, leader]) cluster.kill(name);
     cluster.world.runFor(3_000);
-    channel.toldOfRemoval(hostile, channel.configAt.number);
+    channel.receiveRemoval(hostile, channel.configAt.number);
     expect(channel.membership.isOutdated).toBe(false);
-    channel.toldOfRemoval(hostile, 9);
+    channel.receiveRemoval(hostile, 9);
     expect(channel.membership.isOutdated).toBe(true);
     cluster.start(hostile, leader);
     cluster.awaitLeader();

@@ -106,7 +106,7 @@ function astray() {
     store: cluster.node('orderer1').orderer!.store,
     channels: () => [channel],
   });
-  vi.spyOn(table.of(channel, 'orderer2')!.arrivals, 'judge').mockReturnValue('accepted');
+  vi.spyOn(table.of(channel, 'orderer2')!.arrivals, 'classify').mockReturnValue('accepted');
   const heard: string[] = [];
   const diskReserve = new DiskReserve({
     reserveBytes: 1,
@@ -135,11 +135,15 @@ function astray() {
     ...{ versions, table, outbound, starts },
     clocks: { received: vi.fn() },
     probes: { suspectLeader: vi.fn() },
-    lostData: { shown: () => heard.push('notice'), acknowledged: vi.fn(), judge: vi.fn() },
+    lostData: {
+      receiveProof: () => heard.push('notice'),
+      acknowledged: vi.fn(),
+      checkMessage: vi.fn(),
+    },
     invitations: {
       received: () => heard.push('invitation'),
       receivedForData: vi.fn(),
-      strangerSpoke: vi.fn(),
+      notifyIfRemoved: vi.fn(),
     },
     newerConfigs: { unauthenticated: vi.fn() },
   });

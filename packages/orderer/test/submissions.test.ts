@@ -168,7 +168,7 @@ describe('deadlines', () => {
     const late = desk.submit([['a', 'x']], 100);
     const early = desk.submit([['b', 'x']], 1_000);
     const { submissions } = desk;
-    const due = submissions.stillDue(submissions.queue.take(2), 100);
+    const due = submissions.dropInvalid(submissions.queue.take(2), 100);
     expect(idsIn(due)).toEqual(['b']);
     desk.proof.prove();
     expect(late.lines).toMatchObject([
@@ -287,7 +287,7 @@ describe('a refusal that names an id', () => {
     const desk = new Desk();
     const [request, batch] = [{ id: 'chosen' } as const, {}].map((id) => {
       const frame = { ...frameOf([encoded('a', 'x')]), ...id };
-      return desk.refuseWhole(frame, 'NOT_LEADER');
+      return desk.refuseRequest(frame, 'NOT_LEADER');
     });
     expect(request!.lines).toMatchObject([{ id: 'a', ...cause }]);
     expect(batch!.lines).toMatchObject(refused(503, 'NOT_LEADER'));

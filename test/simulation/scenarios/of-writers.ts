@@ -23,7 +23,7 @@ function makeLawless(stage: Stage, leader: string): void {
   submissions.receive = (request) => {
     for (let at = 0; at < request.count; at++) submissions.queue.push(request, at);
   };
-  submissions.stillDue = (runs) => [...runs];
+  submissions.dropInvalid = (runs) => [...runs];
 }
 
 export const writerScenarios: readonly Scenario[] = [

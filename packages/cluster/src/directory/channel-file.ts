@@ -114,7 +114,7 @@ export function channelJsonSchema(): object {
 export const invalidFile = (message: string): CommandError =>
   new CommandError('CHANNEL_FILE_INVALID', exitCodes.usage, message);
 
-/** Parses and validates a YAML file. Throws `CHANNEL_FILE_INVALID` with the line of each problem. */
+/** Parses and validates YAML. Throws `CHANNEL_FILE_INVALID` with the line of each problem. */
 export function parseYamlFile<T>(path: string, text: string, schema: z.ZodType<T>): T {
   const parsed = parseAsMeant(schema, parseYaml(path, text, invalidFile));
   if (parsed.success) return parsed.data;

@@ -127,9 +127,9 @@ export const judgeEvidence = (
   crypto: Crypto,
   text: string,
   names: KeyNames | null = null,
-): Contradiction | LedgerError => attempt(() => judge(crypto, text, names));
+): Contradiction | LedgerError => attempt(() => findContradiction(crypto, text, names));
 
-function judge(crypto: Crypto, text: string, names: KeyNames | null): Contradiction {
+function findContradiction(crypto: Crypto, text: string, names: KeyNames | null): Contradiction {
   mustHold(text.length <= CHARACTERS_MAX, `it has over ${CHARACTERS_MAX} characters`);
   const [head = '', ...notes] = tidied(text.trim()).split('\n\n');
   const [first, kind, ...rest] = head.trimEnd().split('\n');

@@ -1,6 +1,6 @@
 /**
- * The uncommitted tail of a channel's log, viewed as a chain of blocks. `judge` validates the
- * blocks in an append before a follower acknowledges it.
+ * The uncommitted tail of a channel's log, viewed as a chain of blocks. `checkAppend` validates
+ * the blocks in an append before a follower acknowledges it.
  *
  * Raft tracks entries by index and term, and this class tracks their blocks. Each entry carries the
  * resulting chain state (number, hash, timestamp and configuration), so a truncation also restores
@@ -241,7 +241,7 @@ export class ChainLog {
    * If the previous entry matches, they start at the first entry that this log lacks or has with a
    * different term.
    */
-  judge(message: AppendMessage, raft: RaftLogView): AppendVerdict {
+  checkAppend(message: AppendMessage, raft: RaftLogView): AppendVerdict {
     if (message.term < raft.term) return NOTHING_FRESH;
     const contradicted = this.#contradictedIn(message, raft);
     if (contradicted !== null) return conflictAt(contradicted, message);

@@ -287,7 +287,7 @@ export class ChannelBootstrap {
       store.prepared().has(channel) || store.channels().some(({ name }) => name === channel);
     if (isHeld || this.#busy.has(channel)) return;
     this.step<void>(channel, ignore, (finish) =>
-      this.#invited.judge({ orderer, channel, channelId, isCredible }, (genesis) =>
+      this.#invited.verify({ orderer, channel, channelId, isCredible }, (genesis) =>
         genesis === null ? finish() : begin(genesis, finish),
       ),
     );

@@ -362,10 +362,10 @@ export class Channel {
    * Handles another orderer's report that this orderer was removed. The report is ignored while a
    * leader is known, because the log is then authoritative.
    */
-  toldOfRemoval(from: string, block: number): void {
+  receiveRemoval(from: string, block: number): void {
     const isWaiting =
       this.#record.state === 'failed' ? this.awaitsInvitation : this.leaderName === null;
-    if (!isWaiting || !this.membership.toldOfRemoval(from, block)) return;
+    if (!isWaiting || !this.membership.receiveRemoval(from, block)) return;
     // This orderer will not learn the outcome of its pending submissions.
     this.submissions.endAll('NOT_LEADER');
     this.#host.standingChanged();
@@ -419,7 +419,7 @@ export class Channel {
       sentWithinMs === undefined ? undefined : (this.time.nowMs ?? 0) - sentWithinMs;
     const request = new SubmitRequest(frame, nowMs, nowMs + timeoutMs, reply, user, firstSentAtMs);
     const refusal = this.refusalNow();
-    if (refusal !== null) return this.submissions.outcomes.refuseWhole(request, refusal);
+    if (refusal !== null) return this.submissions.outcomes.refuseRequest(request, refusal);
     this.submissions.receive(request);
     this.#host.markDirty();
   }

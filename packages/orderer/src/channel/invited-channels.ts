@@ -71,7 +71,7 @@ export class InvitedChannels {
   }
 
   /** Calls `done` with the channel's genesis block, or with null if the invitation is rejected. */
-  judge(invitation: Invitation, done: (genesis: Genesis | null) => void): void {
+  verify(invitation: Invitation, done: (genesis: Genesis | null) => void): void {
     const { orderer, channel, channelId, isCredible } = invitation;
     const { store } = this.#needs;
     const reject = (): void => {

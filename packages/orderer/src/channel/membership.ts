@@ -168,7 +168,7 @@ export class Membership {
    * members, and an administrator who has checked with the members can delete the local copy.
    * Ignores the report and returns false unless the sender has a newer configuration.
    */
-  toldOfRemoval(from: string, block: number): boolean {
+  receiveRemoval(from: string, block: number): boolean {
     const { host, log, raft } = this.#channel;
     if (block <= log.configAt.number || this.#isOutdated) return false;
     const text = `${from} reports that this orderer was removed from the channel at or before block [${block}]`;

@@ -174,7 +174,7 @@ export class Proposer {
     const nowMs = host.monotonicMs();
     const waitedMs = nowMs - (queue.oldestAtMs ?? nowMs);
     const taken = queue.takeFor(log.config.batch);
-    const runs = submissions.stillDue(taken, nowMs);
+    const runs = submissions.dropInvalid(taken, nowMs);
     if (runs.length === 0) return true;
     const block = this.#buildBlock(bodyParts(runs));
     const accepted = this.#propose(block);

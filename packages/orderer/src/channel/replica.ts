@@ -62,7 +62,7 @@ export class Replica {
 
   #stepAppend(message: AppendMessage): Finding {
     const { raft, log, counters } = this.#channel;
-    const verdict = log.judge(message, raft);
+    const verdict = log.checkAppend(message, raft);
     if (verdict.kind === 'pass') {
       raft.step(message);
       this.#adopt(verdict.fresh, message.commit);

@@ -11,7 +11,8 @@
  * `question` and `answer` appear only in `heartbeats` frames. `start` is the random id of the
  * sending process, and `count` is its frame counter. The MAC covers block headers, which contain
  * the Merkle roots of the bodies, so a receiver must verify the body of every block that it
- * accepts. docs/internals/design-decisions.md explains why. No function here throws on received bytes.
+ * accepts. docs/internals/design-decisions.md explains why. No function here throws on received
+ * bytes.
  */
 import {
   BODY_OFFSET,

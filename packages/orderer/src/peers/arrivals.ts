@@ -62,7 +62,7 @@ export class Arrivals {
   }
 
   /** Classifies a frame whose MAC is valid. */
-  judge({ start, count, question, answer }: FrameNumbers & Greeting): Arrival {
+  classify({ start, count, question, answer }: FrameNumbers & Greeting): Arrival {
     if (start !== this.#start) {
       if (question !== 0) this.#answer = question;
       const isNew = start !== this.#unproven;

@@ -77,8 +77,8 @@ export interface InboundNeeds {
   readonly outbound: Outbound;
   readonly starts: Pick<Starts, 'received'>;
   readonly probes: Pick<Probes, 'suspectLeader'>;
-  readonly lostData: Pick<LostData, 'acknowledged' | 'judge' | 'shown'>;
-  readonly invitations: Pick<Invitations, 'received' | 'receivedForData' | 'strangerSpoke'>;
+  readonly lostData: Pick<LostData, 'acknowledged' | 'checkMessage' | 'receiveProof'>;
+  readonly invitations: Pick<Invitations, 'received' | 'receivedForData' | 'notifyIfRemoved'>;
   readonly newerConfigs: Pick<NewerConfigs, 'unauthenticated'>;
 }
 
@@ -182,7 +182,7 @@ export class Inbound {
     if (typeof coded === 'string') return coded;
     const peer = coded.keyAmong(crypto, peers);
     if (peer === undefined) return 'badCode';
-    const arrival = peer.arrivals.judge(coded);
+    const arrival = peer.arrivals.classify(coded);
     if (arrival === 'repeated') return 'repeated';
     if (arrival === 'unproven') {
       outbound.heartbeats.ask(peer, version);
@@ -227,7 +227,7 @@ export class Inbound {
     const { node, directory } = frame;
     const from = membership.senderOf({ name: address.from, node, directory });
     if (from === null) {
-      invitations.strangerSpoke(channel, address.from);
+      invitations.notifyIfRemoved(channel, address.from);
       return 'notMember';
     }
     // A sender numbers its frames across channels, so all of its partial frames share one limit.
@@ -331,13 +331,13 @@ export class Inbound {
     const { lostData, invitations } = this.#needs;
     switch (notice.kind) {
       case 'acknowledged':
-        lostData.shown(channel, notice);
+        lostData.receiveProof(channel, notice);
         return null;
       case 'invitation':
         invitations.received(channel, from, notice.replaced);
         return null;
       case 'removed':
-        return this.#guard(channel, () => channel.toldOfRemoval(from, notice.block));
+        return this.#guard(channel, () => channel.receiveRemoval(from, notice.block));
       case 'joinRequest': {
         const request = { ...notice, directory: frame.directory };
         return this.#guard(channel, () => channel.receiveJoinRequest(from, request));
@@ -349,7 +349,7 @@ export class Inbound {
   #deliver(channel: Channel, message: Message): Refusal {
     const fault = channel.faultOf(message);
     if (fault !== null) return fault;
-    this.#needs.lostData.judge(channel, message);
+    this.#needs.lostData.checkMessage(channel, message);
     this.#guard(channel, () => channel.receive(message));
     if (message.type === 'vote' && message.pre) this.#needs.probes.suspectLeader();
     this.#orderer.catchUp.received(channel, message);

@@ -90,7 +90,7 @@ export class Invitations {
    * Handles a frame from a directory that no node has. The sender is told that it was removed,
    * unless it is a member that is about to be invited.
    */
-  strangerSpoke(channel: Channel, from: string): void {
+  notifyIfRemoved(channel: Channel, from: string): void {
     const isMember = channel.config.members.some(({ name }) => name === from);
     if (isMember || !channel.membership.isMember) return;
     this.#outbound.notify(channel, from, { kind: 'removed', block: channel.configAt.number });

@@ -63,7 +63,7 @@ export class LostData {
   /**
    * Sends a member its own latest acknowledgement if its message suggests that it has lost data.
    */
-  judge(channel: Channel, message: Message): void {
+  checkMessage(channel: Channel, message: Message): void {
     const newest = this.#newest.get(channel)?.get(message.from);
     if (newest === undefined || !hasForgotten(newest, message)) return;
     const name = channel.nodes.nameOf(message.from);
@@ -76,7 +76,7 @@ export class LostData {
    * that ends before the acknowledgement has lost data. The proof concerns the whole directory, so
    * all of its channels stop.
    */
-  shown(channel: Channel, notice: SealedAcknowledgement): void {
+  receiveProof(channel: Channel, notice: SealedAcknowledgement): void {
     const { traffic } = this.#orderer;
     if (!this.#seal.isOwn(channel.channelId, notice)) return traffic.drop('badSeal');
     // An acknowledgement from a different directory proves nothing about this one.

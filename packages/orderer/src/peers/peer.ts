@@ -8,7 +8,7 @@
  *   ------ | ------------------------------------- | ------------------- | ------------------------
  *   silent | a configuration first lists the peer  | pre-votes, promises | challenges and responses
  *   open   | the peer answers the challenge        | promises            | each frame, once
- *          | (`Arrivals.judge`)                    |                     |
+ *          | (`Arrivals.classify`)                 |                     |
  *   bound  | the peer confirms that it stored this | nothing             | each frame, once
  *          | process's start (`Starts.received`)   |                     |
  *

@@ -9,7 +9,7 @@ import type { Logger } from '../telemetry.ts';
 export class NatsProblem {
   readonly #log: Logger;
   readonly #lost = new Set<string>();
-  readonly #said = new Set<string>();
+  readonly #logged = new Set<string>();
   #newest: string | null = null;
 
   constructor(log: Logger) {
@@ -26,14 +26,14 @@ export class NatsProblem {
     if (problem !== null) {
       this.#lost.add(connection);
       this.#newest = problem;
-      if (!this.#said.has(problem)) this.#log.warn({ code: 'DISCONNECTED' }, problem);
-      this.#said.add(problem);
+      if (!this.#logged.has(problem)) this.#log.warn({ code: 'DISCONNECTED' }, problem);
+      this.#logged.add(problem);
       return;
     }
     this.#lost.delete(connection);
     if (this.#lost.size > 0) return;
     this.#newest = null;
-    this.#said.clear();
+    this.#logged.clear();
     this.#log.info({}, 'The connection to NATS is restored');
   }
 }

@@ -11,7 +11,6 @@ import {
   isReservedId,
   type LedgerError,
   type LedgerErrorCode,
-  TRANSACTION_BYTES_MAX,
   TRANSACTION_PREFIX_BYTES,
   type WriteRules,
 } from '@cairn/ledger';
@@ -51,7 +50,7 @@ const CODE_OF_C = 'c'.charCodeAt(0);
 export function faultIn(request: SubmitRequest, position: number): Problem | null {
   const start = request.startOf(position) + TRANSACTION_PREFIX_BYTES;
   const end = request.endOf(position);
-  const fault = checkTransaction(request.bytes, start, end, TRANSACTION_BYTES_MAX);
+  const fault = checkTransaction(request.bytes, start, end);
   if (fault !== null) {
     const { code, message } = refusalOf(fault);
     return { transaction: { request, position }, code, details: { message } };

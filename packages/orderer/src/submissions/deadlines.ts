@@ -46,7 +46,7 @@ export class Deadlines {
       const isOver = at === null && abandoned.get(id) === true;
       this.#outcomes.refuse(transaction, isOver ? 'DEADLINE_PASSED' : 'OUTCOME_UNKNOWN');
     };
-    for (const waiter of request.apart) refuse(waiter, waiter.at);
+    for (const waiter of request.waiters) refuse(waiter, waiter.at);
     for (let position = 0; position < request.count; position++) {
       if (request.isOpen(position)) refuse(request.refTo(position), null);
     }

@@ -115,7 +115,7 @@ export class Outcomes {
    * Rejects a whole request. The answer to a batch contains no ids, so it makes no claim about
    * earlier requests.
    */
-  refuseWhole(request: SubmitRequest, code: SubmissionCode, details: RefusalReason = {}): void {
+  refuseRequest(request: SubmitRequest, code: SubmissionCode, details: RefusalReason = {}): void {
     const { chosenId: id, count } = request;
     if (id !== undefined) return this.refuse({ request, position: 0, id }, code, details);
     countReason(this.#channel.counters.refused, code, count);

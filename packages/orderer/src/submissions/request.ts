@@ -74,7 +74,7 @@ export class SubmitRequest {
   readonly receivedAtMs: number;
   readonly deadlineAtMs: number;
   /** This request's transactions that are waiting for other transactions. */
-  readonly apart: Waiter[] = [];
+  readonly waiters: Waiter[] = [];
   /** Whether each transaction's signature is valid, or undefined if it has not been verified. */
   readonly authentic: (boolean | undefined)[] = [];
   /**
@@ -215,9 +215,9 @@ export class SubmitRequest {
 
   // Completion.
 
-  standsApart(waiter: Waiter): void {
+  addWaiter(waiter: Waiter): void {
     this.#states[waiter.position] = WAITING;
-    this.apart.push(waiter);
+    this.waiters.push(waiter);
   }
 
   /**

@@ -17,9 +17,9 @@
  *   new        | its id is queued or proposed              | waiting               | #joinExisting
  *   new        | same, but there are too many waiters      | 504 OUTCOME_UNKNOWN   | #joinExisting
  *   new        | the leader does not admit it              | rejected              | #refusalAt
- *   queued     | its deadline passes                       | 504 DEADLINE_PASSED   | stillDue, sweep
+ *   queued     | its deadline passes                       | 504 DEADLINE_PASSED   | dropInvalid, sweep
  *   queued     | same, but others wait for the same id     | 504 OUTCOME_UNKNOWN   | Deadlines.end
- *   queued     | new channel settings forbid it            | rejected              | stillDue
+ *   queued     | new channel settings forbid it            | rejected              | dropInvalid
  *   queued     | leadership is lost, or the orderer stops  | 503, never in a block | lostLeadership
  *   proposed   | its entry commits in its term             | 200                   | #endProposal
  *   proposed   | leadership is lost                        | waiting, even if the  | Waiters.takeOver
@@ -138,7 +138,7 @@ export class Submissions {
       this.#open.add(part);
       const refusal = this.#unverified.add(part);
       if (refusal === null) continue;
-      if (part.chosenId === undefined) this.outcomes.refuseWhole(part, refusal, tooManySigned);
+      if (part.chosenId === undefined) this.outcomes.refuseRequest(part, refusal, tooManySigned);
       else this.#refuseUnverified(part, refusal);
       this.#forgetIfEnded(part);
     }
@@ -236,7 +236,7 @@ export class Submissions {
     const at = found.kind === 'tail' ? found.at : null;
     const waiter: Waiter = { ...transaction, leafMark, isDuplicate: true, at };
     if (found.kind === 'committed') this.outcomes.endWithPlace(waiter, found, found.leafMark);
-    else if (this.#waiters.takePlace(request.user)) this.#waiters.add(waiter);
+    else if (this.#waiters.tryReserve(request.user)) this.#waiters.add(waiter);
     else this.outcomes.refuse(waiter, 'OUTCOME_UNKNOWN', tooManyWaiters);
     return true;
   }
@@ -245,7 +245,7 @@ export class Submissions {
    * Rejects transactions that have expired or violate a rule added since admission, and returns the
    * rest.
    */
-  stillDue(runs: readonly Run[], nowMs: number): Run[] {
+  dropInvalid(runs: readonly Run[], nowMs: number): Run[] {
     const { log, authors } = this.#channel;
     const rules = log.config;
     const due: Run[] = [];
@@ -307,7 +307,7 @@ export class Submissions {
    */
   lostLeadership(code: 'NOT_LEADER' | 'STOPPING' | StoppedCode): void {
     this.#channel.leaderProof.giveUp();
-    for (const request of this.#unverified.takeAll()) this.outcomes.refuseWhole(request, code);
+    for (const request of this.#unverified.takeAll()) this.outcomes.refuseRequest(request, code);
     for (const run of this.queue.take(this.queue.count)) this.#refuseQueued(run, () => code);
     for (const proposal of this.#proposals.takeAll()) this.#waiters.takeOver(proposal);
   }
@@ -339,9 +339,9 @@ export class Submissions {
   endAll(code: 'NOT_LEADER' | 'STOPPING' | StoppedCode): void {
     this.lostLeadership(code);
     for (const request of this.#open) {
-      for (const waiter of request.apart) this.outcomes.refuse(waiter, 'OUTCOME_UNKNOWN');
+      for (const waiter of request.waiters) this.outcomes.refuse(waiter, 'OUTCOME_UNKNOWN');
       // An error may have interrupted admission, leaving transactions neither queued nor waiting.
-      if (request.open) this.outcomes.refuseWhole(request, 'OUTCOME_UNKNOWN');
+      if (request.open) this.outcomes.refuseRequest(request, 'OUTCOME_UNKNOWN');
     }
     this.#open.clear();
     this.#waiters.clear();

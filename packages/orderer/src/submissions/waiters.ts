@@ -42,12 +42,12 @@ export class Waiters {
   }
 
   /** Reserves a waiter slot for the user. Returns false if none is available. */
-  takePlace(user: string): boolean {
+  tryReserve(user: string): boolean {
     return this.#shares.take(user);
   }
 
   add(waiter: Waiter): void {
-    waiter.request.standsApart(waiter);
+    waiter.request.addWaiter(waiter);
     getOrCreate(this.#byId, waiter.id, (): Waiter[] => []).push(waiter);
   }
 

@@ -144,7 +144,7 @@ export class DeskModel {
   #propose(count: number, accepted: boolean): void {
     const { submissions } = this.desk;
     const taken = submissions.queue.take(count);
-    const runs = submissions.stillDue(taken, this.#nowMs);
+    const runs = submissions.dropInvalid(taken, this.#nowMs);
     if (!accepted) return submissions.queue.putBack(runs);
     if (transactionsIn(runs) === 0) return;
     const block = this.desk.block(runs, this.#numberAfter(this.#log));

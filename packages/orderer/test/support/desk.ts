@@ -111,9 +111,9 @@ export class Desk {
     return submitted;
   }
 
-  refuseWhole(frame: SubmittedFrame, code: SubmissionRefusal): Submitted {
+  refuseRequest(frame: SubmittedFrame, code: SubmissionRefusal): Submitted {
     const submitted = this.#requestOf(frame, 1_000, 0);
-    this.submissions.outcomes.refuseWhole(submitted.request, code);
+    this.submissions.outcomes.refuseRequest(submitted.request, code);
     return submitted;
   }
 
