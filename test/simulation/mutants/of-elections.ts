@@ -114,7 +114,7 @@ export const electionMutants: readonly Mutant[] = [
     bug: 'B-23',
     does: 'a leader of an older term is not told about the newer one',
     file: 'packages/raft/src/step.ts',
-    find: 'if (fromLeader && (preVote || checkQuorum))',
+    find: 'if (isFromLeader(message) && (preVote || checkQuorum))',
     replace: 'if (false)',
     expects: ['scenario', 'I-20', 'liveness'],
     scenario: 'B-23',
