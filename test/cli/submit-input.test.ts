@@ -24,6 +24,26 @@ test('a pipe says that it is ordered again, and the prefix that it names prevent
   expect(again.stderr).not.toMatch(/creates duplicates/);
 });
 
+test('a pipe gets no receipt for a record that differs from the one under its id', async () => {
+  const submit = (input: string, ...more: readonly string[]) =>
+    cluster.run(['submit', '-c', 'mychannel', '--lines', '-', '--id-prefix', 'p', ...more], {
+      input,
+    });
+  await submit('00123,5\na,b\n');
+  const again = await submit('123,5\na;b\n');
+  expect(again).toMatchObject({
+    exitCode: 1,
+    stdout: '0 transactions ordered; 1 rejected; 1 record skipped.\n',
+  });
+  expect(again.stderr).toMatch(/<123,5>, but the ledger has <00123,5>\. .*--similar skip/);
+  expect((await submit('123,5\na;b\n', '--similar', 'skip')).exitCode).toBe(0);
+});
+
+test('a payload that is too long for a file name is submitted', async () => {
+  const payload = JSON.stringify({ pay: 1.5, to: '漢'.repeat(90) });
+  expect((await cluster.run(['submit', '-c', 'mychannel', payload])).exitCode).toBe(0);
+});
+
 test('a payload that the terminal gave in another encoding is not ordered without its letters', async () => {
   // Node.js reads "café" in Latin-1 so.
   const { exitCode, stderr } = await cluster.run(['submit', '-c', 'mychannel', 'caf\ufffd']);
@@ -50,14 +70,47 @@ describe('a file', () => {
     await expected('pay 1 to bob\npay 2 to bob\npay 3 to bob\n', 3, 2);
     await expected('pay 1 to bob\npay 2 to eve\npay 3 to bob\n', 3, 2);
     await expected('pay 3 to bob\npay 1 to bob\npay 2 to eve', 3, 3);
-    await expected(
-      Buffer.from(
-        '\ufeff"pay 3 to bob"\r\npay 1 to bob\r\npay 2 to eve\r\npay 4 to bob\r\n',
-        'utf16le',
-      ),
-      4,
-      3,
-    );
+    const saved = '\ufeff"pay 3 to bob"\r\npay 1 to bob\r\npay 2 to eve\r\npay 4 to bob\r\n';
+    const { stdout, stderr } = await submit(Buffer.from(saved, 'utf16le'));
+    expect(stdout).toMatch(/^3 transactions .*, 2 of them .*; 0 rejected; 1 record skipped\.\n$/);
+    expect(stderr).toMatch(/^Skipped without a receipt, .*: 1 record \(line 1\)/);
+  });
+
+  test('with a JSON string that only resembles an earlier one is ordered', async () => {
+    await submit('{"released":"api","version":"1.1"}\n');
+    const { stdout } = await submit('{"released":"api","version":"1.10"}\n');
+    expect(stdout).toMatch(/^1 transaction ordered in block \d+; 0 rejected\.\n$/);
+    await submit('{"ticket":"T-7","version":"3.1"}\n', '--id-column', 'ticket');
+    const edited = await submit('{"ticket":"T-7","version":"3.10"}\n', '--id-column', 'ticket');
+    expect(edited.exitCode).toBe(1);
+    expect(edited.stderr).toMatch(/^line 1: .*"3\.10"\}>, but the ledger has .*"3\.1"/);
+  });
+
+  test('with a respelled number waits for a decision, and a dry run submits nothing', async () => {
+    await submit('web,2.1\ncli,7\ndb,8\n');
+    const file = 'web,2.10\ncli,7\ndb;8\nnew,9\n';
+    const preview = await submit(file, '--dry-run');
+    expect([preview.exitCode, preview.stdout.split('\n')]).toEqual([
+      2,
+      [
+        'similar   line 1: <web,2.10>, but the ledger has <web,2.1>',
+        'duplicate line 2: <cli,7>',
+        'skip      line 3: <db;8>',
+        'submit    line 4: <new,9>',
+        '',
+      ],
+    ]);
+    expect(await submit(file)).toMatchObject({ exitCode: 2, stdout: '', stderr: preview.stderr });
+    const decided = await submit(file, '--dry-run', '--similar', 'submit');
+    expect(decided.stdout).toMatch(/2 records would be submitted, 2 skipped and 0 rejected\.\n$/);
+    const { stdout } = await submit(file, '--similar', 'skip', '--json');
+    const outcomes = stdout
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line));
+    expect(
+      outcomes.map(({ skipped, status, duplicate }) => skipped ?? [status, duplicate]),
+    ).toEqual([true, [200, true], true, [200, false]]);
   });
 
   test('of its own is not taken for a newer version of one that has some of its records', async () => {
@@ -107,8 +160,8 @@ describe('a file', () => {
   test('has the ids of its column, and a record with other bytes under one of them is refused', async () => {
     const first = await submit('Nr,Pay\n901,5.50\n902,6.00\n', '--id-column', 'Nr');
     expect(first.stdout).toMatch(/^2 transactions ordered/);
-    const again = await submit('Nr;Pay\r\n901;5.5\r\n902;7\r\n903;8\r\n', '--id-column', 'Nr');
-    expect(again.stdout).toMatch(/^2 transactions .*, 1 of them by an earlier attempt; 1 rejected/);
+    const again = await submit('Nr;Pay\r\n901;5.50\r\n902;7\r\n903;8\r\n', '--id-column', 'Nr');
+    expect(again.stdout).toMatch(/^1 transaction ordered .*; 1 rejected; 1 record skipped/);
     expect(again.stderr).toMatch(/^line 3: .*different content/m);
   });
 });
@@ -123,6 +176,14 @@ describe('a table', () => {
   test('has its empty rows skipped and counted', async () => {
     const { stdout } = await submit('item,pay\n17,5\n,\n18,6\n"",\n', '--header-rows', '1');
     expect(stdout).toMatch(/^2 transactions ordered .*; 0 rejected; 2 empty rows skipped\.\n$/);
+  });
+
+  test.each([
+    ['number,to,pay\n11,alice,5\n13,car', ['--records', 'csv', '--titles', '1'], /line 3 has 2/],
+    ['number,to\n11,alice\nnumber,to\n13,bob\n', ['--id-column', 'number'], /line 3 repeats/],
+  ])('%j with a malformed row is rejected as a whole', async (text, flags, message) => {
+    const { exitCode, stdout, stderr } = await submit(text, ...flags);
+    expect([exitCode, stdout, stderr]).toEqual([2, '', expect.stringMatching(message)]);
   });
 
   test.each(['csv', 'lines'])('once submitted with --records %s is not mixed', async (first) => {

@@ -70,14 +70,15 @@ describe('submit --lines', () => {
 
   test('without a majority it ends incomplete, and the command it names completes it', async () => {
     const content = lines(10_000, 'paused');
-    const path = fileWith('paused.txt', content);
-    // Of a file without a prefix, the channel is asked first what it has.
+    const input = `${content.join('\n')}\n`;
+    // A file is compared with the channel first, but a pipe is submitted immediately.
     const unasked = fileWith('unasked.txt', content);
+    const piped = ['submit', '-c', 'audit', '--lines', '-', '--id-prefix', 'paused'];
     const paused = cluster.clusterJson().orderers.slice(1);
     for (const { pid } of paused) process.kill(pid!, 'SIGSTOP');
     const [unsure, cut] = await Promise.all([
       submit(unasked, '--timeout-ms', '1500'),
-      submit(path, '--timeout-ms', '1500', '--id-prefix', 'paused'),
+      cluster.run([...piped, '--timeout-ms', '1500'], { input }),
     ]).finally(() => {
       for (const { pid } of paused) process.kill(pid!, 'SIGCONT');
     });
@@ -94,7 +95,7 @@ describe('submit --lines', () => {
       return (await cluster.run(['status', '-c', 'audit'])).exitCode === 0;
     });
     const words = command.replace(/--timeout-ms 1500|--dir \S+/g, '').trim();
-    const { exitCode } = await cluster.run(words.split(/ +/));
+    const { exitCode } = await cluster.run(words.split(/ +/), { input });
     expect(exitCode).toBe(0);
     expect(await payloadsOf('audit', 'paused')).toEqual(content.toSorted());
   });

@@ -14,6 +14,7 @@ cairn submit -c mychannel --id payment-17 'pay 5 to alice'
 cairn submit -c mychannel --id payment-17 - < payment.json
 printf 'pay 1 to bob\\npay 2 to bob\\n' > payments.txt
 cairn submit -c mychannel --lines payments.txt
+cairn submit -c mychannel --lines payments.txt --dry-run
 cairn submit -c mychannel --lines - --id-prefix may < payments.txt
 + printf 'item,note\\n17,"two\\nboxes"\\n' > payments.csv
 cairn submit -c mychannel --lines payments.csv --records csv --header-rows 1

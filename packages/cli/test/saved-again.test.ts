@@ -105,7 +105,7 @@ async function recordsOf(path: string): Promise<string[]> {
     const { records, 'header-rows': titles } = Object.fromEntries(
       [...advice.matchAll(/--([\w-]+) (\w+)/g)].map(([, name, value]) => [name, value]),
     );
-    return await read({ records, ...(titles !== undefined && { titles: Number(titles) }) });
+    return await read({ records, ...(titles !== undefined && { headerRows: Number(titles) }) });
   });
 }
 

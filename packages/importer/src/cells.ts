@@ -1,9 +1,9 @@
 /**
- * Splits records into cells and defines when two records are equivalent.
+ * Splits records into cells, and normalizes records for content ids.
  *
- * Saving a table again can change its separators, quotes, whitespace and trailing zeros. None of
- * that makes a record a new transaction, so records are compared through `normalizeRecord`, which removes
- * these differences. The result depends only on the record itself, never on the rest of the file.
+ * `normalizeRecord` removes every difference that a spreadsheet could introduce, including some that
+ * change a value. Stored ids depend on it, so it is frozen, and `compare.ts` decides whether two
+ * records are the same. The result depends only on the record, never on the rest of the file.
  */
 
 export type Separator = '\t' | ';' | ',';
@@ -45,19 +45,21 @@ export function separatorIn(rows: readonly string[]): Separator | null {
   return second.cells > first.cells && hasOtherCommas(bare) ? ',' : ';';
 }
 
-/** Splits a record into cells, removing quotes and surrounding whitespace. */
-export function cellsOf(record: string, separator: Separator | null): string[] {
-  const cells =
-    separator === null
-      ? [record]
-      : [...`${separator}${record}`.matchAll(cellIn[separator])].map(([, cell]) => cell!);
-  return cells.map((cell) => {
-    const text = cell.trim();
-    return text.length > 1 && text.startsWith('"') && text.endsWith('"')
-      ? text.slice(1, -1).replaceAll('""', '"').trim()
-      : text;
-  });
+/** Splits a record into cells, keeping quotes and whitespace. */
+export const rawCellsOf = (record: string, separator: Separator | null): string[] =>
+  separator === null
+    ? [record]
+    : [...`${separator}${record}`.matchAll(cellIn[separator])].map(([, cell]) => cell!);
+
+export function unquote(cell: string): string {
+  const text = cell.trim();
+  const isQuoted = text.length > 1 && text.startsWith('"') && text.endsWith('"');
+  return isQuoted ? text.slice(1, -1).replaceAll('""', '"') : cell;
 }
+
+/** Splits a record into cells, removing quotes and surrounding whitespace. */
+export const cellsOf = (record: string, separator: Separator | null): string[] =>
+  rawCellsOf(record, separator).map((cell) => unquote(cell).trim());
 
 const INVISIBLE = /[\u00ad\u200b-\u200f\u2060-\u2064\ufeff]/g;
 /** Matches scientific notation with up to 15 digits. Longer numbers would lose precision. */
@@ -89,13 +91,13 @@ function normalizeNumber(text: string): string {
   return /^[+-]?\d+[.,](?!\d{3}$)\d+$/.test(text) ? text.replace(/[.,]?0+$/, '') : text;
 }
 
-const DATE = /^(\d{1,4})([./-])(\d\d?)\2(\d{1,4})(?: (\d\d?)(:\d\d)(?::00|(:\d\d))?)?$/;
+export const DATE = /^(\d{1,4})([./-])(\d\d?)\2(\d{1,4})(?: (\d\d?)(:\d\d)(?::00|(:\d\d))?)?$/;
 
 /**
  * Normalizes a date to the form 2026-12-03. Excel saves that date as 12/3/2026 in the US,
  * 03.12.2026 in Germany and 2026/12/3 in Japan. It also shortens a time of 09:30:00 to 9:30.
  */
-function normalizeDate(text: string): string {
+export function normalizeDate(text: string): string {
   const [, first = '', mark, second = '', third = '', hour, minute, seconds = ''] =
     DATE.exec(text) ?? [];
   const isYearFirst = first.length === 4;
@@ -108,7 +110,7 @@ function normalizeDate(text: string): string {
   return `${parts.map((part) => part.padStart(2, '0')).join('-')}${time}`;
 }
 
-export const SLASHED_DATE = /(?<![\d/])(\d\d?)\/(\d\d?)\/(\d{4})(?![\d/])/g;
+const SLASHED_DATE = /(?<![\d/])(\d\d?)\/(\d\d?)\/(\d{4})(?![\d/])/g;
 
 /** Replaces the slashes in dates with periods, so that `normalizeRecord` reads the day first. */
 export const withDayFirst = (record: Uint8Array): Buffer =>
@@ -184,7 +186,7 @@ function normalizeToken(token: string): string {
   }
 }
 
-const isJson = (text: string): boolean => /^\s*[[{]/.test(text);
+export const isJson = (text: string): boolean => /^\s*[[{]/.test(text);
 
 const WHOLE_AMOUNT = /^"?[+-]?\d+([.,])(?!0{3}"?$)0+"?$/;
 
@@ -193,7 +195,7 @@ const WHOLE_AMOUNT = /^"?[+-]?\d+([.,])(?!0{3}"?$)0+"?$/;
  * them, because applications save such an amount as 1300. No application swaps one mark for the
  * other, though, so 1300.00 is a different record.
  */
-export function marksOf(record: Uint8Array): string {
+export function decimalMarksOf(record: Uint8Array): string {
   const text = Buffer.from(record).toString('utf8');
   if (!/[.,]0/.test(text)) return '';
   const values = isJson(text)
@@ -203,11 +205,7 @@ export function marksOf(record: Uint8Array): string {
   return [...marks].sort().join('');
 }
 
-/** Returns whether two otherwise equivalent records use different decimal marks. */
-export const haveOtherMarks = (marks: string, others: string): boolean =>
-  marks.length === 1 && others.length === 1 && marks !== others;
-
-/** Returns a canonical form that is identical for all spellings of the same record. */
+/** Returns the text from which a content id is derived. */
 export function normalizeRecord(record: Uint8Array): string {
   const text = Buffer.from(record).toString('utf8');
   if (isJson(text)) {

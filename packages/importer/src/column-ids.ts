@@ -7,9 +7,10 @@
 import { type ChannelClient, transactionIdOf } from '@cairn/client';
 import { trimmed } from '@cairn/platform';
 import { formatCount, type Line, usageError } from '@cairn/toolkit';
-import { cellsOf, type Separator, separatorIn } from './cells.ts';
-import { filterKnown } from './earlier-imports.ts';
+import { cellsOf, isJson, type Separator, separatorIn } from './cells.ts';
 import type { ImportIds } from './import-ids.ts';
+import { parseTagged } from './json-records.ts';
+import { filterKnown, type LookupOptions } from './ledger-lookup.ts';
 import type { LineInput } from './line-input.ts';
 import { matchesColumnName } from './records.ts';
 
@@ -19,34 +20,43 @@ const POSITION = /^[1-9]\d{0,3}$/;
 export const headerNameIn = (column: string | undefined): string | undefined =>
   column === undefined || POSITION.test(column) ? undefined : column;
 
-/** Returns a record's value in the id column, or null if it has none. */
-type Reader = (record: string) => string | null;
+/** Returns a record's value in the id column, or the reason why it has none. */
+type Reader = (record: string) => string | { readonly fault: string };
 
-function propertyOf(record: string, name: string): string | null {
-  const value: unknown = Reflect.get(Object(JSON.parse(record)), name);
-  // An unsafe integer has already lost its last digits in parsing.
-  const isText = typeof value === 'string' || Number.isSafeInteger(value);
-  return isText ? String(value) : null;
+function propertyOf(record: string, name: string): ReturnType<Reader> {
+  let value: unknown;
+  try {
+    value = Reflect.get(Object(parseTagged(record)), `s${name}`);
+  } catch {
+    return { fault: 'is not valid JSON' };
+  }
+  if (value === undefined) return { fault: 'has no such top-level property' };
+  const [type, text] = typeof value === 'string' ? [value[0], value.slice(1)] : ['', ''];
+  if (type === 'n' && Number.isSafeInteger(Number(text))) return String(Number(text));
+  if (type === 's' || /^-?\d+$/.test(text)) return text;
+  const found =
+    text || (typeof value === 'object' && value !== null ? 'an object or array' : value);
+  return { fault: `has ${found} instead of a string or an integer` };
 }
 
 const cellReader =
   (position: number, separator: Separator | null): Reader =>
   (record) =>
-    cellsOf(record, separator)[position] ?? null;
+    cellsOf(record, separator)[position] ?? { fault: `has no column ${position + 1}` };
 
 function readerFor(column: string, { name, reader }: LineInput): Reader {
-  const { beginning, titles } = reader();
-  const separator = separatorIn(beginning);
+  const { sample, headerRows } = reader();
+  const separator = separatorIn(sample);
   if (POSITION.test(column)) return cellReader(Number(column) - 1, separator);
-  if (/^\s*[[{]/.test(beginning[0] ?? '')) return (record) => propertyOf(record, column);
+  if (isJson(sample[0] ?? '')) return (record) => propertyOf(record, column);
   // A row of units may follow the column names.
-  const rows = beginning.slice(0, titles).map((row) => cellsOf(row, separator));
-  const titled = rows.findLast((row) => row.some((cell) => matchesColumnName(cell, column)));
-  const cells = titled ?? rows.at(-1) ?? [];
+  const rows = sample.slice(0, headerRows).map((row) => cellsOf(row, separator));
+  const names = rows.findLast((row) => row.some((cell) => matchesColumnName(cell, column)));
+  const cells = names ?? rows.at(-1) ?? [];
   const position = cells.findIndex((cell) => matchesColumnName(cell, column));
   if (position >= 0) return cellReader(position, separator);
   const known =
-    titles === 0
+    headerRows === 0
       ? 'it has no header row'
       : `its columns are ${cells.map((cell) => `"${cell}"`).join(', ')}`;
   throw usageError(
@@ -91,11 +101,13 @@ export class ColumnIds implements ImportIds {
     const faults: string[] = [];
     for await (const record of input.records()) {
       const text = ids.#textOf(record);
-      const id = text && ids.#idFor(text);
+      if (typeof text !== 'string') {
+        faults.push(`line ${record.number} ${text.fault}`);
+        continue;
+      }
+      const id = ids.#idFor(text);
       const other = lineOf.get(id);
-      if (id === '') faults.push(`line ${record.number} has none`);
-      else if (ROUNDED.test(text))
-        faults.push(`line ${record.number} has the rounded number "${text}"`);
+      if (ROUNDED.test(text)) faults.push(`line ${record.number} has the rounded number "${text}"`);
       else if (other === undefined) lineOf.set(id, record.number);
       else faults.push(`lines ${other} and ${record.number} both have "${text}"`);
       const value = Number(digitsOf(text) ?? Number.NaN);
@@ -117,9 +129,9 @@ export class ColumnIds implements ImportIds {
    * Throws a usage error if the channel has the ids in a different spelling. For example, Excel
    * saves 00123 as 123.
    */
-  async refuseRewritten(
+  async rejectReformatted(
     channel: Pick<ChannelClient, 'transaction'>,
-    options: { readonly signal: AbortSignal },
+    options: LookupOptions,
   ): Promise<void> {
     if (this.#lowest === null) return;
     const { text, value, line } = this.#lowest;
@@ -137,11 +149,15 @@ export class ColumnIds implements ImportIds {
   }
 
   idOf(record: Line): string {
-    return this.#idFor(this.#textOf(record));
+    const text = this.#textOf(record);
+    if (typeof text === 'string') return this.#idFor(text);
+    throw usageError(`The file changed during the import: line ${record.number} ${text.fault}.`);
   }
 
-  #textOf({ bytes }: Line): string {
-    return trimmed(this.#read(bytes.toString('utf8')) ?? '').normalize('NFC');
+  #textOf({ bytes }: Line): ReturnType<Reader> {
+    const text = this.#read(bytes.toString('utf8'));
+    if (typeof text !== 'string') return text;
+    return trimmed(text).normalize('NFC') || { fault: 'has an empty id' };
   }
 
   #idFor(text: string): string {

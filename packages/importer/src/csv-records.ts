@@ -7,21 +7,23 @@ import { exitCodes } from '@cairn/transport';
  * Matches a quoted cell, in which quotes are doubled, or a cell that does not start with a quote.
  */
 const CELL = '(?:"[^"]*(?:""[^"]*)*"|(?!")[^,;\\t]*)';
-const WHOLE = new RegExp(`^${CELL}(?:[,;\\t]${CELL})*$`);
+const COMPLETE = new RegExp(`^${CELL}(?:[,;\\t]${CELL})*$`);
 const OPEN = new RegExp(`^(?:${CELL}[,;\\t])*"[^"]*(?:""[^"]*)*$`);
 
 /** The parser state at the end of a line. `broken` means that text follows a closing quote. */
-type LineEnd = 'whole' | 'open' | 'broken';
+type LineEnd = 'complete' | 'open' | 'broken';
 
 /** `isOpen` is true if the line starts inside a quoted cell. */
 function endOf(line: Uint8Array, isOpen: boolean): LineEnd {
   // The regular expressions can fail on very long lines. Such a line exceeds the transaction size
   // limit and is rejected later anyway.
-  if (line.length > TRANSACTION_BYTES_MAX) return 'whole';
+  if (line.length > TRANSACTION_BYTES_MAX) return 'complete';
   const text = `${isOpen ? '"' : ''}${Buffer.from(line).toString('latin1')}`;
-  if (!text.includes('"') || WHOLE.test(text)) return 'whole';
+  if (!text.includes('"') || COMPLETE.test(text)) return 'complete';
   return OPEN.test(text) ? 'open' : 'broken';
 }
+
+export const endsInsideQuotes = (record: Uint8Array): boolean => endOf(record, false) === 'open';
 
 /** A quote that is still open after this many lines is assumed not to start a cell. */
 const CELL_LINES_MAX = 1_000;
@@ -44,7 +46,7 @@ export class MultilineDetector {
     if (openedAt === null) {
       if (end === 'open') this.#openedAt = line.number;
     } else if (end === 'broken') this.see(line);
-    else if (end === 'whole') this.found ??= openedAt;
+    else if (end === 'complete') this.found ??= openedAt;
     else if (line.number - openedAt < CELL_LINES_MAX) this.#openedAt = openedAt;
   }
 }
@@ -62,14 +64,14 @@ export async function* recordsOf(
   let open: Buffer[] = [];
   let size = 0;
   let number = 1;
-  const noCsv = (why: string) => {
+  const invalidCsv = (why: string) => {
     const message = `${source} is not valid CSV: the record that starts on line ${number} ${why}. Fix it, or use --records lines to submit each line separately.`;
     return new CommandError('FILE_UNREADABLE', exitCodes.refused, message);
   };
   for await (const line of lines) {
     const end = endOf(line.bytes, open.length > 0);
     if (open.length === 0) number = line.number;
-    if (end === 'broken') throw noCsv('has text after a closing quote');
+    if (end === 'broken') throw invalidCsv('has text after a closing quote');
     open.push(line.bytes);
     size += line.bytes.length;
     if (end === 'open' && size > TRANSACTION_BYTES_MAX) break;
@@ -81,5 +83,5 @@ export async function* recordsOf(
     open = [];
     size = 0;
   }
-  if (open.length > 0) throw noCsv('has a quote that is never closed');
+  if (open.length > 0) throw invalidCsv('has a quote that is never closed');
 }

@@ -10,6 +10,7 @@ import { createHash, type Hash } from 'node:crypto';
 import type { ChannelClient } from '@cairn/client';
 import { type Line, linesOf } from '@cairn/toolkit';
 import { ContentIds, type ImportIds, lineId } from './import-ids.ts';
+import { filterKnown, type LookupOptions } from './ledger-lookup.ts';
 import { isBlank, type Rows, type Texts } from './records.ts';
 
 /** 20 hex digits are 80 bits. */
@@ -43,11 +44,11 @@ class SavedText {
   }
 
   /** Returns the id prefix for a file that ends here, with a final line ending. */
-  ended(): string {
+  withLineEnd(): string {
     return prefixOf(this.#hash.copy().update(this.#lineEnd));
   }
 
-  bare(): string {
+  withoutLineEnd(): string {
     return prefixOf(this.#hash);
   }
 }
@@ -104,14 +105,14 @@ async function* lookupsFor(
   const lineFeeds = new SavedText('', '\n');
   const returns = new SavedText('', '\r\n');
   const marked = ['\n', '\r\n'].map((lineEnd) => new SavedText('\ufeff', lineEnd));
-  const whole = createHash('sha256');
+  const fileHash = createHash('sha256');
   const samples = new Samples();
   let lastLine = 0;
   let idPrefix = '';
   let hasReturns = false;
   async function* seen() {
     for await (const text of texts) {
-      whole.update(text);
+      fileHash.update(text);
       hasReturns ||= text.includes('\r\n');
       yield text;
     }
@@ -123,39 +124,18 @@ async function* lookupsFor(
     samples.add(line);
     lastLine = line.number;
     if (lastLine < firstLine) continue;
-    for (const each of new Set([idPrefix, (hasReturns ? returns : lineFeeds).ended()]))
+    for (const each of new Set([idPrefix, (hasReturns ? returns : lineFeeds).withLineEnd()]))
       yield { idPrefix: each, lastLine, id: lineId(each, firstLine) };
   }
-  for (const each of new Set([idPrefix, prefixOf(whole)]))
+  for (const each of new Set([idPrefix, prefixOf(fileHash)]))
     for (const sample of samples.lines)
       yield { idPrefix: each, lastLine, id: lineId(each, sample) };
   for (const text of [lineFeeds, returns, ...marked])
-    for (const each of [text.bare(), text.ended()])
+    for (const each of [text.withoutLineEnd(), text.withLineEnd()])
       yield { idPrefix: each, lastLine, id: lineId(each, firstLine) };
 }
 
-const CONCURRENT_LOOKUPS = 1_000;
-
 type Transactions = Pick<ChannelClient, 'transaction'>;
-
-/** Yields the items whose id the channel knows. */
-export async function* filterKnown<Each extends { readonly id: string }>(
-  channel: Transactions,
-  questions: AsyncIterable<Each> | Iterable<Each>,
-  options: { readonly signal: AbortSignal },
-): AsyncGenerator<Each, void, undefined> {
-  let open: Each[] = [];
-  const answered = async () => {
-    const asked = open;
-    open = [];
-    const replies = await Promise.all(asked.map(({ id }) => channel.transaction(id, options)));
-    return asked.filter((_, at) => replies[at]!.state !== 'unknown');
-  };
-  for await (const question of questions) {
-    if (open.push(question) === CONCURRENT_LOOKUPS) yield* await answered();
-  }
-  yield* await answered();
-}
 
 /** Tracks which lines earlier releases submitted. These lines keep their existing ids. */
 export class EarlierLines {
@@ -184,15 +164,11 @@ export class EarlierLines {
    * Looks up every record, because an import may have been interrupted, or the file may have been
    * imported again after it grew.
    */
-  async find(
-    channel: Transactions,
-    records: () => Rows,
-    options: { readonly signal: AbortSignal },
-  ): Promise<void> {
+  async find(channel: Transactions, records: () => Rows, options: LookupOptions): Promise<void> {
     const importOf = this.#importOf;
     for (const [at, { idPrefix, lastLine }] of this.#imports.entries()) {
       let missing = 0;
-      async function* questions() {
+      async function* lookups() {
         for await (const { number } of records()) {
           if (number > lastLine) return;
           if (importOf[number] !== 0) continue;
@@ -200,7 +176,7 @@ export class EarlierLines {
           yield { id: lineId(idPrefix, number), number };
         }
       }
-      for await (const { number } of filterKnown(channel, questions(), options)) {
+      for await (const { number } of filterKnown(channel, lookups(), options)) {
         importOf[number] = at + 1;
         this.count++;
         missing--;
@@ -211,39 +187,38 @@ export class EarlierLines {
 }
 
 /** Two files are assumed not to share this many leading records by chance. */
-const BEGINNING_RECORDS = 20;
+const LEADING_RECORDS = 20;
 
 /**
  * Returns whether the first records are in the channel under content ids. If so, the run that
  * submitted them has already checked for earlier imports.
  */
-async function isOfThisRelease(
+async function startsWithContentIds(
   channel: Transactions,
   records: () => Rows,
-  options: { readonly signal: AbortSignal },
+  options: LookupOptions,
 ): Promise<boolean> {
   const ids = new ContentIds();
-  const beginning: { readonly id: string }[] = [];
+  const leading: { readonly id: string }[] = [];
   for await (const record of records()) {
-    if (beginning.push({ id: ids.idOf(record) }) === BEGINNING_RECORDS) break;
+    if (leading.push({ id: ids.idOf(record) }) === LEADING_RECORDS) break;
   }
   let known = 0;
-  for await (const _ of filterKnown(channel, beginning, options)) known++;
-  return known === beginning.length;
+  for await (const _ of filterKnown(channel, leading, options)) known++;
+  return known === leading.length;
 }
 
 /** Finds the earlier imports of an input. `records` yields the records to be submitted. */
 export async function earlierLinesOf(
   channel: Transactions,
   { texts, records }: { readonly texts: () => Texts; readonly records: () => Rows },
-  options: { readonly signal: AbortSignal },
+  options: LookupOptions,
 ): Promise<EarlierLines> {
-  if (await isOfThisRelease(channel, records, options)) return new EarlierLines([]);
+  if (await startsWithContentIds(channel, records, options)) return new EarlierLines([]);
   const found = new Map<string, EarlierImport>();
   for await (const { number } of records()) {
-    const questions = lookupsFor(texts(), number);
-    for await (const each of filterKnown(channel, questions, options))
-      found.set(each.idPrefix, each);
+    const lookups = lookupsFor(texts(), number);
+    for await (const each of filterKnown(channel, lookups, options)) found.set(each.idPrefix, each);
     break;
   }
   const longestFirst = [...found.values()].sort((a, b) => b.lastLine - a.lastLine);

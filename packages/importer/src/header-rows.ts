@@ -17,7 +17,8 @@ const isValue = (cell: string): boolean =>
   /\d/.test(cell) && !/\p{L}/u.test(cell.replace(LETTERS_OF_VALUES, ''));
 
 /** Matches the placeholders that applications write for a missing or invalid value. */
-const isMissing = (cell: string): boolean => /^(?:|[-–—?]|n\/?a|nan|null|none|#.*)$/i.test(cell);
+export const isMissing = (cell: string): boolean =>
+  /^(?:|[-–—?]|n\/?a|nan|null|none|#.*)$/i.test(cell);
 
 const isUnit = (cell: string): boolean =>
   /^[([]?(?:\p{Sc}|%|°C|R\$|zł|kr|Kč|[A-Z]{3}|k?g|[kcm]?m|h|min|s|l)[)\]]?$/u.test(cell);
@@ -30,21 +31,28 @@ function hasYears(cells: readonly string[]): boolean {
 
 const MOSTLY = 0.7;
 
-/** Returns whether every cell is a column name and some column below contains values. */
-function isHeaderRow(
-  titles: readonly string[],
-  following: readonly (readonly string[])[],
-): boolean {
-  const areYears = hasYears(titles);
-  const isTitle = (cell: string): boolean =>
-    cell !== '' && (!isValue(cell) || (areYears && /^\d{4}$/.test(cell)));
-  if (titles.length < 2 || !titles.every(isTitle) || isValue(titles[0]!)) return false;
-  return titles.some((_, column) => {
-    const cells = following.map((row) => row[column]!).filter((cell) => !isMissing(cell));
+/** Counts the columns that mostly contain values. */
+export function valueColumnsIn(rows: readonly (readonly string[])[]): number {
+  const width = Math.max(0, ...rows.map(({ length }) => length));
+  return Array.from({ length: width }).filter((_, column) => {
+    const cells = rows.map((row) => row[column] ?? '').filter((cell) => !isMissing(cell));
     const values = cells.filter(isValue).length;
     return values > 0 && values >= MOSTLY * cells.length;
-  });
+  }).length;
 }
+
+/** Returns whether every cell could be a column name. */
+export function hasOnlyNames(cells: readonly string[]): boolean {
+  const areYears = hasYears(cells);
+  const isName = (cell: string, column: number): boolean =>
+    cell !== '' && (!isValue(cell) || (areYears && column > 0 && /^\d{4}$/.test(cell)));
+  return cells.every(isName);
+}
+
+const isHeaderRow = (cells: readonly string[], below: readonly (readonly string[])[]): boolean =>
+  cells.length > 1 &&
+  hasOnlyNames(cells) &&
+  valueColumnsIn(below.map((row) => row.slice(0, cells.length))) > 0;
 
 const hasValues =
   (width: number) =>
@@ -55,7 +63,7 @@ const hasValues =
  * Returns whether a row holds only units, blanks and dashes. Database tools also underline column
  * names with dashes.
  */
-export const isUnitRow = (cells: readonly string[] | undefined): boolean => {
+const isUnitRow = (cells: readonly string[] | undefined): boolean => {
   const filled = cells?.filter((cell) => cell !== '') ?? [];
   return filled.length > 0 && filled.every((cell) => isUnit(cell) || /^[-–—]+$/.test(cell));
 };
@@ -72,22 +80,28 @@ export function countHeaderRows(lines: readonly string[], isTable: boolean): num
     while (cells.length > 1 && cells.at(-1) === '') cells.pop();
     return cells;
   });
-  const width = Math.max(0, ...rows.map(({ length }) => length));
-  const padded = rows.map((cells) => [...cells, ...Array<string>(width - cells.length).fill('')]);
   const filled = rows.map((cells) => cells.filter((cell) => cell !== '').length);
   const top = filled.findIndex((count) => count > 0);
   // A header row cannot follow a row of values, unless an empty row separates them in a table file.
-  const isBehindValues = (at: number): boolean =>
+  const followsValues = (at: number): boolean =>
     rows.slice(isTable ? filled.lastIndexOf(0, at) + 1 : 0, at).some(hasValues(rows[at]!.length));
-  const isWordy = isTable && top >= 0 && !rows[top]!.some(isValue);
-  const titledRows = rows.flatMap((cells, at) =>
-    isHeaderRow(cells, padded.slice(at + 1)) && !isBehindValues(at) ? [at] : [],
+  const startsWithWords = isTable && top >= 0 && !rows[top]!.some(isValue);
+  const candidates = rows.flatMap((cells, at) =>
+    isHeaderRow(cells, rows.slice(at + 1)) && !followsValues(at) ? [at] : [],
   );
-  if (titledRows.length === 0 && !isWordy) return 0;
+  if (candidates.length === 0 && !startsWithWords) return 0;
   // Group headings appear above the column names and do not fill every column. After the first full
   // row, a row of words may be a record.
-  const full = filled.indexOf(Math.max(...filled));
-  let last = Math.min(full, titledRows.find((at) => at >= full) ?? titledRows[0] ?? full);
-  while (isUnitRow(rows[last + 1])) last++;
+  // Without values to go by, a row with extra cells must not count as the first full row.
+  const widths = lines.flatMap((line, at) => (filled[at] ? cellsOf(line, separator).length : []));
+  const median = widths.sort((a, b) => a - b)[widths.length >> 1]!;
+  const width = Math.min(Math.max(...filled), candidates.length > 0 ? Infinity : median);
+  const full = filled.findIndex((count) => count >= width);
+  let last = Math.min(full, candidates.find((at) => at >= full) ?? candidates[0] ?? full);
+  // A header row with an unnamed column is not full, so the first full row is already a record.
+  while (last > top && !candidates.includes(last) && rows[last]!.some(isValue)) last--;
+  // Without values below them, cells such as JFK and LAX are data and not units.
+  const hasValuesBelow = rows.slice(last + 1).some(hasValues(1));
+  while (hasValuesBelow && isUnitRow(rows[last + 1])) last++;
   return last + 1;
 }

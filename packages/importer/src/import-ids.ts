@@ -1,14 +1,16 @@
 /**
  * Derives transaction ids for an import, so that a second run completes the first without creating
- * duplicates.
+ * duplicates. The ids are stored in ledgers, so every rule is frozen by `test/id-vectors.test.ts`.
  *
- * By default, a record's id comes from its content and from how many equivalent records precede it.
- * If a file is extended, edited, sorted or saved again, only its new records get new ids.
- * Alternatively, ids can come from a column, or from a prefix and the line number.
+ * By default, a record's id is `SERIES-N`. The series is a hash of the normalized record, and N
+ * counts the records of that series. Normalization is lossy, so an id only locates a candidate:
+ * `import-plan.ts` compares the payloads. Alternatively, ids can come from a column, or from a
+ * prefix and the line number.
  */
 import { createHash } from 'node:crypto';
+import { transactionIdOf } from '@cairn/client';
 import type { Line } from '@cairn/toolkit';
-import { normalizeRecord } from './cells.ts';
+import { decimalMarksOf, normalizeRecord, withDayFirst } from './cells.ts';
 import { Counter } from './counter.ts';
 
 /** Pads the line number with zeros, so that ids sort in line order and are fast to index. */
@@ -22,41 +24,58 @@ export interface ImportIds {
 
 export class PrefixIds implements ImportIds {
   readonly #idPrefix: string;
+  #line = 0;
+  #recordsOnLine = 0;
 
   constructor(idPrefix: string) {
     this.#idPrefix = idPrefix;
   }
 
+  /** Several JSON records can start on one line. All but the first get a suffix. */
   idOf({ number }: Line): string {
-    return lineId(this.#idPrefix, number);
+    this.#recordsOnLine = number === this.#line ? this.#recordsOnLine + 1 : 1;
+    this.#line = number;
+    const id = lineId(this.#idPrefix, number);
+    return this.#recordsOnLine === 1 ? id : transactionIdOf(`${id}.${this.#recordsOnLine}`);
   }
 }
 
 /** 128 bits, which makes it infeasible to find two records with the same key. */
 const KEY_BYTES = 16;
-const CONTENT_ID = /^line-([\w-]{22})([.,]?)-(\d+)$/;
 
-/**
- * Returns the alternative id for a record whose content id is taken by a record with a different
- * decimal mark. Returns null if there is no alternative, as for ids that the user chose.
- */
-export function idWithMark(id: string, mark: string): string | null {
-  const [, key, marked, times] = CONTENT_ID.exec(id) ?? [];
-  return key === undefined || marked !== '' ? null : `line-${key}${mark}-${times}`;
-}
+export const keyOf = (text: string): Buffer =>
+  createHash('sha256').update(text).digest().subarray(0, KEY_BYTES);
+
+const contentSeries = (key: Buffer): string => `line-${key.toString('base64url')}`;
 
 export class ContentIds implements ImportIds {
-  readonly #times = new Counter();
+  readonly #occurrences = new Counter();
 
   idOf({ bytes }: Line): string {
-    const key = createHash('sha256').update(normalizeRecord(bytes)).digest().subarray(0, KEY_BYTES);
-    return `line-${key.toString('base64url')}-${this.#times.add(key)}`;
-  }
-
-  /** Returns whether this id was assigned to a record, or null if it is not a content id. */
-  has(id: string): boolean | null {
-    const [, key, , times] = CONTENT_ID.exec(id) ?? [];
-    if (key === undefined) return null;
-    return this.#times.countOf(Buffer.from(key, 'base64url')) >= Number(times);
+    const key = keyOf(normalizeRecord(bytes));
+    return `${contentSeries(key)}-${this.#occurrences.add(key)}`;
   }
 }
+
+/** Returns null for an id that is not derived from content. */
+export function parseContentId(id: string): { series: string; occurrence: number } | null {
+  const [, series, occurrence] = /^((?:line|exact)-[\w-]{22}[.,]?)-(\d+)$/.exec(id) ?? [];
+  return series === undefined ? null : { series, occurrence: Number(occurrence) };
+}
+
+/**
+ * Returns the series that the record has if its dates are day first, or null if no date depends on
+ * that. Content ids read 03/11/2026 as March 11, but Excel in Britain writes it for 2026-11-03.
+ */
+export function dayFirstSeries(record: Buffer): string | null {
+  const dayFirst = withDayFirst(record);
+  return dayFirst.equals(record) ? null : contentSeries(keyOf(normalizeRecord(dayFirst)));
+}
+
+/** Release 0.5 used this series if a record with another decimal mark had taken the content id. */
+export const decimalMarkSeries = (series: string, record: Buffer): string =>
+  `${series}${decimalMarksOf(record).slice(0, 1)}`;
+
+/** Returns the series for a record whose usual id or series is taken by different data. */
+export const exactSeries = (usual: string, exactValues: string): string =>
+  `exact-${keyOf(`${usual}\n${exactValues}`).toString('base64url')}`;

@@ -32,16 +32,30 @@ const isArrayOfRecords = (value: unknown): boolean =>
   Array.isArray(value) && value.every((each) => typeof each === 'object' && each !== null);
 
 /**
- * Classifies a line. `whole` is a complete value or not JSON at all. `array` is an array of
- * records. `part` is a bracket, a property, or a value followed by a comma.
+ * Parses JSON without losing digits. Each number becomes a string of `n` and its spelling, and each
+ * string or key gets the prefix `s`.
  */
-export function jsonIn(line: Uint8Array): 'whole' | 'array' | 'part' {
-  if (line.length > TRANSACTION_BYTES_MAX) return 'whole';
+export const parseTagged = (text: string): unknown =>
+  JSON.parse(
+    text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g, (token) =>
+      token.startsWith('"') ? `"s${token.slice(1)}` : `"n${token}"`,
+    ),
+  );
+
+/**
+ * Classifies a line. `array` is an array of records, and `value` is any other valid JSON. `part` is
+ * a bracket, a truncated record, or a value followed by a comma. `text` is anything else.
+ */
+export function classifyJson(line: Uint8Array): 'value' | 'array' | 'part' | 'text' {
+  // An oversized line is rejected later, with its true reason.
+  if (line.length > TRANSACTION_BYTES_MAX) return 'value';
   const text = Buffer.from(line).toString('utf8').trim();
-  if (!/^[[{]/.test(text)) return 'whole';
+  if (!/^[[{]/.test(text)) return SCALAR.test(text) && !/^[\]}:,]/.test(text) ? 'value' : 'text';
   const value = parsed(text);
-  if (value !== undefined) return isArrayOfRecords(value) ? 'array' : 'whole';
-  return tokensOf(text).every((token) => SCALAR.test(token)) ? 'part' : 'whole';
+  if (value !== undefined) return isArrayOfRecords(value) ? 'array' : 'value';
+  const isPart =
+    /^(?:\[\s*)?\{\s*"/.test(text) || tokensOf(text).every((each) => SCALAR.test(each));
+  return isPart ? 'part' : 'text';
 }
 
 class JsonReader {
@@ -50,8 +64,8 @@ class JsonReader {
   #bytes = 0;
   #depth = 0;
   /** Whether the reader is inside a top-level array of records. */
-  #isListed = false;
-  #begunAt = 1;
+  #isInArray = false;
+  #startLine = 1;
   #isInComment = false;
 
   constructor(source: string) {
@@ -60,21 +74,21 @@ class JsonReader {
 
   *recordsIn({ number, bytes }: Line): Generator<Line, void, undefined> {
     const text = this.#withoutComment(trimmed(bytes.toString('utf8')));
-    const isAtRest = this.#depth === 0 && !this.#isListed;
+    const isTopLevel = this.#depth === 0 && !this.#isInArray;
     // A line with an array of scalars, such as `["alice",5]`, is a single record.
-    const isTuple = isAtRest && text.startsWith('[') && !isArrayOfRecords(parsed(text) ?? [{}]);
+    const isTuple = isTopLevel && text.startsWith('[') && !isArrayOfRecords(parsed(text) ?? [{}]);
     for (const token of tokensOf(text)) {
       if (this.#depth === 0) {
         if (token === ',') continue;
-        if (token === '[' && !this.#isListed && !isTuple) {
-          this.#isListed = true;
+        if (token === '[' && !this.#isInArray && !isTuple) {
+          this.#isInArray = true;
           continue;
         }
-        if (token === ']' && this.#isListed) {
-          this.#isListed = false;
+        if (token === ']' && this.#isInArray) {
+          this.#isInArray = false;
           continue;
         }
-        this.#begunAt = number;
+        this.#startLine = number;
       }
       const record = this.#take(token, number);
       if (record !== null) yield record;
@@ -92,11 +106,13 @@ class JsonReader {
   }
 
   end(): void {
-    if (this.#depth > 0 || this.#isListed) throw this.#noJson(this.#begunAt, 'is never closed');
+    if (this.#depth > 0 || this.#isInArray)
+      throw this.#invalidJson(this.#startLine, 'is never closed');
   }
 
   #take(token: string, line: number): Line | null {
-    if (!SCALAR.test(token)) throw this.#noJson(line, `has ${token.slice(0, 20)}`);
+    if (token === '"') throw this.#invalidJson(line, 'has a string that is never closed');
+    if (!SCALAR.test(token)) throw this.#invalidJson(line, `has ${token.slice(0, 20)}`);
     const isEnd = token === ']' || token === '}';
     if (isEnd && this.#tokens.at(-1) === ',') this.#tokens.pop();
     this.#tokens.push(token);
@@ -109,11 +125,11 @@ class JsonReader {
     const isValue = parsed(this.#tokens.join(' ')) !== undefined;
     this.#tokens = [];
     this.#bytes = 0;
-    if (!isValue) throw this.#noJson(this.#begunAt, 'is malformed');
-    return { number: this.#begunAt, bytes: Buffer.from(text) };
+    if (!isValue) throw this.#invalidJson(this.#startLine, 'is malformed');
+    return { number: this.#startLine, bytes: Buffer.from(text) };
   }
 
-  #noJson(line: number, why: string): CommandError {
+  #invalidJson(line: number, why: string): CommandError {
     const message = `${this.#source} is not valid JSON: the value that starts on line ${line} ${why}. Fix it, or use --records lines to submit each line separately.`;
     return new CommandError('FILE_UNREADABLE', exitCodes.refused, message);
   }

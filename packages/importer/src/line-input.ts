@@ -11,11 +11,11 @@ import { promisify } from 'node:util';
 import { textParts } from '@cairn/platform';
 import { CommandError, readError, usageError } from '@cairn/toolkit';
 import { exitCodes } from '@cairn/transport';
-import { marksOf, separatorIn } from './cells.ts';
+import { isJson, separatorIn } from './cells.ts';
 import {
   AmbiguousInput,
   explainAmbiguity,
-  type Reading,
+  type Format,
   RecordReader,
   type Rows,
   type Source,
@@ -23,10 +23,10 @@ import {
 } from './records.ts';
 import { TotalsDetector } from './totals.ts';
 
-export interface LineOptions extends Reading {
+export interface LineOptions extends Format {
   readonly idPrefix?: string | undefined;
   /** The name of a column that the table must have. */
-  readonly titled?: string | undefined;
+  readonly columnName?: string | undefined;
 }
 
 export interface LineInput {
@@ -39,11 +39,10 @@ export interface LineInput {
   readonly lineCount: number | null;
   /** 0 for a pipe, whose length is unknown in advance. */
   readonly recordCount: number;
-  /**
-   * Returns the decimal marks that distinguish a record from records of other files. Returns none
-   * if this file uses both marks, because its records could not be told apart after sorting.
-   */
-  marksOf(record: Uint8Array): string;
+  /** Whether separators and quotes are content, because the user ruled out a table. */
+  readonly isVerbatim: boolean;
+  /** Warnings about the input. */
+  readonly notes: readonly string[];
   /** Reads the whole input as UTF-8, any number of times. Null for a pipe. */
   readonly texts: (() => Texts) | null;
   /** Yields the records to submit. For a pipe, call this only once. */
@@ -102,6 +101,7 @@ class Input {
   readonly #source: Source;
   readonly #options: LineOptions;
   reader: RecordReader;
+  endsWithLineFeed = true;
 
   constructor(source: Source, options: LineOptions) {
     this.#source = source;
@@ -111,19 +111,20 @@ class Input {
 
   async *records(texts: Texts, again: (() => Texts) | null): Rows {
     this.reader = new RecordReader(this.#source, this.#options);
-    let beginning: Buffer | null = null;
-    async function* kept() {
+    let sample: Buffer | null = null;
+    async function* observed(input: Input) {
       for await (const text of texts) {
-        beginning ??= text;
+        sample ??= text;
+        input.endsWithLineFeed = text.at(-1) === 0x0a;
         yield text;
       }
     }
     try {
-      yield* this.reader.records(kept());
+      yield* this.reader.records(observed(this));
     } catch (error) {
       if (!(error instanceof AmbiguousInput)) throw error;
       const known = async function* () {
-        if (beginning !== null) yield beginning;
+        if (sample !== null) yield sample;
       };
       throw await explainAmbiguity(
         error,
@@ -143,25 +144,21 @@ class Input {
 export async function openLines(path: string, options: LineOptions): Promise<LineInput> {
   const fd = openOrFail(path);
   const name = path === '-' ? 'Standard input' : path;
-  const input = new Input({ name, isTable: isTableName(path), titled: options.titled }, options);
+  const input = new Input(
+    { name, isTable: isTableName(path), columnName: options.columnName },
+    options,
+  );
   const reader = () => input.reader;
   const stream = () => createReadStream('', { fd, autoClose: false });
   const { idPrefix = null } = options;
+  const isVerbatim = options.records === 'lines' || options.records === 'json';
   const stat = fstatSync(fd);
   if (!stat.isFile()) {
     const prefix = idPrefix ?? randomBytes(PREFIX_BYTES).toString('hex');
     const chunks = path === '-' ? process.stdin : stream();
     const records = () => withProgressInErrors(input.records(textOf(chunks, name), null), prefix);
-    return {
-      name,
-      idPrefix: prefix,
-      lineCount: null,
-      recordCount: 0,
-      marksOf,
-      texts: null,
-      records,
-      reader,
-    };
+    const unknown = { lineCount: null, recordCount: 0, texts: null };
+    return { name, idPrefix: prefix, isVerbatim, notes: [], records, reader, ...unknown };
   }
   const { size } = stat;
   const start = path === '-' ? await unreadFrom(stream(), size) : 0;
@@ -169,31 +166,26 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
   const records = () => input.records(texts(), texts);
   let lineCount = 0;
   let recordCount = 0;
-  const marks = new Set<string>();
+  let last = '';
   let totals: TotalsDetector | null = null;
   for await (const { number, bytes } of records()) {
     lineCount = number;
     recordCount++;
-    for (const mark of marksOf(bytes)) marks.add(mark);
+    last = bytes.toString('utf8');
     if (!input.reader.hasCells) continue;
-    totals ??= new TotalsDetector(separatorIn(input.reader.beginning));
-    totals.see(bytes.toString('utf8'));
+    totals ??= new TotalsDetector(separatorIn(input.reader.sample));
+    totals.see(last);
   }
   if (totals?.isTotal) {
     throw usageError(
       `${name} ends with a row of totals (line ${lineCount}), which is not a transaction. Nothing was submitted. Delete the row, or use --records lines to submit each line as is.`,
     );
   }
-  return {
-    name,
-    idPrefix,
-    lineCount,
-    recordCount,
-    marksOf: (record) => (marks.size > 1 ? '' : marksOf(record)),
-    texts,
-    records,
-    reader,
-  };
+  // A cut within the last cell or within plain text leaves no other trace.
+  const mayBeCut = recordCount > 0 && !input.endsWithLineFeed && !isJson(last);
+  const note = `Line ${lineCount} has no line ending. If ${name} is still being written, that record may be incomplete.`;
+  const notes = mayBeCut ? [note] : [];
+  return { name, idPrefix, lineCount, recordCount, isVerbatim, notes, texts, records, reader };
 }
 
 const CHUNK_BYTES = 64 * 1024;

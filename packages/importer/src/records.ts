@@ -2,16 +2,18 @@
  * Decides how an input is split into records.
  *
  * Submitted data stays in the ledger permanently, so an input whose lines may not be its records
- * raises a `AmbiguousInput` before the first record. The error carries the options that resolve the
+ * raises an `AmbiguousInput` before the first record. The error carries the options that resolve the
  * ambiguity. `explainAmbiguity` tests them with the same code that reads the input when the user passes
  * them.
  */
 import { trimmed } from '@cairn/platform';
 import { CommandError, formatCount, type Line, linesOf, usageError } from '@cairn/toolkit';
-import { cellsOf, separatorIn } from './cells.ts';
+import { cellsOf, isJson, separatorIn } from './cells.ts';
 import { MultilineDetector, recordsOf } from './csv-records.ts';
-import { countHeaderRows, isUnitRow } from './header-rows.ts';
-import { jsonIn, jsonRecordsOf } from './json-records.ts';
+import { excerptOf } from './excerpts.ts';
+import { countHeaderRows } from './header-rows.ts';
+import { classifyJson, jsonRecordsOf } from './json-records.ts';
+import { TableShape } from './table-shape.ts';
 
 export type Rows = AsyncGenerator<Line, void, undefined>;
 export type Texts = AsyncIterable<Buffer>;
@@ -20,9 +22,9 @@ export type Texts = AsyncIterable<Buffer>;
  * The record format and the number of header rows. If an option is undefined, input that appears to
  * need it is rejected.
  */
-export interface Reading {
+export interface Format {
   readonly records?: 'lines' | 'csv' | 'json' | undefined;
-  readonly titles?: number | undefined;
+  readonly headerRows?: number | undefined;
 }
 
 export interface Source {
@@ -31,19 +33,19 @@ export interface Source {
   /** Whether the file extension indicates a table. */
   readonly isTable: boolean;
   /** The name of a required column. The row that contains it is the last header row. */
-  readonly titled?: string | undefined;
+  readonly columnName?: string | undefined;
 }
 
 /** Thrown if the lines of an input may not be its records. */
 export class AmbiguousInput extends Error {
   /** Describes the input, as the predicate of a sentence. */
-  readonly what: string;
-  readonly answer: Reading;
+  readonly description: string;
+  readonly suggestion: Format;
 
-  constructor(what: string, answer: Reading) {
-    super(what);
-    this.what = what;
-    this.answer = answer;
+  constructor(description: string, suggestion: Format) {
+    super(description);
+    this.description = description;
+    this.suggestion = suggestion;
   }
 }
 
@@ -89,6 +91,8 @@ class FormatDetector {
   readonly #csv = new MultilineDetector();
   #filled = 0;
   #isFirstJson = false;
+  /** Whether the first line is a JSON record, in which case every line must be JSON. */
+  #isJsonLines = false;
   /** A line with an array of records is ambiguous if it is the only line. */
   #array: number | null = null;
 
@@ -100,17 +104,16 @@ class FormatDetector {
   see(line: Line): void {
     if (isBlank(line)) return this.#csv.see(line);
     this.#filled++;
-    const json = jsonIn(line.bytes);
+    const json = classifyJson(line.bytes);
     // The first line was a comment or a marker above the JSON values.
-    const isBelowOther = this.#filled === 2 && !this.#isFirstJson && isJson(line);
-    if (this.#filled === 1) this.#isFirstJson = isJson(line);
-    if (json === 'part' || isBelowOther) {
-      throw new AmbiguousInput(
-        `is JSON that does not have one value per line (see line ${line.number})`,
-        {
-          records: 'json',
-        },
-      );
+    const isBelowOther = this.#filled === 2 && !this.#isFirstJson && startsJsonRecord(line);
+    if (this.#filled === 1) {
+      this.#isFirstJson = startsJsonRecord(line);
+      this.#isJsonLines = json !== 'text' && /^\s*(?:\{|\[.*[,{])/.test(line.bytes.toString());
+    }
+    if (json === 'part' || isBelowOther || (json === 'text' && this.#isJsonLines)) {
+      const description = `is JSON that does not have one value per line (see line ${line.number})`;
+      throw new AmbiguousInput(description, { records: 'json' });
     }
     this.#array = json === 'array' && this.#filled === 1 ? line.number : null;
     this.#csv.see(line);
@@ -125,18 +128,18 @@ class FormatDetector {
 }
 
 /** Returns whether the line starts an object or an array of records. */
-const isJson = ({ bytes }: Line): boolean =>
+const startsJsonRecord = ({ bytes }: Line): boolean =>
   /^\s*(?:\{\s*"|\[\s*[{[])/.test(bytes.toString('latin1', 0, 100));
 
-async function* watched(lines: AsyncIterable<Line>): Rows {
-  const watch = new FormatDetector();
+async function* checkedLines(lines: AsyncIterable<Line>): Rows {
+  const detector = new FormatDetector();
   const held: Line[] = [];
   for await (const line of lines) {
     held.push(line);
-    watch.see(line);
-    if (!watch.isOpen) yield* held.splice(0);
+    detector.see(line);
+    if (!detector.isOpen) yield* held.splice(0);
   }
-  watch.end();
+  detector.end();
   yield* held;
 }
 
@@ -149,7 +152,7 @@ const lineReaders = {
 /** Returns the first complete rows in a prefix of the input. */
 async function firstRows(
   lines: AsyncIterable<Line>,
-  records: Reading['records'],
+  records: Format['records'],
   name: string,
 ): Promise<string[]> {
   const rows: string[] = [];
@@ -165,45 +168,52 @@ async function firstRows(
 }
 
 /** Compares column names, ignoring case, surrounding whitespace and Unicode variants. */
-export const matchesColumnName = (cell: string, title: string): boolean =>
-  cell.normalize('NFKC').toLowerCase() === trimmed(title).normalize('NFKC').toLowerCase();
+export const matchesColumnName = (cell: string, name: string): boolean =>
+  cell.normalize('NFKC').toLowerCase() === trimmed(name).normalize('NFKC').toLowerCase();
 
-const hasCell = (row: string, title: string): boolean =>
-  cellsOf(row, separatorIn([row])).some((cell) => matchesColumnName(cell, title));
+const hasCell = (row: string, name: string): boolean =>
+  cellsOf(row, separatorIn([row])).some((cell) => matchesColumnName(cell, name));
 
 export class RecordReader {
   readonly #source: Source;
-  readonly #reading: Reading;
+  readonly #format: Format;
   /** The number of rows that were skipped because all their cells are empty. */
   emptyRows = 0;
   /** The first rows, including header rows. */
-  beginning: readonly string[] = [];
+  sample: readonly string[] = [];
   /** The number of rows that were treated as header rows. */
-  titles = 0;
+  headerRows = 0;
 
-  constructor(source: Source, reading: Reading) {
+  constructor(source: Source, format: Format) {
     this.#source = source;
-    this.#reading = reading;
+    this.#format = format;
   }
 
   /**
-   * Yields the non-blank records after the header rows. Throws a `AmbiguousInput` before the first ambiguous
+   * Yields the non-blank records after the header rows. Throws an `AmbiguousInput` before the first ambiguous
    * record.
    */
   async *records(texts: Texts): Rows {
     const rows = this.#rowsOf(this.#linesOf(this.#inspected(texts)));
     let left: number | null = null;
+    let shape: TableShape | null = null;
     for await (const row of rows) {
-      left ??= this.titles;
-      if (left > 0) left--;
-      else if (isBlank(row)) continue;
+      left ??= this.headerRows;
+      if (this.hasCells) shape ??= new TableShape(this.sample, left, this.#isDeclaredTable);
+      if (left > 0) {
+        left--;
+        shape?.addHeader(row);
+      } else if (isBlank(row)) continue;
       else if (this.hasCells && NO_CELL.test(row.bytes.toString('utf8'))) this.emptyRows++;
-      else yield row;
+      else {
+        this.#rejectFault(row, shape?.faultOf(row) ?? null);
+        yield row;
+      }
     }
-    left ??= this.titles;
+    left ??= this.headerRows;
     if (left === 0) return;
     throw usageError(
-      `${this.#source.name} has ${formatCount(this.titles - left, 'row')}, fewer than --header-rows ${this.titles} skips, so nothing was submitted.`,
+      `${this.#source.name} has ${formatCount(this.headerRows - left, 'row')}, fewer than --header-rows ${this.headerRows} skips, so nothing was submitted.`,
     );
   }
 
@@ -212,25 +222,38 @@ export class RecordReader {
    * content.
    */
   get hasCells(): boolean {
-    const { records } = this.#reading;
-    return records === undefined ? this.titles > 0 || this.#source.isTable : records === 'csv';
+    const { records } = this.#format;
+    return records === undefined ? this.headerRows > 0 || this.#source.isTable : records === 'csv';
+  }
+
+  get #isDeclaredTable(): boolean {
+    return this.#source.isTable || this.#format.records === 'csv';
+  }
+
+  #rejectFault({ number, bytes }: Line, fault: string | null): void {
+    if (fault === null) return;
+    throw usageError(
+      `${this.#source.name} is not a consistent table: line ${number} ${fault}: <${excerptOf(bytes)}>. Nothing was submitted. If the file is still being written, wait until it is complete. Otherwise, fix the line, skip leading rows with --header-rows, or use --records lines to submit each line as is.`,
+    );
   }
 
   #linesOf(texts: Texts): AsyncIterable<Line> {
-    const { records } = this.#reading;
+    const { records } = this.#format;
     if (records === 'lines') return linesOf(texts);
     const isData = records !== undefined || this.#source.isTable;
     return unfenced(linesOf(texts), isData ? FENCE : DATA_FENCE);
   }
 
   #rowsOf(lines: AsyncIterable<Line>): AsyncIterable<Line> {
-    const { records } = this.#reading;
-    return records === undefined ? watched(lines) : lineReaders[records](lines, this.#source.name);
+    const { records } = this.#format;
+    return records === undefined
+      ? checkedLines(lines)
+      : lineReaders[records](lines, this.#source.name);
   }
 
   async *#inspected(texts: Texts): AsyncGenerator<Buffer, void, undefined> {
     let isFirst = true;
-    this.titles = this.#reading.titles ?? 0;
+    this.headerRows = this.#format.headerRows ?? 0;
     for await (const text of texts) {
       if (isFirst) await this.#inspectStart(text);
       isFirst = false;
@@ -239,11 +262,10 @@ export class RecordReader {
   }
 
   /** Throws if the first row contains a code fence or mixed line endings. */
-  #refuseMarks(first: string): void {
-    const isTable = this.#source.isTable || this.#reading.records === 'csv';
+  #rejectMarkup(first: string): void {
     const found = first.startsWith('```')
       ? 'starts with a code fence (```): delete the opening and closing fences'
-      : isTable && /\r(?!\n)/.test(first)
+      : this.#isDeclaredTable && /\r(?!\n)/.test(first)
         ? 'mixes carriage returns and line feeds as line endings: save it with only one kind'
         : null;
     if (found === null) return;
@@ -253,85 +275,76 @@ export class RecordReader {
   }
 
   async #inspectStart(text: Buffer): Promise<void> {
-    const { records, titles } = this.#reading;
-    const { isTable, titled } = this.#source;
-    const beginning = (async function* () {
+    const { records, headerRows } = this.#format;
+    const { isTable, columnName } = this.#source;
+    const sample = (async function* () {
       yield text.subarray(0, SAMPLE_BYTES);
     })();
-    this.beginning = await firstRows(this.#linesOf(beginning), records, this.#source.name);
-    if (records !== 'lines') this.#refuseMarks(this.beginning[0] ?? '');
-    if (titles !== undefined || records === 'json') return;
-    const named =
-      titled === undefined ? -1 : this.beginning.findIndex((row) => hasCell(row, titled));
-    this.titles = named + 1;
-    const below = cellsOf(this.beginning[this.titles] ?? '', separatorIn(this.beginning));
-    if (named >= 0 && isUnitRow(below)) {
-      throw new AmbiguousInput('appears to have a row of units below its header row', {
-        titles: this.titles + 1,
-      });
+    this.sample = await firstRows(this.#linesOf(sample), records, this.#source.name);
+    if (records !== 'lines') this.#rejectMarkup(this.sample[0] ?? '');
+    if (records === 'json' || headerRows === 0) return;
+    if (headerRows === undefined && columnName !== undefined) {
+      this.headerRows = this.sample.findIndex((row) => hasCell(row, columnName)) + 1;
     }
-    if (named >= 0 || /^\s*[[{]/.test(this.beginning[0] ?? '')) return;
-    const count = countHeaderRows(this.beginning, isTable);
-    if (count > 0)
-      throw new AmbiguousInput('appears to start with a header row', { titles: count });
+    if (isJson(this.sample[0] ?? '') || (records === 'lines' && this.headerRows > 0)) return;
+    const count = countHeaderRows(
+      this.sample,
+      isTable || (records === 'csv' && this.headerRows > 0),
+    );
+    if (count <= this.headerRows) return;
+    const rows = count === 1 ? 'a header row' : `${count} header rows, including titles and units`;
+    throw new AmbiguousInput(`appears to start with ${rows}`, { headerRows: count });
   }
 }
 
-const SHOWN_MAX = 60;
-
-/** Shortens a record to one line, which is enough for the user to recognize it. */
-const shown = (record: string): string => {
-  const text = record.replace(/[\s\p{Cc}]+/gu, ' ');
-  return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}...` : text;
-};
-
-const flagsOf = ({ records, titles }: Reading): string =>
+const flagsOf = ({ records, headerRows }: Format): string =>
   [
     ...(records === undefined ? [] : [`--records ${records}`]),
-    ...(titles === undefined ? [] : [`--header-rows ${titles}`]),
+    ...(headerRows === undefined ? [] : [`--header-rows ${headerRows}`]),
   ].join(' ');
 
 /**
  * Builds the error for an ambiguous input, including the options to add. The suggestion is tested
- * by reading the input with those options. `isWhole` is false if `open` returns only the start of
+ * by reading the input with those options. `isComplete` is false if `open` returns only the start of
  * the input.
  */
 export async function explainAmbiguity(
   ambiguity: AmbiguousInput,
   open: () => Texts,
-  isWhole: boolean,
+  isComplete: boolean,
   source: Source,
-  given: Reading,
+  given: Format,
 ): Promise<CommandError> {
   const found = new Set<string>();
   let next: unknown = ambiguity;
-  let answer: Reading = {};
+  let suggestion: Format = {};
   let count = 0;
   let first = '';
   while (next instanceof AmbiguousInput) {
-    found.add(next.what);
+    found.add(next.description);
     // A change of record format invalidates the number of header rows.
-    answer = next.answer.records === undefined ? { ...answer, ...next.answer } : next.answer;
+    suggestion =
+      next.suggestion.records === undefined
+        ? { ...suggestion, ...next.suggestion }
+        : next.suggestion;
     [next, count, first] = [null, 0, ''];
     try {
-      for await (const { bytes } of new RecordReader(source, { ...given, ...answer }).records(
+      for await (const { bytes } of new RecordReader(source, { ...given, ...suggestion }).records(
         open(),
       )) {
-        if (count++ === 0) first = bytes.toString('utf8', 0, 4 * SHOWN_MAX);
+        if (count++ === 0) first = excerptOf(bytes);
       }
     } catch (error) {
       next = error;
     }
   }
-  if (next instanceof CommandError && isWhole) return next;
+  if (next instanceof CommandError && isComplete) return next;
   if (next !== null && !(next instanceof CommandError)) throw next;
-  const others = {
-    ...(answer.records && { records: 'lines' as const }),
-    // The row that names the id column is always a header row.
-    ...(answer.titles && { titles: source.titled === undefined ? 0 : answer.titles - 1 }),
-  };
-  const advice = `Add ${flagsOf(answer)} to submit ${isWhole ? formatCount(count, 'transaction') : 'its records'}, or ${flagsOf(others)} to submit each line as is.`;
-  const example = first === '' ? '' : ` The first transaction would be: ${shown(first)}`;
+  // The row that names the id column is always a header row.
+  const skipped = given.headerRows ?? (source.columnName === undefined ? 0 : undefined);
+  const others = { records: 'lines' as const, headerRows: suggestion.headerRows && skipped };
+  const advice = `Add ${flagsOf(suggestion)} to submit ${isComplete ? formatCount(count, 'transaction') : 'its records'}, or ${flagsOf(others)} to submit each line as is.`;
+  const example = first === '' ? '' : ` The first transaction would be: ${first}`;
   return usageError(
     `${source.name} ${[...found].join(', and ')}. Nothing was submitted. ${advice}${example}`,
   );

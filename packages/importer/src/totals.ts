@@ -5,7 +5,7 @@
 import { cellsOf, type Separator } from './cells.ts';
 
 /** Matches "total" in English, German, French, Spanish, Portuguese, Italian and Polish. */
-const TITLE =
+const TOTAL_LABEL =
   /^(?:grand |sub-?)?(?:totals?|totaux|total général|sum|summe|gesamt(?:summe)?|somme|sumas?|soma|totale|somma|razem|ogółem|łącznie)\b/iu;
 
 const HUNDREDTH = 0.01;
@@ -37,7 +37,7 @@ export class TotalsDetector {
     const amounts = cells.map(amountIn);
     this.isTotal =
       this.#rows > 0 &&
-      TITLE.test(cells.find((cell) => cell !== '') ?? '') &&
+      TOTAL_LABEL.test(cells.find((cell) => cell !== '') ?? '') &&
       amounts.some(
         (amount, at) => amount !== null && Math.abs(amount - (this.#sums[at] ?? 0)) < HUNDREDTH,
       );

@@ -8,7 +8,7 @@ import { openLines } from '../src/line-input.ts';
 async function idsIn(text: string, column: string, idPrefix?: string): Promise<string[]> {
   const path = join(temporaryFolder(), 'orders.csv');
   writeFileSync(path, text);
-  const input = await openLines(path, { titled: headerNameIn(column), idPrefix });
+  const input = await openLines(path, { columnName: headerNameIn(column), idPrefix });
   const ids = await ColumnIds.of(column, input);
   const found: string[] = [];
   for await (const record of input.records()) found.push(ids.idOf(record));
@@ -26,6 +26,11 @@ test.each([
   expect(await idsIn(text, column, 'may')).toEqual(['may-17', 'may-18']);
 });
 
+test('a JSON integer is an id with all its digits', async () => {
+  const text = '{"Nr":1790000000000000001}\n{"Nr":1790000000000000002}\n{"Nr":17.0}\n';
+  expect(await idsIn(text, 'Nr')).toEqual(['1790000000000000001', '1790000000000000002', '17']);
+});
+
 test('any text of a column is an id, and the same one in each Unicode form', async () => {
   const [id = ''] = await idsIn('Nr,a\nBüro 17,b\n', 'Nr');
   expect(id).toMatch(/^sha256-/);
@@ -33,35 +38,38 @@ test('any text of a column is an id, and the same one in each Unicode form', asy
 });
 
 test.each([
-  ['Nr,a\n17,b\n18,c\n17,d\n,e\n', 'Nr', /lines 2 and 4 both have "17"; line 5 has none/],
-  ['a,b\n1,2\n', '3', /line 2 has none/],
-  ['{"Nr":12345678901234567890}\n', 'Nr', /line 1 has none/],
+  ['Nr,a\n17,b\n18,c\n17,d\n,e\n', 'Nr', /lines 2 and 4 both have "17"; line 5 has an empty id/],
+  ['a,b\n1,2\n', '3', /line 2 has no column 3/],
+  ['{"Nr":1.5}\n', 'Nr', /line 1 has 1.5 instead of a string or an integer/],
+  ['{"Nr":null}\n{"Nr":{}}\n', 'Nr', /line 1 has null .*; line 2 has an object/],
+  ['{"a":{"Nr":1}}\n', 'Nr', /line 1 has no such top-level property/],
+  ['{Nr: 1}\n', 'Nr', /line 1 is not valid JSON/],
 ])('%j is refused before anything is ordered', async (text, column, cause) => {
   const path = join(temporaryFolder(), 'orders.csv');
   writeFileSync(path, text);
   const input = await openLines(path, {
-    titled: headerNameIn(column),
-    titles: text.startsWith('{') ? 0 : 1,
+    columnName: headerNameIn(column),
+    headerRows: text.startsWith('{') ? 0 : 1,
   });
   await expect(ColumnIds.of(column, input)).rejects.toMatchObject({
     code: 'USAGE',
-    message: cause,
+    message: expect.stringMatching(cause),
   });
 });
 
 test('a column that the table does not have is refused with those that it has', async () => {
   const path = join(temporaryFolder(), 'orders.csv');
   writeFileSync(path, 'Nr,Name\n17,a\n');
-  const input = await openLines(path, { titled: 'Number', titles: 1 });
+  const input = await openLines(path, { columnName: 'Number', headerRows: 1 });
   await expect(ColumnIds.of('Number', input)).rejects.toThrow(/its columns are "Nr", "Name"/);
 });
 
 test('units below the titles are no record, and the advice leaves them out', async () => {
   const path = join(temporaryFolder(), 'orders.csv');
   writeFileSync(path, 'Nr,Amount\n-,EUR\n17,12.50\n');
-  await expect(openLines(path, { titled: 'Nr' })).rejects.toThrow(
-    /units below its header row.* --header-rows 2 to submit 1 transaction, or --header-rows 1 /,
+  await expect(openLines(path, { columnName: 'Nr' })).rejects.toThrow(
+    /2 header rows, .* --header-rows 2 to submit 1 transaction, or --records lines to/,
   );
-  const ids = await ColumnIds.of('Nr', await openLines(path, { titled: 'Nr', titles: 2 }));
+  const ids = await ColumnIds.of('Nr', await openLines(path, { columnName: 'Nr', headerRows: 2 }));
   expect(ids.idOf({ number: 3, bytes: Buffer.from('17,12.50') })).toBe('17');
 });

@@ -43,7 +43,7 @@ class Ledger {
 async function newLinesOf(ledger: Ledger, file: string): Promise<number[]> {
   const texts = () => textParts(Readable.from([Buffer.from(file)]), 'x');
   const records = () =>
-    new RecordReader({ name: 'x', isTable: false }, { titles: 0 }).records(texts());
+    new RecordReader({ name: 'x', isTable: false }, { headerRows: 0 }).records(texts());
   const { signal } = new AbortController();
   const earlier = await earlierLinesOf(ledger, { texts, records }, { signal });
   const ids = new ContinuedIds(earlier);

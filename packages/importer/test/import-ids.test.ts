@@ -37,7 +37,7 @@ const saves: Readonly<Record<string, (rows: readonly Row[]) => Buffer>> = {
 };
 
 async function idsIn(file: Buffer): Promise<Map<string, string>> {
-  const reader = new RecordReader({ name: 'x', isTable: false }, { records: 'csv', titles: 0 });
+  const reader = new RecordReader({ name: 'x', isTable: false }, { records: 'csv', headerRows: 0 });
   const ids = new ContentIds();
   const found = new Map<string, string>();
   for await (const record of reader.records(textParts(Readable.from([file]), 'x'))) {
@@ -98,7 +98,7 @@ test('after any edits and saves the ledger has each record as often as some vers
   );
 });
 
-describe('a record is the same one', () => {
+describe('records share a content id', () => {
   test.each([
     ['17,two boxes', '"17";"two boxes"'],
     ['Weber;12,50;x', 'Weber,"12,50",x'],
@@ -162,10 +162,4 @@ test('ids fit into a ledger, however often a record comes', () => {
   for (let at = 0; at < 5_000; at++) ids.idOf({ number: 1, bytes: Buffer.from(`other ${at}`) });
   expect(new Set(all).size).toBe(5_000);
   expect(all.at(-1)).toMatch(/^line-[\w-]{22}-5000$/);
-  expect([ids.has(all.at(-1)!), ids.has(ids.idOf(record)), ids.has('order-17')]).toEqual([
-    true,
-    true,
-    null,
-  ]);
-  expect(ids.has(all[0]!.replace(/-1$/, '-9999'))).toBe(false);
 });

@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import { linesOf } from '@cairn/toolkit';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { jsonIn, jsonRecordsOf } from '../src/json-records.ts';
+import { classifyJson, jsonRecordsOf } from '../src/json-records.ts';
 
 async function recordsIn(text: string): Promise<string[]> {
   const found: string[] = [];
@@ -56,16 +56,17 @@ test.each([
 
 describe('a line', () => {
   test.each([
-    ['{"a":1}', 'whole'],
-    ['["a",1]', 'whole'],
-    ['[info] started', 'whole'],
-    ['{name} has paid', 'whole'],
-    ['pay 5 to alice', 'whole'],
+    ['{"a":1}', 'value'],
+    ['["a",1]', 'value'],
+    ['[info] started', 'text'],
+    ['{name} has paid', 'text'],
+    ['pay 5 to alice', 'text'],
+    ['{"a":"car', 'part'],
     ['[', 'part'],
     ['  {', 'part'],
     ['{"a":1},', 'part'],
     ['[{"a":1},{"a":2}]', 'array'],
   ])('%j is %s', (line, kind) => {
-    expect(jsonIn(Buffer.from(line))).toBe(kind);
+    expect(classifyJson(Buffer.from(line))).toBe(kind);
   });
 });

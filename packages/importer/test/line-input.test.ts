@@ -125,7 +125,7 @@ describe('a table, of which nobody has said what a transaction is', () => {
       code: 'USAGE',
       message: expect.stringMatching(/--header-rows 1\b/),
     });
-    await expect(open(path, { titles: 1 })).rejects.toMatchObject({
+    await expect(open(path, { headerRows: 1 })).rejects.toMatchObject({
       code: 'USAGE',
       message: expect.stringMatching(/starts on line 2\. .*--records csv.*--records lines/),
     });
@@ -133,17 +133,17 @@ describe('a table, of which nobody has said what a transaction is', () => {
 
   test('gives whole records without the titles, or every line, as it is told', async () => {
     const path = fileWith(table);
-    expect(await textsOf(await open(path, { titles: 1, records: 'csv' }))).toEqual([
+    expect(await textsOf(await open(path, { headerRows: 1, records: 'csv' }))).toEqual([
       '2 17,"two boxes\nat the back door"',
       '5 18,one',
     ]);
-    const lines = await open(path, { titles: 0, records: 'lines' });
+    const lines = await open(path, { headerRows: 0, records: 'lines' });
     expect((await textsOf(lines)).map((line) => Number.parseInt(line, 10))).toEqual([1, 2, 3, 5]);
   });
 
   test('has rows of empty cells, which are left out and counted, unless each line is meant', async () => {
-    const text = '1,a\n,\n;;;\n"",""\n" ", \n",",\n""""\n,b\n';
-    const kept = ['1 1,a', '6 ",",', '7 """"', '8 ,b'];
+    const text = '1,a\n,\n;;;\n"",""\n" ", \n",",\n"""",\n,b\n';
+    const kept = ['1 1,a', '6 ",",', '7 """",', '8 ,b'];
     for (const [name, options] of [
       ['orders.csv', {}],
       ['orders.txt', { records: 'csv' }],
@@ -160,7 +160,7 @@ describe('a table, of which nobody has said what a transaction is', () => {
     ['a,b\n1,2\n3,4\n', 9, 3],
   ])('%j with fewer rows than titles is refused', async (text, titles, rows) => {
     for (const records of [undefined, 'lines', 'csv'] as const) {
-      await expect(open(fileWith(text), { titles, records })).rejects.toMatchObject({
+      await expect(open(fileWith(text), { headerRows: titles, records })).rejects.toMatchObject({
         code: 'USAGE',
         message: expect.stringMatching(`has ${rows} rows, fewer than --header-rows ${titles}`),
       });
@@ -175,7 +175,7 @@ describe('a table, of which nobody has said what a transaction is', () => {
   test('in a pipe is refused at the first such record, and what came before is named', async () => {
     const read = async (path: string) => {
       const texts: string[] = [];
-      const input = await openLines(path, { titles: 0 });
+      const input = await openLines(path, { headerRows: 0 });
       for await (const { bytes } of input.records()) texts.push(`${bytes}`);
       return texts;
     };

@@ -1,3 +1,4 @@
+/** Complete imports into an in-memory channel. `test/cli/submit-input.test.ts` uses a real one. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ChannelClient, Outcome, Submission } from '@cairn/client';
@@ -5,26 +6,31 @@ import { refusal } from '@cairn/transport';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { temporaryFolder } from '../../../test/support/folder.ts';
-import { normalizeRecord } from '../src/cells.ts';
-import { chooseIds } from '../src/choose-ids.ts';
 import { ContentIds } from '../src/import-ids.ts';
 import { openLines } from '../src/line-input.ts';
 import { LineRun } from '../src/line-run.ts';
+import { type ImportOptions, prepareImport } from '../src/prepare-import.ts';
 
-/** Each transaction is a block of its own. */
+type Options = Omit<ImportOptions, 'signal'>;
+
+/** Each transaction is in its own block. */
 class Ledger {
   readonly ids: string[] = [];
-  readonly payloads: Buffer[] = [];
+  readonly payloads: string[] = [];
+  readonly #path: string;
+
+  constructor(folder = temporaryFolder()) {
+    this.#path = join(folder, 'payments');
+  }
 
   submit({ id, payload }: Submission): Outcome {
-    const bytes = Buffer.from(payload);
     const known = this.ids.indexOf(id!);
-    if (known >= 0 && !this.payloads[known]!.equals(bytes)) {
+    if (known >= 0 && this.payloads[known] !== `${payload}`) {
       return refusal('ID_CONFLICT', { channel: 'x', id: id! });
     }
     if (known < 0) {
       this.ids.push(id!);
-      this.payloads.push(bytes);
+      this.payloads.push(`${payload}`);
     }
     return { ...this.#placeOf(id!), status: 200, channel: 'x', id: id!, duplicate: known >= 0 };
   }
@@ -33,150 +39,232 @@ class Ledger {
     return { block: this.ids.indexOf(id), index: 0, blockHash: '', channelId: '' };
   }
 
-  get channel(): ChannelClient {
+  get #channel(): ChannelClient {
     const submitted = (each: Submission) => ({ id: each.id, outcome: this.submit(each) });
-    async function* inOrder(submissions: AsyncIterable<Submission>) {
-      for await (const each of submissions) yield submitted(each);
-    }
     return {
       name: 'x',
-      submitMany: (submissions: readonly Submission[] | AsyncIterable<Submission>) =>
-        Symbol.asyncIterator in submissions ? inOrder(submissions) : submissions.map(submitted),
+      async *submitMany(submissions: AsyncIterable<Submission>) {
+        for await (const each of submissions) yield submitted(each);
+      },
       transaction: async (id: string) =>
         this.ids.includes(id) ? { state: 'committed', ...this.#placeOf(id) } : { state: 'unknown' },
       block: async (number: number) => ({
         number,
-        transactions: [{ payload: this.payloads[number] }],
+        transactions: [{ id: this.ids[number], payload: Buffer.from(this.payloads[number]!) }],
       }),
     } as unknown as ChannelClient;
   }
-}
 
-/** Returns the records that were new. The run is killed after `outcomesMax` of them have an outcome. */
-async function newIn(
-  ledger: Ledger,
-  path: string,
-  text: string,
-  outcomesMax = Number.POSITIVE_INFINITY,
-): Promise<string[]> {
-  writeFileSync(path, text);
-  const input = await openLines(path, { titles: 0, records: 'csv' });
-  const before = ledger.payloads.length;
-  let count = 0;
-  if (outcomesMax > 0) {
-    for await (const _ of new LineRun(input, new ContentIds()).outcomes(ledger.channel, 60_000)) {
-      if (++count === outcomesMax) break;
+  /** Imports a file. The run is killed after `outcomesMax` outcomes. */
+  async import(file: string | Buffer, options: Options = {}, outcomesMax = -1) {
+    writeFileSync(this.#path, file);
+    const before = this.payloads.length;
+    const input = await openLines(this.#path, { headerRows: 0, ...options });
+    const { signal } = new AbortController();
+    const { plan } = await prepareImport(this.#channel, input, { ...options, signal });
+    const run = new LineRun(plan);
+    const outcomes = [];
+    for await (const each of run.outcomes(this.#channel, 60_000)) {
+      if (outcomes.push(each) === outcomesMax) break;
     }
+    return { run, outcomes, added: this.payloads.slice(before) };
   }
-  return ledger.payloads.slice(before).map(normalizeRecord);
 }
 
-function countsOf(records: readonly string[]): Map<string, number> {
-  const counts = new Map<string, number>();
-  for (const record of records) counts.set(record, (counts.get(record) ?? 0) + 1);
-  return counts;
-}
+const ASKS = /^Nothing was submitted: .* add --similar skip\. .* add --similar submit/;
 
-const countries = [
-  { separator: ',', mark: '.' },
-  { separator: ';', mark: ',' },
-] as const;
+describe.each<Options>([{}, { idPrefix: 'may' }])('with the options %j', (options) => {
+  test.each([
+    ['17,two boxes', '"17";"two boxes";\r\n'],
+    ['Weber;12,50', 'Weber,"12,50"'],
+    ['2026-12-23 09:30:00,5', '12/23/2026 9:30\t5'],
+    ['2026-12-03,5', '03.12.2026;5'],
+    ['03/11/2026,5', '3/11/2026,5'],
+    ['Mu\u0308ller,5', 'M\u00fcller,5'],
+    ['{"a":1.50,"b":"\\u00fc"}', '{ "b": "ü", "a": 1.50 }'],
+  ])('after %j, %j is skipped without a receipt', async (first, second) => {
+    const ledger = new Ledger();
+    await ledger.import(first, options);
+    const { added, outcomes } = await ledger.import(second, options);
+    expect(added).toEqual([]);
+    expect(outcomes).toEqual([
+      { line: 1, outcome: { skipped: true, channel: 'x', id: ledger.ids[0], line: 1 } },
+    ]);
+  });
 
-const version = fc.record({
-  country: fc.constantFrom(0, 1),
-  customers: fc.array(fc.constantFrom('Nowak', 'Weber'), { minLength: 1, maxLength: 5 }),
-  hasZeros: fc.boolean(),
-  outcomesMax: fc.oneof(fc.constant(Number.POSITIVE_INFINITY), fc.nat(4)),
+  test.each([
+    ['api,1.1', 'api,1.10'],
+    ['00123,5', '123,5'],
+    ['a,100000', 'a,1E5'],
+    ['+49301234,5', '49301234,5'],
+    ['2026-11-03,5', '03/11/2026,5'],
+    ['2026-03-11,5', '03/11/2026,5'],
+    ['11/03/2026,5', '03/11/2026,5'],
+    ['2026-11-03,5', '03-11-2026,5'],
+    ['a,true', 'a,TRUE'],
+    ['a,b c', 'a,b  c'],
+    ['{"a":1.5}', '{"a":1.50}'],
+    ['{"a":5}', '{"a":"5"}'],
+  ])('after %j, the user decides about %j', async (first, second) => {
+    const ledger = new Ledger();
+    await ledger.import(first, options);
+    const asked = ledger.import(`${second}\n[0]`, options);
+    await expect(asked).rejects.toThrow(ASKS);
+    await expect(asked).rejects.toThrow(`<${second}>, but the ledger has <${first}>`);
+    expect((await ledger.import(second, { ...options, similar: 'skip' })).run.skipped).toBe(1);
+    expect(ledger.payloads).toEqual([first]);
+    await ledger.import(second, { ...options, similar: 'submit' });
+    expect((await ledger.import(second, options)).run.duplicates).toBe(1);
+    expect(ledger.payloads).toEqual([first, second]);
+  });
 });
 
 test.each([
-  ['saved with their zeros', true],
-  ['saved by spreadsheets', false],
-])('two files with other decimal marks, %s, have each order once', async (_, keepZeros) => {
-  const path = join(temporaryFolder(), 'orders');
-  await fc.assert(
-    fc.asyncProperty(fc.array(version, { maxLength: 8 }), async (versions) => {
-      const ledger = new Ledger();
-      const ordered: string[][] = [[], []];
-      const most = [new Map<string, number>(), new Map<string, number>()];
-      for (const { country, customers, hasZeros, outcomesMax } of versions) {
-        const { separator, mark } = countries[country]!;
-        const amount = hasZeros || keepZeros ? `1300${mark}00` : '1300';
-        const rows = customers.map((customer) => `${customer}${separator}${amount}`);
-        ordered[country]!.push(...(await newIn(ledger, path, rows.join('\n'), outcomesMax)));
-        const own = countsOf(ordered[country]!);
-        for (const [record, count] of countsOf(
-          rows.map((row) => normalizeRecord(Buffer.from(row))),
-        )) {
-          most[country]!.set(record, Math.max(count, most[country]!.get(record) ?? 0));
-          if (keepZeros && outcomesMax > 5) expect(own.get(record)).toBeGreaterThanOrEqual(count);
-        }
-        for (const [record, count] of own) {
-          expect(count).toBeLessThanOrEqual(most[country]!.get(record)!);
-        }
-      }
-    }),
-    { numRuns: 60 },
-  );
+  ['{"v":"1.1"}', '{"v":"1.10"}'],
+  ['{"v":"00123"}', '{"v":"123"}'],
+  ['{"v":"a b"}', '{"v":"a  b"}'],
+  ['{"v":"2026-11-03"}', '{"v":"03/11/2026"}'],
+  ['Nowak,1300.00', 'Nowak;1300,00'],
+])('after %j, %j is a new record, or a conflict under a chosen id', async (first, second) => {
+  const [ledger, chosen] = [new Ledger(), new Ledger()];
+  for (const file of [first, second, second, `${second}\n${first}`]) await ledger.import(file);
+  expect(ledger.payloads).toEqual([first, second]);
+  await chosen.import(first, { idPrefix: 'may' });
+  const { run } = await chosen.import(second, { idPrefix: 'may', similar: 'skip' });
+  expect([run.rejected, run.ordered, run.exitCode]).toEqual([1, 0, 1]);
 });
 
-test('a file with both decimal marks can be sorted', async () => {
+test('with --records lines, separators and quotes are content', async () => {
   const ledger = new Ledger();
-  const path = join(temporaryFolder(), 'orders');
-  expect(await newIn(ledger, path, 'Nowak;1300,00\nNowak;1300.00\n')).toHaveLength(2);
-  expect(await newIn(ledger, path, 'Nowak;1300.00\nNowak;1300,00\n')).toEqual([]);
+  await ledger.import('x=1,y=2', { records: 'lines' });
+  await expect(ledger.import('x=1;y=2', { records: 'lines' })).rejects.toThrow(ASKS);
 });
 
-/** The rows that each version of a file adds to one ledger, with the ids that the command chooses. */
-async function addedBy(versions: readonly string[], idColumn?: string): Promise<string[]> {
+test('JSON records on one line are all ordered under a prefix', async () => {
+  const options = { records: 'json', idPrefix: 'may' } as const;
+  const { added } = await new Ledger().import('[{"a":1},{"a":1},{"a":2}]', options);
+  expect(added).toEqual(['{"a":1}', '{"a":1}', '{"a":2}']);
+});
+
+test('a record is found under every id that release 0.5 could have given it', async () => {
   const ledger = new Ledger();
-  const path = join(temporaryFolder(), 'orders');
-  const { signal } = new AbortController();
-  const added: string[] = [];
-  for (const version of versions) {
-    writeFileSync(path, version.replace(/\S+/g, '$&,rent').replaceAll(' ', '\n'));
-    const input = await openLines(path, { titles: 0 });
-    const { ids } = await chooseIds(ledger.channel, input, { idColumn, signal });
-    const before = ledger.payloads.length;
-    const run = new LineRun(input, ids);
-    for await (const _ of run.outcomes(ledger.channel, 60_000));
-    expect(run.refused).toBe(0);
-    added.push(ledger.payloads.slice(before).join(' ').replaceAll(',rent', ''));
+  const ids = new ContentIds();
+  const idOf = (text: string) => ids.idOf({ number: 1, bytes: Buffer.from(text) });
+  const versions = Array.from({ length: 9 }, (_, zeros) => `{"v":"1.1${'0'.repeat(zeros)}"}`);
+  for (const payload of [...versions, 'a,1300.00']) ledger.submit({ id: idOf(payload), payload });
+  ledger.submit({ id: ledger.ids.at(-1)!.replace(/-1$/, ',-1'), payload: 'a;1300,00' });
+  ledger.submit({ id: idOf('01.02.2026,5'), payload: '01/02/2026,5' });
+  for (const file of [versions.at(-1)!, 'a;1300,00', '01/02/2026,5']) {
+    expect((await ledger.import(file)).run.duplicates, file).toBe(1);
   }
-  return added;
-}
-
-test.each([
-  ['in Britain', '2026-11-03 2026-11-14', '03/11/2026 14/11/2026', '04/11/2026'],
-  ['in Britain, early in a month', '2026-11-03 2026-11-04', '03/11/2026 04/11/2026', '05/11/2026'],
-  ['in Britain, twice on a day', '2026-11-03', '03/11/2026', '03/11/2026'],
-  [
-    'in Britain, with a mirrored day',
-    '2026-01-02 2026-01-14',
-    '02/01/2026 14/01/2026',
-    '01/02/2026',
-  ],
-  ['in Britain from the start', '02/01/2026 14/01/2026', '02/01/2026 14/01/2026', '01/02/2026'],
-  ['in the US, with a mirrored day', '2026-01-02', '1/2/2026', '2/1/2026'],
-  ['in the US, without the old row', '2026-01-02 2026-01-14', '1/14/2026', '2/1/2026'],
-])('a file with dates that is saved %s has only its new row ordered', async (_, ...versions) => {
-  const [first, saved, row] = versions;
-  const grown = `${saved} ${row}`;
-  expect(await addedBy([first, grown, grown])).toEqual([first, row, '']);
 });
 
 describe('a column of ids', () => {
+  const rows = (ids: string) => ids.replace(/\S+/g, '$&,rent').replaceAll(' ', '\n');
+
   test.each([
     ['00124 00123', '124 123 125', /line 2 has the id "123", but the ledger has "00123"/],
     ['1001 1002', '1001.0 1002.0', /line 1 has the id "1001.0", but the ledger has "1001"/],
     ['1001 1002', '"1,001" "1,002"', /line 1 has the id "1,001", but the ledger has "1001"/],
     ['400638133393', '4.00638E+11', /line 1 has the rounded number "4.00638E\+11"/],
-  ])('that a spreadsheet has turned from %s into %s is refused', async (first, saved, sentence) => {
-    await expect(addedBy([first, saved], '1')).rejects.toThrow(sentence);
+    ['1001,11/03/2026', '1002,x 1001,03/11/2026', ASKS],
+  ])('that changed from %s to %s is rejected', async (first, saved, message) => {
+    const ledger = new Ledger();
+    await ledger.import(rows(first), { idColumn: '1' });
+    await expect(ledger.import(rows(saved), { idColumn: '1' })).rejects.toThrow(message);
+    expect(ledger.payloads).toHaveLength(first.split(' ').length);
+  });
+});
+
+describe('for any two files', () => {
+  /** The values of a record. They are chosen so that most records share a content id. */
+  const values = fc.tuple(
+    fc.constantFrom('api', 'api', 'a,b'),
+    fc.constantFrom(
+      '1.1',
+      '1.10',
+      '1.1E0',
+      '00123',
+      '123',
+      '2026-11-03',
+      '03/11/2026',
+      '11/03/2026',
+    ),
+  );
+  type Values = readonly [string, string];
+  const quote = (cell: string) => `"${cell}"`;
+  const tables = [
+    (row: Values) => row.map((cell) => (cell.includes(',') ? quote(cell) : cell)).join(','),
+    (row: Values) => row.map(quote).join(';'),
+    (row: Values) => row.join('\t'),
+  ];
+  const objects = [
+    ([name, v]: Values) => JSON.stringify({ name, v }),
+    ([name, v]: Values) => `{ "v": "${v}", "name": "${name}" }`,
+  ];
+  const encodings = [
+    (lines: string[]) => Buffer.from(`${lines.join('\n')}\n`),
+    (lines: string[]) => Buffer.from(`\ufeff${lines.join('\r\n')}`, 'utf16le'),
+  ];
+  const file = fc.record({
+    rows: fc.array(values, { minLength: 1, maxLength: 6 }),
+    style: fc.nat(5),
+    encode: fc.constantFrom(...encodings),
+  });
+  const scenario = fc.record({
+    styles: fc.constantFrom(tables, objects),
+    files: fc.tuple(file, file),
+    idPrefix: fc.constantFrom(undefined, undefined, 'may'),
+    killAfter: fc.integer({ min: 1, max: 8 }),
   });
 
-  test('that is as it was has its new rows ordered, however their dates are written', async () => {
-    const versions = ['007,2026-11-03', '007,03/11/2026 008,04/11/2026'];
-    expect(await addedBy(versions, '1')).toEqual(['007,2026-11-03', '008,04/11/2026']);
+  test('each record of the second is in the ledger, up to format, or the import fails', async () => {
+    const folder = temporaryFolder();
+    const seen = { asked: 0, rejected: 0, skipped: 0, complete: 0 };
+    const property = fc.asyncProperty(scenario, async ({ styles, files, idPrefix, killAfter }) => {
+      const ledger = new Ledger(folder);
+      // The oracle knows the values behind each line, so it needs no code of the importer.
+      const valuesOf = new Map<string, string>();
+      const [first, second] = files.map(({ rows, style, encode }) => {
+        const lines = rows.map(styles[style % styles.length]!);
+        for (const [at, line] of lines.entries()) valuesOf.set(line, rows[at]!.join('|'));
+        return { lines, bytes: encode(lines) };
+      });
+      const options = { idPrefix, newerVersion: true };
+      await ledger.import(first!.bytes, options);
+      let result = await ledger
+        .import(second!.bytes, options, killAfter)
+        .then(() => ledger.import(second!.bytes, options))
+        .catch((error: Error) => {
+          expect(error).toMatchObject({ exitCode: 2, message: expect.stringMatching(ASKS) });
+          expect(ledger.payloads).toEqual(first!.lines);
+          seen.asked++;
+          return null;
+        });
+      result ??= await ledger.import(second!.bytes, { ...options, similar: 'submit' });
+      for (const { line, outcome } of result.outcomes) {
+        if ('block' in outcome)
+          expect(ledger.payloads[outcome.block]).toBe(second!.lines[line - 1]);
+      }
+      seen.skipped += result.run.skipped;
+      if (result.run.exitCode !== 0) {
+        expect(idPrefix).toBeDefined();
+        seen.rejected++;
+        return;
+      }
+      seen.complete++;
+      for (const value of new Set(valuesOf.values())) {
+        const countIn = (lines: string[]) => lines.filter((l) => valuesOf.get(l) === value).length;
+        const needed = Math.max(countIn(first!.lines), countIn(second!.lines));
+        // A prefix makes the line number part of a record's identity.
+        if (idPrefix === undefined) expect(countIn(ledger.payloads), value).toBe(needed);
+        else expect(countIn(ledger.payloads), value).toBeGreaterThanOrEqual(needed);
+      }
+      for (const { bytes } of [first!, second!]) {
+        expect((await ledger.import(bytes, options)).added).toEqual([]);
+      }
+    });
+    await fc.assert(property, { seed: 20_261_226, numRuns: 300 });
+    expect(Math.min(...Object.values(seen)), JSON.stringify(seen)).toBeGreaterThan(10);
   });
 });

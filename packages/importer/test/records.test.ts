@@ -21,7 +21,7 @@ const adviceIn = (message: string): LineOptions => {
   );
   return Object.fromEntries(
     values.map(([name, value]) =>
-      name === 'header-rows' ? ['titles', Number(value)] : [name, value],
+      name === 'header-rows' ? ['headerRows', Number(value)] : [name, value],
     ),
   );
 };
@@ -182,8 +182,8 @@ describe('a row of totals', () => {
   ])('below %j is no order', async (text) => {
     const path = join(temporaryFolder(), 'orders.csv');
     writeFileSync(path, text);
-    await expect(recordsOf(path, { titles: 1 })).rejects.toThrow(/totals \(line 4\)/);
-    expect(await recordsOf(path, { titles: 1, records: 'lines' })).toHaveLength(3);
+    await expect(recordsOf(path, { headerRows: 1 })).rejects.toThrow(/totals \(line 4\)/);
+    expect(await recordsOf(path, { headerRows: 1, records: 'lines' })).toHaveLength(3);
   });
 
   test.each([
@@ -192,6 +192,6 @@ describe('a row of totals', () => {
   ])('is not seen in %j', async (text) => {
     const path = join(temporaryFolder(), 'orders.csv');
     writeFileSync(path, text);
-    expect(await recordsOf(path, { titles: 1 })).toHaveLength(3);
+    expect(await recordsOf(path, { headerRows: 1 })).toHaveLength(3);
   });
 });

@@ -3,27 +3,12 @@
  * per line of a file.
  */
 
-import { statSync } from 'node:fs';
+import { constants, statSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import { type ChannelClient, isReceipt } from '@cairn/client';
+import type { ChannelClient } from '@cairn/client';
 import { authorFile } from '@cairn/cluster';
-import {
-  type ChosenIds,
-  chooseIds,
-  headerNameIn,
-  type LineInput,
-  LineRun,
-  openLines,
-} from '@cairn/importer';
-import {
-  formatCount,
-  formatNumber,
-  formatRange,
-  saveToTempFile,
-  unavailable,
-  usageError,
-} from '@cairn/toolkit';
-import { CairnError, exitCodes, withoutSecrets } from '@cairn/transport';
+import { isAccessible, saveToTempFile, usageError } from '@cairn/toolkit';
+import { withoutSecrets } from '@cairn/transport';
 import { z } from 'zod';
 import { defineCommand, flagsFor, type Result, type Session, shellWord } from '../command.ts';
 import { withConnection } from '../connection.ts';
@@ -38,9 +23,8 @@ import {
   wholeNumber,
 } from '../options.ts';
 import { tick } from '../present.ts';
-import { progressBar } from '../progress.ts';
-import { paint, type Terminal } from '../terminal.ts';
-import { typedCommand } from '../typed-commands.ts';
+import { submitLines } from '../submit-lines.ts';
+import { paint } from '../terminal.ts';
 import { withAuthorHint } from '../unsigned.ts';
 
 const idPrefixSchema = z
@@ -77,6 +61,13 @@ const schema = z.object({
   newerVersion: toggle(
     'With --lines: treat the file as a newer version of an earlier one, even though most of its records are new; only new records are ordered',
   ),
+  similar: option(
+    z.enum(['skip', 'submit']).optional(),
+    'With --lines: how to treat a record that the ledger has in a spelling that could be a different value, such as 1.10 and 1.1. "skip": as the same record; "submit": as a new transaction. By default, nothing is submitted',
+  ),
+  dryRun: toggle(
+    'With --lines and a file: list what would be submitted and skipped, and submit nothing',
+  ),
   ...connectionOptions,
 });
 
@@ -89,7 +80,8 @@ type Input = z.output<typeof schema>;
 function rejectFileName(payload: string): void {
   const name = payload.replace(/^@/, '');
   if (!/^\S{1,255}$/.test(name) || !/[./]/.test(name)) return;
-  if (!statSync(name, { throwIfNoEntry: false })?.isFile()) return;
+  // Any error, such as a name that is too long, means that the payload is not a file name.
+  if (!isAccessible(name, constants.F_OK) || !statSync(name).isFile()) return;
   const file = shellWord(name);
   throw usageError(
     `${payload} is a file, so nothing was submitted. To submit its content as one transaction, use - < ${file}. For one transaction per line, use --lines ${file}. To submit the name itself: printf %s ${shellWord(payload)} | cairn submit -`,
@@ -121,6 +113,9 @@ function requireOneSource(input: Input): void {
     throw usageError(`${flag} requires --lines; use --id for one transaction.`);
   }
   if (newerVersion) throw usageError('--newer-version requires --lines.');
+  if (input.dryRun || input.similar !== undefined) {
+    throw usageError(`${input.dryRun ? '--dry-run' : '--similar'} requires --lines.`);
+  }
   if (records !== undefined || headerRows !== undefined) {
     throw usageError('--records and --header-rows require --lines.');
   }
@@ -141,129 +136,10 @@ async function submitOne(channel: ChannelClient, input: Input, session: Session)
   return { json: receipt, text: `${tick} ${receipt.id} is ${place}${again}` };
 }
 
-/** Submits the `--lines` input and reports progress. */
-class LineSubmission {
-  readonly #input: Input;
-  readonly #lines: LineInput;
-  readonly #ids: ChosenIds;
-  readonly #run: LineRun;
-
-  constructor(input: Input, lines: LineInput, ids: ChosenIds) {
-    this.#input = input;
-    this.#lines = lines;
-    this.#ids = ids;
-    this.#run = new LineRun(lines, ids.ids);
-  }
-
-  async run(channel: ChannelClient, { terminal, signal }: Session): Promise<Result> {
-    const { json, timeoutMs: patienceMs } = this.#input;
-    if (json) terminal.endWithReader(exitCodes.unavailable);
-    else for (const note of this.#ids.notes) terminal.note(note);
-    const bar = progressBar(terminal, 'submitting', this.#lines.lineCount ?? 0);
-    const reportInterruption = (): void => {
-      bar.stop();
-      terminal.note(`${this.#summary()} Interrupted: ${this.#remainder()}.`);
-      terminal.note(`To resume, run this with the same input: ${this.#resumeCommand(terminal)}`);
-    };
-    signal.addEventListener('abort', reportInterruption);
-    try {
-      for await (const { line, outcome } of this.#run.outcomes(channel, patienceMs)) {
-        if (json) terminal.print(JSON.stringify(outcome));
-        else if (!isReceipt(outcome) && !outcome.error.retryable) {
-          terminal.note(`line ${line}: ${outcome.error.message}`);
-        }
-        bar.update(line);
-      }
-    } finally {
-      bar.stop();
-      signal.removeEventListener('abort', reportInterruption);
-    }
-    const { isRead, unknown, exitCode } = this.#run;
-    if (isRead && unknown === 0) {
-      return { text: this.#summary(), notes: this.#nextSteps(terminal), exitCode };
-    }
-    const sentence = `The run is incomplete: ${this.#remainder()}. To resume without ordering any line twice, run this with the same input: ${this.#resumeCommand(terminal)}`;
-    return { text: this.#summary(), failure: unavailable('INCOMPLETE', sentence) };
-  }
-
-  #summary(): string {
-    const { ordered, refused, duplicates, firstBlock, lastBlock } = this.#run;
-    const { emptyRows } = this.#lines.reader();
-    const where = ordered === 0 ? '' : ` in ${formatRange('block', firstBlock, lastBlock)}`;
-    const before =
-      duplicates === 0 ? '' : `, ${formatNumber(duplicates)} of them by an earlier attempt`;
-    const empty = emptyRows === 0 ? '' : `; ${formatCount(emptyRows, 'empty row')} skipped`;
-    return `${formatCount(ordered, 'transaction')} ordered${where}${before}; ${formatNumber(refused)} rejected${empty}.`;
-  }
-
-  /** Describes the lines that a second run has to complete. */
-  #remainder(): string {
-    const { unknown, open, lastRead, isRead } = this.#run;
-    const without = unknown + open.length;
-    const sent = `${formatCount(without, 'line')} with an unknown outcome may have been ordered`;
-    const rest = `lines after ${formatNumber(lastRead)} were not sent`;
-    return [...(without === 0 ? [] : [sent]), ...(isRead ? [] : [rest])].join('; ');
-  }
-
-  #nextSteps(terminal: Terminal): string[] {
-    const { ordered, duplicates, refused } = this.#run;
-    if (refused > 0) {
-      const command = this.#resumeCommand(terminal);
-      return [...this.#duplicateNotes(), `Fix the rejected lines in place, then run: ${command}`];
-    }
-    if (ordered === 0) {
-      return [
-        'Nothing to submit: the input is empty or has only header rows and blank rows. Check that it is the right file.',
-      ];
-    }
-    if (this.#lines.lineCount === null || duplicates < ordered) return this.#duplicateNotes();
-    return [
-      'Every line was already in a block, so nothing was ordered again. To submit the file a second time, choose a new --id-prefix.',
-    ];
-  }
-
-  /**
-   * Lists skipped duplicates, because a genuine second payment looks the same as a repeated row.
-   */
-  #duplicateNotes(): string[] {
-    const { duplicates, duplicateLines } = this.#run;
-    if (duplicates === 0) return [];
-    return [
-      `Already in a block, so not ordered again: ${formatCount(duplicates, 'record')} (${duplicateLines}). If an identical line is a new transaction, submit that line alone with a new --id-prefix.`,
-    ];
-  }
-
-  /** Returns the command that repeats this run with the same id for each line. */
-  #resumeCommand(terminal: Terminal): string {
-    const server = this.#input.server?.split(',').map(withoutSecrets).join();
-    const values = { ...this.#input, server, idPrefix: this.#lines.idPrefix ?? undefined };
-    return typedCommand(terminal, `cairn submit ${flagsFor(submitCommand.options, values)}`);
-  }
-}
-
-async function submitLines(
-  channel: ChannelClient,
-  input: Input,
-  session: Session,
-): Promise<Result> {
-  const { signal } = session;
-  const { lines: path = '-', idColumn, headerRows: titles } = input;
-  const lines = await openLines(path, { ...input, titles, titled: headerNameIn(idColumn) });
-  const ids = await knownOrFail(chooseIds(channel, lines, { ...input, signal }));
-  return await new LineSubmission(input, lines, ids).run(channel, session);
-}
-
-/**
- * Throws `INCOMPLETE` if earlier imports cannot be looked up, since lines could be ordered twice.
- */
-async function knownOrFail<T>(known: Promise<T>): Promise<T> {
-  try {
-    return await known;
-  } catch (error) {
-    if (!(error instanceof CairnError && error.retryable)) throw error;
-    const message = `No lines were sent, because the check for an earlier import of this file failed: ${error.message}`;
-    throw unavailable('INCOMPLETE', `${message} Run the same command again.`);
-  }
+/** Returns the command that repeats an import with the same id for each line. */
+function resumeCommand(input: Input, idPrefix: string | undefined): string {
+  const server = input.server?.split(',').map(withoutSecrets).join();
+  return `cairn submit ${flagsFor(submitCommand.options, { ...input, server, idPrefix })}`;
 }
 
 export const submitCommand = defineCommand({
@@ -292,6 +168,10 @@ export const submitCommand = defineCommand({
       'cairn submit -c mychannel --lines payments.csv --id-column number',
       'take the ids from the column named "number"',
     ],
+    [
+      'cairn submit -c mychannel --lines payments.txt --dry-run',
+      'show what would be submitted and skipped',
+    ],
   ],
   schema,
   run: async (input, session) => {
@@ -302,7 +182,7 @@ export const submitCommand = defineCommand({
       const channel = client.channel(input.channel, { ...signing });
       return input.lines === undefined
         ? submitOne(channel, input, session)
-        : submitLines(channel, input, session);
+        : submitLines(channel, input, session, (idPrefix) => resumeCommand(input, idPrefix));
     }).catch((error) => {
       throw withAuthorHint(error, input, session.clusterDir);
     });

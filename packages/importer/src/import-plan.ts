@@ -1,0 +1,233 @@
+/**
+ * Matches the records of a file with the transactions in the ledger, before anything is submitted.
+ *
+ * I1  A transaction accounts for at most one record, so repeated records are all ordered.
+ * I2  A record is skipped only if its transaction has the same values, or if the user chose to skip
+ *     similar records.
+ * I3  New ids leave no gaps in a series, so that a search can stop at the first free id.
+ *
+ * Most records are either new or found under their usual id, and need only a few hashes of memory.
+ * The rest are contested: the ledger has their series, but not their values under their usual id.
+ */
+import type { Line } from '@cairn/toolkit';
+import { exactValuesOf, isSimilar } from './compare.ts';
+import { Counter } from './counter.ts';
+import {
+  dayFirstSeries,
+  decimalMarkSeries,
+  exactSeries,
+  type ImportIds,
+  keyOf,
+  parseContentId,
+} from './import-ids.ts';
+import type { LedgerLookup } from './ledger-lookup.ts';
+import type { LineInput } from './line-input.ts';
+
+/** What to do with a record that may be a respelling of a transaction. */
+export type SimilarChoice = 'skip' | 'submit' | undefined;
+
+export interface Step extends Line {
+  readonly id: string;
+  /**
+   * `duplicate`: the ledger has these bytes. `skip`: it has the record in another format.
+   * `similar`: the user has to decide. `conflict`: the user chose an id that other data has taken.
+   */
+  readonly action: 'submit' | 'duplicate' | 'skip' | 'similar' | 'conflict';
+  /** The transaction that a contested record was matched with. */
+  readonly earlier?: Buffer;
+}
+
+/** Contested records that have the same values. */
+interface Group {
+  readonly values: string;
+  readonly exact: string;
+  /** Returns the ids under which the ledger may have the nth occurrence of such a record. */
+  readonly idsAt: (occurrence: number) => string[];
+  /** The number of occurrences to look up. */
+  depth: number;
+  /** The records that have not been matched yet. */
+  readonly records: Step[];
+}
+
+const seriesOf = (id: string): string => parseContentId(id)?.series ?? id;
+
+const idsOf = ({ depth, idsAt }: Group): string[] => [
+  ...new Set(Array.from({ length: depth }, (_, at) => idsAt(at + 1)).flat()),
+];
+
+export class ImportPlan {
+  readonly #input: LineInput;
+  readonly #createIds: () => ImportIds;
+  readonly similar: SimilarChoice;
+  /** A set of hashes: of the series in the ledger, of their ids and payloads, and of matched ids. */
+  readonly #facts = new Counter();
+  #hasFacts = false;
+  /** The steps of contested records, by usual id. */
+  readonly #resolved = new Map<string, Step>();
+  /** The transactions that may match a contested record, by id. */
+  readonly #payloads = new Map<string, Buffer>();
+  /** The number of imported transactions in each block that shares an id with this file. */
+  readonly importedIn = new Map<number, number>();
+
+  /** Until `match` is called, every record counts as new. A pipe cannot be matched in advance. */
+  constructor(input: LineInput, createIds: () => ImportIds, similar: SimilarChoice) {
+    this.#input = input;
+    this.#createIds = createIds;
+    this.similar = similar;
+  }
+
+  /** The records that need the user's decision, in line order. */
+  get undecided(): Step[] {
+    const steps = [...this.#resolved.values()].filter(({ action }) => action === 'similar');
+    return steps.sort((a, b) => a.number - b.number);
+  }
+
+  valuesOf(record: Buffer): string {
+    return exactValuesOf(record, this.#input.isVerbatim);
+  }
+
+  /** Reads the input again, and yields each record with its id and action. */
+  async *steps(): AsyncGenerator<Step, void, undefined> {
+    const ids = this.#createIds();
+    for await (const record of this.#input.records()) {
+      const id = ids.idOf(record);
+      const resolved = this.#resolved.get(id);
+      // The bytes differ if the file was overwritten after it was matched.
+      if (resolved?.bytes.equals(record.bytes)) yield resolved;
+      else yield { ...record, id, action: this.#actionFor(id, record.bytes) };
+    }
+  }
+
+  async match(ledger: LedgerLookup): Promise<void> {
+    for await (const { id, payload } of this.#find(ledger, this.#usualIds())) {
+      this.#add(`series ${seriesOf(id)}`);
+      this.#add(`bytes ${id} ${payload.toString('latin1')}`);
+      this.#add(`values ${id} ${this.valuesOf(payload)}`);
+    }
+    if (!this.#hasFacts) return;
+    const groups = await this.#contestedGroups();
+    await this.#findCandidates(ledger, groups);
+    // Equal values go first, so that a similar record cannot take their transaction.
+    for (const group of groups) {
+      this.#pair(group, 'skip', (_, earlier) => this.valuesOf(earlier) === group.values);
+    }
+    for (const group of this.similar === 'submit' ? [] : groups) {
+      this.#pair(group, this.similar === 'skip' ? 'skip' : 'similar', isSimilar);
+    }
+    for (const group of groups) this.#assignNewIds(group);
+  }
+
+  #add(fact: string): void {
+    this.#hasFacts = true;
+    this.#facts.add(keyOf(fact));
+  }
+
+  #has(fact: string): boolean {
+    return this.#facts.countOf(keyOf(fact)) > 0;
+  }
+
+  #actionFor(id: string, bytes: Buffer): Step['action'] {
+    if (!this.#hasFacts) return 'submit';
+    if (this.#has(`bytes ${id} ${bytes.toString('latin1')}`)) return 'duplicate';
+    return this.#has(`values ${id} ${this.valuesOf(bytes)}`) ? 'skip' : 'submit';
+  }
+
+  async *#usualIds(): AsyncGenerator<{ readonly id: string }, void, undefined> {
+    const ids = this.#createIds();
+    for await (const record of this.#input.records()) {
+      const id = ids.idOf(record);
+      yield { id };
+      const dayFirst = dayFirstSeries(record.bytes);
+      if (dayFirst !== null && parseContentId(id) !== null) yield { id: `${dayFirst}-1` };
+    }
+  }
+
+  async *#find(ledger: LedgerLookup, ids: Parameters<LedgerLookup['findAll']>[0]) {
+    for await (const found of ledger.findAll(ids)) {
+      const { block } = found;
+      if (!this.importedIn.has(block.number)) {
+        const imported = block.transactions.filter(({ id }) => parseContentId(id) !== null);
+        this.importedIn.set(block.number, imported.length);
+      }
+      yield found;
+    }
+  }
+
+  async #contestedGroups(): Promise<Group[]> {
+    const groups = new Map<string, Group>();
+    for await (const step of this.steps()) {
+      const { id, bytes, action } = step;
+      if (action !== 'submit') {
+        this.#add(`matched ${id}`);
+        continue;
+      }
+      const { series = id, occurrence = 0 } = parseContentId(id) ?? {};
+      const dayFirst = (occurrence > 0 && dayFirstSeries(bytes)) || series;
+      if (!this.#has(`series ${series}`) && !this.#has(`series ${dayFirst}`)) continue;
+      const values = this.valuesOf(bytes);
+      const exact = exactSeries(series, values);
+      const all = [series, decimalMarkSeries(series, bytes), dayFirst, exact];
+      const idsAt = (nth: number): string[] => {
+        if (occurrence > 0) return all.map((each) => `${each}-${nth}`);
+        return nth === 1 ? [id, `${exact}-1`] : [];
+      };
+      const group = groups.get(exact) ?? { values, exact, idsAt, depth: 0, records: [] };
+      group.depth = occurrence + 1;
+      group.records.push(step);
+      groups.set(exact, group);
+    }
+    return [...groups.values()];
+  }
+
+  /** An earlier file may have had more occurrences than this one, so each series is read to its end. */
+  async #findCandidates(ledger: LedgerLookup, groups: readonly Group[]): Promise<void> {
+    const payloads = this.#payloads;
+    for (let open = groups; open.length > 0; ) {
+      const ids = open.flatMap(idsOf).flatMap((id) => (payloads.has(id) ? [] : { id }));
+      for await (const { id, payload } of this.#find(ledger, ids)) payloads.set(id, payload);
+      open = open.filter(({ idsAt, depth }) => idsAt(depth).some((id) => payloads.has(id)));
+      for (const group of open) group.depth *= 2;
+    }
+  }
+
+  /** Pairs the records of a group with the unmatched transactions that pass the test. */
+  #pair(
+    group: Group,
+    action: Step['action'],
+    matches: (record: Buffer, earlier: Buffer) => boolean,
+  ): void {
+    let count = 0;
+    for (const id of idsOf(group)) {
+      const [record, earlier] = [group.records[count], this.#payloads.get(id)];
+      if (record === undefined) break;
+      if (!earlier || this.#has(`matched ${id}`) || !matches(record.bytes, earlier)) continue;
+      this.#add(`matched ${id}`);
+      const step = { ...record, id, earlier };
+      this.#resolved.set(record.id, {
+        ...step,
+        action: earlier.equals(record.bytes) ? 'duplicate' : action,
+      });
+      count++;
+    }
+    group.records.splice(0, count);
+  }
+
+  #assignNewIds({ records, exact }: Group): void {
+    const isTaken = (id: string): boolean => this.#payloads.has(id) || this.#has(`matched ${id}`);
+    let next = 1;
+    for (const record of records) {
+      const { series, occurrence = 0 } = parseContentId(record.id) ?? {};
+      const earlier = this.#payloads.get(record.id);
+      // An id that the user chose identifies one record, so an edit is rejected.
+      if (series === undefined && earlier !== undefined && !isSimilar(record.bytes, earlier)) {
+        this.#resolved.set(record.id, { ...record, action: 'conflict', earlier });
+        continue;
+      }
+      const leavesGap = occurrence > 1 && !isTaken(`${series}-${occurrence - 1}`);
+      while (isTaken(`${exact}-${next}`)) next++;
+      const id = isTaken(record.id) || leavesGap ? `${exact}-${next}` : record.id;
+      this.#add(`matched ${id}`);
+      this.#resolved.set(record.id, { ...record, id });
+    }
+  }
+}

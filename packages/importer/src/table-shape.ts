@@ -1,0 +1,77 @@
+/**
+ * Checks the structure of a table: every row has the header's columns, and no header appears as
+ * data. This catches truncated rows, titles, footers and concatenated files.
+ */
+import { formatCount, type Line } from '@cairn/toolkit';
+import { cellsOf, isJson, type Separator, separatorIn } from './cells.ts';
+import { endsInsideQuotes } from './csv-records.ts';
+import { hasOnlyNames, isMissing, valueColumnsIn } from './header-rows.ts';
+
+const widthWithoutPadding = (cells: readonly string[]): number =>
+  cells.findLastIndex((cell) => cell !== '') + 1;
+
+export class TableShape {
+  readonly #separator: Separator | null;
+  readonly #isDeclared: boolean;
+  readonly #isRectangular: boolean;
+  /** Whether a row of only words is a header, if it is the first record and if it comes later. */
+  readonly #areWordsHeader: { readonly first: boolean; readonly later: boolean };
+  readonly #headers: { readonly line: number; readonly names: ReadonlySet<string> }[] = [];
+  /** The row that defines the columns: the last header row, or else the first record. */
+  #columns: { readonly line: number; readonly min: number; readonly max: number } | null = null;
+  #isFirst = true;
+
+  /**
+   * `sample` holds the first rows, including the header rows. Unless the input `isDeclared` to be a
+   * table, it may be plain text or JSON below a title.
+   */
+  constructor(sample: readonly string[], headerRows: number, isDeclared: boolean) {
+    this.#separator = separatorIn(sample);
+    this.#isDeclared = isDeclared;
+    const rows = sample.map((row) => cellsOf(row, this.#separator));
+    const filled = rows.filter((cells) => widthWithoutPadding(cells) > 0);
+    this.#isRectangular = 2 * filled.filter(({ length }) => length > 1).length >= filled.length;
+    this.#areWordsHeader = {
+      first: headerRows > 0 && valueColumnsIn(rows.slice(headerRows + 1)) > 0,
+      // A single word in place of a number is more likely a value such as "unknown".
+      later: valueColumnsIn(rows.slice(headerRows).filter((cells) => !hasOnlyNames(cells))) > 1,
+    };
+  }
+
+  addHeader({ number, bytes }: Line): void {
+    const cells = cellsOf(bytes.toString('utf8').toLowerCase(), this.#separator);
+    const width = widthWithoutPadding(cells);
+    if (width === 0) return;
+    this.#headers.push({ line: number, names: new Set(cells.filter((cell) => cell !== '')) });
+    // A row of units has as many cells as the row of names above it, but may leave them empty.
+    const above = this.#columns?.max === cells.length ? this.#columns.min : 0;
+    this.#columns = { line: number, min: Math.max(width, above), max: cells.length };
+  }
+
+  /** Returns why the row cannot be a record, as the predicate of a sentence, or null if it can. */
+  faultOf({ number, bytes }: Line): string | null {
+    const text = bytes.toString('utf8');
+    if (!this.#isDeclared && isJson(text)) return null;
+    const cells = cellsOf(text, this.#separator);
+    const areWordsHeader = this.#areWordsHeader[this.#isFirst ? 'first' : 'later'];
+    this.#isFirst = false;
+    const repeated = this.#headers.find(({ names }) => {
+      const filled = cells.filter((cell) => cell !== '');
+      const shared = new Set(filled.map((cell) => cell.toLowerCase()).filter((c) => names.has(c)));
+      // A later export may have renamed or reordered some columns.
+      const isMost = 2 * shared.size > Math.max(names.size, filled.length);
+      return isMost && (shared.size === filled.length || hasOnlyNames(filled));
+    });
+    if (repeated !== undefined) return `repeats the header row on line ${repeated.line}`;
+    this.#columns ??= { line: number, min: widthWithoutPadding(cells), max: cells.length };
+    const { line, min, max } = this.#columns;
+    if (!this.#isDeclared && (max === 1 || !this.#isRectangular)) return null;
+    if (endsInsideQuotes(bytes)) return 'has a quote that is never closed';
+    if (!this.#isRectangular) return null;
+    if (cells.length < min || widthWithoutPadding(cells) > max) {
+      return `has ${formatCount(cells.length, 'column')}, but line ${line} has ${max}`;
+    }
+    const isHeader = areWordsHeader && hasOnlyNames(cells) && !cells.some(isMissing);
+    return isHeader ? 'appears to be a header row' : null;
+  }
+}
