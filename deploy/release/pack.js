@@ -31,6 +31,7 @@ import { exitOnUsageError, printHelp } from '../local/help.js';
 
 const read = (path) => readFileSync(join(checkout, path), 'utf8');
 const manifestOf = (workspace) => JSON.parse(read(`packages/${workspace}/package.json`));
+const dependenciesOf = (workspace) => manifestOf(workspace).dependencies ?? {};
 const filesIn = (folder) =>
   readdirSync(join(checkout, folder), { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
@@ -40,7 +41,7 @@ const filesIn = (folder) =>
 export function workspacesOf(workspace, known = new Set()) {
   if (known.has(workspace)) return known;
   known.add(workspace);
-  for (const name of Object.keys(manifestOf(workspace).dependencies)) {
+  for (const name of Object.keys(dependenciesOf(workspace))) {
     if (name.startsWith('@cairn/')) workspacesOf(name.slice('@cairn/'.length), known);
   }
   return known;
@@ -148,7 +149,7 @@ export function libraryExports() {
 function clientPackage() {
   const workspaces = [...workspacesOf('client')];
   const libraries = workspaces.flatMap((workspace) =>
-    Object.entries(manifestOf(workspace).dependencies),
+    Object.entries(dependenciesOf(workspace)),
   );
   const { exports, written } = libraryExports();
   const { default: main, types } = exports['.'];
@@ -189,7 +190,7 @@ function testingPackage() {
   const script = join(checkout, 'packages/testing/bundle.js');
   const { code, imports } = JSON.parse(execFileSync(process.execPath, [script], options));
   const dependencies = [...workspacesOf('testing')]
-    .flatMap((workspace) => Object.entries(manifestOf(workspace).dependencies))
+    .flatMap((workspace) => Object.entries(dependenciesOf(workspace)))
     .filter(([name]) => imports.some((path) => `${path}/`.startsWith(`${name}/`)));
   const { '@cairn/client': clientVersion, ...libraries } = Object.fromEntries(dependencies);
   const types = read('packages/testing/dist/index.d.ts').replace(/^\/\/# sourceMappingURL.*/m, '');

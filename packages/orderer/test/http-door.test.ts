@@ -370,6 +370,7 @@ describe('the rest of the REST API', () => {
       '/v1/channels/{channel}/blocks',
       '/v1/channels/{channel}/blocks/{block}',
       '/v1/channels/{channel}/events',
+      '/v1/channels/{channel}/keys/{key}',
       '/v1/channels/{channel}/live',
       '/v1/channels/{channel}/log/{channelId}/checkpoint',
       '/v1/channels/{channel}/log/{channelId}/handover/{block}',
