@@ -46,7 +46,12 @@ const outcomesExample = {
       status: 400,
       channel: 'mychannel',
       id: 'payment 18',
-      error: { code: 'BAD_ID', message: 'An id is printable ASCII.', retryable: false },
+      error: {
+        code: 'BAD_ID',
+        message:
+          'The id "payment 18" cannot be used: a transaction id must be 1 to 64 printable ASCII characters with no spaces. Use a UUID, or the SHA-256 of your own id in hexadecimal.',
+        retryable: false,
+      },
     },
   ],
 };
@@ -86,6 +91,43 @@ The response has a separate outcome for each transaction. Here, the second id is
 \`\`\`json
 ${JSON.stringify(outcomesExample)}
 \`\`\`
+
+These commands read a transaction with its payload, and the blocks of one day. To append conditionally, see
+[Keys](../guides/keys.md).
+
+\`\`\`sh
+curl 'http://127.0.0.1:8080/v1/channels/mychannel/transactions/payment-17?payload'
+curl 'http://127.0.0.1:8080/v1/channels/mychannel/blocks?since=2026-12-22T00:00:00Z&until=2026-12-23T00:00:00Z'
+\`\`\`
+
+If \`next\` is not null, repeat the request with \`from\` set to that number. A filter that a route does not support,
+such as \`kind\`, is rejected with 400.
+
+## Generate a client
+
+\`/openapi.json\` has named schemas, such as \`Receipt\`, \`Block\` and \`KeyEntry\`. This example uses \`openapi-fetch\`, with
+the types that \`openapi-typescript\` generates from that document:
+
+\`\`\`ts
+import createClient from 'openapi-fetch';
+import type { paths } from './cairn.js';
+
+// The second type argument selects JSON for routes that can also return bytes.
+const api = createClient<paths, 'application/json'>({ baseUrl: 'http://127.0.0.1:8080' });
+const channel = 'mychannel';
+const { data: receipt, error } = await api.POST('/v1/channels/{channel}/transactions', {
+  params: { path: { channel }, query: { id: 'payment-21' } },
+  body: { pay: 5, to: 'alice' },
+});
+if (error) throw new Error(error.error.message);
+const { data } = await api.GET('/v1/channels/{channel}/blocks/{block}', {
+  params: { path: { channel, block: receipt.block } },
+});
+console.log(data?.block.transactions[receipt.index]?.id);
+\`\`\`
+
+Cairn stores the body exactly as it arrives, and \`openapi-fetch\` encodes every body as JSON. To submit a string without
+added quotes, also pass \`bodySerializer: (body) => body\`.
 
 `;
 

@@ -45,6 +45,7 @@ function asHere(command: string): string {
     ['/mnt/backups', 'backups'],
     ['0.0.0.0:8000', '127.0.0.1:0'],
     ['/var/lib/cairn/orderer5', `elsewhere-${process.hrtime.bigint()}`],
+    ['2026-12-22 --until 2026-12-23', '1h --until 0s'],
     ['fetch 42', 'fetch 1'],
   ];
   return places.reduce((text, [name, place]) => text.replace(name, place), command);

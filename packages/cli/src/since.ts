@@ -1,5 +1,4 @@
-/** Parses a time such as `1h` or `2026-12-24T18:00`, and finds the first block since then. */
-import type { ChannelClient } from '@cairn/client';
+/** Parses a time such as `1h` or `2026-12-24T18:00`. */
 import { z } from 'zod';
 
 const unitsMs = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
@@ -19,24 +18,3 @@ export const timeSchema = z
     Number.isFinite,
     'must be a duration such as 30m, 1h or 2d, or a valid date or time such as 2026-12-24T18:00',
   );
-
-/**
- * Returns null if there is no such block yet. Timestamps never decrease, so this is a binary
- * search.
- */
-export async function firstBlockSince(
-  channel: Pick<ChannelClient, 'block'>,
-  sinceMs: number,
-): Promise<number | null> {
-  const newest = await channel.block('newest');
-  if (newest.timestampMs < sinceMs) return null;
-  let low = 0;
-  let high = newest.number;
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2);
-    const { timestampMs } = await channel.block(middle);
-    if (timestampMs < sinceMs) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}

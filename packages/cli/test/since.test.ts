@@ -1,5 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { firstBlockSince, timeSchema } from '../src/since.ts';
+import { timeSchema } from '../src/since.ts';
 
 describe('a moment', () => {
   test.each([
@@ -31,26 +31,4 @@ describe('a moment', () => {
       expect(timeSchema.safeParse(text).success).toBe(false);
     },
   );
-});
-
-describe('the first block since a moment', () => {
-  /** Several blocks of one millisecond, as under load. */
-  const timesMs = [10, 20, 20, 20, 35, 50, 50, 70];
-  const asked: number[] = [];
-  const channel = {
-    block: async (name: number | string) => {
-      const number = name === 'newest' ? timesMs.length - 1 : Number(name);
-      asked.push(number);
-      return { number, timestampMs: timesMs[number] };
-    },
-  } as unknown as Parameters<typeof firstBlockSince>[0];
-
-  test.each(Array.from({ length: 75 }, (_, ms) => ms))('%i ms', async (ms) => {
-    const first = timesMs.findIndex((timeMs) => timeMs >= ms);
-    expect(await firstBlockSince(channel, ms)).toBe(first === -1 ? null : first);
-  });
-
-  test('is found without reading them all', () => {
-    expect(asked.length / 75).toBeLessThan(5);
-  });
 });

@@ -1,7 +1,8 @@
 /** Two ledgers of one name, one after the other: what a client is told that knew the first. */
 import { utf8Decode } from '@cairn/ledger';
 import { type BusMessage, channelMismatch, headerNames, subjectsOf } from '@cairn/transport';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { ChannelReader } from '../src/read/reader.ts';
 import { CHANNEL, type SampleChannel, sampleChannel } from './support/sample-channel.ts';
 import { serveDeliver } from './support/scripted-deliver.ts';
 import {
@@ -79,6 +80,26 @@ describe('submitting after the channel was created anew', () => {
       await world.time.pass(1);
       expect(knowingly.receipt).toMatchObject({ id, channelId: NEW_ID });
     }
+  });
+
+  test('an append is not ordered in the new one after a lookup in the old one', async () => {
+    const world = stage();
+    const ledger = serveLedger(world);
+    submit(world, { id: 'account-7@1' });
+    await world.time.pass(1);
+    Object.assign(ledger, { channelId: NEW_ID, ordered: [] });
+    // The old ledger's answer is delayed until another call has switched the client to the new one.
+    const lookup = vi.spyOn(ChannelReader.prototype, 'transaction').mockImplementation(async () => {
+      await new Promise((resolve) => world.time.after(10, () => resolve(null)));
+      return { ...receiptOf('account-7@1'), state: 'committed', height: 2 };
+    });
+    onTestFinished(() => lookup.mockRestore());
+    const account = world.client.channel(CHANNEL).key('account-7');
+    const outcome = account.append('{"eventId":"a"}', { after: 1 }).catch((error) => error);
+    submit(world, { id: 'told' });
+    await world.time.pass(20);
+    expect(await outcome).toMatchObject({ code: 'CHANNEL_MISMATCH' });
+    expect(ledger.ordered).toEqual([]);
   });
 
   test('stays refused if the application gave the channel id', async () => {

@@ -3,20 +3,21 @@
  * has its own id and its own outcome, so the whole request is safe to retry.
  */
 import { type ChannelClient, isReceipt, type Outcome, type Submission } from '@cairn/client';
-import { isName } from '@cairn/ledger';
 import { CairnError, cairnError, contentTypes, unknownBecauseOf } from '@cairn/transport';
 import { z } from 'zod';
 import { throttled } from './callers.ts';
 import {
   channelIdHeader,
   channelParameter,
+  conditionNames,
   parseChannel,
   parseTimeoutMs,
   timeoutParameter,
 } from './parameters.ts';
-import { json } from './replies.ts';
+import { json, withHttpAdvice } from './replies.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { batchReplySchema } from './schemas.ts';
+import { isInconclusive } from './submit-route.ts';
 
 const COUNT_MAX = 2_000;
 /**
@@ -80,7 +81,7 @@ const transactionSchema = z
     error: 'has both "text" and "payload": omit one, or set it to null',
   });
 
-const bodySchema = z.strictObject(
+export const batchSchema = z.strictObject(
   { transactions: z.array(transactionSchema, expected('array')).min(1, 'is empty') },
   expected('object'),
 );
@@ -107,7 +108,7 @@ function parseSubmissions(body: Uint8Array): Submission[] {
     const message = `The request has ${length} transactions; at most ${COUNT_MAX} are allowed.`;
     throw cairnError('BATCH_TOO_LARGE', { message });
   }
-  const read = bodySchema.safeParse(value);
+  const read = batchSchema.safeParse(value);
   if (!read.success) {
     const [issue] = read.error.issues;
     const fault = issue?.message.slice(0, FAULT_LENGTH_MAX);
@@ -125,7 +126,9 @@ async function submitAll(
   timeoutMs: number | undefined,
 ): Promise<Outcome[]> {
   const submitted = await channel.submitMany(submissions, { timeoutMs });
-  const outcomes = submitted.map(({ outcome }) => outcome);
+  const outcomes = submitted.map(({ outcome }) =>
+    isReceipt(outcome) ? outcome : withHttpAdvice(outcome),
+  );
   const [first] = outcomes;
   // The name now belongs to a different ledger, so nothing was ordered.
   const isMismatch = (outcome: Outcome) =>
@@ -155,8 +158,7 @@ async function submitBatch({ channels }: RouteContext, request: RouteRequest): P
   } catch (error) {
     if (!(error instanceof CairnError)) throw error;
     const { refusal } = error;
-    const mayReturn = error.code === 'CHANNEL_NOT_FOUND' && isName(selector.name);
-    if (!error.retryable && !mayReturn) throw error;
+    if (!isInconclusive(error, selector.name)) throw error;
     // An earlier request with these ids may have been ordered.
     const outcomes = submissions.map(({ id = '' }) => unknownBecauseOf(refusal, selector.name, id));
     return json(200, { status: 200, outcomes });
@@ -170,6 +172,8 @@ export const batchRoute: Route = {
   summary: `Submit up to ${COUNT_MAX} transactions, each with its own outcome.`,
   parameters: [channelParameter, channelIdHeader, timeoutParameter],
   body: '`{"transactions":[{"id":"payment-17","text":"pay 5 to alice"}]}`, at most 1 MiB. For binary data, send `payload` in base64 instead of `text`. Each transaction needs an id, which makes the request safe to retry.',
+  bodyContent: { [contentTypes.json]: batchSchema },
+  unsupported: conditionNames,
   answer:
     'One outcome per transaction, in request order: a receipt, or the error that a single submission would return. If the whole request is rejected, an earlier request with the same ids may still have been ordered.',
   content: { [contentTypes.json]: batchReplySchema },

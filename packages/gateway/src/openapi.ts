@@ -1,13 +1,15 @@
 /** Generates the OpenAPI document from the route table. */
 import { contentTypes } from '@cairn/transport';
 import { z } from 'zod';
+import { batchSchema } from './batch-route.ts';
 import type { Route, RouteParameter } from './route.ts';
 import { namedSchemas, refusalSchema } from './schemas.ts';
 
 type Json = Readonly<Record<string, unknown>>;
 
 const names = z.registry<{ id: string }>();
-for (const [id, schema] of Object.entries(namedSchemas)) names.add(schema, { id });
+for (const [id, schema] of Object.entries({ ...namedSchemas, Batch: batchSchema }))
+  names.add(schema, { id });
 
 const referenceTo = (id: string): string => `#/components/schemas/${id}`;
 

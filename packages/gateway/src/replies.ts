@@ -2,6 +2,7 @@
 import {
   contentTypes,
   type ErrorCode,
+  errorRow,
   type Refusal,
   type RefusalDetails,
   refusal,
@@ -25,8 +26,32 @@ export function json(status: number, value: unknown, headers: HeaderFields = {})
 export const healthResponse = (problem: string | null): Response =>
   json(problem === null ? 200 : 503, { healthy: problem === null, problem });
 
+/** Advice from the client library, and its equivalent for HTTP callers. */
+const httpAdvice = [
+  [
+    '`transactionIdOf` derives a valid id from any string.',
+    'Use a UUID, or the SHA-256 of your own id in hexadecimal.',
+  ],
+  [
+    'waiting in this client. Wait for receipts before submitting more, or use submitMany.',
+    'waiting in this gateway. Wait for Retry-After, and then submit again under the same id.',
+  ],
+  [
+    errorRow('NOT_SIGNED').meaning,
+    `${errorRow('NOT_SIGNED').meaning} Send the Cairn-Author and Cairn-Signature headers.`,
+  ],
+] as const;
+
+export function withHttpAdvice(answer: Refusal): Refusal {
+  const message = httpAdvice.reduce(
+    (text, [from, to]) => text.replace(from, to),
+    answer.error.message,
+  );
+  return { ...answer, error: { ...answer.error, message } };
+}
+
 export function refuse(answer: Refusal, headers: HeaderFields = {}): Response {
-  return json(answer.status, answer, { ...retryFields(answer), ...headers });
+  return json(answer.status, withHttpAdvice(answer), { ...retryFields(answer), ...headers });
 }
 
 export function retryFields({ error: { retryAfterMs } }: Refusal): HeaderFields {

@@ -1,4 +1,7 @@
+import { readFileSync } from 'node:fs';
 import { schemas } from '@cairn/gateway';
+import { asHash, encodeKey, fromHex, parseTxId, signTransaction, toHex, utf8 } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { answerOf } from './support/json-answer.ts';
 import { RunningCluster } from './support/running-cluster.ts';
@@ -48,6 +51,19 @@ describe('a key', () => {
     expect(await read('?limit=2&after=2')).toEqual([[3], null]);
     expect(await read('?newest')).toEqual([[3], null]);
     expect(await read('?newest=true&after=3')).toEqual([[], null]);
+  });
+
+  test('accepts a signed append', async () => {
+    const signer = nodeCrypto.createSigner(new Uint8Array(32).fill(7));
+    const channelId = asHash(fromHex((await get('')).json.channelId));
+    const plain = { id: parseTxId('signed@1'), payload: utf8(event('a')) };
+    const signature = toHex(signTransaction(nodeCrypto, signer, channelId, plain).signature!);
+    const author = encodeKey(signer.publicKey);
+    await post('/keys/signed?after=0', event('a'), {
+      'Cairn-Author': author,
+      'Cairn-Signature': signature,
+    });
+    expect((await get('/keys/signed')).json.entries).toMatchObject([{ author, signature }]);
   });
 
   test('rejects an invalid append before it orders anything', async () => {
@@ -127,4 +143,27 @@ describe('a page of blocks', () => {
       });
     },
   );
+});
+
+test('an invalid id gets advice that fits HTTP, alone and in a batch', async () => {
+  const batch = JSON.stringify({ transactions: [{ id: 'payment 18', text: 'x' }] });
+  const [outcome] = (await post('/batches', batch)).json.outcomes;
+  const { json } = await post('/transactions', 'x', { 'Idempotency-Key': 'payment 18' });
+  expect(json.error.message).toMatch(/\. Use a UUID, [^`]*$/);
+  expect(outcome.error).toEqual(json.error);
+  const page = readFileSync(new URL('../../../docs/reference/http.md', import.meta.url), 'utf8');
+  expect(page).toContain(JSON.stringify(outcome.error));
+});
+
+test('/openapi.json names its schemas, and describes every body', async () => {
+  const { json } = await answerOf(`${cluster.door('orderer1')}/openapi.json`);
+  const text = JSON.stringify(json);
+  const referenced = [...text.matchAll(/"\$ref":"#\/components\/schemas\/(\w+)"/g)].map(
+    ([, name]) => name,
+  );
+  expect(referenced).toEqual(expect.arrayContaining(['Receipt', 'Block', 'KeyEntry', 'Batch']));
+  expect(Object.keys(json.components.schemas)).toEqual(expect.arrayContaining(referenced));
+  expect(text).not.toMatch(/"(application|text)\/[\w-]+":\{\}/);
+  const { content } = json.paths['/v1/channels/{channel}/blocks/{block}'].get.responses[200];
+  expect(content['application/octet-stream'].schema).toEqual({ type: 'string', format: 'binary' });
 });

@@ -8,7 +8,7 @@ import { defineCommand } from '../command.ts';
 import { withConnection } from '../connection.ts';
 import { blockName, channelOption, connectionOptions, option, wholeNumber } from '../options.ts';
 import { blockLine } from '../present.ts';
-import { firstBlockSince, timeSchema } from '../since.ts';
+import { timeSchema } from '../since.ts';
 import type { Terminal } from '../terminal.ts';
 
 const afterSchema = z
@@ -63,6 +63,10 @@ export const followCommand = defineCommand({
     ['cairn follow -c mychannel --from newest --count 1', 'one block, then exit'],
     ['cairn follow -c mychannel --since 1h', 'start with the blocks of the last hour'],
     [
+      'cairn follow -c mychannel --since 2026-12-22 --until 2026-12-23 --json',
+      'print all transactions of one day in local time, then exit',
+    ],
+    [
       'cairn follow -c mychannel --after "$NUMBER:$HASH" --kind data',
       'continue after the last block that you have processed',
     ],
@@ -80,7 +84,11 @@ export const followCommand = defineCommand({
     ),
     since: option(
       timeSchema.optional(),
-      'Start at the first block since this age or time, such as 30m, 1h or 2d',
+      'Start at this age or time, such as 30m, 2d or 2026-12-24T18:00',
+    ),
+    until: option(
+      timeSchema.optional(),
+      'Exit at this age or time (exclusive), or at the latest block. Starts at the oldest block by default',
     ),
     kind: option(z.enum(['data', 'config']).optional(), 'Print only blocks of this kind'),
     count: option(wholeNumber(1).optional(), 'Exit after this many blocks'),
@@ -89,17 +97,22 @@ export const followCommand = defineCommand({
   run: (input, session) =>
     withConnection(input, session, async ({ client, bus }) => {
       const { signal, terminal } = session;
-      const { json, kind, after, since, count = Number.POSITIVE_INFINITY } = input;
+      const { json, kind, after, since, until, count = Number.POSITIVE_INFINITY } = input;
       if (since !== undefined && (after !== undefined || input.from !== 'next')) {
         throw usageError('Specify only one of --since, --after and --from.');
       }
+      if (since !== undefined && until !== undefined && until < since) {
+        throw usageError('--until must not be earlier than --since.');
+      }
       terminal.endWithReader(exitCodes.done);
-      if (!json) terminal.note(`Following ${input.channel}. Press Ctrl-C to stop.`);
+      if (!json && until === undefined)
+        terminal.note(`Following ${input.channel}. Press Ctrl-C to stop.`);
       const lostConnection = noteLostConnection(bus, terminal, realClock);
       const channel = client.channel(input.channel);
-      const from =
-        since === undefined ? input.from : ((await firstBlockSince(channel, since)) ?? 'next');
-      const blocks = channel.follow({ from: after ?? from, kind, signal });
+      const from = after ?? (input.from === 'next' ? undefined : input.from);
+      const range = { from, since, kind, signal };
+      const blocks =
+        until === undefined ? channel.follow(range) : channel.blocks({ ...range, until });
       let printed = 0;
       try {
         for await (const block of blocks) {
