@@ -7,6 +7,7 @@ import { consoleBench } from './console/console.ts';
 import { distanceBench } from './distance.ts';
 import { fabricBench } from './fabric/fabric.ts';
 import { framesBench } from './frames.ts';
+import { keysBench } from './keys.ts';
 import { lightBench } from './light/light.ts';
 import { describeFlags, UsageError } from './options.ts';
 import { peersBench } from './peers/peers.ts';
@@ -33,6 +34,7 @@ const benches: readonly Bench[] = [
   storeBench,
   signedBench,
   certifiedBench,
+  keysBench,
 ];
 
 function list(shown: readonly Bench[]): void {

@@ -21,6 +21,9 @@
  *                                       members leave and come back, keys are replaced and orderers restart while so many
  *                                       transactions a second never pause: every exchange of voters has its handover, and
  *                                       no block waits two seconds for its certificate
+ *   npm run chaos -- --wallet --seconds 300 --from CLONE
+ *                                       eight processes withdraw from three accounts while leaders are killed and paused; with
+ *                                       --from, every other orderer runs the release that is built in CLONE
  *   npm run chaos -- --hostile --seconds 300
  *                                       an honest client beside one that sends every kind of hostile message
  *
@@ -36,6 +39,7 @@ import { runHostile } from './hostile.ts';
 import { runKills } from './kills.ts';
 import { runNewcomer } from './newcomer.ts';
 import { failoverTable, hostileTable, killTable, newcomerTable } from './report.ts';
+import { runWallets } from './wallets.ts';
 
 const { values } = parseArgs({
   options: {
@@ -51,6 +55,7 @@ const { values } = parseArgs({
     newcomer: { type: 'string' },
     exchanges: { type: 'string' },
     rate: { type: 'string', default: '500' },
+    wallet: { type: 'boolean', default: false },
     hostile: { type: 'boolean', default: false },
     'hostile-rate': { type: 'string', default: '200' },
   },
@@ -63,7 +68,7 @@ if (plan === undefined) {
   process.exit(2);
 }
 
-if ((plan === 'upgrade') !== (values.from !== undefined)) {
+if (!values.wallet && (plan === 'upgrade') !== (values.from !== undefined)) {
   process.stderr.write('--faults upgrade and --from CLONE belong together.\n');
   process.exit(2);
 }
@@ -157,7 +162,25 @@ async function runHostility(): Promise<number> {
   return result.faults.length + result.ended.length + missed.filter(Boolean).length;
 }
 
+async function runWithdrawals(): Promise<number> {
+  const { from, seconds, orderers, 'kill-every': everySeconds } = values;
+  const result = await runWallets(
+    {
+      ...{
+        seconds: Number(seconds),
+        orderers: Number(orderers),
+        everySeconds: Number(everySeconds),
+      },
+      ...(from !== undefined && { program: join(from, 'packages', 'cli', 'bin', 'cairn.js') }),
+    },
+    say,
+  );
+  print(JSON.stringify(result, null, 2));
+  return result.violations.length;
+}
+
 function run(): Promise<number> {
+  if (values.wallet) return runWithdrawals();
   if (values.hostile) return runHostility();
   if (values.exchanges !== undefined) return runExchanging(Number(values.exchanges));
   if (values.newcomer !== undefined) return runJoining(Number(values.newcomer));
