@@ -148,9 +148,7 @@ export function libraryExports() {
 
 function clientPackage() {
   const workspaces = [...workspacesOf('client')];
-  const libraries = workspaces.flatMap((workspace) =>
-    Object.entries(dependenciesOf(workspace)),
-  );
+  const libraries = workspaces.flatMap((workspace) => Object.entries(dependenciesOf(workspace)));
   const { exports, written } = libraryExports();
   const { default: main, types } = exports['.'];
   return {

@@ -27,6 +27,9 @@ cairn fetch 42 -c mychannel --json
 cairn fetch payment-17 -c mychannel
 cairn fetch config -c mychannel --out config.block
 + cairn submit -c mychannel --id account-7@1 '{"eventId":"deposit-1","amount":100}'
+curl --data '{"eventId":"payment-17","amount":-30}' 'http://127.0.0.1:8080/v1/channels/mychannel/keys/account-7?after=1'
+curl 'http://127.0.0.1:8080/v1/channels/mychannel/keys/account-7?after=0'
+curl 'http://127.0.0.1:8080/v1/channels/mychannel/keys/account-7?newest'
 cairn history account-7 -c mychannel
 cairn history account-7 -c mychannel --after 1
 cairn history account-7 -c mychannel --newest --json
@@ -34,6 +37,7 @@ cairn history account-7 -c mychannel --newest --json
 ~ cairn follow -c mychannel --from 0
 ~ cairn follow -c mychannel --from 0 --json
 ~ cairn follow -c mychannel --since 1h
+cairn follow -c mychannel --since 2026-12-22 --until 2026-12-23 --json
 cairn follow -c mychannel --from newest --count 1
 + cairn fetch 1 -c mychannel --json | sed 's/.*"hash":"\\([^"]*\\)".*/NUMBER=1 HASH=\\1/' > variables
 ~ cairn follow -c mychannel --after "$NUMBER:$HASH" --kind data
@@ -43,6 +47,8 @@ cairn verify --receipt receipt.json
 curl -d 'hello' -H 'Idempotency-Key: payment-20' http://127.0.0.1:8081/v1/channels/mychannel/transactions
 curl --data 'pay 5 to alice' -H 'Idempotency-Key: payment-17' http://127.0.0.1:8080/v1/channels/mychannel/transactions
 curl http://127.0.0.1:8080/v1/channels/mychannel/blocks/newest
+curl 'http://127.0.0.1:8080/v1/channels/mychannel/transactions/payment-17?payload'
+curl 'http://127.0.0.1:8080/v1/channels/mychannel/blocks?since=2026-12-22T00:00:00Z&until=2026-12-23T00:00:00Z'
 ~ curl -N http://127.0.0.1:8080/v1/channels/mychannel/events
 cairn status
 cairn status -c mychannel
@@ -118,11 +124,21 @@ interface Elsewhere {
 
 export const elsewhere: readonly Elsewhere[] = [
   { where: 'test/docs/play.long.test.ts', commands: [/traceparent/] },
+  {
+    where: 'test/docs/tutorial.long.test.ts',
+    commands: [
+      /^npm (init|pkg|install --save-dev) |^node (--test|main\.js)$|^cairn .* --dir \.cairn\b/,
+    ],
+  },
+  {
+    where: 'test/docs/personal-data.long.test.ts',
+    commands: [/payment-1[78]\.part|mychannel-2\.yaml/],
+  },
   { where: 'test/docs/readme.test.ts', commands: [/^export PATH=/] },
   {
     where: 'test/docs/recipes.long.test.ts',
     commands: [
-      /\bage\b|base64 -d|payment\.age|jq -r|> payment\.json|payment\.salt/,
+      /\bage\b|base64 -d|payment\.age|jq -r|> payment\.json/,
       /^cairn writer |--author |mallory/,
       /(prove|proof|--author) .*payment-17|payment-17\.tlog/,
     ],

@@ -71,13 +71,6 @@ describe('docs/guides/secrets.md', () => {
     const [commands = ''] = fencesIn(page, 'sh');
     expect(await run('bash', '-ec', commands)).toMatch(/\n\{"pay":5\}\n$/);
   });
-
-  test('submits a hash with a salt of what must be deletable', async () => {
-    const commands = fencesIn(page, 'sh')[1] ?? '';
-    expect(await run('bash', '-ec', `echo '{"pay":5}' > payment.json\n${commands}`)).toMatch(
-      /deletable-1 is transaction 0/,
-    );
-  });
 });
 
 const genesis = '.cairn/channels/mychannel.genesis';
@@ -124,9 +117,12 @@ test('every program in the README of the client library runs as it is printed', 
   expect(outputs).toEqual([
     expect.stringMatching(/^height \d+\n$/),
     expect.stringMatching(/^block \d+, Unix time \d+ ms\ncommitted\n$/),
+    expect.stringMatching(/^account-7@2 \d{4}-\S+Z\n$/),
     expect.stringMatching(/^invoice-a-17 is in block \d+\ninvoice-a-18 is in block \d+\n$/),
+    expect.stringMatching(/^\S+Z payment-19 pay 5 to alice$/m),
     expect.stringMatching(/^\d+ invoice-a-17 \{ number: 'a-17', pay: 5 \}\n/m),
     expect.stringMatching(/^pay 4 to bob: block \d+, signed by 1 voters\n$/),
+    'block 1, duplicate: true\n',
   ]);
 }, 60_000);
 
