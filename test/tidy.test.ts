@@ -254,7 +254,9 @@ describe('the documentation', () => {
 
   test('names no file, function or class that does not exist', () => {
     const spans = [...documentation.matchAll(/`([\w./#-]+)`/g)].map(([, span = '']) => span);
-    const files = spans.filter((span) => /[a-z]\.(ts|js)$/.test(span));
+    // The tutorial's files exist only as listings, which begin with their names.
+    const isListed = (file: string) => documentation.includes(`\n// ${file}\n`);
+    const files = spans.filter((span) => /[a-z]\.(ts|js)$/.test(span) && !isListed(span));
     const paths = sources.map(({ path }) => `/${path.replace('/src/', '/')} /${path}`).join(' ');
     expect(files.filter((file) => !new RegExp(`/${file}( |$)`).test(paths))).toEqual([]);
     const code = packageSources.map(({ text }) => text).join('\n');
