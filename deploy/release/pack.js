@@ -195,7 +195,7 @@ function testingPackage() {
   return {
     workspace: 'testing',
     files: [],
-    libraries: Object.keys(libraries),
+    libraries,
     written: {
       'index.js': code,
       'index.d.ts': types,
@@ -224,21 +224,28 @@ function repository() {
 
 /**
  * Returns a CycloneDX SBOM of everything that the package contains or installs, with versions,
- * licenses and checksums. If `libraries` is given, other third-party packages are left out.
+ * licenses and checksums. `libraries` defaults to the dependencies of all its workspaces.
+ *
+ * npm's `--omit=dev` would also drop libraries that any other workspace uses for development.
  */
 function billOfMaterials(workspace, libraries) {
-  const words = ['sbom', '--omit=dev', '--sbom-format=cyclonedx', '--workspace'];
+  const words = ['sbom', '--sbom-format=cyclonedx', '--workspace', `packages/${workspace}`];
   const options = { cwd: checkout, encoding: 'utf8', maxBuffer: 64 * 1024 * 1024 };
-  const { status, stdout, stderr } = spawnSync('npm', [...words, `packages/${workspace}`], options);
-  if (status !== 0) throw new Error(stderr);
-  if (libraries === undefined) return stdout;
-  const isUsed = (ref) =>
-    ref.startsWith('@cairn/') || libraries.includes(ref.replace(/@[^@]*$/, ''));
-  const bill = JSON.parse(stdout);
-  bill.components = bill.components.filter((component) => isUsed(component['bom-ref']));
+  const bill = JSON.parse(execFileSync('npm', words, options));
+  const workspaces = [...workspacesOf(workspace)];
+  const direct = libraries ?? Object.assign({}, ...workspaces.map(dependenciesOf));
+  const used = new Set([
+    ...workspaces.map((each) => `@cairn/${each}@${manifestOf(each).version}`),
+    ...Object.entries(direct).map(([name, version]) => `${name}@${version}`),
+  ]);
+  const edges = new Map(bill.dependencies.map(({ ref, dependsOn }) => [ref, dependsOn]));
+  for (const ref of used) {
+    if (!ref.startsWith('@cairn/')) for (const each of edges.get(ref) ?? []) used.add(each);
+  }
+  bill.components = bill.components.filter((component) => used.has(component['bom-ref']));
   bill.dependencies = bill.dependencies
-    .filter(({ ref }) => isUsed(ref))
-    .map(({ ref, dependsOn }) => ({ ref, dependsOn: dependsOn.filter(isUsed) }));
+    .filter(({ ref }) => used.has(ref))
+    .map(({ ref, dependsOn }) => ({ ref, dependsOn: dependsOn.filter((each) => used.has(each)) }));
   return `${JSON.stringify(bill, null, 2)}\n`;
 }
 
