@@ -81,7 +81,7 @@ export async function judgeTables(
   }).catch((error: unknown) => {
     throw withStateFileName(error, input.state);
   });
-  const { certified, transactions, faults } = audit;
+  const { certified, transactions, withoutData, faults } = audit;
   if (certified === null || faults.length > 0) {
     return { json: audit, failure: verificationFailed(summarizeErrors(faults.map(sentenceOf))) };
   }
@@ -91,6 +91,11 @@ export async function judgeTables(
     `${tick} ${genesis.channel}: ${rows} verified from the rows.`,
     `- A majority of the voters signed them at ${signedAt}. This check cannot detect later rows that were deleted along with their checkpoint, so compare the block count with "cairn status".`,
   ];
+  if (withoutData > 0) {
+    text.push(
+      `- The data column has no usable JSON for ${formatCount(withoutData, 'transaction')}, so reports on that column are incomplete. Find the rows with "WHERE data IS NULL".`,
+    );
+  }
   return { json: audit, text };
 }
 
@@ -106,20 +111,19 @@ export async function tablesState(database: Database, client: Client): Promise<T
   return { ...status, blocksBehind: await blocksBehind(status, client) };
 }
 
-export function tablesView({
-  channel,
-  blocksBehind: behind,
-  waiting,
-  refused,
-  isWorking,
-}: TablesState): string {
+/** Rejected rows are stuck too: they were committed in the database, and will never be ordered. */
+export const areTablesHealthy = ({ problem, refused }: TablesState): boolean =>
+  problem === null && refused === 0;
+
+export function tablesView(state: TablesState): string {
+  const { channel, blocksBehind: behind, waiting, refused, problem } = state;
   const facts = [
     behind === 0 ? 'has all blocks' : `${formatCount(behind, 'block')} behind`,
     `${formatCount(waiting, 'row')} waiting`,
     ...(refused > 0 ? [paint('yellow', `${formatCount(refused, 'row')} rejected`)] : []),
-    ...(isWorking ? [] : [paint('red', '"cairn postgres" is not running')]),
   ];
-  return `${paint('bold', channel)} in PostgreSQL  ${facts.join('  ')}`;
+  const line = `${paint('bold', channel)} in PostgreSQL  ${facts.join('  ')}`;
+  return problem === null ? line : `${line}\n${paint('red', `  ! ${problem}`)}`;
 }
 
 const sentenceOf = ({ block, message }: TablesFault): string => {

@@ -9,7 +9,8 @@ import type { ChannelClient, Place, VerifiedBlock } from '@cairn/client';
 import { type CopyCertificate, certifyCopy, type LightClient } from '@cairn/client/verification';
 import { BlockQueue } from './block-queue.ts';
 import { arrayOf, type Database, type Queries, queryOne } from './database.ts';
-import { LeaseLost } from './errors.ts';
+import { explained, isTransient, LeaseLost, PostgresError, UNAVAILABLE } from './errors.ts';
+import { describeAdditions } from './interference.ts';
 import type { Lease } from './lease.ts';
 import { runTogether } from './run-together.ts';
 
@@ -18,8 +19,8 @@ export interface CopyOptions {
   readonly database: Database;
   readonly lease: Lease;
   readonly isSigned: boolean;
-  /** Called after each commit. */
-  readonly onBlocks: (height: number) => void;
+  /** Called at the start, and after each commit with the channel's height at the start. */
+  readonly onBlocks: (height: number, target?: number) => void;
 }
 
 /**
@@ -34,7 +35,7 @@ const [AUTHORSHIP_BYTES, FIXED_BYTES] = [96, 3];
 
 /** The hash of a block is the SHA-256 of the byte 0x02 followed by the block's first 142 bytes. */
 const newestBlock = `
-SELECT number, encode(sha256('\\x02'::bytea || substring(header FROM 1 FOR 142)), 'hex') AS hash
+SELECT number, encode(sha256(decode('02', 'hex') || substring(header FROM 1 FOR 142)), 'hex') AS hash
 FROM "SCHEMA".blocks WHERE number <= $1 ORDER BY number DESC LIMIT 1`;
 
 const insertBlocks = `
@@ -71,6 +72,12 @@ DELETE FROM "SCHEMA".outbox WHERE ctid = ANY(ARRAY(
   ) AS waiting
   WHERE ordered.block BETWEEN $1 AND $2))`;
 
+/** A trigger or rule can discard an INSERT or DELETE without raising an error. */
+const countWritten = `
+SELECT (SELECT count(*) FROM "SCHEMA".blocks WHERE number BETWEEN $1 AND $2) + count(*) FILTER (WHERE NOT EXISTS (
+  SELECT FROM "SCHEMA".outbox WHERE id = ordered.id AND convert_to(payload, 'UTF8') = ordered.payload OFFSET 0
+)) AS written FROM "SCHEMA".transactions AS ordered WHERE block BETWEEN $1 AND $2`;
+
 const nextHandover = 'SELECT coalesce(max(number), 0) + 1 AS next FROM "SCHEMA".handovers';
 
 const insertHandover = `
@@ -99,6 +106,7 @@ export async function bytesMaxOf(channel: ChannelClient, isSigned: boolean): Pro
 export class Copy {
   readonly #options: CopyOptions;
   #handoversFrom = 1;
+  #target = 0;
 
   constructor(options: CopyOptions) {
     this.#options = options;
@@ -118,6 +126,7 @@ export class Copy {
     };
     const write = async (until: AbortSignal): Promise<void> => {
       const light = await channel.light();
+      this.#target = (await channel.info({ signal: until })).height;
       while (!until.aborted) {
         const blocks = await queue.take(until);
         if (blocks.length > 0) await this.#write(blocks, light, until);
@@ -139,9 +148,17 @@ export class Copy {
     const certificate = await certifyCopy(light, last, text, this.#handoversFrom);
     const hasConfig = blocks.some(({ kind }) => kind === 'config');
     const bytesMax = hasConfig ? await bytesMaxOf(channel, this.#options.isSigned) : null;
-    await database.transaction((queries) => this.#commit(queries, blocks, certificate, bytesMax));
+    try {
+      await database.transaction((queries) => this.#commit(queries, blocks, certificate, bytesMax));
+    } catch (error) {
+      if (isTransient(error) || Object(error).severity === undefined) throw error;
+      if (blocks.length === 1) throw await explainRejection(database, last, error);
+      // Bisect the batch, to copy all blocks before the one that PostgreSQL rejects.
+      await this.#write(blocks.slice(0, blocks.length >> 1), light, signal);
+      return await this.#write(blocks.slice(blocks.length >> 1), light, signal);
+    }
     this.#handoversFrom = certificate.handoversFrom;
-    onBlocks(last.number + 1);
+    onBlocks(last.number + 1, this.#target);
   }
 
   async #commit(
@@ -156,13 +173,33 @@ export class Copy {
     await queries.query(insertBlocks, [bytes, numbers, arrayOf(starts), arrayOf(lengths)]);
     const times = arrayOf(blocks.map(({ timestampMs }) => timestampMs));
     await queries.query(insertTransactions, [bytes, numbers, times, ...columns.map(arrayOf)]);
-    await queries.query(deleteOrdered, [blocks[0]!.number, blocks.at(-1)!.number]);
+    const range = [blocks[0]!.number, blocks.at(-1)!.number];
+    await queries.query(deleteOrdered, range);
+    const { written } = await queryOne(queries, countWritten, range);
+    if (Number(written) < blocks.length + columns[0]!.length) {
+      const message = `PostgreSQL silently skipped an INSERT or DELETE for block ${range[0]} or later.`;
+      const additions = await describeAdditions(queries);
+      throw new PostgresError('DATABASE_BLOCKED', `${message}${additions}`, UNAVAILABLE);
+    }
     for (const each of handovers) await queries.query(insertHandover, [each.number, each.text]);
     const { lease } = this.#options;
     const ending = [lease.holder, text, bytesMax, blocks[0]!.number];
     const [isDone] = await queries.query(updateLedger, ending);
     if (!isDone) throw new LeaseLost('Another instance took over, or the database was restored.');
   }
+}
+
+async function explainRejection(database: Database, block: VerifiedBlock, error: unknown) {
+  const { code, message } = explained(error) as PostgresError;
+  const ids = block.transactions.map(({ id }) => id);
+  const listed = `${ids.slice(0, 3).join(', ')}${ids.length > 3 ? ` and ${ids.length - 3} more` : ''}`;
+  const remedy = /^transactions_(pkey|id_key)$/.test(Object(error).constraint)
+    ? ' Delete the rows that "cairn verify --postgres" reports as unexpected. Applications must insert into outbox, never into transactions.'
+    : await describeAdditions(database);
+  return new PostgresError(
+    code,
+    `Cannot copy block ${block.number} (${listed}). ${message}${remedy}`,
+  );
 }
 
 /** Computes the offsets of the block headers and transactions within the concatenated blocks. */

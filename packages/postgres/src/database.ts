@@ -2,12 +2,15 @@
  * The connection pool for PostgreSQL.
  *
  * No session state is used, because PgBouncer may assign each transaction to a different session.
- * This rules out SET, LISTEN, advisory locks, named statements and startup options. Values are
- * passed as parameters. Only the schema name is interpolated, after `checkSchemaName` has validated
- * it.
+ * This rules out SET, LISTEN, advisory locks, named statements and startup options. Instead, every
+ * statement runs in a transaction that overrides the defaults of the server, database and role.
+ * Values are passed as parameters. Only the schema name is interpolated, after `checkSchemaName`
+ * has validated it.
  */
-import pg from 'pg';
-import { PostgresError } from './errors.ts';
+import type pg from 'pg';
+import { connect } from './connect.ts';
+import { parseConnectionString, type Settings } from './connection-string.ts';
+import { PostgresError, UNAVAILABLE } from './errors.ts';
 
 export type Row = Readonly<Record<string, unknown>>;
 
@@ -16,61 +19,122 @@ export interface Queries {
   query(text: string, values?: readonly unknown[]): Promise<readonly Row[]>;
 }
 
-const CONNECTION_TIMEOUT_MS = 10_000;
+export interface TransactionOptions {
+  /** The isolation level, optionally followed by an access mode. */
+  readonly mode?: string;
+  /** Removes the time limits, for work that reads a whole table. */
+  readonly isLong?: boolean;
+}
+
 /** Without a timeout, a query on a silently dropped connection would wait forever. */
 const QUERY_TIMEOUT_MS = 120_000;
-/** One connection each for the block copy, the outbox, the lease and status queries. */
-const CONNECTIONS_MAX = 4;
+/** A commit that waits for a missing synchronous replica is not subject to any server timeout. */
+const COMMIT_TIMEOUT_MS = 15_000;
+/** How often the server is asked what a slow statement is waiting for. */
+const WATCH_EVERY_MS = 2_000;
+
+/**
+ * With these limits, the server releases the locks of a vanished client before its lease expires,
+ * and cancels a statement before the client abandons it.
+ */
+const LIMITS = `SET LOCAL statement_timeout = '100s'; SET LOCAL idle_in_transaction_session_timeout = '8s';
+SET LOCAL tcp_keepalives_idle = 5; SET LOCAL tcp_keepalives_interval = 1; SET LOCAL tcp_keepalives_count = 3`;
+const NO_LIMITS = `SET LOCAL statement_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = '2min'`;
+
+/** `transaction_timeout` exists since PostgreSQL 17. The output settings preserve exact values. */
+const SETTINGS = `SET LOCAL lock_timeout = '5s'; SET LOCAL jit = off;
+SET LOCAL extra_float_digits = 3; SET LOCAL bytea_output = hex;
+SELECT pg_backend_pid() AS pid, CASE WHEN current_setting('transaction_timeout', true) <> '0'
+  THEN set_config('transaction_timeout', '0', true) END`;
+
+/** Omits the blocking statement, which may contain application data. */
+const describeWait = `
+SELECT CASE WHEN wait_event = 'SyncRep' THEN 'a replica listed in synchronous_standby_names' ELSE (
+  SELECT format('a lock on %s, held by %s', coalesce(relation::regclass::text, 'a row'), string_agg(
+    CASE WHEN holder = 0 THEN 'a prepared transaction (see pg_prepared_xacts)'
+    ELSE format('process %s (user %s, application "%s")', holder, usename, application_name) END, ' and '))
+  FROM pg_locks, unnest(pg_blocking_pids($1)) AS holder LEFT JOIN pg_stat_activity ON pid = holder
+  WHERE pg_locks.pid = $1 AND NOT granted GROUP BY relation
+) END AS cause FROM pg_stat_activity WHERE pid = $1`;
 
 export class Database implements Queries {
   readonly schema: string;
-  readonly #pool: pg.Pool;
+  readonly #settings: Settings;
+  /** `pg.Pool` cannot choose a host for each connection. Each task uses one connection at a time. */
+  readonly #idle = new Set<pg.Client>();
+  #isClosed = false;
 
-  constructor(address: string, schema: string) {
+  constructor(address: string, schema: string, environment: Settings = process.env) {
     this.schema = schema;
-    this.#pool = new pg.Pool({
-      connectionString: address,
-      application_name: 'cairn',
-      max: CONNECTIONS_MAX,
-      idleTimeoutMillis: 0,
-      connectionTimeoutMillis: CONNECTION_TIMEOUT_MS,
-      query_timeout: QUERY_TIMEOUT_MS,
-      keepAlive: true,
-    });
-    // An error event without a listener would crash the process. The next query reports the error.
-    this.#pool.on('error', () => {}).on('connect', (client) => client.on('error', () => {}));
+    this.#settings = parseConnectionString(address, environment);
   }
 
-  query(text: string, values: readonly unknown[] = []): Promise<readonly Row[]> {
-    return this.#run(this.#pool, text, values);
+  query(text: string, values?: readonly unknown[]): Promise<readonly Row[]> {
+    return this.transaction((queries) => queries.query(text, values));
   }
 
   /** Runs `work` in a transaction, which is rolled back if `work` throws. */
-  async transaction<T>(work: (queries: Queries) => Promise<T>, begin = 'BEGIN'): Promise<T> {
-    const client = await this.#pool.connect();
-    const queries: Queries = { query: (text, values = []) => this.#run(client, text, values) };
-    try {
-      await client.query(begin);
-      const result = await work(queries);
-      await client.query('COMMIT');
-      client.release();
+  async transaction<T>(
+    work: (queries: Queries) => Promise<T>,
+    { mode = 'READ COMMITTED', isLong = false }: TransactionOptions = {},
+  ): Promise<T> {
+    let cause: unknown = null;
+    let watch: NodeJS.Timeout | undefined;
+    const transact = async (client: pg.Client): Promise<T> => {
+      const begin = `BEGIN ISOLATION LEVEL ${mode}; ${isLong ? NO_LIMITS : LIMITS}; ${SETTINGS}`;
+      const [session] = await this.#run(client, begin);
+      const look = async (other: pg.Client): Promise<void> => {
+        cause = (await this.#run(other, describeWait, [session?.pid]))[0]?.cause;
+      };
+      watch = setInterval(() => this.#withClient(look).catch(() => {}), WATCH_EVERY_MS);
+      const timeoutMs = isLong ? 0 : QUERY_TIMEOUT_MS;
+      const result = await work({
+        query: (text, values) => this.#run(client, text, values, timeoutMs),
+      });
+      await this.#run(client, 'COMMIT', [], COMMIT_TIMEOUT_MS);
       return result;
+    };
+    try {
+      return await this.#withClient(transact);
     } catch (error) {
-      // Closing the connection rolls back the transaction.
-      client.release(true);
-      throw error;
+      const { code, message } = Object(error);
+      if (code !== '55P03' && !(cause && message === 'Query read timeout')) throw error;
+      const sentence = `The schema ${this.schema} is blocked: PostgreSQL is waiting for ${cause ?? 'a lock (see pg_locks)'}.`;
+      throw new PostgresError('DATABASE_BLOCKED', sentence, UNAVAILABLE);
+    } finally {
+      clearInterval(watch);
     }
   }
 
-  async #run(on: Pick<pg.ClientBase, 'query'> | pg.Pool, text: string, values: readonly unknown[]) {
-    const statement = text.replaceAll('"SCHEMA"', `"${this.schema}"`);
-    // A query without parameters may contain several statements.
-    const { rows } = await on.query(statement, [...values]);
-    return rows as readonly Row[];
+  async #withClient<T>(use: (client: pg.Client) => Promise<T>): Promise<T> {
+    const [idle] = this.#idle;
+    const client = idle ?? (await connect(this.#settings));
+    if (!this.#idle.delete(client)) client.on('error', () => this.#idle.delete(client));
+    try {
+      const result = await use(client);
+      if (!this.#isClosed) this.#idle.add(client);
+      return result;
+    } finally {
+      // Closing the connection rolls back its transaction.
+      if (!this.#idle.has(client)) void client.end();
+    }
+  }
+
+  async #run(
+    client: pg.Client,
+    statement: string,
+    values: readonly unknown[] = [],
+    timeoutMs = QUERY_TIMEOUT_MS,
+  ): Promise<readonly Row[]> {
+    const text = statement.replaceAll('"SCHEMA"', `"${this.schema}"`);
+    const query = { text, values: [...values], query_timeout: timeoutMs };
+    // A query without parameters may contain several statements, each with its own result.
+    return [await client.query(query)].flat().at(-1)!.rows;
   }
 
   async close(): Promise<void> {
-    await this.#pool.end();
+    this.#isClosed = true;
+    await Promise.all([...this.#idle].map((client) => client.end()));
   }
 }
 

@@ -1,16 +1,18 @@
 /** Classifies database errors as fatal or transient, and explains them to the user. */
 import { classifyError, type NetworkFailure, networkFailure } from '@cairn/platform';
 
+export const [REFUSED, UNAVAILABLE] = [1, 4];
+
 /**
  * An error whose message states the problem and the remedy. The CLI prints it and exits with
- * `exitCode`.
+ * `exitCode`. If that code is `UNAVAILABLE`, a running connector retries instead.
  */
 export class PostgresError extends Error {
   override readonly name = 'PostgresError';
   readonly code: string;
   readonly exitCode: number;
 
-  constructor(code: string, message: string, exitCode = 1) {
+  constructor(code: string, message: string, exitCode = REFUSED) {
     super(message);
     this.code = code;
     this.exitCode = exitCode;
@@ -21,26 +23,25 @@ export class PostgresError extends Error {
 export class LeaseLost extends Error {}
 
 /**
- * The transient SQLSTATE classes: connection failures (08), a demoted primary (25006), a block that
- * another instance already wrote (23), transaction conflicts (40), insufficient disk space or
- * memory (53), locks (55), shutdowns and canceled queries (57), and system errors (58).
+ * The transient SQLSTATEs: connection failures (08), a block that another instance already wrote
+ * (23505 in `blocks`), a demoted primary and transaction timeouts (25), transaction conflicts (40),
+ * insufficient disk space, memory or connections (53), locks (55006, 55P03), shutdowns and canceled
+ * queries (57), system errors (58), and an expired snapshot (72).
  */
-const TRANSIENT_STATES = /^(08|23|25006|40|53|55|57|58)/;
+const TRANSIENT_STATES = /^(08|23505blocks$|25|40|53|55006|55P03|57|58|72)/;
 
-/**
- * Remedies for permanent errors, keyed by SQLSTATE followed by the table name, if the error has
- * one.
- */
+/** Remedies, keyed by SQLSTATE followed by the table name, if the error has one. */
 const REMEDIES: Readonly<Record<string, string>> = {
+  '25006':
+    ' The server is a replica, or default_transaction_read_only is on for this role or database.',
   '42P01':
     ' Run "cairn postgres" to create the tables in this database, in the schema given by --schema.',
   '42P07': ' Choose another schema with --schema.',
-  '23505transactions':
-    ' Delete the rows that "cairn verify --postgres" reports as unexpected. Applications must insert into outbox, never into transactions.',
+  '42501': ' Grant the privilege, or connect as the role that owns the tables.',
+  '53300': ' The connector needs up to 5 connections.',
 };
 
-const remedyFor = (error: unknown): string =>
-  REMEDIES[`${Object(error).code}${Object(error).table ?? ''}`] ?? '';
+const stateOf = (error: unknown): string => `${Object(error).code}${Object(error).table ?? ''}`;
 
 /** Returns the reason why the database is unreachable, or null for any other error. */
 function connectionFailureOf(error: unknown): NetworkFailure | null {
@@ -56,28 +57,39 @@ function connectionFailureOf(error: unknown): NetworkFailure | null {
 
 /** Returns false for errors that need an administrator, such as a wrong password. */
 export function isTransient(error: unknown): boolean {
-  if (error instanceof PostgresError) return false;
-  const { code, severity } = Object(error) as Record<string, unknown>;
-  if (severity !== undefined) return TRANSIENT_STATES.test(String(code)) && remedyFor(error) === '';
+  const { severity, exitCode } = Object(error) as Record<string, unknown>;
+  if (exitCode !== undefined) return exitCode === UNAVAILABLE;
+  if (severity !== undefined) return TRANSIENT_STATES.test(stateOf(error));
   return error instanceof LeaseLost || connectionFailureOf(error) !== null;
 }
 
-const [REFUSED, UNAVAILABLE] = [1, 4];
-
 const PRIVATE_CA_REMEDY =
-  ' If the server uses a private CA, append "?sslmode=verify-full&sslrootcert=FILE" to the database URL.';
+  ' If the server uses a private CA, set PGSSLROOTCERT or add "sslrootcert=FILE" to the database URL. Cairn verifies the certificate even with sslmode=require; sslmode=no-verify only encrypts.';
+
+function unreachable({ cause, text }: NetworkFailure, where = ''): PostgresError {
+  const remedy = cause === 'notTrusted' ? PRIVATE_CA_REMEDY : '';
+  const sentence = `Cannot connect to the database${where}: ${text}.${remedy}`;
+  return new PostgresError('DATABASE_UNREACHABLE', sentence, UNAVAILABLE);
+}
 
 /** Converts a database error to a `PostgresError`. Other errors are returned unchanged. */
 export function explained(error: unknown): unknown {
-  if (error instanceof PostgresError) return error;
-  const { severity, message } = Object(error) as Record<string, unknown>;
+  const { severity, message, hint, where, exitCode } = Object(error) as Record<string, unknown>;
+  if (exitCode !== undefined) return error;
   if (severity !== undefined) {
-    const said = `PostgreSQL reported: ${message}.${remedyFor(error)}`;
+    // The remedies do not apply to an error inside a function, such as a user's trigger.
+    const inside = /function \S+\(.*\)(?= line)/.exec(String(where));
+    const remedy = (inside ? null : REMEDIES[stateOf(error)]) ?? (hint ? ` ${hint}` : '');
+    const said = `PostgreSQL reported: ${message}${inside ? ` (in the ${inside})` : ''}.${remedy}`;
     return new PostgresError('DATABASE_REFUSED', said, isTransient(error) ? UNAVAILABLE : REFUSED);
   }
   const found = connectionFailureOf(error);
-  if (found === null) return error;
-  const remedy = found.cause === 'notTrusted' ? PRIVATE_CA_REMEDY : '';
-  const sentence = `Cannot connect to the database: ${found.text}.${remedy}`;
-  return new PostgresError('DATABASE_UNREACHABLE', sentence, UNAVAILABLE);
+  return found === null ? error : unreachable(found);
+}
+
+/** Explains a failure to connect, which is never an internal error, whatever the library throws. */
+export function connectionError(error: unknown, server: string): PostgresError {
+  const { severity, exitCode } = Object(error) as Record<string, unknown>;
+  if ((severity ?? exitCode) !== undefined) return explained(error) as PostgresError;
+  return unreachable(connectionFailureOf(error) ?? classifyError(error), ` at ${server}`);
 }

@@ -18,12 +18,18 @@ WITH durable AS (
   SELECT set_config('synchronous_commit', CASE WHEN now IN ('off', 'local') THEN 'on' ELSE now END, true)
   FROM current_setting('synchronous_commit') AS now
 )
-UPDATE "SCHEMA".ledger SET lease_holder = $1, lease_until = clock_timestamp() + ${LEASE}
+UPDATE "SCHEMA".ledger SET lease_holder = $1, problem = $2, lease_until = clock_timestamp() + ${LEASE}
 FROM durable WHERE lease_holder = $1 OR lease_until < clock_timestamp()
 RETURNING 1`;
 
+/** An instance without the lease must not overwrite the state of the active instance. */
+const recordProblem = `
+UPDATE "SCHEMA".ledger SET problem = $2 WHERE lease_holder = $1 OR lease_until < clock_timestamp()`;
+
 export class Lease {
   readonly holder = randomUUID();
+  /** The error that is blocking this instance. Each renewal stores it for `cairn status`. */
+  problem: string | null = null;
   readonly #database: Database;
 
   constructor(database: Database) {
@@ -32,11 +38,16 @@ export class Lease {
 
   /** Acquires or extends the lease. Returns false if another instance holds it. */
   async take(): Promise<boolean> {
-    return (await this.#database.query(renew, [this.holder])).length === 1;
+    return (await this.#database.query(renew, [this.holder, this.problem])).length === 1;
   }
 
   async renew(): Promise<void> {
     if (!(await this.take())) throw new LeaseLost('Another instance has taken over the lease.');
+  }
+
+  /** Stores `problem` without extending the lease. The same error may prevent this, too. */
+  async recordProblem(): Promise<void> {
+    await this.#database.query(recordProblem, [this.holder, this.problem]).catch(() => {});
   }
 
   async release(): Promise<void> {

@@ -87,8 +87,7 @@ async function read({ database, client }: OperationsOptions): Promise<Reading> {
   try {
     status = await tablesStatus(database);
     const behind = await blocksBehind(status, client);
-    const problem = status.isWorking ? null : 'No instance of "cairn postgres" is active.';
-    return { status, behind, problem };
+    return { status, behind, problem: status.problem };
   } catch (error) {
     return { status, behind: null, problem: describeFailure(explained(error)).message };
   }

@@ -1,10 +1,10 @@
 /**
- * Tracks which outbox sequence numbers each poll reads: those above the highest number seen, and
- * the gaps below it, because a lower number may commit later.
+ * Tracks which outbox positions each poll reads: those above the highest position seen, and the gaps
+ * below it, because a lower position may commit later. A poll must not rescan deleted rows, because
+ * PostgreSQL retains dead rows while a backup runs and a scan visits them all.
  *
- * A poll must not rescan deleted rows, because PostgreSQL retains dead rows while a backup runs and
- * a scan visits them all. Gaps are therefore watched only for a limited time. The next full sweep
- * finds rows that commit in a gap after that.
+ * Invariant: A gap is dropped only after every transaction that could fill it has ended. A poll
+ * therefore never returns a row without also returning all unread rows that committed before it.
  */
 
 export interface Range {
@@ -12,67 +12,62 @@ export interface Range {
   readonly high: number;
 }
 
-interface Gap extends Range {
-  readonly untilMs: number;
+/** A sample of the database's position sequence and transaction ids. */
+export interface Horizon {
+  /** The highest position that has been assigned. */
+  readonly last: number;
+  /** A new transaction id, which is higher than that of any transaction with a position. */
+  readonly own: number;
+  /** The id of the oldest transaction that is still open. */
+  readonly oldest: number;
 }
 
-const WATCHED_MS = 60_000;
-/** In a wider gap, only the highest numbers are likely to belong to open transactions. */
-const WIDTH_MAX = 10_000;
-const GAPS_MAX = 500;
+const EVERYTHING = { low: Number.MIN_SAFE_INTEGER, high: Number.MAX_SAFE_INTEGER };
 
 export class OutboxCursor {
-  /** No row with this sequence number or a higher one has been read. */
-  #next = 0;
-  #gaps: readonly Gap[] = [];
-  /** The remainder of the current sweep over all numbers below `#next`. */
-  #sweep: Range | null = null;
-
-  /** Starts a full sweep. `last` is the highest sequence number that the database has assigned. */
-  sweep(last: number, nowMs: number): void {
-    const untilMs = nowMs + WATCHED_MS;
-    const open = { low: this.#next, high: last, untilMs };
-    this.#gaps = [...this.#gaps, open].filter(({ low, high }) => low <= high && high <= last);
-    // Restoring an old backup moves the sequence backward.
-    this.#next = last + 1;
-    this.#sweep = { low: 0, high: last };
-  }
+  #ranges: readonly Range[] = [EVERYTHING];
+  /** All transactions with a position up to this one have ended. */
+  #settled = 0;
+  /** The sample whose transactions are awaited. */
+  #awaited: Horizon | null = null;
 
   /** The ranges to poll, in ascending order and without overlaps. */
   get ranges(): readonly Range[] {
-    const below = this.#sweep === null ? this.#gaps : [this.#sweep];
-    return [...below, { low: this.#next, high: Number.MAX_SAFE_INTEGER }];
+    return this.#ranges;
+  }
+
+  /** Makes the next polls read all rows again. */
+  sweep(): void {
+    this.#ranges = [EVERYTHING];
+  }
+
+  observe(now: Horizon): void {
+    const before = this.#awaited ?? now;
+    if (now.last < before.last) {
+      // Restoring an old backup moves the sequence backward.
+      this.#settled = 0;
+      this.sweep();
+    } else if (now.oldest > before.own) this.#settled = before.last;
+    else if (before !== now) return;
+    this.#awaited = now;
   }
 
   /**
-   * Records the result of a poll. `numbers` lists, in ascending order, all rows in the ranges, or
+   * Records the result of a poll. `positions` lists, in ascending order, all rows in the ranges, or
    * only the first rows if `isTruncated` is true.
    */
-  read(numbers: readonly number[], isTruncated: boolean, nowMs: number): void {
-    const last = numbers.at(-1) ?? -1;
-    if (this.#sweep !== null) {
-      const { high } = this.#sweep;
-      this.#sweep = isTruncated && last < high ? { low: last + 1, high } : null;
-    }
-    const untilMs = nowMs + WATCHED_MS;
-    const gaps: Gap[] = [];
-    const open: Gap[] = [
-      ...this.#gaps.filter((gap) => gap.untilMs > nowMs),
-      { low: this.#next, high: Math.max(last, this.#next - 1), untilMs },
-    ];
+  read(positions: readonly number[], isTruncated: boolean): void {
+    const done = isTruncated ? Math.min(this.#settled, positions.at(-1)!) : this.#settled;
+    const ranges: Range[] = [];
     let at = 0;
-    for (const { low, high, untilMs: until } of open) {
-      let from = low;
-      while (at < numbers.length && numbers[at]! < low) at++;
-      for (; at < numbers.length && numbers[at]! <= high; at++) {
-        const number = numbers[at]!;
-        if (number > from) gaps.push({ low: from, high: number - 1, untilMs: until });
-        from = number + 1;
+    for (const { low, high } of this.#ranges) {
+      let from = Math.max(low, done + 1);
+      for (; at < positions.length && positions[at]! <= high; at++) {
+        if (positions[at]! > from) ranges.push({ low: from, high: positions[at]! - 1 });
+        from = Math.max(from, positions[at]! + 1);
       }
-      if (from <= high) gaps.push({ low: from, high, untilMs: until });
+      if (from <= high) ranges.push({ low: from, high });
     }
-    const narrow = gaps.map((gap) => ({ ...gap, low: Math.max(gap.low, gap.high - WIDTH_MAX) }));
-    this.#gaps = narrow.slice(-GAPS_MAX);
-    this.#next = Math.max(this.#next, last + 1);
+    this.#ranges = ranges;
   }
 }

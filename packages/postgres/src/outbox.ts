@@ -1,12 +1,13 @@
 /**
  * Submits the rows that applications insert into the outbox.
  *
- * Rows are submitted one request at a time in `seq` order, so a row that is inserted after another
- * transaction has committed appears later in the ledger. A row is deleted when its block is copied.
- * Until then it may be submitted again, which is safe because it keeps its id.
+ * Rows reach the ledger in `position` order, because every request starts with the oldest row that
+ * has no receipt, only one request is open at a time, and an orderer admits a prefix of a request. A
+ * row is deleted when its block is copied. Until then it may be submitted again, which is safe
+ * because it keeps its id.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { CairnError, type ChannelClient, isReceipt, type Refusal } from '@cairn/client';
+import { CairnError, type ChannelClient } from '@cairn/client';
 import { arrayOf, type Database, queryOne, type Row } from './database.ts';
 import type { Lease } from './lease.ts';
 import { OutboxCursor } from './outbox-cursor.ts';
@@ -15,10 +16,11 @@ export interface OutboxOptions {
   readonly channel: ChannelClient;
   readonly database: Database;
   readonly lease: Lease;
+  readonly isSigned: boolean;
   /** Returns the number of blocks in the tables. */
   readonly height: () => number;
   /** Reports the error that is blocking the outbox, or null once it has cleared. */
-  readonly onObstacle: (refusal: Refusal | null) => void;
+  readonly onObstacle: (error: CairnError | null) => void;
   /**
    * Called when a transaction's block has been copied but the transaction is not in the tables.
    * Throws if the channel has lost blocks.
@@ -29,8 +31,15 @@ export interface OutboxOptions {
 const POLL_MS = 100;
 const SWEEP_MS = 30_000;
 const OBSTACLE_PAUSE_MS = 1_000;
-/** The limits of one request. `ROW_OVERHEAD_BYTES` reserves space for each row's id and signature. */
-const [ROWS_MAX, ROWS_BYTES_MAX, ROW_OVERHEAD_BYTES] = [1_900, 500_000, 200];
+const HORIZON_MS = 1_000;
+/**
+ * The limits of one request, which fits in one frame even with the smallest supported `max_payload`.
+ * Separate frames would be retried independently. `ROW_OVERHEAD_BYTES` reserves space for each row's
+ * id and signature.
+ */
+const [ROWS_MAX, ROWS_BYTES_MAX, ROW_OVERHEAD_BYTES] = [1_200, 520_000, 200];
+/** A leader verifies and admits signed transactions in independent groups of this size. */
+const SIGNED_ROWS_MAX = 64;
 /**
  * The most ordered rows that may wait for their blocks to be copied, as during the initial copy.
  */
@@ -38,28 +47,36 @@ const ORDERED_MAX = 100_000;
 
 /** Each range has its own LIMIT, so that a request never sorts a million pending rows. */
 const readRows = `
-SELECT seq, id, payload, there FROM (
-  SELECT *, count(*) OVER () AS there,
-    sum(octet_length(payload) + ${ROW_OVERHEAD_BYTES}) OVER (ORDER BY seq) - octet_length(payload) AS before
+SELECT seq, position, id, payload, there FROM (
+  SELECT *, count(*) OVER () AS there, min(position) OVER () AS first,
+    sum(octet_length(payload) + ${ROW_OVERHEAD_BYTES}) OVER (ORDER BY position) AS bytes
   FROM (
     SELECT row.* FROM unnest($1::bigint[], $2::bigint[]) AS range(low, high) CROSS JOIN LATERAL (
-      SELECT seq, id, payload FROM "SCHEMA".outbox
-      WHERE seq BETWEEN low AND high AND refused IS NULL ORDER BY seq LIMIT ${ROWS_MAX}
-    ) AS row ORDER BY seq LIMIT ${ROWS_MAX}
+      SELECT seq, position, id, payload FROM "SCHEMA".outbox
+      WHERE position BETWEEN low AND high AND refused IS NULL ORDER BY position LIMIT ${ROWS_MAX}
+    ) AS row ORDER BY position LIMIT ${ROWS_MAX}
   ) AS next
-) AS counted WHERE before <= ${ROWS_BYTES_MAX} ORDER BY seq`;
+) AS counted WHERE bytes <= ${ROWS_BYTES_MAX} OR position = first ORDER BY position`;
 
-const newestNumber = `
-SELECT coalesce(pg_sequence_last_value(pg_get_serial_sequence('"SCHEMA".outbox', 'seq')), 0) AS last`;
+/** The subquery ensures that the transaction id is assigned after the sequence is read. */
+const readHorizon = `
+SELECT last, pg_current_xact_id() AS own, pg_snapshot_xmin(pg_current_snapshot()) AS oldest
+FROM (SELECT coalesce(pg_sequence_last_value('"SCHEMA".outbox_position'), 0) AS last OFFSET 0) AS assigned`;
+
+/** Numbers the rows that were committed while the trigger was disabled or blocked by a policy. */
+const adoptUnnumbered = `
+UPDATE "SCHEMA".outbox SET position = next FROM (
+  SELECT id, nextval('"SCHEMA".outbox_position') AS next FROM "SCHEMA".outbox WHERE position IS NULL ORDER BY seq
+) AS late WHERE outbox.id = late.id`;
 
 /** Deletes rows whose block had already been copied when the row was inserted. */
 const deleteOrderedEarlier = `
 DELETE FROM "SCHEMA".outbox AS waiting USING "SCHEMA".transactions AS ordered
-WHERE waiting.seq = ANY($1::bigint[]) AND ordered.id = waiting.id
+WHERE waiting.id = ANY($1::text[]) AND ordered.id = waiting.id
   AND ordered.payload = convert_to(waiting.payload, 'UTF8') RETURNING 1`;
 
 const refuse = `
-UPDATE "SCHEMA".outbox SET refused = $2, reason = $3 WHERE seq = $1 AND refused IS NULL`;
+UPDATE "SCHEMA".outbox SET refused = $3, reason = $4 WHERE id = $1 AND seq = $2 AND refused IS NULL`;
 
 /**
  * These errors concern the transaction itself. All others concern the channel and are transient.
@@ -80,6 +97,7 @@ export class Outbox {
   /** The block number of each ordered row, keyed by `seq`. */
   readonly #ordered = new Map<number, number>();
   #sweepAtMs = 0;
+  #horizonAtMs = 0;
 
   constructor(options: OutboxOptions) {
     this.#options = options;
@@ -92,6 +110,7 @@ export class Outbox {
       const rows = this.#ordered.size > ORDERED_MAX ? [] : await this.#read();
       const open = rows.filter(({ seq }) => !this.#ordered.has(seq));
       const isDone = open.length === 0 || (await this.#order(open, signal));
+      if (isDone) this.#options.onObstacle(null);
       if (isDone && rows.length > 0) continue;
       const pauseMs = isDone ? POLL_MS : OBSTACLE_PAUSE_MS;
       await delay(pauseMs, undefined, { signal }).catch(() => {});
@@ -102,19 +121,23 @@ export class Outbox {
     const { database } = this.#options;
     const nowMs = performance.now();
     if (nowMs >= this.#sweepAtMs) {
-      const { last } = await queryOne(database, newestNumber);
-      this.#cursor.sweep(Number(last), nowMs);
+      await database.query(adoptUnnumbered);
+      this.#cursor.sweep();
       this.#forgetCopied();
       this.#sweepAtMs = nowMs + SWEEP_MS;
+    }
+    if (nowMs >= this.#horizonAtMs) {
+      const { last, own, oldest } = await queryOne(database, readHorizon);
+      this.#cursor.observe({ last: Number(last), own: Number(own), oldest: Number(oldest) });
+      this.#horizonAtMs = nowMs + HORIZON_MS;
     }
     const { ranges } = this.#cursor;
     const bounds = [ranges.map(({ low }) => low), ranges.map(({ high }) => high)];
     const found = await database.query(readRows, bounds.map(arrayOf));
-    const rows = found.map(waitingIn);
-    const numbers = rows.map(({ seq }) => seq);
+    const positions = found.map(({ position }) => Number(position));
     const there = Number(found[0]?.there ?? 0);
-    this.#cursor.read(numbers, there === ROWS_MAX || there > rows.length, nowMs);
-    return rows;
+    this.#cursor.read(positions, there === ROWS_MAX || there > found.length);
+    return found.map(waitingIn);
   }
 
   #forgetCopied(): void {
@@ -124,32 +147,48 @@ export class Outbox {
 
   /** Submits rows. Returns false if some of them must be retried. */
   async #order(rows: readonly Waiting[], signal: AbortSignal): Promise<boolean> {
-    const { channel, database, lease, height, onObstacle, onContradiction } = this.#options;
+    const { lease, isSigned, onObstacle } = this.#options;
     await lease.renew();
-    const copied: number[] = [];
-    let obstacle: Refusal | null = null;
-    let at = 0;
-    const submissions = rows.map(({ id, payload }) => ({ id, payload }));
-    const outcomes = channel.submitMany(submissions, { concurrency: rows.length });
-    const leave = (): void => void outcomes.return?.();
-    signal.addEventListener('abort', leave);
-    for await (const { outcome } of outcomes) {
-      const { seq } = rows[at++]!;
-      if (isReceipt(outcome)) {
-        this.#ordered.set(seq, outcome.block);
-        if (outcome.block < height()) copied.push(seq);
-      } else if (PERMANENT_ERRORS.includes(outcome.error.code)) {
-        await database.query(refuse, [seq, outcome.error.code, outcome.error.message]);
-      } else obstacle ??= outcome;
+    const size = isSigned ? SIGNED_ROWS_MAX : ROWS_MAX;
+    let obstacle: unknown = null;
+    for (let at = 0; at < rows.length && obstacle === null && !signal.aborted; at += size) {
+      obstacle = await this.#submit(rows.slice(at, at + size), signal);
     }
-    signal.removeEventListener('abort', leave);
-    const deleted =
-      copied.length > 0 && (await database.query(deleteOrderedEarlier, [arrayOf(copied)]));
-    if (deleted && deleted.length < copied.length) await onContradiction();
+    if (signal.aborted || obstacle === null) return !signal.aborted;
+    if (!(obstacle instanceof CairnError) || obstacle.code === 'CHANNEL_MISMATCH') throw obstacle;
     onObstacle(obstacle);
-    if (obstacle === null) return true;
-    if (obstacle.error.code === 'CHANNEL_MISMATCH') throw new CairnError(obstacle);
     this.#sweepAtMs = 0;
     return false;
+  }
+
+  /**
+   * Sends one request, and returns the error that interrupted it, or null. The first error abandons
+   * all rows, because the client would otherwise resend the later rows without the failed one.
+   */
+  async #submit(rows: readonly Waiting[], until: AbortSignal): Promise<unknown> {
+    const { channel, database, height, onContradiction } = this.#options;
+    const stop = new AbortController();
+    const { signal } = stop;
+    const copied: string[] = [];
+    const refused: unknown[][] = [];
+    const submit = async ({ seq, id, payload }: Waiting): Promise<void> => {
+      try {
+        const { block } = await channel.submit(payload, { id, signal });
+        this.#ordered.set(seq, block);
+        if (block < height()) copied.push(id);
+      } catch (error) {
+        const isPermanent = error instanceof CairnError && PERMANENT_ERRORS.includes(error.code);
+        if (isPermanent) refused.push([id, seq, error.code, error.refusal.error.message]);
+        else stop.abort(error);
+      }
+    };
+    const leave = (): void => stop.abort();
+    until.addEventListener('abort', leave);
+    await Promise.all(rows.map(submit));
+    until.removeEventListener('abort', leave);
+    for (const values of refused) await database.query(refuse, values);
+    const deleted = copied.length > 0 && (await database.query(deleteOrderedEarlier, [copied]));
+    if (deleted && deleted.length < copied.length) await onContradiction();
+    return signal.reason ?? null;
   }
 }

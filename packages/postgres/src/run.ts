@@ -5,10 +5,11 @@
  * startup path, so recovery from a crash is the same as recovery from a lost connection.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { CairnError, type ChannelClient, type Place, type Refusal } from '@cairn/client';
+import { CairnError, type ChannelClient, type Place } from '@cairn/client';
 import { bytesMaxOf, Copy, newestPlace } from './copy.ts';
 import type { Database } from './database.ts';
 import { explained, isTransient, LeaseLost, PostgresError } from './errors.ts';
+import { requireNoInterference } from './interference.ts';
 import { Lease } from './lease.ts';
 import { Outbox } from './outbox.ts';
 import { runTogether } from './run-together.ts';
@@ -21,55 +22,91 @@ export interface RunOptions {
   readonly isSigned: boolean;
   /** Aborting this signal stops the loop. */
   readonly signal: AbortSignal;
-  /** Reports the number of blocks in the tables, or null while another instance is active. */
-  readonly onWork: (height: number | null) => void;
+  /**
+   * Reports the number of blocks in the tables, or null while another instance is active. `target`
+   * is the height that the channel had when the copy started.
+   */
+  readonly onWork: (height: number | null, target?: number) => void;
   /** Reports a transient error, or null once it has cleared. The loop resumes automatically. */
   readonly onProblem: (error: Error | null) => void;
 }
 
 const [RENEWED_MS, RETRY_MS] = [3_000, 1_000];
+/** A failure has cleared if it does not recur in this time, which exceeds the lock timeout. */
+const RECOVERED_MS = 8_000;
+
+/** Reports the current error of the database or the outbox, or null once that error has cleared. */
+type Report = (source: 'database' | 'outbox', error: Error | null) => void;
 
 export async function runPostgres(options: RunOptions): Promise<void> {
   const { channel, database, signal, onWork, onProblem, isSigned } = options;
   const { channelId } = await channel.info({ signal });
   const bytesMax = await bytesMaxOf(channel, isSigned);
   const lease = new Lease(database);
-  let hasBegun = false;
-  while (!signal.aborted) {
-    try {
-      await openSchema(database, { channel: channel.name, channelId, bytesMax });
-      hasBegun = true;
-      if (await lease.take()) await work(options, lease);
-      else onWork(null);
-    } catch (caught) {
-      if (signal.aborted) break;
-      const lost =
-        suggestsDivergence(caught) && (await findLostBlocks(channel, database).catch(() => null));
-      const error = lost || caught;
-      const isTemporary = error instanceof CairnError ? error.retryable : isTransient(error);
-      // Errors during startup are fatal, so that a wrong address is reported immediately.
-      if (!isTemporary || !hasBegun) throw explained(error);
-      if (!(error instanceof LeaseLost)) onProblem(explained(error) as Error);
+  const errors: Record<string, Error | null> = {};
+  const report: Report = (source, error) => {
+    errors[source] = error;
+    const current = errors.database ?? errors.outbox ?? null;
+    if (current !== null || lease.problem !== null) onProblem(current);
+    lease.problem = current?.message ?? null;
+  };
+  // A failure of the first connection is fatal, so that a wrong address is reported immediately.
+  await database.query('SELECT');
+  try {
+    while (!signal.aborted) {
+      try {
+        const isCurrent = await openSchema(database, {
+          channel: channel.name,
+          channelId,
+          bytesMax,
+        });
+        if (isCurrent && (await lease.take())) await work(options, lease, report);
+        else {
+          onWork(null);
+          report('outbox', null);
+          report('database', null);
+        }
+      } catch (error) {
+        if (!signal.aborted) await handleFailure(options, lease, report, error);
+      }
+      await delay(RETRY_MS, undefined, { signal }).catch(() => {});
     }
-    await delay(RETRY_MS, undefined, { signal }).catch(() => {});
+  } finally {
+    await lease.release().catch(() => {});
   }
-  await lease.release().catch(() => {});
 }
 
-async function work(options: RunOptions, lease: Lease): Promise<void> {
-  const { channel, database, isSigned, signal, onWork, onProblem } = options;
+/** Records an error for `cairn status`, and rethrows it unless it is transient. */
+async function handleFailure(options: RunOptions, lease: Lease, report: Report, caught: unknown) {
+  if (caught instanceof LeaseLost) return;
+  const { channel, database } = options;
+  const lost =
+    suggestsDivergence(caught) && (await findLostBlocks(channel, database).catch(() => null));
+  const error = (lost || explained(caught)) as Error;
+  const isTemporary = error instanceof CairnError ? error.retryable : isTransient(error);
+  if (isTemporary) report('database', error);
+  else lease.problem = error.message;
+  await lease.recordProblem();
+  if (!isTemporary) throw error;
+}
+
+async function work(options: RunOptions, lease: Lease, report: Report): Promise<void> {
+  const { channel, database, isSigned, signal, onWork } = options;
+  const startMs = performance.now();
   let height = 0;
-  const onBlocks = (now: number): void => {
+  const onBlocks = (now: number, target?: number): void => {
     height = now;
-    onWork(height);
+    onWork(height, target);
+    if (target !== undefined) report('database', null);
   };
   const copy = new Copy({ channel, database, lease, isSigned, onBlocks });
   const outbox = new Outbox({
     channel,
     database,
     lease,
+    isSigned,
     height: () => height,
-    onObstacle: (refusal: Refusal | null) => onProblem(refusal && new CairnError(refusal)),
+    onObstacle: (error) => report('outbox', error),
     onContradiction: async () => {
       const lost = await findLostBlocks(channel, database);
       if (lost !== null) throw lost;
@@ -77,7 +114,9 @@ async function work(options: RunOptions, lease: Lease): Promise<void> {
   });
   const keepLease = async (until: AbortSignal): Promise<void> => {
     while (!until.aborted) {
+      if (performance.now() - startMs > RECOVERED_MS) report('database', null);
       await lease.renew();
+      await requireNoInterference(database, 'write');
       const [known, newest] = [height, await newestPlace(database)];
       if ((newest?.number ?? -1) + 1 < known)
         throw new LeaseLost('The database was restored to an earlier state.');

@@ -3,12 +3,14 @@
  *
  * INSERT rejects any row that the ledger would reject, because an application can handle the error
  * only before its COMMIT. Later releases may add columns but never change one, so existing reports
- * keep working.
+ * keep working. A new schema is created as version 1 and then upgraded, so there is one code path.
  */
 import { type Database, type Queries, queryOne } from './database.ts';
 import { PostgresError } from './errors.ts';
+import { requireNoInterference } from './interference.ts';
+import { jsonOf } from './json-of.ts';
 
-const SCHEMA_VERSION = 1;
+const SCHEMA_VERSION = 2;
 const SERVER_VERSION_MIN = 130_000;
 
 /** The single row of the `ledger` table, which is checked at every start. */
@@ -30,29 +32,12 @@ export function checkSchemaName(name: string): string {
 }
 
 /**
- * The body of `json_of`, which returns NULL if PostgreSQL cannot store the payload as JSON. It also
- * returns NULL for numbers with a four-digit exponent: they are valid and compact, but every SELECT
- * would expand them to thousands of digits. All names are schema-qualified, because a restore runs
- * without a search path.
- */
-export const jsonOf = `
-DECLARE json text;
-BEGIN
-  json := pg_catalog.convert_from(payload, 'UTF8');
-  IF json ~ '[0-9][eE][+-]?[0-9]{4}'
-    AND pg_catalog.regexp_replace(json, '"(\\\\.|[^"\\\\])*"', '', 'g') ~ '[0-9][eE][+-]?[0-9]{4}'
-  THEN
-    RETURN NULL;
-  END IF;
-  RETURN json::pg_catalog.jsonb;
-EXCEPTION WHEN OTHERS THEN
-  RETURN NULL;
-END`;
-
-/**
  * An AFTER INSERT trigger. The unique id makes the insert wait for a row that is concurrently
  * moving from `outbox` to `transactions`, and a BEFORE trigger would miss that row. The function
  * runs with the owner's privileges, because applications have only INSERT.
+ *
+ * PostgreSQL silently converts a `bytea` value to its hexadecimal form when it is assigned to a text
+ * column. The ledger would keep that text forever instead of the application's bytes.
  */
 const refuseInsert = `
 DECLARE most integer := (SELECT bytes_max FROM "SCHEMA".ledger);
@@ -61,13 +46,47 @@ BEGIN
     RAISE EXCEPTION 'the ledger takes at most % bytes of id and payload together', most
       USING ERRCODE = 'check_violation', HINT = 'Insert the hash of the data, and keep the data elsewhere.';
   END IF;
+  IF starts_with(NEW.payload, chr(92) || 'x') AND substr(NEW.payload, 3) ~ '^([0-9a-f][0-9a-f])*$' THEN
+    RAISE EXCEPTION 'the payload of transaction "%" was passed as bytea, but the outbox takes text', NEW.id
+      USING ERRCODE = 'check_violation', HINT = 'Pass a string. Encode binary data first, for example as base64.';
+  END IF;
   IF EXISTS (SELECT FROM "SCHEMA".transactions WHERE id = NEW.id) THEN
     RAISE EXCEPTION 'transaction "%" is in the ledger already', NEW.id USING ERRCODE = 'unique_violation';
   END IF;
   RETURN NULL;
 END`;
 
-const tables = `
+/**
+ * Numbers a row during COMMIT, while its transaction still holds all its locks. A transaction that
+ * waits for one of those locks therefore gets a higher position. The statement-level call undoes an
+ * earlier SET CONSTRAINTS ALL IMMEDIATE. The row is found by `ctid` if possible, because an index
+ * scan would make concurrent SERIALIZABLE transactions conflict.
+ */
+const assignPosition = `
+BEGIN
+  IF TG_LEVEL = 'STATEMENT' THEN
+    SET CONSTRAINTS "SCHEMA".assign_position DEFERRED;
+    RETURN NULL;
+  END IF;
+  UPDATE "SCHEMA".outbox SET position = nextval('"SCHEMA".outbox_position') WHERE ctid = NEW.ctid;
+  IF NOT FOUND THEN
+    UPDATE "SCHEMA".outbox SET position = nextval('"SCHEMA".outbox_position') WHERE id = NEW.id AND position IS NULL;
+  END IF;
+  RETURN NULL;
+END`;
+
+const TRIGGER_FUNCTION = `RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER
+  SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off`;
+
+const functions = `
+CREATE OR REPLACE FUNCTION "SCHEMA".json_of(payload bytea) RETURNS jsonb
+  LANGUAGE plpgsql IMMUTABLE STRICT AS $function$${jsonOf}$function$;
+CREATE OR REPLACE FUNCTION "SCHEMA".text_of(payload bytea) RETURNS text LANGUAGE plpgsql IMMUTABLE STRICT AS $function$
+BEGIN RETURN pg_catalog.convert_from(payload, 'UTF8'); EXCEPTION WHEN data_exception THEN RETURN NULL; END$function$;
+CREATE OR REPLACE FUNCTION "SCHEMA".refuse_insert() ${TRIGGER_FUNCTION} AS $function$${refuseInsert}$function$;
+CREATE OR REPLACE FUNCTION "SCHEMA".assign_position() ${TRIGGER_FUNCTION} AS $function$${assignPosition}$function$;`;
+
+const version1 = `
 CREATE TABLE "SCHEMA".ledger (
   schema_version integer NOT NULL,
   channel text NOT NULL,
@@ -81,9 +100,7 @@ CREATE UNIQUE INDEX ledger_has_one_row ON "SCHEMA".ledger ((true));
 CREATE TABLE "SCHEMA".blocks (number bigint PRIMARY KEY, header bytea NOT NULL);
 CREATE TABLE "SCHEMA".handovers (number bigint PRIMARY KEY, proof text NOT NULL);
 
-CREATE FUNCTION "SCHEMA".json_of(payload bytea) RETURNS jsonb
-  LANGUAGE plpgsql IMMUTABLE STRICT AS $function$${jsonOf}$function$;
-
+${functions}
 CREATE TABLE "SCHEMA".transactions (
   block bigint NOT NULL,
   index integer NOT NULL,
@@ -107,21 +124,44 @@ CREATE TABLE "SCHEMA".outbox (
   refused text,
   reason text
 );
-CREATE INDEX outbox_waiting ON "SCHEMA".outbox (seq) WHERE refused IS NULL;
-COMMENT ON TABLE "SCHEMA".outbox IS 'Insert id and payload here to send a transaction with your COMMIT. What is ordered leaves; what stays with "refused" never will be.';
+COMMENT ON TABLE "SCHEMA".outbox IS 'Insert id and payload here to send a transaction with your COMMIT. Ordered rows are deleted. A row with "refused" set will never be ordered.';
 
-CREATE FUNCTION "SCHEMA".refuse_insert() RETURNS trigger
-  LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off
-  AS $function$${refuseInsert}$function$;
 CREATE TRIGGER refuse_insert AFTER INSERT ON "SCHEMA".outbox
   FOR EACH ROW EXECUTE FUNCTION "SCHEMA".refuse_insert();
 `;
 
 /**
- * Creates the schema if it does not exist. Throws if it belongs to another ledger or was created by
- * a later release.
+ * Altering the tables blocks applications, so it comes last, waits only briefly, and takes the locks
+ * in the same order as an INSERT. Pending rows get negative positions, which keeps them ahead of new
+ * rows. PostgreSQL updates a published table only if it has a replica identity.
  */
-export async function openSchema(database: Database, ledger: Ledger): Promise<void> {
+const version2 = `${functions}
+UPDATE "SCHEMA".transactions SET payload = payload
+WHERE (data IS NULL OR octet_length(payload) > 512) AND data IS DISTINCT FROM "SCHEMA".json_of(payload);
+SET LOCAL lock_timeout = '500ms';
+ALTER TABLE "SCHEMA".outbox ADD COLUMN position bigint;
+ALTER TABLE "SCHEMA".ledger REPLICA IDENTITY FULL, ADD COLUMN problem text;
+UPDATE "SCHEMA".ledger SET schema_version = 2;
+CREATE SEQUENCE "SCHEMA".outbox_position;
+UPDATE "SCHEMA".outbox SET position = seq - (SELECT max(seq) + 1 FROM "SCHEMA".outbox);
+DROP INDEX IF EXISTS "SCHEMA".outbox_waiting;
+CREATE INDEX outbox_waiting ON "SCHEMA".outbox (position) WHERE refused IS NULL AND position IS NOT NULL;
+CREATE CONSTRAINT TRIGGER assign_position AFTER INSERT ON "SCHEMA".outbox INITIALLY DEFERRED
+  FOR EACH ROW WHEN (NEW.position IS NULL) EXECUTE FUNCTION "SCHEMA".assign_position();
+CREATE TRIGGER defer_position BEFORE INSERT ON "SCHEMA".outbox EXECUTE FUNCTION "SCHEMA".assign_position();
+ALTER TABLE "SCHEMA".outbox ENABLE ALWAYS TRIGGER assign_position;
+DO $$ DECLARE owner text := (SELECT relowner::regrole FROM pg_class WHERE oid = '"SCHEMA".outbox'::regclass);
+BEGIN
+  EXECUTE 'ALTER SEQUENCE "SCHEMA".outbox_position OWNER TO ' || owner;
+  EXECUTE 'ALTER FUNCTION "SCHEMA".assign_position OWNER TO ' || owner;
+END$$;
+ALTER SEQUENCE "SCHEMA".outbox_position OWNED BY "SCHEMA".outbox.position`;
+
+/**
+ * Creates or upgrades the schema. Returns false if an instance of an earlier release is still active,
+ * which postpones the upgrade. Throws if the schema belongs to another ledger or to a later release.
+ */
+export async function openSchema(database: Database, ledger: Ledger): Promise<boolean> {
   const server = await queryOne(
     database,
     `SELECT current_setting('server_version_num')::integer AS version, current_setting('server_version') AS name,
@@ -138,7 +178,17 @@ export async function openSchema(database: Database, ledger: Ledger): Promise<vo
     throw new PostgresError('BAD_ENCODING', message);
   }
   if (server.has_tables !== true) await createSchema(database, ledger, server.has_schema === true);
-  await requireLedger(database, ledger);
+  await requireNoInterference(database, 'write');
+  const version = await requireLedger(database, ledger);
+  return version === SCHEMA_VERSION || (await database.transaction(upgrade, { isLong: true }));
+}
+
+/** The row lock keeps other instances from taking the lease, or upgrading at the same time. */
+async function upgrade(queries: Queries): Promise<boolean> {
+  const idle = `SELECT FROM "SCHEMA".ledger WHERE schema_version = 1 AND lease_until < clock_timestamp() FOR UPDATE`;
+  if ((await queries.query(idle)).length === 0) return false;
+  await queries.query(version2);
+  return true;
 }
 
 async function createSchema(database: Database, ledger: Ledger, isThere: boolean): Promise<void> {
@@ -146,10 +196,11 @@ async function createSchema(database: Database, ledger: Ledger, isThere: boolean
   const make = async (queries: Queries): Promise<void> => {
     // The owner of an existing schema may lack the privilege to create schemas.
     if (!isThere) await queries.query('CREATE SCHEMA "SCHEMA"');
-    await queries.query(tables);
+    await queries.query(version1);
     const row =
       'INSERT INTO "SCHEMA".ledger (schema_version, channel, channel_id, bytes_max) VALUES ($1, $2, $3, $4)';
-    await queries.query(row, [SCHEMA_VERSION, channel, channelId, bytesMax]);
+    await queries.query(row, [1, channel, channelId, bytesMax]);
+    await upgrade(queries);
   };
   await database.transaction(make).catch(async (error: unknown) => {
     // If two instances start at the same time, the other one may have created the tables.
@@ -158,14 +209,15 @@ async function createSchema(database: Database, ledger: Ledger, isThere: boolean
   });
 }
 
-async function requireLedger(database: Database, ledger: Ledger): Promise<void> {
+/** Returns the schema version. */
+async function requireLedger(database: Database, ledger: Ledger): Promise<number> {
   const { schema } = database;
   const found = await queryOne(database, 'SELECT * FROM "SCHEMA".ledger');
   if (Number(found.schema_version) > SCHEMA_VERSION) {
     const message = `The schema ${schema} was created by a later release of Cairn. Use that release.`;
     throw new PostgresError('SCHEMA_TOO_NEW', message);
   }
-  if (found.channel_id === ledger.channelId) return;
+  if (found.channel_id === ledger.channelId) return Number(found.schema_version);
   const other =
     found.channel === ledger.channel
       ? `${ledger.channel} was recreated, and the schema ${schema} contains the rows of the previous channel (id ${found.channel_id})`

@@ -13,13 +13,16 @@ import {
   headerIn,
 } from '@cairn/client/verification';
 import { type Database, type Queries, queryOne, type Row } from './database.ts';
-import { jsonOf } from './schema.ts';
+import { requireNoInterference } from './interference.ts';
+import { isTooDeep, JSON_OF_VERSION_1_SHA256, jsonOf } from './json-of.ts';
 
 export interface TablesAudit {
   readonly channel: string;
   /** The checkpoint that a quorum of voters signed, or null if it fails verification. */
   readonly certified: CertifiedCopy | null;
   readonly transactions: number;
+  /** The number of transactions that reports on the `data` column omit, or cannot rely on. */
+  readonly withoutData: number;
   /** The faults, in block order. */
   readonly faults: readonly TablesFault[];
 }
@@ -54,14 +57,14 @@ const readNegative = 'SELECT number FROM "SCHEMA".blocks WHERE number < 0 ORDER 
 
 const readTransactions = `
 SELECT block, index, id, payload, author, author_signature AS signature,
-  (extract(epoch FROM time) * 1000)::numeric::float8 AS time,
+  (extract(epoch FROM time) * 1000)::numeric::float8 AS time, data IS NULL AS lacks_data,
   $3 AND data IS DISTINCT FROM "SCHEMA".json_of(payload) AS has_other_data
 FROM "SCHEMA".transactions WHERE block BETWEEN $1 AND $2 ORDER BY block, index`;
 
 const readFunction = `
-SELECT prosrc = $1 AND proconfig IS NULL AND lanname = 'plpgsql' AS is_ours
+SELECT prosrc = $1 AS is_current, encode(sha256(convert_to(prosrc, 'UTF8')), 'hex') = $2 AS is_old
 FROM pg_proc JOIN pg_language ON pg_language.oid = prolang
-WHERE pg_proc.oid = to_regprocedure('"SCHEMA".json_of(bytea)')`;
+WHERE pg_proc.oid = to_regprocedure('"SCHEMA".json_of(bytea)') AND proconfig IS NULL AND lanname = 'plpgsql'`;
 
 const readHandover = `
 SELECT proof FROM "SCHEMA".handovers WHERE number >= $1 ORDER BY number LIMIT 1`;
@@ -73,8 +76,8 @@ interface StoredBlock {
 
 /** Verifies the tables in a single snapshot, so `cairn postgres` can keep running. */
 export function verifyTables(options: VerifyTablesOptions): Promise<TablesAudit> {
-  const begin = 'BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY';
-  return options.database.transaction((queries) => new Audit(queries, options).run(), begin);
+  const snapshot = { mode: 'REPEATABLE READ, READ ONLY', isLong: true };
+  return options.database.transaction((queries) => new Audit(queries, options).run(), snapshot);
 }
 
 class Audit {
@@ -85,7 +88,9 @@ class Audit {
   #transactions = 0;
   /** The first block that has not been verified yet. */
   #next = 0;
+  #withoutData = 0;
   #hasFunction = false;
+  #hasOldFunction = false;
 
   constructor(queries: Queries, options: VerifyTablesOptions) {
     this.#queries = queries;
@@ -96,6 +101,7 @@ class Audit {
   async run(): Promise<TablesAudit> {
     // Prevent functions and operators in other schemas from shadowing the built-in ones.
     await this.#queries.query('SET LOCAL search_path = pg_catalog');
+    await requireNoInterference(this.#queries, 'read');
     const ledger = await queryOne(this.#queries, 'SELECT * FROM "SCHEMA".ledger');
     const { channel, channelId } = this.#copy;
     if (ledger.channel !== channel || ledger.channel_id !== channelId) {
@@ -105,8 +111,9 @@ class Audit {
       );
     }
     const certified = await this.#certify(String(ledger.checkpoint ?? ''));
-    const [found] = await this.#queries.query(readFunction, [jsonOf]);
-    this.#hasFunction = found?.is_ours === true;
+    const [found] = await this.#queries.query(readFunction, [jsonOf, JSON_OF_VERSION_1_SHA256]);
+    this.#hasOldFunction = found?.is_old === true;
+    this.#hasFunction = found?.is_current === true || this.#hasOldFunction;
     if (!this.#hasFunction) {
       this.#report(null, 'the function json_of was changed, so the data column cannot be verified');
     }
@@ -122,7 +129,8 @@ class Audit {
       }
     }
     await this.#end(certified);
-    return { channel, certified, transactions: this.#transactions, faults: this.#faults };
+    const counts = { transactions: this.#transactions, withoutData: this.#withoutData };
+    return { channel, certified, ...counts, faults: this.#faults };
   }
 
   async #certify(checkpoint: string): Promise<CertifiedCopy | null> {
@@ -180,10 +188,13 @@ class Audit {
     const fault = this.#copy.judge(number, head, rows.map(transactionIn));
     if (fault !== null) return this.#report(number, `the block was changed: ${fault}`);
     this.#transactions += rows.length;
-    for (const { index, time, has_other_data } of rows) {
+    for (const { index, time, payload, lacks_data, has_other_data } of rows) {
       const what = `of transaction ${index} was changed: it does not match the`;
       if (time !== header?.timestampMs) this.#report(number, `the time ${what} block`);
-      if (has_other_data) this.#report(number, `the data column ${what} payload`);
+      // For deeply nested JSON, the result of the old function depended on the available stack.
+      const isUnstable = has_other_data && this.#hasOldFunction && isTooDeep(payload as Buffer);
+      if (has_other_data && !isUnstable) this.#report(number, `the data column ${what} payload`);
+      if (lacks_data || isUnstable) this.#withoutData++;
     }
   }
 

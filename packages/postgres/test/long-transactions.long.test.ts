@@ -1,4 +1,4 @@
-/** Database transactions that last for minutes, or that insert very many rows at once: each row is ordered once, in its place. */
+/** Database transactions that stay open, or that insert very many rows at once: each row is ordered once, in its place. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { findPostgres } from '../../../test/support/postgres-server.ts';
@@ -7,8 +7,8 @@ import { Setting } from './support/setting.ts';
 
 /** `ROWS=1000000` for a million. */
 const rows = Number(process.env.ROWS ?? 100_000);
-/** Gaps in the numbers are watched for a minute; what commits later, the next sweep finds within 30 seconds. */
-const [LONGER_THAN_WATCHED_MS, SWEPT_MS] = [70_000, 60_000];
+/** Longer than the connector's own timeouts and the interval at which it samples transaction ids. */
+const OPEN_MS = 12_000;
 
 describe.skipIf(findPostgres() === null)('a long transaction', () => {
   let setting: Setting;
@@ -19,13 +19,13 @@ describe.skipIf(findPostgres() === null)('a long transaction', () => {
   });
   afterAll(() => setting?.close());
 
-  test('of minutes is ordered soon after its COMMIT, and delays no other', async () => {
+  test('is ordered soon after its COMMIT, and delays no other', async () => {
     await setting.working({ schema: 'slow' });
     const [slow, quick] = [await setting.connect(), await setting.connect()];
     await slow.query('BEGIN');
     await slow.query(`INSERT INTO slow.outbox (id, payload) VALUES ('slow', 'x')`);
     const startMs = performance.now();
-    for (let at = 0; performance.now() - startMs < LONGER_THAN_WATCHED_MS; at++) {
+    for (let at = 0; performance.now() - startMs < OPEN_MS; at++) {
       const id = `quick-${at}`;
       await quick.query('INSERT INTO slow.outbox (id, payload) VALUES ($1, $2)', [id, 'x']);
       const found = `SELECT 1 FROM slow.transactions WHERE id = '${id}'`;
@@ -34,7 +34,7 @@ describe.skipIf(findPostgres() === null)('a long transaction', () => {
     }
     await slow.query('COMMIT');
     const found = `SELECT 1 FROM slow.transactions WHERE id = 'slow'`;
-    await until('it is ordered, too', () => sql(found) === '1', SWEPT_MS);
+    await until('it is ordered, too', () => sql(found) === '1', 15_000);
   }, 300_000);
 
   test(`with ${rows} rows is ordered in their order`, async () => {

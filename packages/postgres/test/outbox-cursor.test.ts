@@ -2,56 +2,59 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { OutboxCursor } from '../src/outbox-cursor.ts';
 
-const isIn = (places: OutboxCursor, number: number): boolean =>
-  places.ranges.some(({ low, high }) => low <= number && number <= high);
+const isPolled = (cursor: OutboxCursor, position: number): boolean =>
+  cursor.ranges.some(({ low, high }) => low <= position && position <= high);
 
-test('a poll looks for larger numbers, and for smaller ones that were not committed yet', () => {
-  const places = new OutboxCursor();
-  places.sweep(0, 0);
-  places.read([], false, 0);
-  places.read([1, 2, 5], false, 0);
-  expect([1, 2, 3, 4, 5, 6].filter((number) => isIn(places, number))).toEqual([3, 4, 6]);
-  places.read([4], false, 1_000);
-  expect([3, 4, 5, 6].filter((number) => isIn(places, number))).toEqual([3, 6]);
+test('a gap is polled for as long as a transaction that could fill it is open', () => {
+  const cursor = new OutboxCursor();
+  cursor.read([1, 2, 5], false);
+  for (let own = 100; own < 1_000; own++) {
+    cursor.observe({ last: 5, own, oldest: 90 });
+    cursor.read([], false);
+  }
+  expect([1, 2, 3, 4, 5, 6].filter((position) => isPolled(cursor, position))).toEqual([3, 4, 6]);
+  cursor.observe({ last: 5, own: 1_000, oldest: 1_000 });
+  expect(isPolled(cursor, 3)).toBe(true);
+  cursor.read([], false);
+  expect(cursor.ranges).toEqual([{ low: 6, high: Number.MAX_SAFE_INTEGER }]);
 });
 
-test('a poll does not look at a million numbers that are gone', () => {
-  const places = new OutboxCursor();
-  places.sweep(1_000_000, 0);
-  places.read([], false, 0);
-  const looked = places.ranges.map(({ low, high }) => Math.min(high, 1_000_000) - low + 1);
-  expect(Math.max(...looked)).toBeLessThanOrEqual(10_001);
+test('polls skip deleted rows, until the sequence moves backward', () => {
+  const cursor = new OutboxCursor();
+  for (const own of [100, 101]) cursor.observe({ last: 1_000_000, own, oldest: own });
+  cursor.read([], false);
+  expect(isPolled(cursor, 1_000_000)).toBe(false);
+  cursor.observe({ last: 7, own: 102, oldest: 102 });
+  expect(isPolled(cursor, 7)).toBe(true);
 });
 
-test('gaps are given up after a minute, and the next sweep finds what was committed there', () => {
-  const places = new OutboxCursor();
-  places.sweep(0, 0);
-  places.read([], false, 0);
-  places.read([7], false, 0);
-  places.read([8], false, 61_000);
-  expect(isIn(places, 5)).toBe(false);
-  places.sweep(8, 62_000);
-  expect(isIn(places, 5)).toBe(true);
-});
+/** Row `n` gets its position at time `n`, and ends after a delay. Some rows roll back. */
+const histories = fc
+  .array(fc.tuple(fc.nat({ max: 60 }), fc.boolean()), { minLength: 1, maxLength: 200 })
+  .map((rows) =>
+    rows.map(([delay, commits], at) => ({ position: at + 1, end: at + 1 + delay, commits })),
+  );
 
-/** Numbers in the order of their commits, some of them much later than they were given away. */
-const commits = fc
-  .array(fc.nat({ max: 30 }), { minLength: 1, maxLength: 200 })
-  .map((delays) => delays.map((delay, at) => ({ number: at + 1, at: at + delay })));
-
-test('every committed row is read once, in the order of the numbers that are there, however few a poll reads', () => {
-  const play = fc.property(commits, fc.integer({ min: 1, max: 20 }), (rows, most) => {
-    const places = new OutboxCursor();
-    places.sweep(0, 0);
-    places.read([], false, 0);
+test('every row is read once, after all rows that committed before it got its position', () => {
+  const [limits, paces] = [fc.integer({ min: 1, max: 20 }), fc.integer({ min: 1, max: 9 })];
+  const play = fc.property(histories, limits, paces, (rows, limit, pace) => {
+    const cursor = new OutboxCursor();
+    const committed = rows.filter(({ commits }) => commits);
     const found: number[] = [];
-    for (let now = 0; now < 10 * rows.length + 50; now++) {
-      const there = rows.filter(({ at, number }) => at <= now && isIn(places, number));
-      const numbers = there.map(({ number }) => number);
-      places.read(numbers.slice(0, most), numbers.length > most, now);
-      found.push(...numbers.slice(0, most));
+    for (let now = 0; now < (rows.length + 10) * pace + 100; now += pace) {
+      // Transaction ids are the times at which the transactions started.
+      const open = rows.filter(({ position, end }) => position <= now && end > now);
+      const own = now + 0.5;
+      cursor.observe({ last: Math.min(now, rows.length), own, oldest: open[0]?.position ?? own });
+      const visible = committed.filter((row) => row.end <= now && isPolled(cursor, row.position));
+      const positions = visible.slice(0, limit).map(({ position }) => position);
+      cursor.read(positions, visible.length > limit);
+      found.push(...positions);
     }
-    expect(found.toSorted((one, other) => one - other)).toEqual(rows.map(({ number }) => number));
+    expect(found.toSorted((one, other) => one - other)).toEqual(committed.map((r) => r.position));
+    for (const [at, position] of found.entries()) {
+      expect(found.slice(at + 1).filter((later) => rows[later - 1]!.end < position)).toEqual([]);
+    }
   });
   fc.assert(play);
 });

@@ -28,6 +28,7 @@ describe.skipIf(findPostgres() === null)('the page', () => {
   let setting: Setting;
   let command: GuardedProcess;
   const sql = (statements: string): string => setting.server.sql(statements, 'shop');
+  const balance = (): number => Number(sql(`SELECT cents FROM accounts WHERE owner = 'bob'`));
   const logFile = (): string => join(setting.cluster.directory, 'command.log');
   const [first = '', rights = '', lost = ''] = blocksOf('sql');
 
@@ -65,7 +66,8 @@ describe.skipIf(findPostgres() === null)('the page', () => {
 
   beforeAll(async () => {
     setting = await Setting.start({ orderers: 3 });
-    setting.server.sql('CREATE DATABASE shop');
+    // The test's user has the name of the schema, which would put the page's tables there.
+    setting.server.sql('CREATE DATABASE shop; ALTER DATABASE shop SET search_path = public');
     await startCommand();
     await until(
       'the tables are there',
@@ -81,10 +83,29 @@ describe.skipIf(findPostgres() === null)('the page', () => {
   test('leads from an empty database to a row that is proved', async () => {
     sql(first);
     await isOrdered('payment-18');
-    expect(sql('SELECT balance FROM accounts')).toBe('95');
+    expect(balance()).toBe(9_500);
     expect(await verify()).toMatch(/1 transaction in \d+ blocks verified from the rows/);
     const status = await here('status', '--postgres', setting.server.address('shop'));
     expect(status).toContain('mychannel in PostgreSQL  has all blocks  0 rows waiting');
+  });
+
+  test.each([
+    [`'payment-18', 'bob', 'alice', 501`, 'belongs to a different payment'],
+    [`'mistake', 'nobody', 'alice', 500`, 'two existing accounts'],
+    [`'mistake', 'bob', 'alice', -500`, 'a positive amount'],
+    [`'mistake', 'bob', 'alice', NULL`, 'not-null constraint'],
+    [`'mistake', 'bob', 'alice', 50000`, 'check constraint'],
+  ])('has a payment function that rejects pay(%s)', (values, reason) => {
+    expect(() => sql(`SELECT pay(${values})`)).toThrow(reason);
+  });
+
+  test('has a reference whose indexes can be created', () => {
+    const reference = readFileSync(
+      new URL('../../../docs/reference/postgres.md', import.meta.url),
+      'utf8',
+    );
+    sql(/```sql\n([^`]*)/.exec(reference)![1]!);
+    expect(sql(`SELECT count(*) FROM pg_indexes WHERE tablename = 'transactions'`)).toBe('4');
   });
 
   const programs = [
@@ -99,7 +120,7 @@ describe.skipIf(findPostgres() === null)('the page', () => {
       expect(text.trim().split('\n').length).toBeLessThanOrEqual(20);
       const file = join(setting.cluster.directory, `shop.${language}`);
       writeFileSync(file, text);
-      const before = Number(sql('SELECT balance FROM accounts'));
+      const before = balance();
       const place = {
         PGHOST: '127.0.0.1',
         PGPORT: `${setting.server.port}`,
@@ -111,7 +132,7 @@ describe.skipIf(findPostgres() === null)('the page', () => {
       run();
       await isOrdered(id);
       run();
-      expect(Number(sql('SELECT balance FROM accounts'))).toBe(before - 5);
+      expect(balance()).toBe(before - 500);
     },
   );
 
@@ -124,7 +145,7 @@ describe.skipIf(findPostgres() === null)('the page', () => {
         statement,
         setting.server.address('shop', { user }),
       ]);
-    as('shop', `INSERT INTO cairn.outbox (id, payload) VALUES ('by-shop', 'x')`);
+    as('shop', `SELECT pay('by-shop', 'bob', 'alice', 1)`);
     expect(as('reports', 'SELECT count(*) > 0 FROM cairn.transactions').trim()).toBe('t');
   });
 
@@ -143,6 +164,8 @@ describe.skipIf(findPostgres() === null)('the page', () => {
     await cluster.stop('orderer1');
     sql(`INSERT INTO cairn.outbox (id, payload) VALUES ('lost-1', 'x'), ('lost-2', 'x')`);
     await isOrdered('lost-2');
+    await setting.channel.submit(Uint8Array.of(0x1f, 0x8b, 0), { id: 'lost-binary' });
+    await isOrdered('lost-binary');
     await Promise.all(['orderer2', 'orderer3'].map((name) => cluster.kill(name)));
     await cluster.start('orderer1');
     const first = sql(`SELECT min(block) FROM cairn.transactions WHERE id ~ 'lost'`);
@@ -154,12 +177,14 @@ describe.skipIf(findPostgres() === null)('the page', () => {
     const said = readFileSync(logFile(), 'utf8');
     const [, number = ''] = /no longer has blocks (\d+) to \d+/.exec(said) ?? [];
     expect(Number(number), said).toBeLessThanOrEqual(Number(first));
-    sql(lost.replaceAll('120', number));
+    sql(`INSERT INTO cairn.outbox (id, payload) VALUES ('lost-3', 'x')`);
+    expect(sql(lost.replaceAll('120', number))).toBe('lost-binary|');
     const state = join(cluster.directory, 'mychannel.state');
     writeFileSync(state, await here('channel', 'info', '-c', 'mychannel', '--state'));
     await startCommand('--state', state);
-    await isOrdered('lost-1');
-    await isOrdered('lost-2');
+    await isOrdered('lost-3');
+    const ids = `SELECT id FROM cairn.transactions WHERE id ~ '^lost' ORDER BY block, index`;
+    expect(sql(ids)).toBe('lost-1\nlost-2\nlost-3');
     await verify('--state', state);
   }, 300_000);
 });

@@ -1,7 +1,7 @@
 /** The rules of the tables, each on a real PostgreSQL and a real channel. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { ChannelClient, Submissions, SubmitManyOptions } from '@cairn/client';
+import type { ChannelClient } from '@cairn/client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { cairn } from '../../../test/support/command.ts';
 import { findPostgres, hasPgBouncer } from '../../../test/support/postgres-server.ts';
@@ -72,7 +72,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     await setting.channel.submit('same', { id: 'earlier' });
     await setting.working({ schema: 'earlier' });
     await untilFound('it is copied', `SELECT id FROM earlier.transactions WHERE id = 'earlier'`);
-    await change(`ALTER TABLE earlier.outbox DISABLE TRIGGER ALL;
+    await change(`ALTER TABLE earlier.outbox DISABLE TRIGGER refuse_insert;
       INSERT INTO earlier.outbox (id, payload) VALUES ('earlier', 'same')`);
     await setting.ordered('earlier');
   });
@@ -91,6 +91,8 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     for (const id of ['', 'a b', 'ä', 'a\n', 'x'.repeat(65), 'config-1']) {
       expect(await insert(id, 'x'), id).toBe(CHECK_VIOLATION);
     }
+    const bytes = `INSERT INTO refusing.outbox (payload) VALUES ('{"pay": 5}'::bytea)`;
+    await expect(program.query(bytes)).rejects.toThrow('was passed as bytea');
     expect(await insert('empty', '')).toBe(CHECK_VIOLATION);
     expect(await insert('large', 'x'.repeat(most - 4))).toBe(CHECK_VIOLATION);
     expect(await insert('large', 'x'.repeat(most - 5))).toBe('inserted');
@@ -123,7 +125,8 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     for (let run = 0; run < 2; run++) {
       const keeper = await setting.working({ schema: 'restored' });
       await change(
-        `ALTER TABLE restored.outbox ALTER seq RESTART; INSERT INTO restored.outbox (payload) VALUES ('{"pay": 7}')`,
+        `ALTER TABLE restored.outbox ALTER seq RESTART; ALTER SEQUENCE restored.outbox_position RESTART;
+ INSERT INTO restored.outbox (payload) VALUES ('{"pay": 7}')`,
       );
       await setting.ordered('restored');
       await keeper.stop();
@@ -153,16 +156,14 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
 
   test('one request is sent at a time', async () => {
     let [open, mostOpen, requests] = [0, 0, 0];
-    const submitMany = async function* (rows: Submissions, options?: SubmitManyOptions) {
-      requests++;
+    const submit: ChannelClient['submit'] = (payload, options) => {
+      if (open === 0) requests++;
       mostOpen = Math.max(mostOpen, ++open);
-      yield* setting.channel.submitMany(rows, options);
-      open--;
+      return setting.channel.submit(payload, options).finally(() => open--);
     };
-    const own = Object.getOwnPropertyDescriptors({ submitMany });
     const channel: ChannelClient = new Proxy(setting.channel, {
       get: (target, name) => {
-        const value = name in own ? submitMany : Reflect.get(target, name, target);
+        const value = name === 'submit' ? submit : Reflect.get(target, name, target);
         return typeof value === 'function' ? value.bind(target) : value;
       },
     });
@@ -170,7 +171,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     const rows = `SELECT 'single-' || number, number::text FROM generate_series(1, 5000) AS number`;
     sql(`INSERT INTO single.outbox (id, payload) ${rows}`);
     await setting.ordered('single');
-    expect([mostOpen, requests >= 3]).toEqual([1, true]);
+    expect([mostOpen, requests >= 5]).toEqual([1_200, true]);
     const order = sql(
       `SELECT data FROM single.transactions WHERE id ~ '^single-' ORDER BY block, index`,
     );
@@ -195,7 +196,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
       '32|64',
     );
     await channel.submit('one', { id: 'taken' });
-    await change(`ALTER TABLE signed.outbox DISABLE TRIGGER ALL;
+    await change(`ALTER TABLE signed.outbox DISABLE TRIGGER refuse_insert;
       INSERT INTO signed.outbox (id, payload) VALUES ('taken', 'other')`);
     await untilFound('it is refused', 'SELECT 1 FROM signed.outbox WHERE refused IS NOT NULL');
     expect(sql('SELECT id, refused FROM signed.outbox')).toBe('taken|ID_CONFLICT');
@@ -224,23 +225,48 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     expect(statements.filter((text) => ofSession.test(text))).toEqual([]);
   });
 
-  test('data is null where PostgreSQL cannot hold the payload', async () => {
+  test('data has every JSON payload that is not absurd, on any stack size', async () => {
     await setting.working({ schema: 'json' });
-    const payloads: Readonly<Record<string, string | Uint8Array>> = {
-      object: '{"a": 1e999, "id": "3e1310-9e4711", "text": "\\\\"}',
-      text: 'pay 5',
-      nul: '"a\\u0000b"',
-      zero: Uint8Array.of(0),
-      latin: Uint8Array.of(0x22, 0xe4, 0x22),
-      exponent: '{"\\"": [1e131071]}',
-      deep: '['.repeat(100_000) + ']'.repeat(100_000),
-    };
-    for (const [id, payload] of Object.entries(payloads)) {
-      await setting.channel.submit(payload, { id: `json-${id}` });
+    const nested = (depth: number): string => '['.repeat(depth) + ']'.repeat(depth);
+    /** Each payload, and the value of its data column. */
+    const payloads: readonly (readonly [string | Uint8Array, unknown])[] = [
+      ['{"id": "3e1310-9e4711", "text": "\\\\"}', { id: '3e1310-9e4711', text: '\\' }],
+      [JSON.stringify({ 'a\0': 'b\0\0' }), { 'a\ufffd': 'b\ufffd\ufffd' }],
+      [
+        JSON.stringify(['\ud83d', '\ude00\ud83d', '\\u0000']),
+        ['\ufffd', '\ufffd\ufffd', '\\u0000'],
+      ],
+      ['"\\uD83D\\ud83d\\uDE00"', '\ufffd\u{1f600}'],
+      ['\ufeff{"pay": 5}', { pay: 5 }],
+      [nested(256), JSON.parse(nested(256))],
+      [
+        JSON.stringify(['['.repeat(300), ...Array(300).fill([])]),
+        ['['.repeat(300), ...Array(300).fill([])],
+      ],
+      ...[nested(257), nested(15_000), nested(100_000), '{"\\"": [1e131071]}', 'pay 5'].map(
+        (payload) => [payload, null] as const,
+      ),
+      [Uint8Array.of(0), null],
+      [Uint8Array.of(0x22, 0xe4, 0x22), null],
+    ];
+    for (const [at, [payload]] of payloads.entries()) {
+      await setting.channel.submit(payload, { id: `json-${at}` });
     }
-    const found = `SELECT id FROM json.transactions WHERE id ~ '^json-'`;
-    await until('all are copied', () => sql(found).split('\n').length === 7);
-    expect(sql(`${found} AND data IS NOT NULL`)).toBe('json-object');
+    await untilFound(
+      'all are copied',
+      `SELECT 1 FROM json.transactions WHERE id = 'json-${payloads.length - 1}'`,
+    );
+    const rows = `FROM json.transactions WHERE id ~ '^json-'`;
+    for (const settings of [
+      '',
+      `SET max_stack_depth = '100kB'; SET standard_conforming_strings = off;`,
+    ]) {
+      const data = `SELECT json_agg(json.json_of(payload) ORDER BY block, index) ${rows}`;
+      expect(JSON.parse(sql(settings + data))).toEqual(payloads.map(([, value]) => value));
+    }
+    const { faults, withoutData } = await setting.verify('postgres', 'json');
+    expect(faults).toEqual([]);
+    expect(withoutData).toBeGreaterThanOrEqual(7);
   });
 
   test('a schema of another ledger or of a later release is left alone', async () => {
@@ -249,7 +275,7 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     await expect(setting.keep({ schema: 'later', channel: other }).ended).rejects.toMatchObject({
       code: 'CHANNEL_MISMATCH',
     });
-    sql('UPDATE later.ledger SET schema_version = 2');
+    sql('UPDATE later.ledger SET schema_version = 3');
     await expect(setting.keep({ schema: 'later' }).ended).rejects.toMatchObject({
       code: 'SCHEMA_TOO_NEW',
     });

@@ -2,7 +2,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { findPostgres } from '../../../test/support/postgres-server.ts';
 import { until } from '../../../test/support/until.ts';
-import { Database, type TablesAudit, verifyTables } from '../src/index.ts';
 import { Setting } from './support/setting.ts';
 
 describe.skipIf(findPostgres() === null)('the rows', () => {
@@ -10,15 +9,7 @@ describe.skipIf(findPostgres() === null)('the rows', () => {
   /** Changes are made in databases of their own, which are copies of this one. */
   const original = 'postgres';
 
-  const audit = async (database: string): Promise<TablesAudit> => {
-    const opened = new Database(setting.server.address(database), 'cairn');
-    const { signal } = new AbortController();
-    const genesis = setting.cluster.genesis();
-    const onProgress = (): void => {};
-    return await verifyTables({ database: opened, genesis, signal, onProgress }).finally(() =>
-      opened.close(),
-    );
-  };
+  const audit = (database: string) => setting.verify(database);
 
   beforeAll(async () => {
     setting = await Setting.start();

@@ -21,12 +21,13 @@ import {
 } from '../options.ts';
 import { schemaOption, withDatabase } from '../postgres.ts';
 import { urlOf } from '../present.ts';
+import { type ProgressBar, progressBar } from '../progress.ts';
 import { stateIn, withStateFileName } from '../verify/given-file.ts';
 
 const schema = z.object({
   database: option(
-    z.string().regex(/^postgres(ql)?:\/\//, 'must be a URL like postgres://shop@127.0.0.1/shop'),
-    'Database URL; the password is read from PGPASSWORD or ~/.pgpass',
+    z.string(),
+    'Database URL, as for psql; the password is read from PGPASSWORD or ~/.pgpass',
     { positional: true },
   ),
   channel: channelOption,
@@ -48,37 +49,46 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-/** Returns callbacks that report each change of state once. */
-function createReporter(
-  input: Input,
-  { terminal }: Session,
-): Pick<RunOptions, 'onWork' | 'onProblem'> {
+/** Returns callbacks that report each change of state once, and the progress of a long copy. */
+function createReporter(input: Input, { terminal }: Session) {
   const { channel, json } = input;
   let lastReported = '';
-  const report = (event: string, sentence: string, more: object = {}): void => {
-    if (lastReported === event) return;
+  let height: number | null = null;
+  let isBlocked = false;
+  let bar: ProgressBar | null = null;
+  const stopProgress = (): void => {
+    bar?.stop();
+    bar = null;
+  };
+  const reportState = (): void => {
+    const event = height === null ? 'waiting' : 'working';
+    if (isBlocked || lastReported === event) return;
     lastReported = event;
-    terminal.print(json ? JSON.stringify({ event, channel, ...more }) : sentence);
+    const sentence =
+      height === null
+        ? `Another process is mirroring ${channel} into this schema. This one will take over when it stops.`
+        : `${channel}: ${formatCount(height, 'block')} in the schema ${input.schema}; mirroring new blocks and submitting the outbox until Ctrl-C.`;
+    terminal.print(
+      json ? JSON.stringify({ event, channel, blocks: height ?? undefined }) : sentence,
+    );
   };
-  return {
-    onWork: (blocks) => {
-      if (blocks === null) {
-        report(
-          'waiting',
-          `Another process is mirroring ${channel} into this schema. This one will take over when it stops.`,
-        );
-      } else {
-        const sentence = `${channel}: ${formatCount(blocks, 'block')} in the schema ${input.schema}; mirroring new blocks and submitting the outbox until Ctrl-C.`;
-        report('working', sentence, { blocks });
-      }
-    },
-    onProblem: (error) => {
-      if (error === null) return;
-      const { code, message } = describeFailure(error);
-      if (lastReported !== code) terminal.note(`cairn: ${message} Retrying.`);
-      lastReported = code;
-    },
+  const onWork: RunOptions['onWork'] = (blocks, target = 0) => {
+    height = blocks;
+    if (blocks === null || blocks >= target) stopProgress();
+    reportState();
+    if (blocks === null || blocks >= target) return;
+    bar ??= progressBar(terminal, `copying the blocks of ${channel}`, target);
+    bar.update(blocks);
   };
+  const onProblem: RunOptions['onProblem'] = (error) => {
+    stopProgress();
+    isBlocked = error !== null;
+    if (error === null) return reportState();
+    const { message } = describeFailure(error);
+    if (lastReported !== message) terminal.note(`cairn: ${message} Retrying.`);
+    lastReported = message;
+  };
+  return { onWork, onProblem, stopProgress };
 }
 
 async function keep(input: Input, session: CommandSession, database: Database): Promise<Result> {
@@ -91,8 +101,10 @@ async function keep(input: Input, session: CommandSession, database: Database): 
     const channel = client.channel(input.channel, { author, ...(state && { state }) });
     const isSigned = author !== undefined;
     const operations = await listen(input, session, { database, client });
-    const work = { channel, database, isSigned, signal, ...createReporter(input, session) };
-    await runPostgres(work).finally(() => operations?.close());
+    const { stopProgress, ...reporter } = createReporter(input, session);
+    await runPostgres({ channel, database, isSigned, signal, ...reporter })
+      .finally(stopProgress)
+      .finally(() => operations?.close());
   });
   return {};
 }

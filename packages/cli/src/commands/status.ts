@@ -26,7 +26,13 @@ import { unreportedArchiveFindings } from '../doctor/archives.ts';
 import { firstFullDisk } from '../doctor/cluster.ts';
 import { examineOrdererFiles } from '../doctor/orderer.ts';
 import { connectionOptions, setting, text, toggle } from '../options.ts';
-import { schemaOption, tablesState, tablesView, withDatabase } from '../postgres.ts';
+import {
+  areTablesHealthy,
+  schemaOption,
+  tablesState,
+  tablesView,
+  withDatabase,
+} from '../postgres.ts';
 import { columns, noChannels } from '../present.ts';
 import { paint } from '../terminal.ts';
 import { withTypedCommands } from '../typed-commands.ts';
@@ -190,7 +196,7 @@ export const statusCommand = defineCommand({
     ['cairn status --watch', 'refresh continuously until Ctrl-C'],
     [
       'cairn status --postgres postgres://shop@127.0.0.1/shop',
-      'also show how far the PostgreSQL tables lag',
+      'also show the PostgreSQL tables; the exit code is 4 if rows are stuck',
     ],
     ['cairn status -c mychannel --json', 'print one JSON object, or two per second with --watch'],
   ],
@@ -224,9 +230,9 @@ export const statusCommand = defineCommand({
           : await withDatabase({ address, schema }, (database) =>
               tablesState(database, connection.client),
             );
-      if (json) {
-        return { json: { ...status, ...(tables && { tables }) }, exitCode: exitCodeFor(status) };
-      }
+      const exitCode = (): number =>
+        tables === null || areTablesHealthy(tables) ? exitCodeFor(status) : exitCodes.unavailable;
+      if (json) return { json: { ...status, ...(tables && { tables }) }, exitCode: exitCode() };
       const catchingUp = new CatchingUp();
       // Take a second sample to measure the catch-up rate.
       if (status.channels.some(({ members }) => members.some(isCatchingUp))) {
@@ -240,6 +246,6 @@ export const statusCommand = defineCommand({
         ...(tables === null ? [] : ['', tablesView(tables)]),
         ...(await localNotes(connection, status)),
       ];
-      return { text: withTypedCommands(terminal, lines.join('\n')), exitCode: exitCodeFor(status) };
+      return { text: withTypedCommands(terminal, lines.join('\n')), exitCode: exitCode() };
     }),
 });

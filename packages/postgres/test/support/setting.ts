@@ -12,7 +12,7 @@ import { cairnProgram, environmentWithoutSettings } from '../../../../test/suppo
 import { type GuardedProcess, startGuarded } from '../../../../test/support/guarded-process.ts';
 import { type PostgresServer, startPostgres } from '../../../../test/support/postgres-server.ts';
 import { until } from '../../../../test/support/until.ts';
-import { Database, runPostgres } from '../../src/index.ts';
+import { Database, runPostgres, type TablesAudit, verifyTables } from '../../src/index.ts';
 
 export interface KeepOptions {
   readonly schema: string;
@@ -20,11 +20,16 @@ export interface KeepOptions {
   readonly isSigned?: boolean;
   /** By way of PgBouncer. */
   readonly bouncer?: boolean;
+  /** Overrides the connection string, which by default is that of the superuser. */
+  readonly address?: string;
 }
 
 /** What the command would do, in this process. */
 export interface Keeper {
+  /** The codes of the transient errors. */
   readonly problems: string[];
+  /** The messages of all errors, including a fatal one. */
+  readonly messages: string[];
   /** Number of blocks in the tables; null while another one works. */
   readonly height: () => number | null | undefined;
   /** Resolves when it has ended; rejects with what ended it. */
@@ -48,10 +53,12 @@ export class Setting {
     return new Setting(server, cluster, (await cluster.sdk()).channel('mychannel'));
   }
 
-  keep({ schema, channel = this.channel, isSigned = false, bouncer = false }: KeepOptions): Keeper {
+  keep(options: KeepOptions): Keeper {
+    const { schema, channel = this.channel, isSigned = false, bouncer = false } = options;
     const stop = new AbortController();
-    const database = new Database(this.server.address('postgres', { bouncer }), schema);
-    const problems: string[] = [];
+    const address = options.address ?? this.server.address('postgres', { bouncer });
+    const database = new Database(address, schema, {});
+    const [problems, messages]: [string[], string[]] = [[], []];
     let height: number | null | undefined;
     const ended = runPostgres({
       channel,
@@ -61,15 +68,19 @@ export class Setting {
       onWork: (now) => {
         height = now;
       },
-      onProblem: (error) => error && problems.push(`${Reflect.get(error, 'code')}`),
+      onProblem: (error) => {
+        if (error === null) return;
+        problems.push(`${Reflect.get(error, 'code')}`);
+        messages.push(error.message);
+      },
     }).finally(() => database.close());
-    ended.catch(() => {});
+    ended.catch((error) => messages.push(error.message));
     const end = async (): Promise<void> => {
       stop.abort();
       await ended.catch(() => {});
     };
     onTestFinished(end);
-    return { problems, height: () => height, ended, stop: end };
+    return { problems, messages, height: () => height, ended, stop: end };
   }
 
   /** The same, once it works. */
@@ -105,9 +116,21 @@ export class Setting {
   }
 
   /** Waits until the outbox is empty but for what was refused. */
-  async ordered(schema: string): Promise<void> {
+  async ordered(schema: string, database = 'postgres'): Promise<void> {
     const waiting = `SELECT count(*) FROM ${schema}.outbox WHERE refused IS NULL`;
-    await until(`${schema}.outbox is empty`, () => this.server.sql(waiting) === '0', 60_000);
+    await until(
+      `${schema}.outbox is empty`,
+      () => this.server.sql(waiting, database) === '0',
+      60_000,
+    );
+  }
+
+  async verify(database: string, schema = 'cairn', user = 'cairn'): Promise<TablesAudit> {
+    const opened = new Database(this.server.address(database, { user }), schema, {});
+    const options = { genesis: this.cluster.genesis(), signal: new AbortController().signal };
+    return await verifyTables({ ...options, database: opened, onProgress: () => {} }).finally(() =>
+      opened.close(),
+    );
   }
 
   async close(): Promise<void> {

@@ -1,0 +1,95 @@
+/**
+ * Parses connection strings and `PG*` environment variables as libpq does. The parser of the `pg`
+ * library accepts only one host, and silently ignores security options that it does not know.
+ *
+ * Error messages never include the whole string, because it may contain a password.
+ */
+import { unescape as decode } from 'node:querystring';
+import { PostgresError } from './errors.ts';
+
+/** Connection options, by their libpq names. */
+export type Settings = Readonly<Record<string, string | undefined>>;
+
+/** The supported options that accept any value. */
+const FREE_OPTIONS = [
+  ...['host', 'port', 'dbname', 'user', 'password', 'passfile', 'application_name'],
+  ...['options', 'connect_timeout', 'sslrootcert', 'sslcert', 'sslkey', 'sslpassword', 'sslcrl'],
+];
+
+/** The values that Cairn can honor. `ssl` and `no-verify` are from `pg`, and worked in 0.5. */
+const CHOICES: Readonly<Record<string, readonly string[]>> = {
+  sslmode: ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full', 'no-verify'],
+  ssl: ['true', '1', '0', 'no-verify'],
+  ssl_min_protocol_version: ['TLSv1.2', 'TLSv1.3'],
+  sslnegotiation: ['postgres', 'direct'],
+  channel_binding: ['disable', 'prefer', 'require'],
+  gssencmode: ['disable', 'prefer'],
+  target_session_attrs: ['any', 'read-write', 'read-only', 'primary', 'standby'],
+  ...{ sslsni: ['1'], sslcompression: ['0'], sslcertmode: ['allow'], requiressl: ['0'] },
+  ...{ service: [], hostaddr: [], require_auth: [], requirepeer: [], sslcrldir: [] },
+};
+
+/** Other unknown options are ignored, because ORMs add their own to a shared URL. */
+const SECURITY_OPTION = /ssl|tls|gss|krb|auth|scram|binding|require/i;
+
+const IRREGULAR_VARIABLES: Settings = {
+  dbname: 'PGDATABASE',
+  application_name: 'PGAPPNAME',
+  connect_timeout: 'PGCONNECT_TIMEOUT',
+};
+
+const URL_PARTS = /^postgres(?:ql)?:\/\/(?:([^:/?]*)(?::([^/?]*))?@)?([^/?]*)\/?([^?]*)\??(.*)$/s;
+const KEYWORD_PAIR = /\s*(\w+)\s*=\s*(?:'((?:\\.|[^'\\])*)'|((?:\\.|[^\s'\\])*))\s*/gy;
+
+export const badConnectionString = (message: string): PostgresError =>
+  new PostgresError('BAD_DATABASE_URL', message, 2);
+
+function pairsIn(text: string): string[][] {
+  const [isUrl, user = '', password = '', hosts = '', dbname = '', query] =
+    URL_PARTS.exec(text) ?? [];
+  if (!isUrl) {
+    if (text.trim() === '' || text.replace(KEYWORD_PAIR, '') !== '') {
+      throw badConnectionString('The database must be a URL like postgres://shop@127.0.0.1/shop.');
+    }
+    const pairs = [...text.matchAll(KEYWORD_PAIR)];
+    return pairs.map((pair) => [pair[1]!, (pair[2] ?? pair[3]!).replace(/\\(.)/g, '$1')]);
+  }
+  const servers = hosts.split(',').map((each) => /^\[?(.*?)\]?(?::([^:\]]*))?$/s.exec(each)!);
+  const [host, port] = [1, 2].map((at) => servers.map((server) => server[at] ?? '').join());
+  const parts = Object.entries({ user, password, host: host!, port: port!, dbname });
+  return [...parts.map(([name, value]) => [name, decode(value)]), ...new URLSearchParams(query)];
+}
+
+/** Throws if the string is malformed, or requests a protection that Cairn cannot provide. */
+export function parseConnectionString(text: string, environment: Settings): Settings {
+  const given: Settings = Object.fromEntries(pairsIn(text).filter(([, value]) => value !== ''));
+  const settings = { ...given };
+  for (const name of [...FREE_OPTIONS, ...Object.keys(CHOICES)]) {
+    const variable = IRREGULAR_VARIABLES[name] ?? `PG${name.replaceAll('_', '').toUpperCase()}`;
+    if (environment[variable]) settings[name] ??= environment[variable];
+  }
+  for (const [name, value = ''] of Object.entries(settings)) {
+    const choices = Object.hasOwn(CHOICES, name) ? CHOICES[name] : undefined;
+    const isFree = FREE_OPTIONS.includes(name) || !SECURITY_OPTION.test(name);
+    if (choices?.includes(value) ?? isFree) continue;
+    const advice = choices?.length ? `=${value}. Use one of: ${choices.join(', ')}` : '. Remove it';
+    throw badConnectionString(`Cairn cannot honor the connection option ${name}${advice}.`);
+  }
+  return { ...settings, sslmode: sslModeOf(given, settings) };
+}
+
+/** A URL for which release 0.5 verified the certificate without `sslmode` keeps that protection. */
+function sslModeOf(given: Settings, { sslmode, sslrootcert, sslnegotiation }: Settings): string {
+  if (sslrootcert === 'system' && (sslmode ?? 'verify-full') !== 'verify-full') {
+    throw badConnectionString('sslrootcert=system requires sslmode=verify-full.');
+  }
+  const { ssl, sslcert, uselibpqcompat } = given;
+  if (given.sslmode === undefined && ssl !== undefined) {
+    return { '0': 'disable', 'no-verify': 'no-verify' }[ssl] ?? 'require';
+  }
+  if (sslmode === 'require' && uselibpqcompat === 'true') {
+    return sslrootcert === undefined ? 'no-verify' : 'verify-ca';
+  }
+  const needsTls = sslrootcert === 'system' || sslnegotiation === 'direct';
+  return sslmode ?? (needsTls || given.sslrootcert || sslcert ? 'require' : 'prefer');
+}
