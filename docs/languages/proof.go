@@ -1,9 +1,9 @@
 // Verifies offline that a transaction is in a Cairn channel, from its proof and block 0.
 //
-//	go run proof.go order-17.tlog-proof mychannel.genesis [mychannel.state]
+//	go run proof.go payment-17.tlog-proof mychannel.genesis [mychannel.state]
 //
-// The state is a file of `cairn channel info --state`: with it, keys that were replaced earlier prove nothing.
-// Needs only Go's standard library. The numbers are those of the rules in docs/reference/format.md.
+// The optional trusted state comes from `cairn channel info --state`. It prevents replaced keys from forging a proof.
+// Requires only the standard library. Numbered comments refer to the rules in docs/reference/format.md.
 package main
 
 import (
@@ -20,9 +20,12 @@ import (
 	"math/big"
 	"os"
 	"regexp"
+	"sort"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf16"
+	"unicode/utf8"
 )
 
 // require ends the verification; verify returns the message as an error.
@@ -39,7 +42,7 @@ func hashOf(parts ...[]byte) []byte {
 
 var spacesAtEnds = regexp.MustCompile(`(?m)[ \t]+$`)
 
-// textOf reads a file, also if an editor changed its encoding, line ends or spaces at the ends of lines.
+// textOf decodes a file, even if an editor changed its encoding, line endings or trailing spaces.
 func textOf(data []byte) string {
 	if bytes.HasPrefix(data, []byte{0xff, 0xfe}) {
 		units := make([]uint16, len(data)/2)
@@ -61,11 +64,11 @@ func bytesIn(text string) []byte {
 
 func numberIn(text string) uint64 {
 	number, err := strconv.ParseUint(text, 10, 53)
-	require(err == nil && strconv.FormatUint(number, 10) == text, "a line is no number")
+	require(err == nil && strconv.FormatUint(number, 10) == text, "a line is not a number")
 	return number
 }
 
-// reader takes bytes from the front.
+// reader reads bytes sequentially.
 type reader struct{ data []byte }
 
 func (r *reader) take(count uint64) []byte {
@@ -82,7 +85,7 @@ func (r *reader) number(count uint64) (number uint64) {
 	return number
 }
 
-// rootOf returns the root that a path of RFC 6962 leads to from a leaf.
+// rootOf computes the root from a leaf and its RFC 6962 inclusion proof.
 func rootOf(leaf []byte, index, size uint64, path [][]byte) []byte {
 	require(index < size, "the tree ends before the leaf")
 	last := size - 1
@@ -103,8 +106,8 @@ func rootOf(leaf []byte, index, size uint64, path [][]byte) []byte {
 }
 
 type header struct {
-	kind, number, count, bodyLength uint64
-	hash, channelID, previous, root []byte
+	kind, number, count, bodyLength, timeMs uint64
+	hash, channelID, previous, root         []byte
 }
 
 func newHeader(data []byte) (h header) {
@@ -112,17 +115,17 @@ func newHeader(data []byte) (h header) {
 	version := read.number(1)
 	h.hash, h.kind, h.channelID = hashOf([]byte{2}, data), read.number(1), read.take(32)
 	h.number, h.previous, h.root = read.number(8), read.take(32), read.take(32)
-	h.count, h.bodyLength = read.number(4), read.number(4)
-	require(version == 1 && h.kind < 2 && h.count > 0, "this is no header of a block")
+	h.count, h.bodyLength, h.timeMs = read.number(4), read.number(4), read.number(8)
+	require(version == 1 && h.kind < 2 && h.count > 0, "this is not a block header")
 	return h
 }
 
 var isID = regexp.MustCompile(`^[!-~]{1,64}$`)
 
 type transaction struct {
-	id      string
-	signed  uint64
-	payload []byte
+	id                         string
+	signed                     uint64
+	author, signature, payload []byte
 }
 
 func newTransaction(data []byte) (t transaction) {
@@ -130,12 +133,24 @@ func newTransaction(data []byte) (t transaction) {
 	version := read.number(1)
 	t.signed = read.number(1)
 	t.id = string(read.take(read.number(1)))
-	require(version == 1 && t.signed < 2, "this is no transaction")
+	require(version == 1 && t.signed < 2, "this is not a transaction")
 	require(isID.MatchString(t.id), "the id of the transaction is not allowed")
-	read.take(96 * t.signed)
+	t.author, t.signature = read.take(32*t.signed), read.take(64*t.signed)
 	t.payload = read.data
 	require(len(t.payload) > 0, "the payload is empty")
 	return t
+}
+
+// signedBy returns the author's key, or "" unless the transaction has a valid signature.
+func (t transaction) signedBy(channelID []byte) string {
+	leaf := hashOf([]byte{0, 1, 0, byte(len(t.id))}, []byte(t.id), t.payload)
+	message := bytes.Join([][]byte{[]byte("cairn-transaction-v1\x00"), channelID, t.author, leaf}, nil)
+	if t.signed == 0 || !isSound(t.author) || !ed25519.Verify(t.author, message, t.signature) {
+		return ""
+	}
+	key := append([]byte{0xa0}, t.author...)
+	checksum := checksumOf(key)
+	return base32.StdEncoding.EncodeToString(append(key, byte(checksum), byte(checksum>>8)))
 }
 
 // The curve of Ed25519, for the one check that crypto/ed25519 leaves out: whether a key is sound.
@@ -164,7 +179,7 @@ func (p point) plus(q point) point {
 	return point{times(a, times(f, h)), times(a, times(g, plus(c, d))), times(f, g)}
 }
 
-// isSound refuses keys in a second spelling, and those of small or mixed order.
+// isSound rejects non-canonical keys, and keys of small or mixed order.
 func isSound(key []byte) bool {
 	reversed := make([]byte, len(key))
 	for i, each := range key {
@@ -192,19 +207,22 @@ func isSound(key []byte) bool {
 	return product.x.Sign() == 0 && product.y.Cmp(product.z) == 0
 }
 
-// keyIn reads a key as NATS writes it.
-func keyIn(text string) ed25519.PublicKey {
-	data, err := base32.StdEncoding.DecodeString(text)
-	require(err == nil && len(data) == 35 && data[0] == 0xa0, "this is no key: "+text)
-	var checksum uint16
-	for _, each := range data[:33] {
+func checksumOf(data []byte) (checksum uint16) {
+	for _, each := range data {
 		checksum ^= uint16(each) << 8
 		for bit := 0; bit < 8; bit++ {
 			checksum = checksum<<1 ^ 0x1021*(checksum>>15)
 		}
 	}
-	require(checksum == binary.LittleEndian.Uint16(data[33:]), "this is no key: "+text)
-	require(isSound(data[1:33]), "this is no sound key: "+text)
+	return checksum
+}
+
+// keyIn decodes a NATS nkey.
+func keyIn(text string) ed25519.PublicKey {
+	data, err := base32.StdEncoding.DecodeString(text)
+	require(err == nil && len(data) == 35 && data[0] == 0xa0, "this is not a key: "+text)
+	require(checksumOf(data[:33]) == binary.LittleEndian.Uint16(data[33:]), "this is not a key: "+text)
+	require(isSound(data[1:33]), "this is a weak key: "+text)
 	return data[1:33]
 }
 
@@ -213,7 +231,7 @@ type voter struct {
 	key  ed25519.PublicKey
 }
 
-// voters are those that a config block names.
+// voters are the voters listed in a config block.
 type voters struct {
 	header
 	channel string
@@ -234,7 +252,7 @@ func newVoters(block []byte) (v voters) {
 	leaf := body.take(4 + 1 + uint64(binary.BigEndian.Uint32(block[206:])))[4:]
 	v.header = newHeader(block[:142])
 	isWhole := len(body.data) == 0 && v.bodyLength == uint64(len(block)-206) && leaf[0] == 0
-	require(v.kind == 1 && v.count == 1 && isWhole, "this is no config block")
+	require(v.kind == 1 && v.count == 1 && isWhole, "this is not a config block")
 	require(bytes.Equal(hashOf(leaf), v.root), "a config block does not match its header")
 	content := newTransaction(leaf[1:])
 	isConfig := content.id == fmt.Sprintf("config-%d", v.number) && content.signed == 0
@@ -266,25 +284,32 @@ func newVoters(block []byte) (v voters) {
 	return v
 }
 
-// signers returns the names of those who signed a checkpoint, each key once, and refuses a false signature.
-func (v voters) signers(c *checkpoint) (names []string) {
+type signature struct {
+	name  string
+	timeS uint64
+}
+
+// signers returns one signature for each key that signed the checkpoint. An invalid signature is an error.
+func (v voters) signers(c *checkpoint) (signed []signature) {
 	known := map[string]bool{}
 	for _, each := range v.list {
 		if line := c.signatureOf(each.name, 4, each.key); line != nil && !known[string(each.key)] {
-			require(len(line) == 8+64, "a signature has another length")
+			require(len(line) == 8+64, "a signature has the wrong length")
 			message := fmt.Sprintf("cosignature/v1\ntime %d\n%s", binary.BigEndian.Uint64(line), c.text)
-			require(ed25519.Verify(each.key, []byte(message), line[8:]), "the signature of "+each.name+" is false")
+			require(ed25519.Verify(each.key, []byte(message), line[8:]), "the signature of "+each.name+" is invalid")
 			known[string(each.key)] = true
-			names = append(names, each.name)
+			signed = append(signed, signature{each.name, binary.BigEndian.Uint64(line)})
 		}
 		if line := c.signatureOf(c.origin, 1, each.key); line != nil {
-			require(ed25519.Verify(each.key, []byte(c.text), line), "the signature of the log is false")
+			require(ed25519.Verify(each.key, []byte(c.text), line), "the signature of the log is invalid")
 		}
 	}
-	return names
+	return signed
 }
 
-func (v voters) areMajority(names []string) bool { return len(names) > len(v.list)/2 }
+func (v voters) majority() int { return len(v.list)/2 + 1 }
+
+func (v voters) areMajority(signed []signature) bool { return len(signed) >= v.majority() }
 
 type checkpoint struct {
 	text, origin string
@@ -296,14 +321,14 @@ type checkpoint struct {
 func newCheckpoint(text string) *checkpoint {
 	body, signatures, isSigned := strings.Cut(text, "\n\n")
 	lines := strings.Split(body, "\n")
-	require(len(lines) == 3, "this is no checkpoint")
+	require(len(lines) == 3, "this is not a checkpoint")
 	c := &checkpoint{body + "\n", lines[0], numberIn(lines[1]), bytesIn(lines[2]), nil}
 	if isSigned {
 		c.lines = strings.Split(signatures, "\n")
 	}
 	for _, line := range c.lines {
 		words := strings.Split(line, " ")
-		require(len(words) == 3 && words[0] == "—" && len(bytesIn(words[2])) > 4, "a line is no signature")
+		require(len(words) == 3 && words[0] == "—" && len(bytesIn(words[2])) > 4, "a line is not a signature")
 	}
 	return c
 }
@@ -334,7 +359,7 @@ func newProof(text string) (p proof) {
 	lines := strings.Split(head, "\n")
 	isProof := len(lines) > 2 && lines[0] == "c2sp.org/tlog-proof@v1" &&
 		strings.HasPrefix(lines[1], "extra ") && strings.HasPrefix(lines[2], "index ")
-	require(isProof, "this is no proof")
+	require(isProof, "this is not a proof")
 	p.checkpoint, p.number, p.extra.data = newCheckpoint(rest), numberIn(lines[2][6:]), bytesIn(lines[1][6:])
 	for _, line := range lines[3:] {
 		p.path = append(p.path, bytesIn(line))
@@ -351,20 +376,25 @@ func newProof(text string) (p proof) {
 }
 
 func (p proof) requireBlock(h header) {
-	require(h.number == p.number, "the block has another number")
+	require(h.number == p.number, "the block has the wrong number")
 	root := rootOf(hashOf([]byte{0}, h.hash), p.number, p.size, p.path)
 	require(bytes.Equal(root, p.root), "the checkpoint covers another block")
 }
 
-// certifiers walks from the voters that are believed to those that signed the checkpoint. known is that of the state.
-func certifiers(c *checkpoint, handovers [][]byte, believed voters, origin string, known *checkpoint) []string {
+// certifiers follows handovers from the trusted voters to the signers. known is the checkpoint of the trusted state.
+// It returns the signatures, the size of a majority of their voters, and what an attacker would need to forge them.
+func certifiers(c *checkpoint, handovers [][]byte, believed voters, origin string, known *checkpoint) ([]signature, int, string) {
+	weakest := believed
 	isKnown := known != nil && known.size == c.size
-	require(!isKnown || bytes.Equal(known.root, c.root), "your state has other blocks") // 8
+	require(!isKnown || bytes.Equal(known.root, c.root), "the proof contradicts your trusted state") // 8
 	for {
-		require(c.origin == origin, "the checkpoint is one of another history") // 9
+		require(c.origin == origin, "the checkpoint belongs to another history") // 9
 		signed := believed.signers(c)
-		if isKnown || believed.areMajority(signed) { // 10, 11
-			return signed
+		if isKnown { // 10
+			return signed, believed.majority(), "the tree of your trusted state, and therefore on whoever gave you that state"
+		}
+		if believed.areMajority(signed) { // 11
+			return signed, believed.majority(), basisText(weakest)
 		}
 		for next := false; !next; handovers = handovers[1:] {
 			require(len(handovers) > 0, fmt.Sprintf("only %d of %d voters signed", len(signed), len(believed.list))) // 13
@@ -375,10 +405,13 @@ func certifiers(c *checkpoint, handovers [][]byte, believed voters, origin strin
 			if later.number <= believed.number {
 				continue
 			}
-			require(handover.origin == origin, "a handover is one of another history")
+			require(handover.origin == origin, "a handover belongs to another history")
 			if next = believed.areMajority(believed.signers(handover.checkpoint)); next {
 				believed = later
 			}
+		}
+		if believed.majority() < weakest.majority() {
+			weakest = believed
 		}
 	}
 }
@@ -399,8 +432,8 @@ func verify(text string, genesis []byte, state string) (result string, err error
 			Version                            int
 			ChannelID, ConfigBlock, Checkpoint string
 		}
-		require(json.Unmarshal([]byte(state), &fields) == nil && fields.Version == 1, "the third file is no state")
-		require(fields.ChannelID == hex.EncodeToString(first.hash), "the state is one of another channel")
+		require(json.Unmarshal([]byte(state), &fields) == nil && fields.Version == 1, "the third file is not a state")
+		require(fields.ChannelID == hex.EncodeToString(first.hash), "the state belongs to another channel")
 		if fields.ConfigBlock != "" {
 			believed = newVoters(bytesIn(fields.ConfigBlock))
 		}
@@ -426,13 +459,70 @@ func verify(text string, genesis []byte, state string) (result string, err error
 	if bytes.Equal(channelID, make([]byte, 32)) {
 		channelID = h.hash
 	}
-	require(bytes.Equal(channelID, first.hash), "the block is one of another channel") // 6
-	p.requireBlock(h)                                                                  // 7
-	signed := certifiers(p.checkpoint, handovers, believed, origin, known)
-	if len(signed) == 0 {
-		signed = []string{"your state"}
+	require(bytes.Equal(channelID, first.hash), "the block belongs to another channel") // 6
+	p.requireBlock(h)                                                                   // 7
+	signed, majority, basis := certifiers(p.checkpoint, handovers, believed, origin, known)
+	result = fmt.Sprintf("✓ %s is transaction %d of block %d of %s.", content.id, position, p.number, first.channel)
+	for _, fact := range [][2]string{
+		{"payload", payloadText(content.payload)},
+		{"author", content.signedBy(first.hash)},
+		{"time", timeText(h.timeMs, signed, majority)},
+		{"signed by", namesText(signed)},
+		{"based on", basis},
+		{"channel id", hex.EncodeToString(first.hash)},
+	} {
+		if fact[1] != "" {
+			result += fmt.Sprintf("\n  %-12s%s", fact[0], strings.ReplaceAll(fact[1], "\n", "\n"+strings.Repeat(" ", 14)))
+		}
 	}
-	return fmt.Sprintf("%s is in block %d, certified by %s", content.id, p.number, strings.Join(signed, ", ")), nil
+	return result, nil
+}
+
+var hidden = regexp.MustCompile(`[^\P{Cc}\t\n]|\p{Cf}`)
+
+// payloadText uses hex if the payload is binary, or has characters that could hide or reorder text in a terminal.
+func payloadText(payload []byte) string {
+	text := strings.ReplaceAll(string(payload), "\r\n", "\n")
+	if !utf8.ValidString(text) || hidden.MatchString(text) {
+		return "binary data, in hex: " + hex.EncodeToString(payload)
+	}
+	return text
+}
+
+// timeText reports the upper bound that a majority's signatures prove, and the timestamp that a single orderer set.
+func timeText(blockMs uint64, signed []signature, majority int) string {
+	iso := func(ms uint64) string { return time.UnixMilli(int64(ms)).UTC().Format("2006-01-02T15:04:05.000Z") }
+	dated := iso(blockMs) + ", according to a single orderer"
+	if len(signed) < majority {
+		return dated
+	}
+	byTime := append([]signature{}, signed...)
+	sort.Slice(byTime, func(i, j int) bool { return byTime[i].timeS < byTime[j].timeS })
+	existedMs := (byTime[majority-1].timeS + 1) * 1000
+	proved := "before " + iso(existedMs) + ", by the clocks of the voters"
+	// Omit a timestamp that the signatures contradict by more than the tolerated clock skew.
+	if blockMs >= existedMs+10_000 {
+		return proved
+	}
+	return proved + "\n" + dated
+}
+
+func namesText(signed []signature) string {
+	if len(signed) == 0 {
+		return "nobody"
+	}
+	var names []string
+	for _, each := range signed {
+		names = append(names, strings.TrimPrefix(each.name, "cairn/"))
+	}
+	return strings.Join(names, ", ")
+}
+
+func basisText(v voters) string {
+	if len(v.list) == 1 {
+		return fmt.Sprintf("1 key, which belongs to the only voter of block %d", v.number)
+	}
+	return fmt.Sprintf("%d keys, a majority of the %d voters of block %d", v.majority(), len(v.list), v.number)
 }
 
 func main() {

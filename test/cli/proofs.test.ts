@@ -88,13 +88,14 @@ describe('a proof is verified by', () => {
   test.each(languages)('a program in %s, however the file was saved', async (_, isHere, start) => {
     if (!isHere) return;
     const fromWindows = `\ufeff${text.replaceAll('\n', ' \r\n')}\r\n`;
-    const voters = 'cairn/orderer3, cairn/orderer4, cairn/orderer5';
+    const voters = 'orderer3, orderer4, orderer5';
     for (const saved of [text, fromWindows, Buffer.from(fromWindows, 'utf16le')]) {
       const { stdout } = await start([
         save('one.tlog-proof', saved),
         save('genesis', channel.genesis),
       ]);
-      expect(stdout).toBe(`tx-17-b is in block 17, certified by ${voters}\n`);
+      expect(stdout).toContain('tx-17-b is transaction 1 of block 17 of mychannel.\n');
+      expect(stdout).toContain(`signed by   ${voters}\n`);
     }
   });
 });

@@ -6,13 +6,30 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { verifyProof } from '@cairn/client/verification';
-import { fromHex } from '@cairn/ledger';
+import {
+  encodeBodyTransaction,
+  encodeKey,
+  fromHex,
+  parseTxId,
+  proveTransaction,
+  signTransaction,
+  utf8,
+} from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { CairnError } from '@cairn/transport';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { exampleAt, hasGo, hasPython, PYTHON, run, runGo } from '../cli/other-languages.ts';
+import {
+  exampleAt,
+  hasGo,
+  hasPython,
+  PYTHON,
+  run,
+  runGo,
+  runPython,
+} from '../cli/other-languages.ts';
 import { cairnHere } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
+import { ModelChannel, signerOf } from '../support/model-channel.ts';
 import { type ProofVector, proofVectors } from './make-proofs.ts';
 
 if (!hasPython) process.stderr.write('SKIPPED: the verifier in Python needs python3-nacl\n');
@@ -66,23 +83,56 @@ const byLibrary: Verifier = async (vector) => {
   }
 };
 
-const byCommand: Verifier = async (vector) => {
-  const [proof = '', genesis = '', state] = pathsOf(vector);
+function verifyWithCli([proof = '', genesis = '', state]: readonly string[]) {
   const words = ['verify', '--proof', proof, '--genesis', genesis];
-  const { exitCode } = await cairnHere([
-    ...words,
-    ...(state === undefined ? [] : ['--state', state]),
-  ]);
-  return exitCode === 0;
-};
+  return cairnHere([...words, ...(state === undefined ? [] : ['--state', state])]);
+}
+
+const byCommand: Verifier = async (vector) => (await verifyWithCli(pathsOf(vector))).exitCode === 0;
+
+/** The CLI abbreviates long payloads, because it has `--json`. The examples print all of them. */
+async function expectSameFacts(report: string, paths: readonly string[]): Promise<void> {
+  const { stdout } = await verifyWithCli(paths);
+  const isAbbreviated = stdout.includes('use --json');
+  const comparable = (text: string) =>
+    (isAbbreviated ? text.replace(/^ {2}payload .*?(?=^ {2}\w)/ms, '') : text).trimEnd();
+  expect(comparable(report)).toBe(comparable(stdout));
+}
+
+/** Covers the facts that the vectors lack: authors, a single voter, and unusual payloads. */
+async function expectOtherFacts(start: (paths: string[]) => Promise<{ stdout: string }>) {
+  const channel = new ModelChannel([[1, 0]]);
+  const sign = (id: string) =>
+    signTransaction(crypto, signerOf(9), channel.blocks[0]!.hash, {
+      id: parseTxId(id),
+      payload: utf8('pay 5\r\nto zoë'),
+    });
+  const cases = [
+    [sign('signed'), `author      ${encodeKey(signerOf(9).publicKey)}`],
+    [{ ...sign('signed'), id: parseTxId('forged') }, 'to zoë\n  time'],
+    [{ id: parseTxId('escape'), payload: utf8('\u001b[2J') }, 'in hex: 1b5b324a\n'],
+    [{ id: parseTxId('reversed'), payload: utf8('\u202e5') }, 'in hex: e280ae35\n'],
+    [{ id: parseTxId('binary'), payload: Uint8Array.of(255) }, 'in hex: ff\n'],
+  ] as const;
+  channel.append(...cases.map(([transaction]) => encodeBodyTransaction(transaction)));
+  const source = { crypto, read: channel.read, checkpoint: channel.checkpoint() };
+  const paths = ['other.tlog-proof', 'other.genesis'].map((name) => join(directory.path, name));
+  writeFileSync(paths[1]!, channel.genesis);
+  for (const [index, [, expected]] of cases.entries()) {
+    writeFileSync(paths[0]!, proveTransaction(source, channel.blocks[1]!, index, []));
+    const { stdout } = await start(paths);
+    expect(stdout).toContain(expected);
+    await expectSameFacts(stdout, paths);
+  }
+}
 
 /** A program accepts with the exit code 0, and refuses with 1 and a sentence. */
 const byProgram =
-  (start: (paths: string[]) => Promise<unknown>): Verifier =>
+  (start: (paths: string[]) => Promise<{ stdout: string }>): Verifier =>
   async (vector) => {
+    let report: string;
     try {
-      await start(pathsOf(vector));
-      return true;
+      report = (await start(pathsOf(vector))).stdout;
     } catch (error) {
       const { code, stderr } = error as { code: number; stderr: string };
       expect([code, stderr], vector.name).toEqual([
@@ -91,6 +141,8 @@ const byProgram =
       ]);
       return false;
     }
+    await expectSameFacts(report, pathsOf(vector));
+    return true;
   };
 
 async function expectTheirVerdicts(verifier: Verifier): Promise<void> {
@@ -114,24 +166,28 @@ for line in sys.stdin:
         proof.main()
     except SystemExit as refusal:
         print(refusal)
+    print(end=chr(0))
 `;
 
-test.skipIf(!hasPython)('proof.py accepts the true proofs', async () => {
+test.skipIf(!hasPython)('proof.py reports the same verdicts and facts as the CLI', async () => {
   const lines = vectors.proofs.map((vector) => pathsOf(vector).join('\t')).join('\n');
   const output = execFileSync(PYTHON, ['-B', '-c', manyInPython, exampleAt('.')], {
     input: lines,
     encoding: 'utf8',
   });
-  const answers = output.trimEnd().split('\n');
+  const answers = output.split('\0');
   await expectTheirVerdicts(async (vector) => {
     const answer = answers[vectors.proofs.indexOf(vector)]!;
-    expect(answer).toMatch(/^(The proof is not valid: .+|\S+ is in block \d+, certified by .+)$/);
-    return !answer.startsWith('The proof');
+    if (/^The proof is not valid: .+\n$/.test(answer)) return false;
+    await expectSameFacts(answer, pathsOf(vector));
+    return true;
   });
+  await expectOtherFacts((paths) => runPython('proof.py', paths));
 });
 
-test.skipIf(!hasGo)('proof.go accepts the true proofs', async () => {
+test.skipIf(!hasGo)('proof.go reports the same verdicts and facts as the CLI', async () => {
   const program = join(directory.path, 'proof');
   await runGo(['build', '-o', program, exampleAt('proof.go')]);
   await expectTheirVerdicts(byProgram((paths) => run(program, paths)));
+  await expectOtherFacts((paths) => run(program, paths));
 });
