@@ -11,5 +11,8 @@ export interface ConsoleFile {
  */
 export const page: string;
 
+/** The offline proof verifier, a self-contained HTML file. */
+export const verifier: ConsoleFile;
+
 /** The assets under `/console/NAME`. Names are content hashes, so each asset is immutable. */
 export const parts: Readonly<Record<string, ConsoleFile>>;

@@ -340,6 +340,11 @@ describe.skipIf(!hasChromium)('the console', () => {
     expect(await page.locator('.verification li.bad').textContent()).toContain(why);
     await page.goto(page.url().replace('/blocks/7', '/transactions/tx-7-a'));
     await page.locator('.proof.bad').waitFor();
+    await page.getByRole('link', { name: 'Transactions' }).click();
+    await page
+      .getByText(lie === 'forged blocks' ? '✗ failed' : 'failed verification')
+      .first()
+      .waitFor();
   });
 
   test('says that heads are old', async () => {
@@ -349,7 +354,7 @@ describe.skipIf(!hasChromium)('the console', () => {
   });
 
   test('notices a second history, and saves evidence that names the liars', async () => {
-    const page = await open('');
+    const page = await open('/cluster');
     await page.getByText('10 certified by a majority').waitFor();
     story = lies['a second history'];
     await page.getByRole('alert').filter({ hasText: 'two conflicting histories' }).waitFor();

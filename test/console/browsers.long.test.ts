@@ -92,7 +92,7 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
     context.on('requestfinished', ended).on('requestfailed', ended);
     const pages: Page[] = [];
     for (let number = 0; number < WINDOWS; number++) {
-      const { page } = await open(context, '/channels/mychannel');
+      const { page } = await open(context, '/channels/mychannel/cluster');
       await health(page, '3 of 3 up');
       pages.push(page);
     }
@@ -108,14 +108,14 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
     const context = await newContext();
     await context.addInitScript(withoutMemory);
     const key = readFileSync(join(cluster.dir, 'keys', 'console.key'), 'utf8').trim();
-    const { page, complaints } = await open(context, `/channels/mychannel#${key}`);
+    const { page, complaints } = await open(context, `/channels/mychannel/cluster#${key}`);
     const kill = page.getByRole('button', { name: /^kill/ }).first();
     await kill.waitFor();
-    await page.getByRole('link', { name: 'Settings and members' }).click();
+    await page.getByRole('link', { name: 'Settings' }).click();
     await page.getByRole('heading', { name: 'Settings of mychannel' }).waitFor();
     await page.goBack();
     await kill.waitFor();
-    expect(new URL(page.url()).pathname).toBe('/channels/mychannel');
+    expect(new URL(page.url()).pathname).toBe('/channels/mychannel/cluster');
     expect(complaints).toEqual([]);
   }, 120_000);
 
@@ -129,12 +129,12 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
       const error = { code: 'NOT_AUTHENTICATED', message: 'Send a token.', retryable: false };
       await route.fulfill({ status: 401, json: { status: 401, error } });
     });
-    const { page, complaints } = await open(context, '/channels/mychannel');
+    const { page, complaints } = await open(context, '/channels/mychannel/cluster');
     await page.getByLabel('Token').fill('right');
-    await page.getByRole('button', { name: 'Open' }).click();
+    await page.getByRole('button', { name: 'Sign in' }).click();
     await health(page, '3 of 3 up');
     await page.getByRole('link', { name: 'Verify a proof' }).click();
-    await page.getByText('Drop a proof on this page').waitFor();
+    await page.getByText('Drop the files on this page').waitFor();
     await health(page, '3 of 3 up');
     expect(complaints).toEqual([]);
   }, 120_000);
@@ -148,8 +148,8 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
     async (_, change) => {
       const context = await newContext({ viewport: { width: 1280, height: 900 } });
       const [touched, untouched] = [
-        await open(context, '/channels/mychannel'),
-        await open(context, '/channels/mychannel'),
+        await open(context, '/channels/mychannel/cluster'),
+        await open(context, '/channels/mychannel/cluster'),
       ];
       for (const { page } of [touched, untouched]) await health(page, '3 of 3 up');
       await touched.page.evaluate(change);
@@ -175,7 +175,7 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
   );
 
   test('with elements that somebody has removed, the others go on', async () => {
-    const { page, complaints } = await open(await newContext(), '/channels/mychannel');
+    const { page, complaints } = await open(await newContext(), '/channels/mychannel/cluster');
     await health(page, '3 of 3 up');
     await page.evaluate(
       `for (const element of document.querySelectorAll('caption, tbody > tr, .block, .happenings li')) element.remove()`,
@@ -187,7 +187,7 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
   }, 120_000);
 
   test.each([
-    ...['/', '/channels', '/channels/mychannel', '/channels/mychannel/proof'],
+    ...['/', '/channels', '/channels/mychannel/cluster', '/channels/mychannel/proof'],
     ...['/channels/mychannel/settings', '/channels/mychannel/blocks/1', '/channels/a/nowhere'],
   ])(
     '%s fits on a phone',

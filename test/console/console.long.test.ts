@@ -4,19 +4,18 @@
 
 import { existsSync, readFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
-import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type LocalCluster, startLocalCluster } from '../cli/support.ts';
+import { violationsIn } from './accessibility.ts';
 import { startRelay } from './relay.ts';
 
 const program = '/usr/bin/chromium';
 const hasChromium = existsSync(program);
 if (!hasChromium) process.stderr.write(`SKIPPED: console.long.test.ts needs ${program}\n`);
 
-const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 const ELECTION_TIMEOUT_MS = 20_000;
 
 describe.skipIf(!hasChromium).sequential('the console', () => {
@@ -56,7 +55,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
   }
 
   test('shows an election after a click has killed the leader, and the chain goes on', async () => {
-    const { page, complaints, show } = await open(`/channels/mychannel#${key}`);
+    const { page, complaints, show } = await open(`/channels/mychannel/cluster#${key}`);
     await show();
     const leader = page.locator('tr.leader th[scope=row]');
     const former = (await leader.textContent())!;
@@ -104,7 +103,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
   }, 60_000);
 
   test('has no buttons without the key of the cluster', async () => {
-    const { page, complaints, show } = await open('/channels/mychannel');
+    const { page, complaints, show } = await open('/channels/mychannel/cluster');
     await show();
     await page.locator('tr.leader').waitFor();
     expect(await page.getByRole('button', { name: /^kill/ }).count()).toBe(0);
@@ -126,9 +125,10 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     await show();
     const alert = page.getByRole('alert');
     await alert.waitFor();
-    expect(await alert.textContent()).toBe('Enter a token to view the channels.');
+    expect(await alert.textContent()).toBe('Ask your administrator for a token.');
+    expect(await violationsIn(page)).toEqual([]);
     await page.getByLabel('Token').fill('wrong');
-    await page.getByRole('button', { name: 'Open' }).click();
+    await page.getByRole('button', { name: 'Sign in' }).click();
     await alert.filter({ hasText: 'The token does not belong to any user.' }).waitFor();
   }, 30_000);
 
@@ -150,7 +150,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
   }, 30_000);
 
   test('shows the longest role inside the circle of its orderer', async () => {
-    const { page, show } = await open('/channels/mychannel');
+    const { page, show } = await open('/channels/mychannel/cluster');
     await show();
     await page.locator('.orderer.follower').first().waitFor();
     const [text, room] = await page.evaluate<[number, number]>(`(() => {
@@ -179,7 +179,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     expect(await verification.locator('li.bad').textContent()).toMatch(
       /transactions do not hash to transactionsRoot/,
     );
-    await page.goto(`${url}/channels/mychannel`);
+    await page.goto(`${url}/channels/mychannel/cluster`);
     await page.locator('.block.broken a[href$="/blocks/1"]').waitFor();
   }, 60_000);
 
@@ -263,9 +263,8 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       const { page, show } = await open('/channels/mychannel');
       await show();
       await page.getByRole('link', { name: 'Verify a proof' }).click();
-      await page.getByText('Drop a proof on this page').waitFor();
+      await page.getByText('block 0 of mychannel from this gateway').waitFor();
       const text = `${proofs.get('mychannel')}`.replaceAll('\n', ' \r\n');
-      // Block 0 is there once the page says that no file is sent anywhere.
       await page.getByRole('status').filter({ hasText: '3 of 3 up' }).waitFor();
       await page.context().setOffline(true);
       const file = JSON.stringify([[`\ufeff${text}`], name]);
@@ -276,16 +275,16 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       await page.getByRole('heading', { name: '✓ payment-17 is in mychannel' }).waitFor();
       // As the command numbers them.
       await page.getByText(/^transaction 0 of block \d+$/).waitFor();
-      const certified = page.getByRole('row').filter({ hasText: 'certified by' });
+      const certified = page.getByRole('row').filter({ hasText: 'Signed by' });
       expect(await certified.textContent()).toMatch(/orderer\d.* and orderer\d/);
-      await page.getByText('pay 5 to alice').waitFor();
+      await page.getByText('pay 5 to alice').first().waitFor();
     }, 60_000);
 
     test('that is false or of another channel is called that', async () => {
       const { page, show, complaints } = await open('/channels/mychannel/proof');
       await show();
       const choose = async (buffer: Buffer, heading: string): Promise<void> => {
-        await page.getByLabel('choose a file').setInputFiles({ name, mimeType, buffer });
+        await page.getByLabel(/^Proof/).setInputFiles({ name, mimeType, buffer });
         await page.getByRole('heading', { name: heading }).waitFor();
       };
       await choose(Buffer.from('%PDF-1.7'), `✗ ${name} is not a proof`);
@@ -308,14 +307,16 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       // In the code page of Windows.
       const text = readFileSync(await saved.path(), 'utf8').replaceAll('—', '\u0097');
       const buffer = Buffer.from(text, 'latin1');
-      await page.getByRole('link', { name: 'verify it' }).click();
-      await page.getByLabel('choose a file').setInputFiles({ name, mimeType, buffer });
+      await page.getByRole('link', { name: 'Verify a proof' }).click();
+      await page.getByLabel(/^Proof/).setInputFiles({ name, mimeType, buffer });
       await page.getByRole('heading', { name: '✓ payment-17 is in mychannel' }).waitFor();
+      await page.getByText('also confirms').waitFor();
+      expect(await violationsIn(page)).toEqual([]);
     }, 60_000);
   });
 
   test('shows the certified height, and none that no majority has signed', async () => {
-    const { page, show } = await open('/channels/mychannel');
+    const { page, show } = await open('/channels/mychannel/cluster');
     await show();
     const blocks = page.getByRole('heading', { name: /^Blocks/ });
     const certified = blocks.filter({ hasText: /\d+ so far, \d+ certified by a majority/ });
@@ -331,7 +332,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
   }, 60_000);
 
   test('recovers by itself when the gateway reaches NATS again', async () => {
-    const { page, show } = await open('/channels/mychannel');
+    const { page, show } = await open('/channels/mychannel/cluster');
     const refusal = { code: 'DISCONNECTED', message: 'The connection to NATS is down.' };
     const refuse = (pattern: string) =>
       page.route(pattern, (route) =>
@@ -367,41 +368,33 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     await page.goto(`${below}/channels/mychannel/blocks/1`);
     await page.getByText('Verified by this browser').waitFor();
     await page.getByRole('link', { name: 'Cairn' }).click();
-    await page.locator('tr.leader').waitFor();
+    await page.locator('.transactions').waitFor();
     expect(page.url()).toBe(`${below}/`);
     expect(complaints).toEqual([]);
   }, 60_000);
 
   test.each([
-    ['/', ['Orderers']],
+    ['/', ['certified']],
     ['/channels', ['2 channels', /\d of 3 up/]],
-    ['/channels/mychannel', ['Orderers']],
-    ['/channels/mychannel/proof', ['Drop a proof on this page']],
+    ['/channels/mychannel/cluster', ['Orderers']],
+    ['/channels/mychannel/nowhere', ['Page not found']],
+    ['/channels/mychannel/search?q=nothing', ['must match exactly']],
+    ['/channels/mychannel/proof', ['from this gateway']],
     [
       '/channels/mychannel/settings',
-      ['maxTransactions: ', /orderer\d in term \d+, from block 1 on/],
+      ['maxTransactions: ', /orderer\d in term \d+, from block 1 onward/],
     ],
     ['/channels/mychannel/blocks/0', ['Verified by this browser', 'batch.timeoutMs']],
     ['/channels/mychannel/blocks/2', ['"alice"']],
   ])(
     'opens %s directly, readable for everybody',
     async (path, texts) => {
-      // The checker is a script from elsewhere, which the page's policy refuses.
-      const { page, complaints, show } = await open(path, { bypassCSP: true });
+      const { page, complaints, show } = await open(path);
       await show();
       for (const text of texts) await page.getByText(text).first().waitFor();
-      await page.addScriptTag({ content: axe });
-      expect(await violationsIn(page, 'axe.run()')).toEqual([]);
-      await page.emulateMedia({ colorScheme: 'dark' });
-      expect(await violationsIn(page, "axe.run({ runOnly: ['cat.color'] })")).toEqual([]);
+      expect(await violationsIn(page)).toEqual([]);
       expect(complaints).toEqual([]);
     },
     60_000,
   );
 });
-
-async function violationsIn(page: Page, check: string): Promise<string[]> {
-  const found = await page.evaluate(check);
-  const { violations } = found as { violations: { id: string; nodes: { html: string }[] }[] };
-  return violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`);
-}

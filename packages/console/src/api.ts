@@ -1,5 +1,6 @@
 /** The console's requests to the gateway. */
-import type { ClusterStatus } from '@cairn/client';
+import { type ClusterStatus, KEY_PATTERN } from '@cairn/client';
+import { isReservedId } from '@cairn/ledger';
 import type { InfoReply, TransactionReply } from '@cairn/transport';
 import { root } from './places.ts';
 import { forget, keep, kept } from './tab-storage.ts';
@@ -114,9 +115,11 @@ export const channelStatuses = async (): Promise<readonly ChannelStatus[]> =>
 
 export const channelInfo = (channel: string): Promise<ChannelInfo> => json(channelPath(channel));
 
+type Ledger = Pick<ChannelInfo, 'channel' | 'channelId'>;
+
 /** Fetches the canonical bytes of a block. */
 export async function blockBytes(
-  { channel, channelId }: Pick<ChannelInfo, 'channel' | 'channelId'>,
+  { channel, channelId }: Ledger,
   block: number,
 ): Promise<Uint8Array> {
   const path = `${channelPath(channel)}/blocks/${block}?channelId=${channelId}`;
@@ -126,6 +129,32 @@ export async function blockBytes(
 
 export const transactionPlace = (channel: string, id: string): Promise<TransactionReply> =>
   json(`${channelPath(channel)}/transactions?id=${encodeURIComponent(id)}`);
+
+/** Returns the number of the first block at or after a time, or null if there is none yet. */
+export async function firstBlockSince(ledger: Ledger, atMs: number): Promise<number | null> {
+  const query = `since=${Math.max(0, atMs)}&limit=1&channelId=${ledger.channelId}`;
+  const path = `${channelPath(ledger.channel)}/blocks?${query}`;
+  return (await json<{ blocks: { number: number }[] }>(path)).blocks[0]?.number ?? null;
+}
+
+export interface KeyPage {
+  readonly entries: readonly { version: number; block: number; index: number }[];
+  /** Null if there are no later versions. */
+  readonly next: number | null;
+}
+
+export const keyPage = (
+  { channel, channelId }: Ledger,
+  key: string,
+  query: string,
+): Promise<KeyPage> =>
+  json(`${channelPath(channel)}/keys/${encodeURIComponent(key)}?${query}&channelId=${channelId}`);
+
+export const isKey = (text: string): boolean => KEY_PATTERN.test(text) && !isReservedId(text);
+
+/** Returns 0 if the key has no versions, or if the text cannot be a key. */
+export const newestVersion = async (ledger: Ledger, key: string): Promise<number> =>
+  isKey(key) ? ((await keyPage(ledger, key, 'newest=true')).entries[0]?.version ?? 0) : 0;
 
 /** Fetches the proof file for a transaction. */
 export const transactionProof = async (channel: string, id: string): Promise<Blob> =>
@@ -141,7 +170,7 @@ export function storeControlsKey(): void {
   const key = location.hash.slice(1);
   if (key === '') return;
   keep(CONTROLS, key);
-  history.replaceState(null, '', location.pathname);
+  history.replaceState(null, '', location.pathname + location.search);
 }
 
 const withKey = (init: RequestInit = {}): RequestInit => ({

@@ -1,13 +1,15 @@
-/** The block page: verification results, the annotated header and the transactions. */
-import { useState } from 'preact/hooks';
+/** The block page: the transactions, verification results and the annotated header. */
+import { useMemo, useState } from 'preact/hooks';
 import { channelPath, hasToken } from './api.ts';
 import { ConfigSection } from './config-section.tsx';
 import { type Field, Fields } from './fields.tsx';
 import { useLoaded, WhenLoaded } from './loading.tsx';
-import { Payload } from './payload.tsx';
-import { blockHref, transactionHref } from './places.ts';
+import { blockHref } from './places.ts';
 import { agoText, bytesText, countText, numberText } from './text.ts';
-import { type Check, type CheckedBlock, faultIn, transactionsOf } from './verification.ts';
+import { Time } from './time.tsx';
+import { rowAt, rowCountOf } from './transaction-rows.ts';
+import { Pager, TransactionTable } from './transaction-table.tsx';
+import { type Check, type CheckedBlock, faultIn } from './verification.ts';
 import type { CheckedProps, WatchProps } from './watch.ts';
 
 export function BlockPage({ watch, number }: WatchProps & { readonly number: number }) {
@@ -16,24 +18,20 @@ export function BlockPage({ watch, number }: WatchProps & { readonly number: num
     watch.verification.checkCertified(number),
   );
   return (
-    <article class="page">
-      <nav class="pager" aria-label="Blocks">
-        {number > 0 && (
-          <a href={blockHref(channel, number - 1)} rel="prev">
-            ← {numberText(number - 1)}
-          </a>
-        )}
-        <a href={blockHref(channel, number + 1)} rel="next">
-          {numberText(number + 1)} →
-        </a>
-      </nav>
-      <h1>Block {numberText(number)}</h1>
+    <article class="page wide">
+      <div class="title">
+        <h1>Block {numberText(number)}</h1>
+        <Pager
+          newer={number + 1 < watch.height && blockHref(channel, number + 1)}
+          older={number > 0 && blockHref(channel, number - 1)}
+        />
+      </div>
       <WhenLoaded loaded={loaded}>
         {(checked) => (
           <>
+            <Transactions key={number} watch={watch} checked={checked} />
             <Verification checked={checked} />
             <Header watch={watch} checked={checked} />
-            <Transactions watch={watch} checked={checked} />
           </>
         )}
       </WhenLoaded>
@@ -86,7 +84,6 @@ function Header({ watch, checked: { header, byteCount } }: CheckedProps) {
   const { configNumber, number, timestampMs } = header;
   const isFirst = number === 0;
   const previousHash = <code>{header.previousHash}</code>;
-  const ordered = `${new Date(timestampMs).toLocaleString()} (${agoText(Date.now() - timestampMs)})`;
   const fields: readonly Field[] = [
     ['hash', <code>{header.hash}</code>, 'SHA-256 of the header; the next block contains it'],
     [
@@ -99,7 +96,11 @@ function Header({ watch, checked: { header, byteCount } }: CheckedProps) {
       <code>{header.transactionsRoot}</code>,
       'Merkle root of the transactions',
     ],
-    ['ordered', <time dateTime={header.timestamp}>{ordered}</time>, "by the leader's clock"],
+    [
+      'ordered',
+      <Time atMs={timestampMs} />,
+      `${agoText(Date.now() - timestampMs)}, by the leader's clock`,
+    ],
     [
       'leader',
       header.proposer ?? 'none (genesis block)',
@@ -139,29 +140,27 @@ const SHOWN_FIRST = 50;
 
 function Transactions({ watch, checked }: CheckedProps) {
   const [count, setCount] = useState(SHOWN_FIRST);
-  if (checked.block === null) return null;
-  if (checked.block.header.kind === 'config') {
-    return <ConfigSection watch={watch} checked={checked} />;
-  }
-  const total = checked.block.body.count;
+  const total = rowCountOf(checked);
+  const block = checked.header?.number ?? 0;
+  const rows = useMemo(
+    () =>
+      Array.from({ length: Math.min(count, total) }, (_, index) =>
+        rowAt(checked, { block, index }),
+      ),
+    [checked, count],
+  );
+  // The verification section then comes first, and explains the failure.
+  if (faultIn(checked) !== null) return null;
+  if (checked.header?.kind === 'config') return <ConfigSection watch={watch} checked={checked} />;
   return (
-    <section>
-      <h2>{countText(total, 'transaction')}</h2>
-      <ol class="transactions" start={0}>
-        {transactionsOf(checked.block, count).map(({ id, payload }) => (
-          <li key={id}>
-            <a href={transactionHref(watch.info.channel, id)}>
-              <code>{id}</code>
-            </a>
-            <Payload payload={payload} isShort />
-          </li>
-        ))}
-      </ol>
+    <>
+      <p class="quiet">{countText(total, 'transaction')}, in ledger order.</p>
+      <TransactionTable watch={watch} rows={rows} />
       {count < total && (
-        <button type="button" onClick={() => setCount(count + 10 * SHOWN_FIRST)}>
+        <button type="button" onClick={() => setCount(count + 4 * SHOWN_FIRST)}>
           Show more
         </button>
       )}
-    </section>
+    </>
   );
 }

@@ -66,11 +66,6 @@ export class Certification {
     throw new Error(`An orderer returned a genesis block that does not belong to ${channel}.`);
   }
 
-  /** The trusted state to pass to `verifyProof`. Undefined before the first update. */
-  get state(): string | undefined {
-    return this.#known.height === null ? undefined : this.#light?.state;
-  }
-
   /** Fetches the latest checkpoint. Never rejects. */
   update(): Promise<Certified> {
     this.#updating ??= this.#update().finally(() => {

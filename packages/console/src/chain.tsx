@@ -1,5 +1,6 @@
 /** A strip of the latest blocks, ending with the block that is being filled. */
 import type { HeaderJson } from '@cairn/ledger';
+import { useLayoutEffect } from 'preact/hooks';
 import { blockHref } from './places.ts';
 import { saveFile } from './save-file.ts';
 import { agoText, bytesText, countText, numberText, shortHash } from './text.ts';
@@ -7,6 +8,7 @@ import type { WatchProps } from './watch.ts';
 
 export function Chain({ watch }: WatchProps) {
   const { rate, ageMs, certified } = watch;
+  useLayoutEffect(() => watch.showBlocks(), [watch]);
   return (
     <section class="chain">
       <h2>
@@ -20,7 +22,6 @@ export function Chain({ watch }: WatchProps) {
           {rate < 1 && ageMs !== null && `, latest ${agoText(ageMs)}`}
         </span>
       </h2>
-      <CertifiedFault watch={watch} />
       <ol class={watch.isLowRate ? 'ribbon calm' : 'ribbon'}>
         {watch.blocks.map((block) => (
           <BlockCard key={block.number} watch={watch} block={block} />
@@ -31,12 +32,12 @@ export function Chain({ watch }: WatchProps) {
   );
 }
 
-function CertifiedFault({ watch }: WatchProps) {
+export function CertifiedFault({ watch }: WatchProps) {
   const { fault, evidence } = watch.certified;
   if (fault === null) return null;
   const save = () => saveFile(`${watch.info.channel}.evidence`, new Blob([evidence ?? '']));
   return (
-    <p class="bad" role="alert">
+    <p class="alert" role="alert">
       {fault}{' '}
       {evidence !== null && (
         <button type="button" onClick={save}>

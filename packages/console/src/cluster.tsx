@@ -10,7 +10,8 @@ import {
 import type { ChannelHealth } from './channel-health.ts';
 import type { Arrow } from './election.ts';
 import { settingsHref } from './places.ts';
-import { clockText, numberText } from './text.ts';
+import { numberText } from './text.ts';
+import { Time } from './time.tsx';
 import type { ChannelWatch, WatchProps } from './watch.ts';
 
 const SIZE = 420;
@@ -220,18 +221,21 @@ export function LoadButtons({ watch, controls }: ControlProps) {
   const { channel } = watch.info;
   const { load } = controls.cluster;
   const now = load?.channel === channel ? load.perSecond : 0;
-  const send = (perSecond: number) =>
-    controls.settle(sendLoad(channel, now === perSecond ? 0 : perSecond));
+  const [asked, setAsked] = useState<number | null>(null);
+  const send = (perSecond: number): void => {
+    setAsked(null);
+    controls.settle(sendLoad(channel, perSecond));
+  };
   return (
-    <p class="load">
-      <span>Send transactions</span>
+    <div class="load">
+      <span>Demo traffic</span>
       <span class="buttons">
         {LOADS.map((perSecond) => (
           <button
             key={perSecond}
             type="button"
             aria-pressed={now === perSecond}
-            onClick={() => send(perSecond)}
+            onClick={() => (now === perSecond ? send(0) : setAsked(perSecond))}
           >
             {numberText(perSecond)} per second
           </button>
@@ -240,7 +244,21 @@ export function LoadButtons({ watch, controls }: ControlProps) {
       <span class="bad" role="alert">
         {controls.fault}
       </span>
-    </p>
+      {asked !== null && (
+        <p class="alert" role="alert">
+          This writes {numberText(asked)} fake payments per second to <b>{channel}</b>. They are
+          permanent and can never be deleted.{' '}
+          <span class="buttons">
+            <button type="button" onClick={() => send(asked)}>
+              Write fake payments
+            </button>
+            <button type="button" onClick={() => setAsked(null)}>
+              Cancel
+            </button>
+          </span>
+        </p>
+      )}
+    </div>
   );
 }
 
@@ -257,7 +275,7 @@ export function RecentEvents({ watch }: WatchProps) {
         )}
         {watch.happenings.map(({ atMs, text }) => (
           <li key={`${atMs}-${text}`}>
-            <time class="quiet">{clockText(atMs)}</time> {text}
+            <Time atMs={atMs} /> {text}
           </li>
         ))}
       </ol>

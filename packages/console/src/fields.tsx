@@ -3,18 +3,21 @@ import type { ComponentChildren } from 'preact';
 
 export type Field = readonly [name: string, value: ComponentChildren, meaning?: ComponentChildren];
 
-export const Fields = ({ fields }: { readonly fields: readonly Field[] }) => (
+/** Entries that are false are omitted. */
+export const Fields = ({ fields }: { readonly fields: readonly (Field | false)[] }) => (
   <table class="fields">
     <tbody>
-      {fields.map(([name, value, meaning]) => (
-        <tr key={name}>
-          <th scope="row">{name}</th>
-          <td>
-            {value}
-            {meaning && <small>{meaning}</small>}
-          </td>
-        </tr>
-      ))}
+      {fields
+        .filter((field) => field !== false)
+        .map(([name, value, meaning]) => (
+          <tr key={name}>
+            <th scope="row">{name}</th>
+            <td>
+              {value}
+              {meaning && <small>{meaning}</small>}
+            </td>
+          </tr>
+        ))}
     </tbody>
   </table>
 );

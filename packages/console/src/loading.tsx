@@ -20,6 +20,7 @@ export function useLoaded<T>(
   key: string,
   load: () => Promise<T>,
   mayChange: (value: T) => boolean = () => false,
+  intervalMs = RETRY_DELAY_MS,
 ): Loaded<T> {
   const [loaded, setLoaded] = useState<Loaded<T> & { readonly key?: string }>({ state: 'loading' });
   useEffect(() => {
@@ -30,7 +31,7 @@ export function useLoaded<T>(
         (value) => {
           if (!isWanted) return;
           setLoaded({ state: 'loaded', value, key });
-          if (mayChange(value)) timer = setTimeout(attempt, RETRY_DELAY_MS);
+          if (mayChange(value)) timer = setTimeout(attempt, intervalMs);
         },
         (error: Error) => {
           if (!isWanted) return;

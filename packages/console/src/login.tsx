@@ -1,6 +1,7 @@
 /** Prompts for a token if the gateway requires one, and stores it until the tab is closed. */
 import { hasToken, setToken } from './api.ts';
 import { resetApp } from './navigation.ts';
+import { verifierHref } from './places.ts';
 
 /**
  * `message` is the gateway's error. It is hidden if no token was sent, because that error is
@@ -14,14 +15,25 @@ export function Login({ message }: { readonly message: string }) {
     resetApp();
   };
   return (
-    <form class="page login" onSubmit={enter}>
-      <h1>Cairn</h1>
-      <p role="alert">{hasToken() ? message : 'Enter a token to view the channels.'}</p>
-      <label>
-        Token (from the file that <code>cairn user add NAME --http</code> creates)
-        <input name="token" type="password" required autocomplete="off" />
-      </label>
-      <button type="submit">Open</button>
-    </form>
+    <main class="page login">
+      <h1>Sign in to Cairn</h1>
+      <form onSubmit={enter}>
+        <label>
+          Access token
+          <input name="token" type="password" required autocomplete="off" />
+        </label>
+        <p class={hasToken() ? 'bad' : 'quiet'} role="alert">
+          {hasToken() ? message : 'Ask your administrator for a token.'}
+        </p>
+        <button type="submit">Sign in</button>
+      </form>
+      <p>
+        To verify a proof, you do not need a token:{' '}
+        <a href={verifierHref} download>
+          download the offline verifier
+        </a>
+        .
+      </p>
+    </main>
   );
 }

@@ -19,7 +19,7 @@ import {
   storeControlsKey,
 } from './api.ts';
 import { BlockPage } from './block-page.tsx';
-import { Chain } from './chain.tsx';
+import { CertifiedFault, Chain } from './chain.tsx';
 import { ChannelsPage } from './channels-page.tsx';
 import {
   type ClusterControls,
@@ -29,6 +29,7 @@ import {
   RecentEvents,
   Ring,
 } from './cluster.tsx';
+import { KeyPage } from './key-page.tsx';
 import { type Loaded, useLoaded, usePolling, WhenLoaded } from './loading.tsx';
 import { Login } from './login.tsx';
 import { go, resetApp, useAddress } from './navigation.ts';
@@ -36,16 +37,20 @@ import { supportPageTranslation } from './page-translation.ts';
 import {
   channelHref,
   channelsHref,
+  clusterHref,
   type Place,
   placeOf,
   proofHref,
   root,
+  searchHref,
   settingsHref,
 } from './places.ts';
-import { ProofPage, useDroppedFiles } from './proof-page.tsx';
-import { addressOf } from './search.ts';
+import { useDroppedFiles } from './proof-inputs.ts';
+import { ProofPage } from './proof-page.tsx';
+import { SearchPage } from './search-page.tsx';
 import { SettingsPage } from './settings-page.tsx';
 import { TransactionPage } from './transaction-page.tsx';
+import { TransactionsPage } from './transactions-page.tsx';
 import { ChannelWatch, type WatchProps } from './watch.ts';
 
 const NO_CHANNEL =
@@ -105,6 +110,7 @@ const Layout = (props: {
 
 const waitingFor = (loaded: Loaded<unknown>) => (
   <div class="page">
+    <h1 class="unseen">Cairn</h1>
     <WhenLoaded loaded={loaded}>{() => null}</WhenLoaded>
   </div>
 );
@@ -177,21 +183,41 @@ function ChannelPages({ info, channels, place }: ChannelProps & { readonly info:
   const bar = (
     <>
       <ChannelSelector name={info.channel} channels={channels} />
-      <Search watch={watch} />
+      <Search channel={info.channel} />
       <p class={`health ${health.tone}`} role="status">
         {health.text}
       </p>
+      <Tabs channel={info.channel} place={place} />
     </>
   );
   return (
     <Layout bar={bar}>
+      <CertifiedFault watch={watch} />
       <Page place={place} watch={watch} channels={channels} />
     </Layout>
   );
 }
 
+const tabs = [
+  ['Transactions', channelHref, ['home', 'channel', 'block', 'transaction', 'key']],
+  ['Cluster', clusterHref, ['cluster']],
+  ['Settings', settingsHref, ['settings']],
+  ['Verify a proof', proofHref, ['proof']],
+] as const;
+
+const Tabs = ({ channel, place }: { readonly channel: string; readonly place: Place }) => (
+  <nav class="tabs" aria-label="Views">
+    {tabs.map(([name, hrefOf, pages]) => (
+      <a key={name} href={hrefOf(channel)} aria-current={pages.some((page) => page === place.page)}>
+        {name}
+      </a>
+    ))}
+  </nav>
+);
+
 function titleOf(place: Place, channel: string): string {
   if (place.page === 'block') return `Block ${place.number} of ${channel}`;
+  if (place.page === 'key') return `History of ${place.name}`;
   return place.page === 'transaction' ? `Transaction ${place.id}` : channel;
 }
 
@@ -199,7 +225,15 @@ function Page({ place, watch, channels }: ChannelProps & WatchProps) {
   switch (place.page) {
     case 'home':
     case 'channel':
-      return <ChannelPage watch={watch} />;
+      return (
+        <TransactionsPage watch={watch} start={'start' in place ? place.start : { kind: 'live' }} />
+      );
+    case 'key':
+      return <KeyPage watch={watch} name={place.name} from={place.from} />;
+    case 'search':
+      return <SearchPage watch={watch} query={place.query} channels={channels} />;
+    case 'cluster':
+      return <ClusterPage watch={watch} />;
     case 'settings':
       return <SettingsPage watch={watch} />;
     case 'proof':
@@ -210,19 +244,19 @@ function Page({ place, watch, channels }: ChannelProps & WatchProps) {
       return <TransactionPage watch={watch} id={place.id} channels={channels} />;
     default:
       return (
-        <p class="page">
+        <h1 class="page">
           Page not found. <a href={root}>Back to the home page</a>
-        </p>
+        </h1>
       );
   }
 }
 
-function ChannelPage({ watch }: WatchProps) {
+function ClusterPage({ watch }: WatchProps) {
   const { channel } = watch.info;
   const controls = useControls();
   return (
     <div class="channel">
-      <h1 class="unseen">Channel {channel}</h1>
+      <h1 class="unseen">Cluster of {channel}</h1>
       <section class="cluster">
         <Ring watch={watch} />
         <p class="scene" aria-hidden="true">
@@ -233,10 +267,6 @@ function ChannelPage({ watch }: WatchProps) {
         <MemberTable watch={watch} controls={controls} />
         {controls !== null && <LoadButtons watch={watch} controls={controls} />}
         <RecentEvents watch={watch} />
-        <p>
-          <a href={settingsHref(channel)}>Settings and members</a> ·{' '}
-          <a href={proofHref(channel)}>Verify a proof</a>
-        </p>
       </section>
       <Chain watch={watch} />
     </div>
@@ -260,9 +290,8 @@ function useControls(): ClusterControls | null {
   return { cluster, fault, settle };
 }
 
-function Search({ watch }: WatchProps) {
+function Search({ channel }: { readonly channel: string }) {
   const input = useRef<HTMLInputElement>(null);
-  const [fault, setFault] = useState('');
   // Attach the listener before the first paint, so that an immediate keypress is not missed.
   useLayoutEffect(() => {
     const focus = (event: KeyboardEvent): void => {
@@ -274,15 +303,12 @@ function Search({ watch }: WatchProps) {
     document.addEventListener('keydown', focus);
     return () => document.removeEventListener('keydown', focus);
   }, []);
-  const search = async (event: Event): Promise<void> => {
+  const search = (event: Event): void => {
     event.preventDefault();
     const text = input.current!.value.trim();
     if (text === '') return;
-    setFault('');
-    const found = await addressOf({ ...watch.info, height: watch.height }, text).catch(() => null);
-    if (found === null) return setFault(`No block or transaction matches “${text.slice(0, 20)}”.`);
     input.current!.value = '';
-    go(found);
+    go(searchHref(channel, text));
   };
   return (
     <search>
@@ -291,15 +317,12 @@ function Search({ watch }: WatchProps) {
           ref={input}
           type="search"
           aria-label="Search"
-          placeholder="Block number, hash or transaction id"
+          placeholder="Transaction id, key, block number or hash"
           maxLength={64}
           autocomplete="off"
           spellcheck={false}
         />
         <kbd class="quiet">/</kbd>
-        <span class="bad" role="alert">
-          {fault}
-        </span>
       </form>
     </search>
   );

@@ -8,12 +8,14 @@ import { placeOf } from './places.ts';
 
 const listeners = new Set<(isFresh: boolean) => void>();
 
+const currentPath = (): string => location.pathname + location.search;
+
 const notify = (isFresh: boolean): void => {
   for (const listener of listeners) listener(isFresh);
 };
 
-export function go(href: string): void {
-  history.pushState(null, '', href);
+export function go(href: string, method: 'pushState' | 'replaceState' = 'pushState'): void {
+  history[method](null, '', href);
   scrollTo(0, 0);
   notify(false);
 }
@@ -34,14 +36,14 @@ function hrefOf(event: MouseEvent): string | null {
 }
 
 /**
- * Returns the current path, and in `starts` the number of times that `resetApp` has been called.
+ * Returns the current path and query, and in `starts` the number of times that `resetApp` has been called.
  */
 export function useAddress(): { readonly path: string; readonly starts: number } {
-  const [address, setAddress] = useState({ path: location.pathname, starts: 0 });
+  const [address, setAddress] = useState({ path: currentPath(), starts: 0 });
   // Attach listeners before the first paint. A regular effect could miss a very early click.
   useLayoutEffect(() => {
     const show = (isFresh: boolean): void =>
-      setAddress(({ starts }) => ({ path: location.pathname, starts: starts + Number(isFresh) }));
+      setAddress(({ starts }) => ({ path: currentPath(), starts: starts + Number(isFresh) }));
     const follow = (event: MouseEvent): void => {
       const href = hrefOf(event);
       if (href === null) return;

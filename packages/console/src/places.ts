@@ -1,4 +1,5 @@
 /** The URLs of the console's pages. */
+import { TRANSACTIONS_MAX } from '@cairn/ledger';
 
 /**
  * The gateway's base path as the browser sees it, with a trailing slash. A proxy can add a prefix,
@@ -9,11 +10,24 @@ export const root: string = import.meta.url.startsWith('http')
   ? new URL('..', import.meta.url).pathname
   : '/';
 
+/** Where a page of transactions starts. */
+export type ListStart =
+  | { readonly kind: 'live' }
+  | { readonly kind: 'time'; readonly atMs: number }
+  /** `from` starts at this position. `after` is the page of newer transactions that precedes it. */
+  | { readonly kind: 'from' | 'after'; readonly block: number; readonly index: number };
+
 export type Place =
   | { readonly page: 'channels' }
-  | { readonly page: 'channel'; readonly channel: string }
-  | { readonly page: 'settings'; readonly channel: string }
-  | { readonly page: 'proof'; readonly channel: string }
+  | { readonly page: 'channel'; readonly channel: string; readonly start: ListStart }
+  | { readonly page: 'cluster' | 'settings' | 'proof'; readonly channel: string }
+  | { readonly page: 'search'; readonly channel: string; readonly query: string }
+  | {
+      readonly page: 'key';
+      readonly channel: string;
+      readonly name: string;
+      readonly from: number | null;
+    }
   | { readonly page: 'block'; readonly channel: string; readonly number: number }
   | { readonly page: 'transaction'; readonly channel: string; readonly id: string }
   /** The home page shows the channel with the most blocks. */
@@ -23,6 +37,18 @@ export type Place =
 export const channelsHref = `${root}channels`;
 export const channelHref = (channel: string): string =>
   `${channelsHref}/${encodeURIComponent(channel)}`;
+/** Without an index, the position is the last transaction of the block. */
+export const listHref = (
+  channel: string,
+  kind: 'from' | 'after',
+  { block, index }: { readonly block: number; readonly index?: number },
+): string => `${channelHref(channel)}?${kind}=${block}${index === undefined ? '' : `.${index}`}`;
+export const keyHref = (channel: string, key: string, from?: number): string =>
+  `${channelHref(channel)}/keys/${encodeURIComponent(key)}${from ? `?from=${from}` : ''}`;
+export const searchHref = (channel: string, query: string): string =>
+  `${channelHref(channel)}/search?q=${encodeURIComponent(query)}`;
+export const verifierHref = `${root}console/cairn-verifier.html`;
+export const clusterHref = (channel: string): string => `${channelHref(channel)}/cluster`;
 export const settingsHref = (channel: string): string => `${channelHref(channel)}/settings`;
 /** The page that verifies proof files. */
 export const proofHref = (channel: string): string => `${channelHref(channel)}/proof`;
@@ -35,23 +61,49 @@ export const transactionHref = (channel: string, id: string): string =>
 export const idInPath = (id: string): string =>
   encodeURIComponent(/^\.\.?$/.test(id) ? `"${id}"` : id);
 
-export function placeOf(path: string): Place {
+/** `address` is a path with an optional query string. */
+export function placeOf(address: string): Place {
+  const [path = '', search] = address.split(/\?(.*)/);
+  const query = new URLSearchParams(search);
   if (path === root) return { page: 'home' };
   if (!path.startsWith(root)) return { page: 'nowhere' };
   const parts = path.slice(root.length).replace(/\/$/, '').split('/').map(decoded);
   const [first, channel, kind, name, ...rest] = parts;
   if (first !== 'channels' || rest.length > 0) return { page: 'nowhere' };
   if (channel === undefined || channel === '') return { page: 'channels' };
-  if (kind === undefined) return { page: 'channel', channel };
-  if ((kind === 'settings' || kind === 'proof') && name === undefined)
-    return { page: kind, channel };
-  if (kind === 'blocks' && /^\d{1,15}$/.test(name ?? '')) {
+  if (kind === undefined) {
+    const start = listStartOf(query);
+    return start === null ? { page: 'nowhere' } : { page: 'channel', channel, start };
+  }
+  if (name === undefined) {
+    if (kind === 'search') return { page: kind, channel, query: query.get('q') ?? '' };
+    const isPage = kind === 'cluster' || kind === 'settings' || kind === 'proof';
+    return isPage ? { page: kind, channel } : { page: 'nowhere' };
+  }
+  const from = query.get('from');
+  if (kind === 'keys' && /^[1-9]\d{0,10}$/.test(from ?? '1')) {
+    return { page: 'key', channel, name, from: from === null ? null : Number(from) };
+  }
+  if (kind === 'blocks' && /^\d{1,15}$/.test(name)) {
     return { page: 'block', channel, number: Number(name) };
   }
-  if (kind === 'transactions' && name !== undefined && name !== '') {
+  if (kind === 'transactions' && name !== '') {
     return { page: 'transaction', channel, id: name };
   }
   return { page: 'nowhere' };
+}
+
+/** Returns null for a malformed query, because showing other transactions would be misleading. */
+function listStartOf(query: URLSearchParams): ListStart | null {
+  if (query.has('until')) {
+    const atMs = Date.parse(query.get('until')!);
+    return Number.isNaN(atMs) ? null : { kind: 'time', atMs };
+  }
+  const kind = query.has('after') ? 'after' : 'from';
+  if (!query.has(kind)) return { kind: 'live' };
+  const [, block, index = TRANSACTIONS_MAX] =
+    /^(\d{1,15})(?:\.(\d{1,4}))?$/.exec(query.get(kind)!) ?? [];
+  return block === undefined ? null : { kind, block: Number(block), index: Number(index) };
 }
 
 function decoded(part: string): string {

@@ -1,8 +1,10 @@
 /** Decodes and verifies saved proof files offline. */
-import { verifyProof } from '@cairn/client/verification';
+import { trustIn, verifyProof } from '@cairn/client/verification';
 import {
   blockHash,
   decodeHeader,
+  fromBase64,
+  fromHex,
   LedgerError,
   nobleCrypto,
   parseOrigin,
@@ -13,18 +15,18 @@ import {
 
 export type ProofVerdict =
   | { readonly kind: 'valid'; readonly proof: VerifiedProof }
-  /** Signed with keys that have since been replaced. Valid only if the channel has this block. */
-  | { readonly kind: 'old'; readonly proof: VerifiedProof }
   /** The file refers to a different channel, where it may be valid. */
-  | { readonly kind: 'elsewhere'; readonly channel: string; readonly channelId: string }
-  | { readonly kind: 'false' | 'damaged' | 'no proof'; readonly why: string };
+  | { readonly kind: 'elsewhere'; readonly why: string; readonly channelId: string }
+  /** `unchecked` means that block 0 or the trusted state is unusable. */
+  | { readonly kind: 'false' | 'damaged' | 'no proof' | 'unchecked'; readonly why: string };
 
-export interface ProofChannel {
-  readonly channelId: string;
+export interface TrustAnchors {
   readonly genesis: Uint8Array;
-  /** The trusted state of a light client that follows the channel. */
   readonly state?: string | undefined;
+  readonly witnesses?: readonly string[];
 }
+
+export type FileKind = 'proof' | 'genesis' | 'state';
 
 /** Larger than any valid proof. */
 export const PROOF_BYTES_MAX = 32 * 1024 * 1024;
@@ -56,10 +58,53 @@ function encodingOf(bytes: Uint8Array): string {
   }
 }
 
-export function checkProofFile(
-  text: string,
-  { channelId, genesis, state }: ProofChannel,
-): ProofVerdict {
+/** Every block starts with this byte, and no text does. */
+const FIRST_BYTE_OF_BLOCKS = 0x01;
+
+/** Decodes a block 0 that was saved in hex or base64. Returns any other content unchanged. */
+export function genesisIn(bytes: Uint8Array): Uint8Array {
+  const text = textIn(bytes).replaceAll(/\s/g, '');
+  try {
+    return /^[0-9a-f]+$/i.test(text) ? fromHex(text.toLowerCase()) : fromBase64(text);
+  } catch {
+    return bytes;
+  }
+}
+
+/** Recognizes a file by its content, because the files are easy to mix up. */
+export function kindOf(bytes: Uint8Array): FileKind | null {
+  if (genesisIn(bytes)[0] === FIRST_BYTE_OF_BLOCKS) return 'genesis';
+  const text = textIn(bytes);
+  if (text.includes(FIRST_LINE)) return 'proof';
+  return text.includes('"configBlock"') ? 'state' : null;
+}
+
+/** Only `verifyProof` accepts a proof. The other checks find the best explanation of a failure. */
+export function checkProofFile(text: string, anchors: TrustAnchors): ProofVerdict {
+  const { genesis, state, witnesses = [] } = anchors;
+  let channelId: string | null = null;
+  try {
+    channelId = toHex(trustIn(nobleCrypto, genesis).channelId);
+    const options = { genesis, witnesses, ...(state !== undefined && { state }) };
+    return { kind: 'valid', proof: verifyProof(text, options) };
+  } catch (error) {
+    const { cause, message } = error as Error;
+    const code = cause instanceof LedgerError ? cause.code : null;
+    if (channelId === null || code === 'BAD_STATE') {
+      return {
+        kind: 'unchecked',
+        why: cause instanceof Error && channelId ? sentence(cause.message) : message,
+      };
+    }
+    const advice = code === 'OTHER_HISTORY' ? RECOVERY_ADVICE : '';
+    return findWrongFile(text, channelId) ?? { kind: 'false', why: message + advice };
+  }
+}
+
+const RECOVERY_ADVICE =
+  ' If the channel was recovered after an outage, ask an administrator for a new trusted state.';
+
+function findWrongFile(text: string, channelId: string): ProofVerdict | null {
   const parsed = parseProof(nobleCrypto, text);
   if (parsed instanceof LedgerError) {
     const kind = text.includes(FIRST_LINE) ? 'damaged' : 'no proof';
@@ -71,18 +116,9 @@ export function checkProofFile(
   }
   const origin = parseOrigin(checkpoint.origin);
   const found = channelIdIn(content.header);
-  if (!(origin instanceof LedgerError) && found !== null && found !== channelId) {
-    return { kind: 'elsewhere', channel: origin.channel, channelId: found };
-  }
-  try {
-    const proof = verifyProof(text, { genesis, ...(state !== undefined && { state }) });
-    return { kind: 'valid', proof };
-  } catch (error) {
-    const { cause, message } = error as Error;
-    const isOld = cause instanceof LedgerError && cause.code === 'OLD_KEYS';
-    if (isOld) return { kind: 'old', proof: verifyProof(text, { genesis }) };
-    return { kind: 'false', why: message };
-  }
+  if (origin instanceof LedgerError || found === null || found === channelId) return null;
+  const why = `It refers to ${origin.channel} with the channel id ${found}, but block 0 has the channel id ${channelId}.`;
+  return { kind: 'elsewhere', why, channelId: found };
 }
 
 /** The genesis block does not contain the channel id, because the id is that block's hash. */

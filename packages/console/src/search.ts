@@ -1,25 +1,47 @@
-/** Resolves the text in the search box to a page URL. */
-import { type ChannelInfo, type ChannelSummary, transactionPlace } from './api.ts';
+/** Finds the blocks, transactions and keys that a query matches. */
+import { type ChannelInfo, type ChannelSummary, newestVersion, transactionPlace } from './api.ts';
 import { headersFrom } from './event-stream.ts';
-import { blockHref, transactionHref } from './places.ts';
+import { blockHref, keyHref, searchHref, transactionHref } from './places.ts';
+import { countText, numberText } from './text.ts';
 
 const SEARCHED_BLOCKS = 2_000;
 /** Matches a full hash, or the prefixes that the console and `cairn follow` display. */
 const blockHash = /^([0-9a-f]{8}|[0-9a-f]{12}|[0-9a-f]{64})$/i;
 
-/**
- * Finds a block by number or by hash (among the latest 2,000 blocks), or a transaction by id.
- * Returns null for any other text.
- */
-export async function addressOf(info: ChannelInfo, text: string): Promise<string | null> {
+export interface Match {
+  readonly href: string;
+  readonly title: string;
+  readonly detail: string;
+}
+
+/** Finds a transaction by id, a key by name, and blocks by number or by hash (the latest 2,000). */
+export async function findMatches(info: Searched, text: string): Promise<readonly Match[]> {
   const { channel, height } = info;
-  const number = Number(text.replaceAll(',', ''));
-  if (/^(\d+|\d{1,3}(,\d{3})+)$/.test(text) && number < height) return blockHref(channel, number);
-  if (blockHash.test(text)) {
-    const found = await findBlock(info, text.toLowerCase());
-    if (found !== null) return blockHref(channel, found);
-  }
-  return /^[\x21-\x7e]+$/.test(text) ? transactionHref(channel, text) : null;
+  const number = /^(\d+|\d{1,3}(,\d{3})+)$/.test(text) ? Number(text.replaceAll(',', '')) : height;
+  const [place, version, hashed] = await Promise.all([
+    /^[\x21-\x7e]{1,64}$/.test(text) ? transactionPlace(channel, text) : null,
+    newestVersion(info, text),
+    blockHash.test(text) ? findBlock(info, text.toLowerCase()) : null,
+  ]);
+  const block = (found: number, detail: string) => ({
+    href: blockHref(channel, found),
+    title: `Block ${numberText(found)}`,
+    detail,
+  });
+  return [
+    (place?.block !== undefined || place?.state === 'pending') && {
+      href: transactionHref(channel, text),
+      title: `Transaction ${text}`,
+      detail: place.block === undefined ? 'Pending' : `In block ${numberText(place.block)}`,
+    },
+    version > 0 && {
+      href: keyHref(channel, text),
+      title: `Key ${text}`,
+      detail: countText(version, 'version'),
+    },
+    number < height && block(number, 'The block with this number'),
+    hashed !== null && hashed !== number && block(hashed, 'The block with this hash'),
+  ].filter((match) => match !== false);
 }
 
 const OTHER_CHANNELS_MAX = 20;
@@ -29,17 +51,15 @@ export interface Found {
   readonly href: string;
 }
 
-/** Finds the first other channel that has a block with this hash or a transaction with this id. */
+/** Finds the first other channel that has a match. */
 export async function findElsewhere(
   others: readonly ChannelSummary[],
   text: string,
 ): Promise<Found | null> {
   for (const other of others.slice(0, OTHER_CHANNELS_MAX)) {
     const { channel } = other;
-    const number = blockHash.test(text) ? await findBlock(other, text.toLowerCase()) : null;
-    if (number !== null) return { channel, href: blockHref(channel, number) };
-    const { block } = await transactionPlace(channel, text);
-    if (block !== undefined) return { channel, href: transactionHref(channel, text) };
+    const [match, ...more] = await findMatches(other, text);
+    if (match) return { channel, href: more.length > 0 ? searchHref(channel, text) : match.href };
   }
   return null;
 }

@@ -6,6 +6,7 @@ import { firstBlocksOfTerms, LEADERS_MAX } from './leaders.ts';
 import { useLoaded, WhenLoaded } from './loading.tsx';
 import { blockHref } from './places.ts';
 import { numberText, yamlText } from './text.ts';
+import { Time } from './time.tsx';
 import type { WatchProps } from './watch.ts';
 
 export function SettingsPage({ watch }: WatchProps) {
@@ -57,8 +58,8 @@ function Leaders({ watch }: WatchProps) {
             )}
             {blocks.map((first) => (
               <li key={first.term}>
-                <time class="quiet">{new Date(first.timestampMs).toLocaleString()}</time>{' '}
-                <b>{first.proposer ?? 'a former member'}</b> in term {numberText(first.term)}, from{' '}
+                <Time atMs={first.timestampMs} /> <b>{first.proposer ?? 'a former member'}</b> in
+                term {numberText(first.term)}, from{' '}
                 <a href={blockHref(channel, first.number)}>block {numberText(first.number)}</a>{' '}
                 onward
               </li>

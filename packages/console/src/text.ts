@@ -25,7 +25,21 @@ export function agoText(ageMs: number): string {
   return `${Math.floor(seconds / 86_400)} days ago`;
 }
 
-export const clockText = (atMs: number): string => new Date(atMs).toLocaleTimeString();
+const offsetMinutesAt = (atMs: number): number => -new Date(atMs).getTimezoneOffset();
+
+/** Returns the date and time without a zone, as in `2026-03-01T14:30:00`. */
+export const localIsoText = (atMs: number, offsetMinutes = offsetMinutesAt(atMs)): string =>
+  new Date(atMs + offsetMinutes * 60_000).toJSON()?.slice(0, -5) ?? 'out of range';
+
+/** Returns an offset such as `UTC-05:00`, because abbreviations such as CST are ambiguous. */
+export function zoneText(atMs: number, offsetMinutes = offsetMinutesAt(atMs)): string {
+  const offset = localIsoText(0, Math.abs(offsetMinutes)).slice(11, 16);
+  return offsetMinutes === 0 ? 'UTC' : `UTC${offsetMinutes < 0 ? '-' : '+'}${offset}`;
+}
+
+/** Formats a time with its zone, which defaults to that of the browser. */
+export const timeText = (atMs: number, offsetMinutes?: number): string =>
+  `${localIsoText(atMs, offsetMinutes).replace('T', ' ')} ${zoneText(atMs, offsetMinutes)}`;
 
 export const shortHash = (hash: string): string => hash.slice(0, 8);
 
@@ -60,6 +74,17 @@ export function payloadTexts(payload: Uint8Array): readonly PayloadText[] {
   const plain: PayloadText = { form: 'text', text: withHiddenShown(text) };
   if (!isJson(text)) return [plain, hex];
   return [{ form: 'JSON', text: withHiddenShown(indented(text)) }, plain, hex];
+}
+
+/** Returns the start of a payload as one line of text, or of hex if the payload is binary. */
+export function previewText(payload: Uint8Array, charactersMax: number): string {
+  let end = 4 * charactersMax;
+  // Do not cut inside a UTF-8 sequence, which would make the text look binary.
+  while (end > 4 * charactersMax - 3 && (payload[end] ?? 0) >> 6 === 0b10) end--;
+  const { text } = payloadTexts(payload.subarray(0, end)).find(({ form }) => form !== 'JSON')!;
+  const characters = [...text.replaceAll(/\s+/g, ' ')];
+  const isCut = characters.length > charactersMax || payload.length > end;
+  return characters.slice(0, charactersMax).join('') + (isCut ? ' …' : '');
 }
 
 function isJson(text: string): boolean {

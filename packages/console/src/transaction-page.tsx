@@ -1,13 +1,14 @@
 /** The transaction page: its state, its position, and its payload from the verified block. */
-import type { HeaderJson } from '@cairn/ledger';
 import { useState } from 'preact/hooks';
-import { type ChannelSummary, transactionPlace, transactionProof } from './api.ts';
+import { type ChannelSummary, isKey, transactionPlace, transactionProof } from './api.ts';
+import { Fields } from './fields.tsx';
 import { useLoaded, WhenLoaded } from './loading.tsx';
 import { Payload } from './payload.tsx';
-import { blockHref, proofHref } from './places.ts';
+import { blockHref, keyHref, verifierHref } from './places.ts';
 import { saveFile } from './save-file.ts';
-import { findElsewhere } from './search.ts';
+import { NotFound } from './search-page.tsx';
 import { agoText, numberText } from './text.ts';
+import { Time } from './time.tsx';
 import { transactionIn } from './verification.ts';
 import type { WatchProps } from './watch.ts';
 
@@ -18,6 +19,7 @@ interface TransactionProps extends WatchProps {
 
 export function TransactionPage({ watch, id, channels }: TransactionProps) {
   const { channel, channelId } = watch.info;
+  const key = /^(.+)@[1-9]\d*$/.exec(id)?.[1] ?? '';
   const load = async () => {
     const place = await transactionPlace(channel, id);
     if (place.block === undefined || place.index === undefined) return { ...place, found: null };
@@ -34,57 +36,41 @@ export function TransactionPage({ watch, id, channels }: TransactionProps) {
       <WhenLoaded loaded={loaded}>
         {({ state, block, index, found }) => {
           if (state === 'pending') return <p>This transaction is pending.</p>;
-          if (found === null) return <Elsewhere id={id} channel={channel} channels={channels} />;
-          return (
+          if (found === null) {
+            return (
+              <NotFound {...{ watch, channels }} query={id} text="no transaction with this id" />
+            );
+          }
+          const { header, fault, transaction } = found;
+          const position = (
             <>
-              <p>
-                Transaction {numberText(index!)} of{' '}
-                <a href={blockHref(channel, block!)}>block {numberText(block!)}</a>
-                {found.header !== null && <Ordered header={found.header} />}, stored on disk by a
-                majority.{' '}
-                {found.fault === null ? (
-                  <span class="proof good">✓ verified by this browser</span>
-                ) : (
-                  <span class="proof bad">✗ {found.fault}</span>
-                )}
-              </p>
-              <SaveProof channel={channel} id={id} />
-              {found.transaction !== null && <Payload payload={found.transaction.payload} />}
+              transaction {numberText(index!)} of{' '}
+              <a href={blockHref(channel, block!)}>block {numberText(block!)}</a>
             </>
+          );
+          return (
+            <section>
+              <p class={`proof ${fault === null ? 'good' : 'bad'}`}>
+                {fault === null ? '✓ Verified by this browser' : `✗ ${fault}`}
+              </p>
+              {transaction !== null && <Payload payload={transaction.payload} />}
+              <Fields
+                fields={[
+                  header !== null && [
+                    'Time',
+                    <Time atMs={header.timestampMs} />,
+                    agoText(Date.now() - header.timestampMs),
+                  ],
+                  ['Position', position],
+                  isKey(key) && ['Key', <a href={keyHref(channel, key)}>History of {key}</a>],
+                ]}
+              />
+              <SaveProof channel={channel} id={id} />
+            </section>
           );
         }}
       </WhenLoaded>
     </article>
-  );
-}
-
-function Ordered({ header: { timestamp, timestampMs } }: { readonly header: HeaderJson }) {
-  const text = `${new Date(timestampMs).toLocaleString()} (${agoText(Date.now() - timestampMs)})`;
-  return (
-    <>
-      , ordered <time dateTime={timestamp}>{text}</time>
-    </>
-  );
-}
-
-/** Searches the other channels, in case the user has the wrong one selected. */
-function Elsewhere(props: Omit<TransactionProps, 'watch'> & { readonly channel: string }) {
-  const { id, channel, channels } = props;
-  const others = channels.filter((other) => other.channel !== channel);
-  const loaded = useLoaded(`${channel}/${id}/elsewhere`, () => findElsewhere(others, id));
-  return (
-    <>
-      <p>{channel} has no transaction with this id and no recent block with this hash.</p>
-      <WhenLoaded loaded={loaded}>
-        {(found) =>
-          found !== null && (
-            <p>
-              <a href={found.href}>Found in {found.channel}.</a>
-            </p>
-          )
-        }
-      </WhenLoaded>
-    </>
   );
 }
 
@@ -104,7 +90,11 @@ function SaveProof({ channel, id }: { readonly channel: string; readonly id: str
       <button type="button" onClick={save}>
         Save the proof
       </button>{' '}
-      so that others can <a href={proofHref(channel)}>verify it</a> without trusting this cluster.{' '}
+      An auditor can check it with block 0 and the{' '}
+      <a href={verifierHref} download>
+        offline verifier
+      </a>
+      .{' '}
       <span class="bad" role="alert">
         {fault}
       </span>

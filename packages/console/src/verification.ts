@@ -19,12 +19,11 @@ import {
   orThrow,
   parseBlockNumber,
   parseChannelName,
-  type Transaction,
   toHex,
   transactionAt,
 } from '@cairn/ledger';
 import { blockBytes, type ChannelInfo } from './api.ts';
-import { Certification } from './certification.ts';
+import { type BlockCertificate, Certification } from './certification.ts';
 
 export interface Check {
   readonly name: 'bytes' | 'transactions' | 'signature' | 'link' | 'certified';
@@ -44,10 +43,6 @@ export interface CheckedBlock {
 export const faultIn = ({ checks }: CheckedBlock): string | null =>
   checks.find(({ fault }) => fault !== null)?.fault ?? null;
 
-export function transactionsOf({ body }: Block, count: number): readonly Transaction[] {
-  return Array.from({ length: Math.min(body.count, count) }, (_, at) => transactionAt(body, at));
-}
-
 /** Also checks the id, because a gateway could point to another transaction in a valid block. */
 export function transactionIn(checked: CheckedBlock, index: number, id: string) {
   const fault = faultIn(checked);
@@ -60,11 +55,30 @@ export function transactionIn(checked: CheckedBlock, index: number, id: string) 
 
 const CACHE_SIZE_MAX = 100;
 
+/** Caches a result unless it fails, and evicts the oldest entry of a full cache. */
+function cached<T>(
+  cache: Map<number, Promise<T>>,
+  number: number,
+  load: () => Promise<T>,
+): Promise<T> {
+  const known = cache.get(number);
+  if (known !== undefined) return known;
+  const loading = load();
+  cache.set(number, loading);
+  loading.catch(() => cache.delete(number));
+  if (cache.size > CACHE_SIZE_MAX) cache.delete(cache.keys().next().value!);
+  return loading;
+}
+
 export class ChannelVerification {
   readonly certification: Certification;
   readonly #channel: ChannelInfo;
   readonly #verifier: BlockVerifier;
   readonly #checked = new Map<number, Promise<CheckedBlock>>();
+  /** Lets all rows of a block share one request for its proof. */
+  readonly #certificates = new WeakMap<Block, Promise<BlockCertificate>>();
+  /** Each block is needed twice: for its own checks, and for the link check of its successor. */
+  readonly #fetched = new Map<number, Promise<Uint8Array>>();
 
   constructor(channel: ChannelInfo) {
     this.#channel = channel;
@@ -80,14 +94,11 @@ export class ChannelVerification {
 
   /** Rejects with an `ApiError` if the block cannot be fetched. */
   check(number: number): Promise<CheckedBlock> {
-    const known = this.#checked.get(number);
-    if (known !== undefined) return known;
-    const checked = this.#check(number);
-    this.#checked.set(number, checked);
-    checked.catch(() => this.#checked.delete(number));
-    const [oldest] = this.#checked.keys();
-    if (this.#checked.size > CACHE_SIZE_MAX) this.#checked.delete(oldest!);
-    return checked;
+    return cached(this.#checked, number, () => this.#check(number));
+  }
+
+  #fetch(number: number): Promise<Uint8Array> {
+    return cached(this.#fetched, number, () => blockBytes(this.#channel, number));
   }
 
   /**
@@ -97,14 +108,18 @@ export class ChannelVerification {
   async checkCertified(number: number): Promise<CheckedBlock> {
     const checked = await this.check(number);
     if (checked.block === null || faultIn(checked) !== null) return checked;
-    const { hash } = checked.block;
-    const certificate = await this.certification.certificateOf(number, hash);
+    const { block } = checked;
+    const pending =
+      this.#certificates.get(block) ?? this.certification.certificateOf(number, block.hash);
+    this.#certificates.set(block, pending);
+    const certificate = await pending;
+    if (certificate?.fault !== null) this.#certificates.delete(block);
     if (certificate === null) return checked;
     return { ...checked, checks: [...checked.checks, { name: 'certified', ...certificate }] };
   }
 
   async #check(number: number): Promise<CheckedBlock> {
-    const bytes = await blockBytes(this.#channel, number);
+    const bytes = await this.#fetch(number);
     const found: { block: Block | null; state: ChainState | null } = { block: null, state: null };
     const steps: readonly (readonly [Check['name'], () => unknown])[] = [
       ['bytes', () => (found.block = this.#verifier.read(bytes, number))],
@@ -126,7 +141,7 @@ export class ChannelVerification {
   async #checkLink({ header }: Block): Promise<void> {
     if (header.number === 0) return;
     const number = parseBlockNumber(header.number - 1);
-    const before = this.#verifier.read(await blockBytes(this.#channel, number), number);
+    const before = this.#verifier.read(await this.#fetch(number), number);
     if (equalBytes(before.hash, header.previousHash)) return;
     const [found, wanted] = [toHex(before.hash), toHex(header.previousHash)];
     throw new Error(

@@ -112,6 +112,8 @@ export class ChannelWatch {
   #showsVotes = false;
   #isCaughtUp = false;
   #isCatchingUp = false;
+  /** True while a page shows `blocks`. Other pages need the connections for their own blocks. */
+  #showsBlocks = false;
   /** How far the browser's clock is ahead of the orderers' clocks. */
   #aheadMs = 0;
 
@@ -132,6 +134,15 @@ export class ChannelWatch {
     return () => {
       document.removeEventListener('visibilitychange', follow);
       this.#disconnect();
+    };
+  }
+
+  /** Fetches and verifies the latest blocks until the returned function is called. */
+  showBlocks(): () => void {
+    this.#showsBlocks = true;
+    this.#isCaughtUp = false;
+    return () => {
+      this.#showsBlocks = false;
     };
   }
 
@@ -216,6 +227,7 @@ export class ChannelWatch {
     this.#answeredAtMs = this.#startedAtMs;
     this.#showsVotes = false;
     this.#refresh();
+    void this.#updateCertified();
     const certifying = setInterval(() => void this.#updateCertified(), ASK_CERTIFIED_EVERY_MS);
     const stopPolling = followLive(this.info, {
       event: (name, data) => this.#receive(name, data),
@@ -285,7 +297,7 @@ export class ChannelWatch {
     this.certified = await this.verification.certification.update();
     const height = this.certified.height ?? 0;
     const newest = this.blocks.findLast(({ number }) => number < height);
-    if (height === before || newest === undefined) return;
+    if (height === before || newest === undefined || !this.#showsBlocks) return;
     const { checks } = await this.verification.checkCertified(newest.number);
     const fault = checks.find(({ name }) => name === 'certified')?.fault ?? null;
     if (fault !== null) this.proofs.set(newest.number, { fault });
@@ -295,16 +307,17 @@ export class ChannelWatch {
   async #catchUp(): Promise<void> {
     if (this.#isCatchingUp) return;
     this.#isCatchingUp = true;
+    const showsBlocks = this.#showsBlocks;
     try {
       this.info = await channelInfo(this.info.channel);
       const newest = this.info.height - 1;
       const first = Math.max(0, newest - BLOCKS_MAX + 1);
-      for (let number = newest; number >= first; number--) {
+      for (let number = newest; showsBlocks && number >= first; number--) {
         if (this.blocks.some((block) => block.number === number)) continue;
         const { header } = await this.verification.check(number);
         if (header !== null) this.#addBlock(header);
       }
-      this.#isCaughtUp = true;
+      this.#isCaughtUp = showsBlocks === this.#showsBlocks;
       void this.#verifyNext();
     } catch {
       // The next poll response triggers a retry.
@@ -331,7 +344,7 @@ export class ChannelWatch {
 
   /** Verifies the latest block first, because under load older ones scroll off before their turn. */
   async #verifyNext(): Promise<void> {
-    if (this.#isVerifying || this.#end === null) return;
+    if (this.#isVerifying || this.#end === null || !this.#showsBlocks) return;
     const next = this.blocks.findLast(({ number }) => !this.proofs.has(number));
     if (next === undefined) return;
     this.#isVerifying = true;

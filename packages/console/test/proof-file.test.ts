@@ -1,9 +1,22 @@
 /** Proof files as people save them, and files that are something else. */
 import { LightClient } from '@cairn/client/verification';
-import { nobleCrypto as crypto, proveHeader, proveTransaction } from '@cairn/ledger';
+import {
+  cosign,
+  nobleCrypto as crypto,
+  formatNoteKey,
+  noteSignatureOf,
+  proveHeader,
+  proveTransaction,
+  signatureTypes,
+} from '@cairn/ledger';
 import { expect, test } from 'vitest';
-import { answersOf, firstVoters, ModelChannel } from '../../../test/support/model-channel.ts';
-import { checkProofFile, textIn } from '../src/proof-file.ts';
+import {
+  answersOf,
+  firstVoters,
+  ModelChannel,
+  signerOf,
+} from '../../../test/support/model-channel.ts';
+import { checkProofFile, genesisIn, kindOf, textIn } from '../src/proof-file.ts';
 
 function proofIn(channel: ModelChannel): string {
   const source = { crypto, read: channel.read, checkpoint: channel.checkpoint() };
@@ -36,7 +49,11 @@ test.each(Object.entries(savedAs))('a proof that was saved %s is valid', (_, byt
 test('a proof of another channel names it', () => {
   const { channelId } = other;
   const verdict = judge(Buffer.from(proofIn(other)));
-  expect(verdict).toEqual({ kind: 'elsewhere', channel: 'payments', channelId });
+  expect(verdict).toEqual({
+    kind: 'elsewhere',
+    why: expect.stringContaining('payments'),
+    channelId,
+  });
 });
 
 test.each([
@@ -67,11 +84,11 @@ test('a proof that one voter signed proves nothing', () => {
   expect(judge(Buffer.from(text))).toEqual({ kind: 'false', why });
 });
 
-test('a proof that only former voters signed is old, once the present ones are known', async () => {
+test('a proof that only former voters signed is rejected if a newer trusted state is given', async () => {
   const exchanged = new ModelChannel();
   exchanged.grow(4);
   const former = proofIn(exchanged);
-  const { genesis, channelId } = exchanged;
+  const { genesis } = exchanged;
   exchanged.exchange([
     [4, 0],
     [5, 0],
@@ -85,9 +102,39 @@ test('a proof that only former voters signed is old, once the present ones are k
   });
   await light.update();
   const { state } = light;
-  expect(checkProofFile(former, { channelId, genesis })).toMatchObject({ kind: 'valid' });
-  expect(checkProofFile(former, { channelId, genesis, state })).toMatchObject({
-    kind: 'old',
-    proof: { id: 'tx-2-b', block: 2 },
+  expect(checkProofFile(former, { genesis })).toMatchObject({ kind: 'valid' });
+  expect(checkProofFile(former, { genesis, state })).toMatchObject({
+    kind: 'false',
+    why: expect.stringContaining('Request a new proof'),
   });
+  expect(kindOf(Buffer.from(state))).toBe('state');
+});
+
+test.each(['hex', 'base64'] as const)('block 0 is recognized in %s', (encoding) => {
+  const file = Buffer.from(`${Buffer.from(channel.genesis).toString(encoding)}\r\n`);
+  expect(kindOf(file)).toBe('genesis');
+  expect(checkProofFile(proof, { genesis: genesisIn(file) }).kind).toBe('valid');
+});
+
+test('a damaged block 0 or an empty state is not blamed on the proof', () => {
+  const { genesis } = channel;
+  expect(checkProofFile(proof, { genesis: genesis.subarray(0, 300) }).kind).toBe('unchecked');
+  expect(checkProofFile(proof, { genesis, state: '' }).kind).toBe('unchecked');
+});
+
+test('a witness is reported if it signed, and required if its key is given', () => {
+  const [name, signer] = ['witness.example', signerOf(9)];
+  const type = signatureTypes.cosignature;
+  const witnesses = [formatNoteKey(crypto, { name, type, publicKey: signer.publicKey })];
+  const anchors = { genesis: channel.genesis, witnesses };
+  expect(checkProofFile(proof, anchors)).toMatchObject({
+    why: expect.stringContaining('has not signed'),
+    kind: 'false',
+  });
+  const { keyId, signature } = noteSignatureOf(
+    crypto,
+    cosign(signer, name, channel.checkpoint(), 1),
+  );
+  const line = `\u2014 ${name} ${Buffer.concat([keyId, signature]).toString('base64')}\n`;
+  expect(checkProofFile(proof + line, anchors)).toMatchObject({ proof: { witnesses: [{ name }] } });
 });

@@ -1,8 +1,15 @@
 /** Payloads, settings and addresses as the console writes them. */
 import { utf8 } from '@cairn/ledger';
 import { describe, expect, test } from 'vitest';
-import { blockHref, placeOf, transactionHref } from '../src/places.ts';
-import { namesText, payloadTexts, yamlText } from '../src/text.ts';
+import {
+  blockHref,
+  keyHref,
+  listHref,
+  placeOf,
+  searchHref,
+  transactionHref,
+} from '../src/places.ts';
+import { namesText, payloadTexts, previewText, timeText, yamlText } from '../src/text.ts';
 
 test.each([
   ['{"a":1}', ['JSON', 'text', 'hex']],
@@ -28,6 +35,19 @@ test('JSON keeps its numbers and names, and hidden characters are seen', () => {
   expect(text!.text).toBe('pay ⟨U+202E⟩ecila');
 });
 
+test('a preview that is cut inside a character is still text', () => {
+  expect(previewText(utf8('€'.repeat(100)), 5)).toBe('€€€€€ …');
+  expect(previewText(utf8('{"a":\n  1}'), 20)).toBe('{"a": 1}');
+});
+
+test.each([
+  [0, '2026-01-01 00:00:00 UTC'],
+  [-210, '2025-12-31 20:30:00 UTC-03:30'],
+  [345, '2026-01-01 05:45:00 UTC+05:45'],
+])('a time with an offset of %i minutes shows its zone', (offsetMinutes, text) => {
+  expect(timeText(Date.UTC(2026, 0, 1), offsetMinutes)).toBe(text);
+});
+
 test('settings are YAML', () => {
   const value = { channel: 'a', batch: { timeoutMs: 5 }, members: [{ name: 'x', keys: [] }] };
   expect(yamlText(value)).toBe(
@@ -49,7 +69,15 @@ describe('an address', () => {
     [blockHref('a', 12), { page: 'block', channel: 'a', number: 12 }],
     [transactionHref('a', 'x/y?#%'), { page: 'transaction', channel: 'a', id: 'x/y?#%' }],
     ['/channels/a/blocks/-1', { page: 'nowhere' }],
-    ['/channels/%ff', { page: 'channel', channel: '%ff' }],
+    ['/channels/%ff', { page: 'channel', channel: '%ff', start: { kind: 'live' } }],
+    [
+      listHref('a', 'after', { block: 7, index: 0 }),
+      { page: 'channel', channel: 'a', start: { kind: 'after', block: 7, index: 0 } },
+    ],
+    ['/channels/a?from=seven', { page: 'nowhere' }],
+    ['/channels/a?until=Tuesday', { page: 'nowhere' }],
+    [keyHref('a', 'b:c', 3), { page: 'key', channel: 'a', name: 'b:c', from: 3 }],
+    [searchHref('a', 'x+y?&'), { page: 'search', channel: 'a', query: 'x+y?&' }],
     ['/elsewhere', { page: 'nowhere' }],
   ])('%s leads to its page', (path, place) => expect(placeOf(path)).toEqual(place));
 });

@@ -31,6 +31,10 @@ const policy = [
 /** The front page allows `addSlash` as its only inline script. */
 const frontPolicy = `${policy}; script-src-elem 'self' 'sha256-${addSlashHash}'`;
 
+const immutable = { 'Cache-Control': 'public, max-age=31536000, immutable' };
+/** The verifier is meant to be opened from disk. Its name stays the same across releases. */
+const download = { 'Cache-Control': 'no-cache', 'Content-Disposition': 'attachment' };
+
 const pagePaths = ['/', '/channels', '/channels/*'];
 export const consolePaths: readonly string[] = [...pagePaths, '/console/:name'];
 
@@ -42,12 +46,14 @@ export function serveConsole(app: Hono<ServerEnvironment>, frontPage: string): v
     });
   }
   app.get('/console/:name', async ({ req }) => {
-    const { parts } = await import('@cairn/console');
+    const { parts, verifier } = await import('@cairn/console');
     const name = req.param('name');
+    const isCompressed = acceptsGzip(req.header('Accept-Encoding'));
+    if (name === 'cairn-verifier.html') return partResponse(verifier, isCompressed, download);
     const part = Object.hasOwn(parts, name) ? parts[name] : undefined;
     return part === undefined
       ? refuseWith('NOT_FOUND')
-      : partResponse(part, acceptsGzip(req.header('Accept-Encoding')));
+      : partResponse(part, isCompressed, immutable);
   });
 }
 
@@ -68,13 +74,13 @@ async function pageResponse({ req }: Context): Promise<Response> {
   return new Response(text, { headers });
 }
 
-function partResponse({ type, gzip }: ConsoleFile, isCompressed: boolean): Response {
+function partResponse(
+  { type, gzip }: ConsoleFile,
+  isCompressed: boolean,
+  fields: Readonly<Record<string, string>>,
+): Response {
   const compressed = Buffer.from(gzip, 'base64');
-  const headers = {
-    'Content-Type': type,
-    'Cache-Control': 'public, max-age=31536000, immutable',
-    Vary: 'Accept-Encoding',
-  };
+  const headers = { 'Content-Type': type, Vary: 'Accept-Encoding', ...fields };
   return isCompressed
     ? new Response(compressed, { headers: { ...headers, 'Content-Encoding': 'gzip' } })
     : new Response(gunzipSync(compressed), { headers });

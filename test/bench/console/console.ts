@@ -2,6 +2,7 @@
  * `console`: how soon the web console shows something where there is much to show, and what an open page costs under load.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { VerifiedBlock } from '@cairn/client';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { startCluster, type TestCluster } from '../../support/cluster.ts';
 import { type Bench, say, sayMeanwhile } from '../bench.ts';
@@ -13,7 +14,8 @@ import { costDuring, type PageCost } from './page-cost.ts';
 
 const flags = {
   channels: { value: 100, meaning: 'channels of the cluster with the long chain' },
-  blocks: { value: 1_000_000, meaning: 'blocks of that chain; 0 = skip this part' },
+  blocks: { value: 500_000, meaning: 'one-transaction blocks in that chain; 0 = skip this part' },
+  transactions: { value: 1_000_000, meaning: 'transactions in a second chain, of full blocks' },
   visits: { value: 5, meaning: 'how often each page is opened' },
   seconds: { value: 300, meaning: 'how long the page is open under load; 0 = skip this part' },
   rate: { value: 2000, meaning: 'transactions a second meanwhile' },
@@ -23,6 +25,9 @@ const flags = {
 type ConsoleFlags = Values<typeof flags>;
 
 const LONG = 'long-chain';
+const FULL = 'full-blocks';
+const FULL_BLOCK_TRANSACTIONS = 2_000;
+const ROW = '.transactions tbody tr';
 const HIDDEN_MS = 20_000;
 const SETTLED_MS = 3_000;
 
@@ -56,30 +61,48 @@ async function withBrowser(
 
 async function measurePictures(browser: Browser, values: ConsoleFlags): Promise<void> {
   const others = Array.from({ length: values.channels - 1 }, (_, at) => `channel${at + 1}`);
-  const definitions = [LONG, ...others].map((name) => [name, `channel: ${name}\n`] as const);
+  const definitions = [LONG, FULL, ...others].map(
+    (name) =>
+      [name, `channel: ${name}\nbatch:\n  maxTransactions: ${FULL_BLOCK_TRANSACTIONS}\n`] as const,
+  );
   const cluster = await startCluster({ orderers: 1, channels: Object.fromEntries(definitions) });
   try {
     const [orderer] = cluster.names as [string];
     await cluster.stop(orderer);
-    const { blocks } = values;
-    await writeLongChain(cluster, { orderer, channel: LONG, blocks }, (written) =>
-      sayMeanwhile(`${written.toLocaleString('en-US')} blocks written`),
-    );
-    await cluster.start(orderer);
-    await cluster.waitForLeader(LONG);
-    const { http } = cluster.place(orderer);
-    const middle = Math.floor(blocks / 2);
-    for (const [path, shown] of [
-      [`/channels/${LONG}`, '.block'],
-      ['/channels', `a[href="/channels/channel${values.channels - 1}"]`],
-      [`/channels/${LONG}/blocks/${middle}`, 'h1'],
-    ] as const) {
-      const times: number[] = [];
-      for (let visit = 0; visit < values.visits; visit++) {
-        times.push(await firstPicture(browser, `${http}${path}`, shown));
-      }
-      say(`${path.padEnd(40)} first picture after ${formatSpread(spreadOf(times), 0)} ms`);
+    const fullBlocks = Math.ceil(values.transactions / FULL_BLOCK_TRANSACTIONS);
+    const chains = [
+      { channel: LONG, blocks: values.blocks, transactionsPerBlock: 1 },
+      { channel: FULL, blocks: fullBlocks, transactionsPerBlock: FULL_BLOCK_TRANSACTIONS },
+    ];
+    for (const chain of chains) {
+      await writeLongChain(cluster, orderer, chain, (written) =>
+        sayMeanwhile(`${written.toLocaleString('en-US')} blocks written`),
+      );
     }
+    await cluster.start(orderer);
+    const { http } = cluster.place(orderer);
+    const report = async (name: string, measure: (visit: number) => Promise<number>) => {
+      const times: number[] = [];
+      for (let visit = 0; visit < values.visits; visit++) times.push(await measure(visit));
+      say(`${name.padEnd(30)} ${formatSpread(spreadOf(times), 0)} ms`);
+    };
+    for (const { channel, blocks } of chains) {
+      await cluster.waitForLeader(channel);
+      const reader = (await cluster.sdk()).channel(channel);
+      while (!(await reader.block(blocks)).certified) await sleep(1_000);
+      const url = `${http}/channels/${channel}`;
+      // Each visit reads other blocks, so that the gateway has not cached them.
+      const blockAt = (visit: number) => Math.ceil((blocks * (visit + 1)) / (values.visits + 1));
+      await report(`${channel}: first page`, () => firstPicture(browser, url, ROW));
+      await report(`${channel}: jump to a date`, async (visit) =>
+        jumpTo(browser, url, await reader.block(blockAt(visit))),
+      );
+      await report(`${channel}: a block`, (visit) =>
+        firstPicture(browser, `${url}/blocks/${blockAt(visit) - 1}`, ROW),
+      );
+      await report(`${channel}: cluster`, () => firstPicture(browser, `${url}/cluster`, '.block'));
+    }
+    await report('all channels', () => firstPicture(browser, `${http}/channels`, '.channels a'));
   } finally {
     await cluster.close();
   }
@@ -99,12 +122,28 @@ async function firstPicture(browser: Browser, url: string, shown: string): Promi
   }
 }
 
+/** Returns the time from the click until the table shows the block. */
+async function jumpTo(browser: Browser, url: string, block: VerifiedBlock): Promise<number> {
+  const page = await browser.newPage({ timezoneId: 'UTC' });
+  try {
+    await page.goto(url);
+    await page.locator(ROW).first().waitFor();
+    await page.getByLabel('Date and time').fill(block.timestamp.slice(0, 19).replace(/:00$/, ''));
+    const startMs = performance.now();
+    await page.getByRole('button', { name: 'Jump' }).click();
+    await page.locator(`${ROW} a[href$="/blocks/${block.number}"]`).first().waitFor();
+    return performance.now() - startMs;
+  } finally {
+    await page.close();
+  }
+}
+
 async function measureCost(browser: Browser, values: ConsoleFlags): Promise<void> {
   const cluster = await startCluster({ orderers: 5 });
   try {
     const page = await browser.newPage();
     const { http } = cluster.place('orderer1');
-    await page.goto(`${http}/channels/mychannel`);
+    await page.goto(`${http}/channels/mychannel/cluster`);
     const load = startLoad(cluster, values.rate);
     await page.locator('.block.verified').first().waitFor();
     const open = await costDuring(browser, () => sleep(values.seconds * 1000));

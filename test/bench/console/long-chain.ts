@@ -24,11 +24,19 @@ import { type ChannelStore, openLmdbDisk, Store } from '@cairn/store';
 import type { TestCluster } from '../../support/cluster.ts';
 
 const MAP_BYTES = 1024 ** 4;
-const BLOCKS_PER_WRITE = 5_000;
+const TRANSACTIONS_PER_WRITE = 5_000;
+const PAYLOAD_BYTES = 256;
+
+export interface ChainShape {
+  readonly channel: string;
+  readonly blocks: number;
+  readonly transactionsPerBlock: number;
+}
 
 export async function writeLongChain(
   cluster: TestCluster,
-  { orderer, channel, blocks }: { orderer: string; channel: string; blocks: number },
+  orderer: string,
+  { channel, blocks, transactionsPerBlock }: ChainShape,
   progress: (written: number) => void,
 ): Promise<void> {
   const seedFile = join(cluster.directory, 'keys', `${orderer}.signing.nk`);
@@ -44,8 +52,9 @@ export async function writeLongChain(
     const store = Store.open(disk, { directory: () => 1 });
     const place = store.channels().find(({ name }) => name === channel)!;
     const chain = new Chain(store.channel(place.channelId), signer);
-    for (let written = 0; written < blocks; written += BLOCKS_PER_WRITE) {
-      const write = chain.next(Math.min(BLOCKS_PER_WRITE, blocks - written));
+    const perWrite = Math.ceil(TRANSACTIONS_PER_WRITE / transactionsPerBlock);
+    for (let written = 0; written < blocks; written += perWrite) {
+      const write = chain.next(Math.min(perWrite, blocks - written), transactionsPerBlock);
       await new Promise<void>((done) => store.commit([write], done));
       progress(written);
     }
@@ -71,10 +80,12 @@ class Chain {
   }
 
   /** The update of the store that appends and commits so many blocks. */
-  next(count: number) {
+  next(count: number, transactionsPerBlock: number) {
     const { hard } = this.#store.load();
     const first = this.#last + 1;
-    const blocks = Array.from({ length: count }, () => this.#block(hard.term));
+    const blocks = Array.from({ length: count }, () =>
+      this.#block(hard.term, transactionsPerBlock),
+    );
     this.#last += count;
     return {
       channel: this.#store,
@@ -97,10 +108,16 @@ class Chain {
     };
   }
 
-  #block(term: number): Block {
+  #block(term: number, transactions: number): Block {
     const { header, hash } = this.#newest;
     const number = parseBlockNumber(header.number + 1);
-    const id = parseTxId(`generated-${String(number).padStart(9, '0')}`);
+    const parts = Array.from({ length: transactions }, (_, index) => {
+      const id = parseTxId(`generated-${String(number * transactions + index).padStart(9, '0')}`);
+      return encodeBodyTransaction({
+        id,
+        payload: utf8(`payload ${id}`.padEnd(PAYLOAD_BYTES, '.')),
+      });
+    });
     this.#newest = buildBlock({
       crypto: nodeCrypto,
       signer: this.#signer,
@@ -109,12 +126,12 @@ class Chain {
         channelId: this.#store.channelId as Hash,
         number,
         previousHash: hash,
-        timestampMs: header.timestampMs + 1,
+        timestampMs: header.timestampMs + 1_000,
         term,
         proposer: 1,
         configNumber: parseBlockNumber(this.#configNumber),
       },
-      parts: [encodeBodyTransaction({ id, payload: utf8(`payload ${number}`) })],
+      parts,
     });
     return this.#newest;
   }

@@ -1,0 +1,68 @@
+/** Lists everything that a query matches. If there is only one match, opens it instead. */
+
+import { useLayoutEffect } from 'preact/hooks';
+import type { ChannelSummary } from './api.ts';
+import { useLoaded, WhenLoaded } from './loading.tsx';
+import { go } from './navigation.ts';
+import { findElsewhere, findMatches } from './search.ts';
+import type { WatchProps } from './watch.ts';
+
+interface SearchProps extends WatchProps {
+  readonly query: string;
+  readonly channels: readonly ChannelSummary[];
+}
+
+export function SearchPage(props: SearchProps) {
+  const { watch, query } = props;
+  const loaded = useLoaded(query, () =>
+    findMatches({ ...watch.info, height: watch.height }, query),
+  );
+  const only = loaded.state === 'loaded' && loaded.value.length === 1 ? loaded.value[0] : undefined;
+  useLayoutEffect(() => only && go(only.href, 'replaceState'), [only]);
+  return (
+    <article class="page">
+      <h1>
+        Results for <code>{query}</code>
+      </h1>
+      <WhenLoaded loaded={loaded}>
+        {(matches) =>
+          matches.length === 0 ? (
+            <NotFound {...props} text="no block, transaction or key that matches" />
+          ) : (
+            <ol class="matches">
+              {matches.map(({ href, title, detail }) => (
+                <li key={href}>
+                  <a href={href}>
+                    <b>{title}</b> <small>{detail}</small>
+                  </a>
+                </li>
+              ))}
+            </ol>
+          )
+        }
+      </WhenLoaded>
+    </article>
+  );
+}
+
+/** Searches the other channels, in case the user has the wrong one selected. */
+export function NotFound({
+  watch,
+  query,
+  channels,
+  text,
+}: SearchProps & { readonly text: string }) {
+  const { channel } = watch.info;
+  const others = channels.filter((other) => other.channel !== channel);
+  const loaded = useLoaded(query, () => findElsewhere(others, query));
+  return (
+    <>
+      <p>
+        {channel} has {text}. Ids and keys must match exactly, including their case.
+      </p>
+      <WhenLoaded loaded={loaded}>
+        {(found) => found !== null && <a href={found.href}>Found in {found.channel}.</a>}
+      </WhenLoaded>
+    </>
+  );
+}

@@ -1,0 +1,93 @@
+/** The table of transactions that the channel, key and block pages share. */
+import { useLoaded } from './loading.tsx';
+import { blockHref, transactionHref } from './places.ts';
+import { numberText } from './text.ts';
+import { Time } from './time.tsx';
+import type { Row } from './transaction-rows.ts';
+import { faultIn } from './verification.ts';
+import type { WatchProps } from './watch.ts';
+
+export function TransactionTable({ watch, rows }: WatchProps & { readonly rows: readonly Row[] }) {
+  const { channel } = watch.info;
+  return (
+    <table class="transactions">
+      <thead>
+        <tr>
+          {['Time', 'Id', 'Payload', 'Block', 'Verification'].map((name) => (
+            <th key={name} scope="col">
+              {name}
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {rows.map((row) => (
+          <tr key={`${row.block}-${row.index}-${row.id}`}>
+            <td>{row.id !== null && <Time atMs={row.checked.header!.timestampMs} />}</td>
+            <td>
+              {row.id !== null && (
+                <a href={transactionHref(channel, row.id)} title={row.id}>
+                  <code>{row.id}</code>
+                </a>
+              )}
+            </td>
+            <td>
+              {row.id === null ? <span class="bad">{row.text}</span> : <code>{row.text}</code>}
+            </td>
+            <td>
+              <a href={blockHref(channel, row.block)}>{numberText(row.block)}</a>
+            </td>
+            <td>
+              <State watch={watch} row={row} />
+            </td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
+const states = {
+  signed: ['quiet', '✓ signed', 'Signed by one orderer. Not yet confirmed by a majority.'],
+  certified: ['good', '✓ certified', 'Signed by a majority of the voters.'],
+  failed: ['bad', '✗ failed', 'Open the block for details.'],
+} as const;
+
+function State({ watch, row }: WatchProps & { readonly row: Row }) {
+  const isCovered = row.block < (watch.certified.height ?? 0);
+  const loaded = useLoaded(
+    `${row.block}/${isCovered}`,
+    async () => (isCovered ? watch.verification.checkCertified(row.block) : row.checked),
+    (checked) =>
+      isCovered && faultIn(checked) === null && checked.checks.at(-1)?.name !== 'certified',
+  );
+  const checked = loaded.state === 'loaded' ? loaded.value : row.checked;
+  const passed = checked.checks.at(-1)?.name === 'certified' ? 'certified' : 'signed';
+  const [tone, text, title] =
+    states[row.id === null || faultIn(checked) !== null ? 'failed' : passed];
+  return (
+    <span class={`state ${tone}`} title={title}>
+      {text}
+    </span>
+  );
+}
+
+/** Links to the neighboring pages. A link is disabled if its URL is false. */
+export function Pager(props: { readonly newer: string | false; readonly older: string | false }) {
+  const link = (href: string | false, text: string) =>
+    href === false ? (
+      <button type="button" disabled>
+        {text}
+      </button>
+    ) : (
+      <a class="button" href={href}>
+        {text}
+      </a>
+    );
+  return (
+    <nav class="pager" aria-label="Pages">
+      {link(props.newer, '← Newer')}
+      {link(props.older, 'Older →')}
+    </nav>
+  );
+}

@@ -1,0 +1,112 @@
+/**
+ * A channel's transactions, newest first. The page is live unless its URL has a position or a time,
+ * so pausing just navigates to the URL of the rows on display.
+ */
+import { firstBlockSince } from './api.ts';
+import { useLoaded, WhenLoaded } from './loading.tsx';
+import { go } from './navigation.ts';
+import { channelHref, keyHref, type ListStart, listHref } from './places.ts';
+import { localIsoText, timeText, zoneText } from './text.ts';
+import { PAGE_ROWS, type Row, readRows, rowCountOf } from './transaction-rows.ts';
+import { Pager, TransactionTable } from './transaction-table.tsx';
+import type { ChannelWatch, WatchProps } from './watch.ts';
+
+const LIVE_INTERVAL_MS = 500;
+const END = Number.POSITIVE_INFINITY;
+
+async function loadPage(watch: ChannelWatch, start: ListStart): Promise<readonly Row[]> {
+  const source = {
+    height: watch.height,
+    check: (block: number) => watch.verification.check(block),
+  };
+  if (start.kind === 'from') return await readRows(source, start, -1);
+  if (start.kind === 'after') {
+    const rows = await readRows(source, { ...start, index: start.index + 1 }, 1);
+    if (rows.length === PAGE_ROWS) return rows.reverse();
+  }
+  // Times are displayed in whole seconds, so include the entire second.
+  const next = start.kind === 'time' ? await firstBlockSince(watch.info, start.atMs + 1_000) : null;
+  return await readRows(source, { block: (next ?? END) - 1, index: END }, -1);
+}
+
+export function TransactionsPage({ watch, start }: WatchProps & { readonly start: ListStart }) {
+  const { channel } = watch.info;
+  const isLive = start.kind === 'live';
+  const load = () => loadPage(watch, start);
+  const loaded = useLoaded(JSON.stringify(start), load, () => isLive, LIVE_INTERVAL_MS);
+  const rows = loaded.state === 'loaded' ? loaded.value : [];
+  const [first, last] = [rows[0], rows.at(-1)];
+  const toggle = () =>
+    go(isLive && first ? listHref(channel, 'from', first) : channelHref(channel));
+  const hasNewer = (row: Row) =>
+    !isLive && (row.block < watch.height - 1 || row.index < rowCountOf(row.checked) - 1);
+  const before = ({ block, index }: Row) =>
+    index > 0 ? { block, index: index - 1 } : { block: block - 1 };
+  return (
+    <article class="page wide">
+      <div class="title">
+        <h1>Transactions</h1>
+        <span class={`health ${isLive && watch.outage === null ? 'good' : 'quiet'}`}>
+          {isLive ? 'Live' : 'Paused'}
+        </span>
+        <button type="button" onClick={toggle}>
+          {isLive ? 'Pause' : 'Go live'}
+        </button>
+        <Filters channel={channel} atMs={start.kind === 'time' ? start.atMs : null} />
+      </div>
+      {start.kind === 'time' && (
+        <p class="quiet">Showing transactions up to {timeText(start.atMs)}.</p>
+      )}
+      <WhenLoaded loaded={loaded}>
+        {() =>
+          first === undefined || last === undefined ? (
+            <p>The channel did not exist yet at that time.</p>
+          ) : (
+            <>
+              <TransactionTable watch={watch} rows={rows} />
+              <Pager
+                newer={hasNewer(first) && listHref(channel, 'after', first)}
+                older={last.block > 0 && listHref(channel, 'from', before(last))}
+              />
+            </>
+          )
+        }
+      </WhenLoaded>
+    </article>
+  );
+}
+
+function Filters({ channel, atMs }: { readonly channel: string; readonly atMs: number | null }) {
+  const open = (hrefOf: (value: string) => string) => (event: Event) => {
+    event.preventDefault();
+    go(hrefOf((event.currentTarget as HTMLFormElement).querySelector('input')!.value.trim()));
+  };
+  const timeHref = (local: string) =>
+    `${channelHref(channel)}?until=${new Date(local).toISOString()}`;
+  const initialMs = atMs ?? new Date().setHours(23, 59, 59, 0);
+  return (
+    <div class="filters">
+      <form onSubmit={open(timeHref)}>
+        <label>
+          <small>Date and time (local, now {zoneText(Date.now())})</small>
+          <input
+            key={initialMs}
+            type="datetime-local"
+            step={1}
+            max="9999-12-30T00:00"
+            required
+            defaultValue={localIsoText(initialMs)}
+          />
+        </label>
+        <button type="submit">Jump</button>
+      </form>
+      <form onSubmit={open((key) => keyHref(channel, key))}>
+        <label>
+          <small>Key</small>
+          <input required placeholder="account-7" spellcheck={false} />
+        </label>
+        <button type="submit">History</button>
+      </form>
+    </div>
+  );
+}

@@ -1,0 +1,202 @@
+/** The console's transaction views, in Chromium against a real orderer. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Browser, chromium, type Page } from 'playwright-core';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { type LocalCluster, startLocalCluster } from '../cli/support.ts';
+import { chromiumProgram, hasChromium } from '../support/page-bundles.ts';
+import { violationsIn } from './accessibility.ts';
+import { judgeVectors, vectors } from './proof-form.ts';
+
+if (!hasChromium) process.stderr.write(`SKIPPED: explorer.long.test.ts needs ${chromiumProgram}\n`);
+
+const POLL = { timeout: 30_000 };
+
+const versions = (from: number, to: number): string[] =>
+  Array.from({ length: from - to + 1 }, (_, at) => `account-7@${from - at}`);
+
+const hostile = {
+  html: ['<img src=x onerror=alert(1)><b>5</b>', '<img src=x onerror=alert(1)><b>5</b>'],
+  control: ['\u001b[2J', '1b 5b 32 4a '],
+  override: ['pay \u202e05 to bob', 'pay ⟨U+202E⟩05 to bob'],
+  hebrew: ['שלום 5', 'שלום 5'],
+} as const;
+
+describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
+  let cluster: LocalCluster;
+  let browser: Browser;
+  let url: string;
+  /** The time of `account-7@10`. No other transaction has a later time in the same second. */
+  let tenthMs: number;
+
+  async function submit(id: string, body: string, channel = 'mychannel') {
+    const init = { method: 'POST', body, headers: { 'Idempotency-Key': id } };
+    const response = await fetch(`${url}/v1/channels/${channel}/transactions`, init);
+    expect(response.status).toBe(200);
+    return (await response.json()) as { block: number; timestampMs: number };
+  }
+
+  beforeAll(async () => {
+    [cluster, browser] = await Promise.all([
+      startLocalCluster(1),
+      chromium.launch({ executablePath: chromiumProgram, args: ['--no-sandbox'] }),
+    ]);
+    url = cluster.clusterJson().console!;
+    for (let version = 1; version <= 60; version++) {
+      await submit(`account-7@${version}`, `{"eventId":"e${version}"}`);
+      if (version !== 10) continue;
+      tenthMs = Date.now();
+      await sleep(1_100);
+    }
+  }, 90_000);
+  afterAll(async () => {
+    await browser?.close();
+    await cluster?.close();
+  }, 60_000);
+
+  async function open(path: string): Promise<Page> {
+    const page = await browser.newPage({ timezoneId: 'Asia/Kolkata' });
+    const errors: string[] = [];
+    page.on('pageerror', (error) => errors.push(`${error}`));
+    onTestFinished(async () => {
+      await page.close();
+      expect(errors).toEqual([]);
+    });
+    await page.goto(`${url}/channels/${path}`);
+    return page;
+  }
+
+  const column = (page: Page, number: number) =>
+    page.locator(`.transactions td:nth-child(${number})`).allTextContents();
+  const expectIds = (page: Page, ids: readonly string[]) =>
+    expect.poll(() => column(page, 2), POLL).toEqual(ids);
+
+  test.each(['mychannel', 'mychannel/keys/account-7'])(
+    '%s pages through its transactions, and each page has a URL',
+    async (path) => {
+      const page = await open(path);
+      await expectIds(page, versions(60, 36));
+      await expect.poll(() => column(page, 5), POLL).toEqual(Array(25).fill('✓ certified'));
+      expect((await column(page, 1))[0]).toMatch(/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC\+05:30$/);
+      expect(await violationsIn(page)).toEqual([]);
+      await page.getByRole('link', { name: 'Older' }).click();
+      await expectIds(page, versions(35, 11));
+      await page.reload();
+      await expectIds(page, versions(35, 11));
+      await page.getByRole('link', { name: 'Older' }).click();
+      await page.getByRole('button', { name: 'Older', disabled: true }).waitFor();
+      expect((await column(page, 2)).slice(0, 10)).toEqual(versions(10, 1));
+      await page.getByRole('link', { name: 'Newer' }).click();
+      await expectIds(page, versions(35, 11));
+    },
+    90_000,
+  );
+
+  test('jumps to a time in the zone of the browser, and to the history of a key', async () => {
+    const page = await open('mychannel');
+    const jump = async (local: string): Promise<void> => {
+      await page.getByLabel('Date and time').fill(local);
+      await page.getByRole('button', { name: 'Jump' }).click();
+    };
+    const local = new Date(tenthMs + 5.5 * 3_600_000).toISOString().slice(0, 19);
+    await jump(local.replace(/:00$/, ''));
+    await expectIds(page, [...versions(10, 1), 'config-0']);
+    await jump('2001-01-01T00:00');
+    await page.getByText('The channel did not exist yet').waitFor();
+    await jump('2999-01-01T00:00');
+    await expectIds(page, versions(60, 36));
+    await page.getByLabel('Key', { exact: true }).fill('account-7');
+    await page.getByRole('button', { name: 'History' }).click();
+    await page.getByText('60 versions').waitFor();
+  }, 60_000);
+
+  test('shows new transactions unless it is paused', async () => {
+    const [page, live] = [await open('mychannel'), await open('mychannel')];
+    await expectIds(page, versions(60, 36));
+    await page.getByRole('button', { name: 'Pause' }).click();
+    await submit('account-7@61', '{"eventId":"e61"}');
+    await expectIds(live, versions(61, 37));
+    await page.getByRole('link', { name: 'Newer' }).waitFor();
+    await expectIds(page, versions(60, 36));
+    await page.getByRole('button', { name: 'Go live' }).click();
+    await expectIds(page, versions(61, 37));
+  }, 60_000);
+
+  test('offers the transaction, the key and the block that a number matches', async () => {
+    await submit('42', 'invoice');
+    await submit('42@1', '{"eventId":"e1"}');
+    const page = await open('mychannel');
+    await page.getByRole('searchbox').fill('42');
+    await page.keyboard.press('Enter');
+    const titles = () => page.locator('.matches b').allTextContents();
+    await expect.poll(titles, POLL).toEqual(['Transaction 42', 'Key 42', 'Block 42']);
+    expect(await violationsIn(page)).toEqual([]);
+    await page.getByRole('link', { name: 'Transaction 42' }).click();
+    await page.locator('pre', { hasText: 'invoice' }).waitFor();
+    expect(await violationsIn(page)).toEqual([]);
+  }, 60_000);
+
+  test('shows hostile payloads as plain text', async () => {
+    for (const [id, [payload]] of Object.entries(hostile)) await submit(id, payload, 'audit');
+    const page = await open('audit');
+    const shown = Object.values(hostile).map(([, text]) => text);
+    await expect
+      .poll(() => column(page, 3), POLL)
+      .toEqual([...shown.toReversed(), 'Channel settings']);
+    expect(await page.locator('main img, main b').count()).toBe(0);
+    await page.getByRole('link', { name: 'html' }).click();
+    expect(await page.locator('pre').textContent()).toBe(hostile.html[1]);
+  }, 60_000);
+
+  test('hides the content of a block that fails verification', async () => {
+    const page = await open('mychannel/settings');
+    await page.route(/\/blocks\/5\?/, async (route) => {
+      const body = await (await route.fetch()).body();
+      body[body.length - 1]! ^= 1;
+      await route.fulfill({ body });
+    });
+    await page.goto(`${url}/channels/mychannel?from=6`);
+    const row = page.getByRole('row').filter({ hasText: '✗ failed' });
+    expect(await row.textContent()).toMatch(/^Block 5 .* do not hash to transactionsRoot/);
+    expect(await column(page, 2)).toEqual(['account-7@6', '', ...versions(4, 1), 'config-0']);
+  }, 60_000);
+
+  test('sends demo traffic only after a confirmation', async () => {
+    const key = readFileSync(join(cluster.dir, 'keys', 'console.key'), 'utf8').trim();
+    const page = await open(`audit/cluster#${key}`);
+    const requests: string[] = [];
+    page.on('request', (request) => request.method() === 'POST' && requests.push(request.url()));
+    const rate = page.getByRole('button', { name: '10 per second' });
+    await rate.click();
+    await page.getByText('permanent').waitFor();
+    expect(await violationsIn(page)).toEqual([]);
+    await page.getByRole('button', { name: 'Cancel' }).click();
+    await rate.click();
+    await page.getByRole('button', { name: 'Write fake payments' }).click();
+    await page.getByRole('button', { name: '10 per second', pressed: true }).click();
+    await page.getByRole('button', { name: '10 per second', pressed: false }).waitFor();
+    expect(requests.map((each) => each.split('=').at(-1))).toEqual(['10', '0']);
+  }, 60_000);
+
+  test('gives the same verdicts as the offline verifier, which it offers for download', async () => {
+    const page = await open('mychannel/proof');
+    const download = page.waitForEvent('download');
+    await page.getByRole('link', { name: 'Download the offline verifier' }).click();
+    expect((await download).suggestedFilename()).toBe('cairn-verifier.html');
+    const built = new URL('../../packages/console/dist/cairn-verifier.html', import.meta.url);
+    expect(readFileSync(await (await download).path(), 'utf8')).toBe(readFileSync(built, 'utf8'));
+    const verdicts = await judgeVectors(page);
+    expect(verdicts).toEqual(vectors.proofs.map(({ name, isTrue }) => [name, isTrue]));
+  }, 180_000);
+
+  test('takes less than 100 kB to download', async () => {
+    const page = await (await fetch(url, { headers: { Accept: 'text/html' } })).text();
+    const parts = page.match(/console\/\w+\.(js|css)/g) ?? [];
+    let bytes = page.length;
+    for (const part of parts) {
+      bytes += Number((await fetch(`${url}/${part}`)).headers.get('Content-Length') ?? Number.NaN);
+    }
+    expect([parts.length, bytes < 100_000]).toEqual([2, true]);
+  });
+});
