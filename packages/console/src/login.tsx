@@ -29,7 +29,7 @@ export function Login({ message }: { readonly message: string }) {
       </form>
       <p>
         To verify a proof, you do not need a token:{' '}
-        <a href={verifierHref} download>
+        <a href={verifierHref} download="">
           download the offline verifier
         </a>
         .

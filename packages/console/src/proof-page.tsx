@@ -31,7 +31,7 @@ export function ProofPage(props: WatchProps & { readonly channels: readonly Chan
       <div class="title">
         <h1>Verify a proof</h1>
         <span class="buttons screen-only">
-          <a class="button" href={verifierHref} download>
+          <a class="button" href={verifierHref} download="">
             Download the offline verifier
           </a>
           <button type="button" disabled={genesis === undefined} onClick={save}>

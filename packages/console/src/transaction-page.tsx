@@ -91,7 +91,7 @@ function SaveProof({ channel, id }: { readonly channel: string; readonly id: str
         Save the proof
       </button>{' '}
       An auditor can check it with block 0 and the{' '}
-      <a href={verifierHref} download>
+      <a href={verifierHref} download="">
         offline verifier
       </a>
       .{' '}
