@@ -317,7 +317,7 @@ function Search({ channel }: { readonly channel: string }) {
           ref={input}
           type="search"
           aria-label="Search"
-          placeholder="Transaction id, key, block number or hash"
+          placeholder="Search by id, key or block"
           maxLength={64}
           autocomplete="off"
           spellcheck={false}

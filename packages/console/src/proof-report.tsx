@@ -1,9 +1,10 @@
 /** Explains the verdict on one proof to an auditor. Times are in UTC, as in `cairn verify`. */
 import { nobleCrypto, toHex, type VerifiedProof } from '@cairn/ledger';
+import type { ComponentChildren } from 'preact';
 import { type Field, Fields } from './fields.tsx';
 import { Payload } from './payload.tsx';
 import type { ProofVerdict } from './proof-file.ts';
-import { namesText, numberText, previewText, timeText } from './text.ts';
+import { bytesText, namesText, numberText, previewText, timeText } from './text.ts';
 
 /** Longer payloads are abbreviated in print, so that a report fits on one page. */
 const PRINTED_CHARACTERS = 800;
@@ -23,27 +24,34 @@ export interface Sources {
   readonly state: string | undefined;
 }
 
-export function ProofReport(props: { readonly verdict: ProofVerdict; readonly sources: Sources }) {
-  const { verdict, sources } = props;
+export function ProofReport(props: {
+  readonly verdict: ProofVerdict;
+  readonly sources: Sources;
+  readonly note: ComponentChildren;
+}) {
+  const { verdict, sources, note } = props;
   if (verdict.kind !== 'valid') {
     return (
-      <>
+      <section class="report">
         <h2 class="verdict bad">
           ✗ {sources.proof} {headlines[verdict.kind]}
         </h2>
         <p>{verdict.why}</p>
-      </>
+        {note}
+      </section>
     );
   }
   const { proof } = verdict;
   return (
-    <>
+    <section class="report">
       <h2 class="verdict good">
         ✓ {proof.id} is in {proof.channel}
       </h2>
+      {note}
       <div class="screen-only">
         <Payload payload={proof.payload} />
       </div>
+      <b class="print-only">Payload, {bytesText(proof.payload.length)}</b>
       <pre class="print-only">{previewText(proof.payload, PRINTED_CHARACTERS)}</pre>
       <Fields fields={factsOf(proof, sources)} />
       <h3>What you still have to trust</h3>
@@ -54,7 +62,7 @@ export function ProofReport(props: { readonly verdict: ProofVerdict; readonly so
           </li>
         ))}
       </ul>
-    </>
+    </section>
   );
 }
 

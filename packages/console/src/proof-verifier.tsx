@@ -71,10 +71,11 @@ export function ProofVerifier({ defaultGenesis, noteOn }: VerifierProps) {
           <p class="warning">Add block 0 to verify the proof.</p>
         )}
         {reports.map((report, at) => (
-          <section key={`${at}-${report.verdict.kind}`} class="report">
-            <ProofReport {...report} />
-            {noteOn?.(report.verdict)}
-          </section>
+          <ProofReport
+            key={`${at}-${report.verdict.kind}`}
+            {...report}
+            note={noteOn?.(report.verdict)}
+          />
         ))}
       </div>
       {reports.length > 0 && (

@@ -1,6 +1,7 @@
 /**
  * `console`: how soon the web console shows something where there is much to show, and what an open page costs under load.
  */
+import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { VerifiedBlock } from '@cairn/client';
 import { type Browser, chromium, type Page } from 'playwright-core';
@@ -17,6 +18,7 @@ const flags = {
   blocks: { value: 500_000, meaning: 'one-transaction blocks in that chain; 0 = skip this part' },
   transactions: { value: 1_000_000, meaning: 'transactions in a second chain, of full blocks' },
   visits: { value: 5, meaning: 'how often each page is opened' },
+  pause: { value: false, meaning: 'wait for Enter between writing the chains and measuring' },
   seconds: { value: 300, meaning: 'how long the page is open under load; 0 = skip this part' },
   rate: { value: 2000, meaning: 'transactions a second meanwhile' },
   browser: { value: '/usr/bin/chromium', meaning: 'the browser' },
@@ -90,6 +92,14 @@ async function measurePictures(browser: Browser, values: ConsoleFlags): Promise<
       await cluster.waitForLeader(channel);
       const reader = (await cluster.sdk()).channel(channel);
       while (!(await reader.block(blocks)).certified) await sleep(1_000);
+    }
+    if (values.pause) {
+      say('The chains are ready. Press Enter to measure.');
+      await once(process.stdin, 'data');
+      process.stdin.pause();
+    }
+    for (const { channel, blocks } of chains) {
+      const reader = (await cluster.sdk()).channel(channel);
       const url = `${http}/channels/${channel}`;
       // Each visit reads other blocks, so that the gateway has not cached them.
       const blockAt = (visit: number) => Math.ceil((blocks * (visit + 1)) / (values.visits + 1));
