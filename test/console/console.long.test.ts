@@ -93,9 +93,12 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     const { page } = await open('/');
     const relay = await startRelay(url);
     onTestFinished(() => relay.close());
-    await page.goto(`${relay.url}/channels/mychannel`);
+    await page.goto(`${relay.url}/channels/mychannel/cluster`);
     const well = page.getByText('3 of 3 up').first();
     await well.waitFor();
+    // While other requests occupy the open connections, a poll would get a new, working one.
+    await page.getByText('certified by a majority').waitFor();
+    await page.locator('.block.verified a[href$="/blocks/0"]').waitFor({ state: 'attached' });
     relay.hold();
     // Nothing is said of the orderers, which are well.
     await page.getByText('Waiting for the gateway').first().waitFor();
