@@ -18,7 +18,10 @@ const flags = {
   blocks: { value: 500_000, meaning: 'one-transaction blocks in that chain; 0 = skip this part' },
   transactions: { value: 1_000_000, meaning: 'transactions in a second chain, of full blocks' },
   visits: { value: 5, meaning: 'how often each page is opened' },
-  pause: { value: false, meaning: 'wait for Enter between writing the chains and measuring' },
+  pause: {
+    value: false as const,
+    meaning: 'wait for Enter between writing the chains and measuring',
+  },
   seconds: { value: 300, meaning: 'how long the page is open under load; 0 = skip this part' },
   rate: { value: 2000, meaning: 'transactions a second meanwhile' },
   browser: { value: '/usr/bin/chromium', meaning: 'the browser' },
