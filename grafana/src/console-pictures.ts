@@ -44,7 +44,7 @@ export async function takeConsolePictures(
   await page.getByRole('button', { name: `start ${leader}` }).click();
   await page.getByRole('button', { name: '10 per second' }).click();
   await page.getByRole('status').filter({ hasText: '5 of 5 up' }).waitFor();
-  await page.getByRole('link', { name: 'Transactions' }).click();
+  await page.getByRole('link', { name: 'Transactions', exact: true }).click();
   await page.getByText('✓ certified').nth(20).waitFor();
   await shoot(page, 'console-transactions.png');
   await page.goto(`${url}/channels/mychannel/blocks/8`);

@@ -340,7 +340,7 @@ describe.skipIf(!hasChromium)('the console', () => {
     expect(await page.locator('.verification li.bad').textContent()).toContain(why);
     await page.goto(page.url().replace('/blocks/7', '/transactions/tx-7-a'));
     await page.locator('.proof.bad').waitFor();
-    await page.getByRole('link', { name: 'Transactions' }).click();
+    await page.getByRole('link', { name: 'Transactions', exact: true }).click();
     await page
       .getByText(lie === 'forged blocks' ? '✗ failed' : 'failed verification')
       .first()
