@@ -5,7 +5,8 @@
  *   npm run pack -- --to DIR       write them to another directory
  *   npm run pack -- --built        skip the build
  *
- * A software bill of materials (SBOM) is written next to each tarball, as `.cdx.json`.
+ * A software bill of materials (SBOM) is written next to each tarball, as `.cdx.json`. The offline
+ * proof verifier is written to the same directory, as `cairn-verifier.html`.
  *
  * Each package keeps the directory layout of this checkout, so relative paths still resolve. The
  * library includes the Cairn packages that it uses, and the CLI and the test ledger are bundled.
@@ -285,6 +286,8 @@ function pack({ workspace, files, written = {}, manifest, libraries }, target) {
 export function packAll(directory) {
   const target = resolve(directory);
   mkdirSync(target, { recursive: true });
+  const verifier = 'cairn-verifier.html';
+  cpSync(join(checkout, 'packages/console/dist', verifier), join(target, verifier));
   return [clientPackage(), commandPackage(), testingPackage()].map((one) => pack(one, target));
 }
 

@@ -103,6 +103,11 @@ const strict = [
 ];
 const sources = snippets.map((_, i) => `snippet${i}.ts`);
 
+test('the offline verifier is written next to the packages', () => {
+  const html = readFileSync(join(directory.path, 'cairn-verifier.html'), 'utf8');
+  expect(html).toContain('<title>Cairn proof verifier</title>');
+});
+
 test('beside each package stands its bill of materials', () => {
   const files = readdirSync(directory.path).filter((name) => name.endsWith('.cdx.json'));
   expect(files).toHaveLength(3);
