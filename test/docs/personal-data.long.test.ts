@@ -12,6 +12,7 @@ import { commandsIn, type LocalCluster, startLocalCluster } from '../cli/support
 import { cairnProgram, environmentWithoutSettings } from '../support/command.ts';
 import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts';
 import { findPostgres, type PostgresServer, startPostgres } from '../support/postgres-server.ts';
+import { until } from '../support/until.ts';
 import { checkout } from './checkout.ts';
 
 function fencesIn(page: string, language: string): string[] {
@@ -74,7 +75,8 @@ describe.skipIf(findPostgres() === null)('the guide', () => {
       outputFile: join(project, 'connector.log'),
       environment: environmentWithoutSettings(),
     });
-    await expect.poll(() => sql("SELECT to_regclass('cairn.outbox') IS NOT NULL")).toBe('t');
+    const hasOutbox = () => sql("SELECT to_regclass('cairn.outbox') IS NOT NULL") === 't';
+    await until('the connector has created its tables', hasOutbox, 60_000);
     sql(schema);
   }, 180_000);
   afterAll(async () => {
