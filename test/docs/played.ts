@@ -26,7 +26,7 @@ cairn fetch -c mychannel 2
 cairn fetch 42 -c mychannel --json
 cairn fetch payment-17 -c mychannel
 cairn fetch config -c mychannel --out config.block
-+ cairn submit -c mychannel --id account-7@1 '{"eventId":"deposit-1","amount":100}'
+cairn submit -c mychannel --key account-7 --after 0 '{"eventId":"deposit-1","amount":100}'
 curl --data '{"eventId":"payment-17","amount":-30}' 'http://127.0.0.1:8080/v1/channels/mychannel/keys/account-7?after=1'
 curl 'http://127.0.0.1:8080/v1/channels/mychannel/keys/account-7?after=0'
 curl 'http://127.0.0.1:8080/v1/channels/mychannel/keys/account-7?newest'

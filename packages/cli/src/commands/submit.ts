@@ -50,6 +50,11 @@ const schema = z.object({
     formerly: 'titles',
   }),
   id: option(z.string().optional(), 'Transaction id; the same id is ordered at most once'),
+  key: text('Append to this key; the payload must be a JSON object with an "eventId"'),
+  after: option(
+    wholeNumber(0).optional(),
+    'With --key: append only if this is the newest version; 0 for a new key',
+  ),
   author: setting(optionalText, 'Sign as this author: a signing seed file, or a user in --dir'),
   idPrefix: option(
     idPrefixSchema.optional(),
@@ -121,11 +126,24 @@ function requireOneSource(input: Input): void {
   }
 }
 
+function checkKeyOptions({ key, after, id, lines }: Input): void {
+  if ((key === undefined) !== (after === undefined)) {
+    throw usageError('Specify both --key and --after: the newest version, or 0 for a new key.');
+  }
+  if (key !== undefined && (id !== undefined || lines !== undefined)) {
+    throw usageError('--key appends one event, so it cannot be combined with --id or --lines.');
+  }
+}
+
 async function submitOne(channel: ChannelClient, input: Input, session: Session): Promise<Result> {
-  const { payload = '', id } = input;
+  const { payload = '', id, key, after = 0 } = input;
   const { terminal, signal } = session;
   const bytes = payload === '-' ? await buffer(process.stdin) : payload;
-  const receipt = await channel.submit(bytes, { id, signal }).catch((error) => {
+  const submitting =
+    key === undefined
+      ? channel.submit(bytes, { id, signal })
+      : channel.key(key).append(bytes, { after, signal });
+  const receipt = await submitting.catch((error) => {
     if (payload === '-' && process.stdin.isTTY) {
       terminal.note(`The payload that you typed is saved in ${saveToTempFile('payload', bytes)}.`);
     }
@@ -150,6 +168,10 @@ export const submitCommand = defineCommand({
     [
       'cairn submit -c mychannel --id payment-17 - < payment.json',
       'submit standard input exactly once',
+    ],
+    [
+      `cairn submit -c mychannel --key account-7 --after 0 '{"eventId":"deposit-1","amount":100}'`,
+      'append the first version of a key',
     ],
     ["cairn submit -c mychannel --author billing 'hello'", 'sign with the key of the user billing'],
     [
@@ -176,6 +198,7 @@ export const submitCommand = defineCommand({
   schema,
   run: async (input, session) => {
     requireOneSource(input);
+    checkKeyOptions(input);
     return await withConnection(input, session, ({ client }) => {
       const { author } = input;
       const signing = author !== undefined && { author: authorFile(session.clusterDir, author) };
