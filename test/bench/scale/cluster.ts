@@ -7,7 +7,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { pathToFileURL } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { natsServerEnvironment } from '@cairn/cli';
 import type { Client } from '@cairn/client';
@@ -30,6 +30,7 @@ export class Orderer {
   readonly #operations: string;
   readonly #configFile: string;
   #process: GuardedProcess | null = null;
+  #longestStallMs = 0;
 
   constructor(name: string, folder: string, natsUrl: string, ports: readonly number[]) {
     this.name = name;
@@ -56,10 +57,20 @@ export class Orderer {
     return this.#process.pid;
   }
 
-  async start(checkout: string): Promise<void> {
+  start(checkout: string): Promise<void> {
+    return this.#start(cliOf(checkout), 'orderer', '--config', this.#configFile);
+  }
+
+  /** Starts this checkout's orderer, and lets it prune blocks as soon as the archive has them. */
+  startPruning(archiveUrl: string): Promise<void> {
+    const script = fileURLToPath(new URL('./pruning-orderer.js', import.meta.url));
+    return this.#start(script, this.#configFile, archiveUrl);
+  }
+
+  async #start(...words: readonly string[]): Promise<void> {
     this.#process = await startGuarded({
       name: this.name,
-      words: [process.execPath, cliOf(checkout), 'orderer', '--config', this.#configFile],
+      words: [process.execPath, ...words],
       outputFile: `${this.directory}.log`,
     });
   }
@@ -76,7 +87,24 @@ export class Orderer {
 
   async metrics(): Promise<Samples> {
     const response = await fetch(`${this.#operations}/metrics`);
-    return parseMetrics(await response.text());
+    const samples = parseMetrics(await response.text());
+    // Each scrape reports only the stalls since the previous scrape.
+    const stallMs = (samples.get('nodejs_eventloop_lag_max_seconds') ?? 0) * 1_000;
+    this.#longestStallMs = Math.max(this.#longestStallMs, stallMs);
+    return samples;
+  }
+
+  /** Returns a metric of the orderer's only channel, or 0 if the channel is not open. */
+  async gauge(name: string): Promise<number> {
+    return [...(await this.metrics())].find(([key]) => key.startsWith(`${name}{`))?.[1] ?? 0;
+  }
+
+  /** Returns the longest stall of the event loop since the previous call. */
+  async takeLongestStallMs(): Promise<number> {
+    if (this.#process !== null) await this.metrics();
+    const stallMs = this.#longestStallMs;
+    this.#longestStallMs = 0;
+    return stallMs;
   }
 
   /** Polls until `isDone` returns true. Throws with the end of the log if the orderer exits. */
@@ -170,10 +198,31 @@ export class ScaleCluster {
   }
 
   /** Runs that checkout's CLI against this cluster, and returns its JSON output. */
-  async cli(...words: readonly string[]): Promise<Record<string, unknown>> {
-    const target = ['--dir', this.folder, '--server', this.broker.url, '--json'];
-    const command = [cliOf(this.#checkout), ...words, ...target];
-    const { stdout } = await promisify(execFile)(process.execPath, command);
-    return JSON.parse(stdout);
+  cli(...words: readonly string[]): Promise<Record<string, unknown>> {
+    return this.offlineCli(...words, '--server', this.broker.url);
+  }
+
+  /** Runs a command that does not connect to NATS, and returns its JSON output. */
+  async offlineCli(...words: readonly string[]): Promise<Record<string, unknown>> {
+    return JSON.parse(await this.#outputOf([...words, '--json']));
+  }
+
+  /** Runs a command against this cluster, and writes its plain output to a file. */
+  async saveOutput(file: string, ...words: readonly string[]): Promise<void> {
+    writeFileSync(file, await this.#outputOf([...words, '--server', this.broker.url]));
+  }
+
+  /** Starts a command that runs until it is killed. */
+  startCli(...words: readonly string[]): Promise<GuardedProcess> {
+    return startGuarded({
+      name: words[0]!,
+      words: [process.execPath, cliOf(this.#checkout), ...words, '--dir', this.folder],
+      outputFile: join(this.folder, `${words[0]}.log`),
+    });
+  }
+
+  async #outputOf(words: readonly string[]): Promise<string> {
+    const command = [cliOf(this.#checkout), ...words, '--dir', this.folder];
+    return (await promisify(execFile)(process.execPath, command)).stdout;
   }
 }

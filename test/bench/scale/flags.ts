@@ -2,8 +2,11 @@
 import { dataFolder, type Flags, UsageError, type Values } from '../options.ts';
 
 export const flags = {
-  parts: { value: 'ids,start,paired,reads', meaning: 'parts to run, separated by commas' },
-  against: { value: '', meaning: 'paired, reads: an older built checkout to compare with' },
+  parts: {
+    value: 'ids,start,paired,reads,operations,kills',
+    meaning: 'parts to run, separated by commas',
+  },
+  against: { value: '', meaning: 'paired, reads, kills: an older built checkout to compare with' },
   size: { value: 256, meaning: 'payload size in bytes' },
   'warm-up': { value: 200_000, meaning: 'ids, paired: unmeasured transactions before round 1' },
   ids: { value: 20_000_000, meaning: 'ids: ids that each channel holds at the end' },
@@ -21,6 +24,8 @@ export const flags = {
   blocks: { value: 500_000, meaning: 'reads: one-transaction blocks in the channel' },
   fetches: { value: 500, meaning: 'reads: random blocks fetched through each interface' },
   'in-order': { value: 30_000, meaning: 'reads: blocks that are read in order' },
+  gigabytes: { value: '2,20', meaning: 'operations: sizes of the ledger, separated by commas' },
+  kills: { value: 100, meaning: 'kills: orderers killed in each of the two runs' },
   folder: dataFolder,
 } as const satisfies Flags;
 

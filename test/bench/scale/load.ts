@@ -10,7 +10,8 @@ export async function addChannel(
   { batch = {}, voters }: { batch?: { maxTransactions?: number }; voters?: string[] } = {},
 ): Promise<void> {
   await createChannel(cluster.broker.url, { channel, batch, policies: {} }, voters);
-  await cluster.waitUntilReady();
+  const members = cluster.orderers.filter(({ name }) => voters?.includes(name) ?? true);
+  await Promise.all(members.map((orderer) => orderer.waitForProbe('/readyz')));
 }
 
 /** Commits `count` transactions. Without `nextId`, the library generates ascending ids. */

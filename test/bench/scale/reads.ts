@@ -153,10 +153,7 @@ async function timeBackup(cluster: ScaleCluster): Promise<number> {
 async function timeCatchUp(cluster: ScaleCluster, blocks: number): Promise<number> {
   const learner = (await cluster.addOrderers(1))[0]!;
   const target = [learner.name, '--channel', CHANNEL, '--detach'];
-  const hasAllBlocks = async () =>
-    [...(await learner.metrics())].some(
-      ([key, height]) => key.startsWith('cairn_ledger_height{') && height > blocks,
-    );
+  const hasAllBlocks = async () => (await learner.gauge('cairn_ledger_height')) > blocks;
   const seconds = await timeSeconds(async () => {
     await cluster.cli('member', 'add', ...target, '--learner');
     await learner.waitFor('it caught up', hasAllBlocks, 500);

@@ -9,16 +9,19 @@ import { ScaleCluster } from './cluster.ts';
 import { measureColdStart } from './cold-start.ts';
 import { flags, parseChoice, type ScaleOptions } from './flags.ts';
 import { measureIds } from './ids.ts';
+import { measureKills } from './kills.ts';
 import { format, timeSeconds } from './load.ts';
+import { measureOperations } from './operations.ts';
 import { measurePaired } from './paired.ts';
 import { measureReads } from './reads.ts';
 
-const PARTS = ['ids', 'start', 'paired', 'reads'] as const;
+const PARTS = ['ids', 'start', 'paired', 'reads', 'operations', 'kills'] as const;
 type Part = (typeof PARTS)[number];
 
 export const scaleBench: Bench = {
   name: 'scale',
-  summary: 'throughput with any ids, cold starts and reads on large ledgers (Linux only)',
+  summary:
+    'throughput with any ids, cold starts, reads and maintenance on large ledgers (Linux only)',
   flags,
   run: async (words) => {
     const options = readFlags(flags, words);
@@ -55,6 +58,9 @@ async function runParts(parts: ReadonlySet<Part>, options: ScaleOptions): Promis
     await run('paired', () => measurePaired(data, options));
     clear();
     await run('reads', () => measureReads(data, options));
+    clear();
+    await run('operations', () => measureOperations(data, options));
+    await run('kills', () => measureKills(data, options));
   } finally {
     await folder.remove();
   }

@@ -1,0 +1,12 @@
+/**
+ * Runs an orderer that prunes blocks as soon as they are archived, which settings do not allow.
+ * Takes the path of the configuration file and the URL of the archive.
+ */
+import { loadOrdererConfig, runOrderer } from '@cairn/orderer';
+
+const [configFile, archive] = process.argv.slice(2);
+const config = loadOrdererConfig(configFile!, { CAIRN_ARCHIVE: archive, CAIRN_KEEP: '1h' });
+await runOrderer(config, {
+  cuts: { keepMs: 1_000, durableAfterMs: 1_000 },
+  fatal: () => process.exit(1),
+});
