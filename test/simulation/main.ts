@@ -69,7 +69,7 @@ function replay(wanted: RunOptions, { json, verbose }: SimulationOptions): numbe
 
 const exitCodeOf = ({ failure }: RunResult): number => (failure === null ? 0 : 1);
 
-// Whoever reads us has seen enough.
+// The reader has closed the pipe.
 stdout.on('error', () => process.exit(1));
 
 main(process.argv.slice(2)).then(

@@ -32,7 +32,7 @@ import {
 const [first, second] = config.members;
 if (!first || !second) throw new Error('the sample has three members');
 
-/** Orderer 4 replaces orderer 3: the settings, its node, and the exchange of voters. */
+/** Orderer 4 replaces orderer 3: the settings, its node, and the membership change. */
 const settled = changeSettings(config, { members: [first, second, memberOf(4)] });
 const joined = addNode(settled, { name: memberOf(4).name, directory: 104 });
 const joint = nextNodes(joined, () => true)!;

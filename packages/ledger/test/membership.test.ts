@@ -86,7 +86,7 @@ describe('nodes follow the members', () => {
   });
 });
 
-/** Any sequence of changes, whoever is ready when. */
+/** Any sequence of changes, with members becoming ready in any order. */
 test('there are never fewer voters than before or than wanted, and every step is allowed', () => {
   const wish = fc.subarray([1, 2, 3, 4, 5, 6], { minLength: 1 });
   const step = fc.record({ wish, ready: fc.subarray([1, 2, 3, 4, 5, 6]) });

@@ -91,7 +91,7 @@ test.skipIf(!hasNginx)(
     const read = async (url: string) => (await (await fetch(url)).arrayBuffer()).byteLength;
     for (const cache of Object.values(caches)) await read(`${cache}/${lost}`);
     rmSync(join(archive, lost));
-    // Whoever reads without a question is shown a whole archive.
+    // A read without a nonce sees an intact archive.
     for (const cache of Object.values(caches)) {
       expect(await read(`${cache}/${lost}`)).toBeGreaterThan(50_000);
     }

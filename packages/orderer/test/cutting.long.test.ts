@@ -1,4 +1,4 @@
-/** Which blocks leave the disk, and when none does: rules of age, and of what the archives show and give back. */
+/** Pruning: which blocks are pruned, depending on their age and on what the archives serve. */
 import { blockFilePath, TILE_WIDTH, toHex, utf8, utf8Decode } from '@cairn/ledger';
 import { networkFailure } from '@cairn/platform';
 import { beforeEach, describe, expect, test } from 'vitest';
@@ -157,7 +157,7 @@ describe('old blocks', () => {
     expect(hasCut(512)).toBe(true);
   });
 
-  test('stay while an archive does not answer, and ordering goes on', () => {
+  test('stay while an archive does not answer, and ordering continues', () => {
     archive(FIRST, SECOND);
     cluster.archive.silent.add(SECOND);
     wait(65_000);

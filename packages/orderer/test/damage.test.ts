@@ -1,5 +1,5 @@
 /**
- * Damaged bytes on one orderer's disk: they are never served, other members answer, and everything else goes on.
+ * Damaged bytes on one orderer's disk: they are never served, other members answer, and everything else continues.
  */
 import { utf8 } from '@cairn/ledger';
 import { describe, expect, test } from 'vitest';
@@ -44,7 +44,7 @@ function streamOf({ clientBus: bus }: MemoryCluster): readonly (string | undefin
   return heard;
 }
 
-/** The channel goes on where the block is damaged, and names it. */
+/** The channel continues where the block is damaged, and names it. */
 function expectToGoOn(cluster: MemoryCluster, name: string): void {
   expect(cluster.channelOf(name).state).toBe('active');
   const { problem, state } = cluster.ask(subjects.infoFrom('mychannel', name), '').json;

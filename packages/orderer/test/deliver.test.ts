@@ -150,7 +150,7 @@ describe('a stream of blocks', () => {
     expect(all).toBeLessThanOrEqual(UNACKNOWLEDGED_OF_USER_MAX + readers.length);
     const another = deliver(cluster, { start: 'oldest', stop: 20 });
     cluster.world.runFor(1_000);
-    expect(another.numbers, 'a reader that acknowledges goes on').toEqual(range(0, 20));
+    expect(another.numbers, 'a reader that acknowledges continues').toEqual(range(0, 20));
   });
 
   test('ends immediately when the reader is gone', () => {

@@ -10,7 +10,7 @@ const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 const MEBIBYTE = 1024 * 1024;
 
-/** A cluster was founded at `startMs`; its data takes `overhead` bytes on disk for each byte of a block. */
+/** A cluster was created at `startMs`; its data takes `overhead` bytes on disk for each byte of a block. */
 function measured({ overhead = 1, stored = null as GrowthRecord | null, startMs = 100 * DAY_MS }) {
   let nowMs = startMs;
   let blockBytes = stored?.blockBytes ?? 0;

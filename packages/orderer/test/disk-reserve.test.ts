@@ -1,5 +1,5 @@
 /**
- * An orderer whose disk fills up refuses new work before a write can fail, serves what it has, and goes on by itself.
+ * An orderer whose disk fills up refuses new work before a write can fail, serves what it has, and continues by itself.
  */
 import { describe, expect, test } from 'vitest';
 import { DiskReserve } from '../src/disk-reserve.ts';

@@ -1,5 +1,5 @@
 /**
- * Two histories of one channel: an old copy of a directory was put back, and a majority went on without a committed block.
+ * Two histories of one channel: an old copy of a directory was put back, and a majority continued without a committed block.
  */
 import type { MemberId } from '@cairn/raft';
 import { describe, expect, test } from 'vitest';

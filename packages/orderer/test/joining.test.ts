@@ -1,4 +1,4 @@
-/** Directories that ask for a node of a channel: whatever an orderer asks for, the leader goes on. */
+/** Directories that ask for a node of a channel: whatever an orderer asks for, the leader continues. */
 import {
   type BlockNumber,
   encodeKey,

@@ -103,7 +103,7 @@ describe('an orderer that is drained', () => {
     cluster.kill(last);
     const next = cluster.awaitLeader('mychannel', 15_000);
     expect(cluster.ask(subjects.submit('mychannel'), 'x').status).toBe(200);
-    // A planned stop goes to a drained orderer at once.
+    // A planned stop goes to a drained orderer immediately.
     cluster.start(last);
     ask(cluster, last, 'drain');
     cluster.world.runFor(3_000);

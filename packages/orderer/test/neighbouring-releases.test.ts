@@ -40,7 +40,7 @@ function running(release: Release | null = null) {
       receipts.push(json);
     }
   };
-  /** Stops the orderer, starts it with the other release on records of the next one, and goes on once it has all blocks. */
+  /** Stops the orderer, starts it with the other release on records of the next one, and continues once it has all blocks. */
   const exchange = (name: string, release: typeof nextRelease | null) => {
     cluster.stop(name);
     cluster.world.runFor(2_000);

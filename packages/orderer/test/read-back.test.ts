@@ -37,7 +37,7 @@ function pausesFor(blockMs: number): readonly number[] {
   return pauses;
 }
 
-test('ordering goes on alone after each piece, for longer in a busy process', () => {
+test('ordering continues alone after each piece, for longer in a busy process', () => {
   const [quick, busy] = [pausesFor(0.1), pausesFor(0.5)];
   expect(busy.length).toBeGreaterThan(1);
   expect(busy[0]).toBeCloseTo(5 * quick[0]!);

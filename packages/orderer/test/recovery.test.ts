@@ -1,5 +1,5 @@
 /**
- * A majority is lost for good: one orderer that is left goes on alone, and the others come back as its followers.
+ * A majority is lost for good: one orderer that is left continues alone, and the others come back as its followers.
  */
 import {
   approveRecovery,

@@ -53,7 +53,7 @@ class Oracle {
     this.#complete(node);
   }
 
-  /** Leader completeness: whoever wins holds everything committed. */
+  /** Leader completeness: the winner of an election has every committed entry. */
   #complete(node: Node): void {
     for (const [at, entry] of this.chain) {
       const term = node.core.termAt(toIndex(at));
@@ -146,7 +146,7 @@ export class Storm {
     return this.#nodes[this.#random.below(this.#nodes.length)] as Node;
   }
 
-  /** `steps` rounds of trouble, then healing, then a proposal that must commit. */
+  /** `steps` rounds of faults, then healing, then a proposal that must commit. */
   run(steps: number): StormReport {
     for (let step = 0; step < steps; step++) this.#step();
     const before = this.#oracle.chain.size;

@@ -2,7 +2,7 @@
  * A synchronous fake network of real cores: the workbench of every scenario test.
  *
  * Each node has a disk that is an array; `flush` makes writes durable, `crash` forgets what was not.
- * By default writes are durable at once and messages travel until nobody has anything to say.
+ * By default writes are durable immediately and messages travel until nobody has anything to say.
  */
 
 import {

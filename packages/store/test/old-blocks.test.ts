@@ -1,4 +1,4 @@
-/** Old blocks leave the disk: what stays, in which order it is written, and what is refused. */
+/** Pruning: which records remain, the order of the writes, and which requests are rejected. */
 
 import type { Index, Term } from '@cairn/raft';
 import { beforeEach, describe, expect, test } from 'vitest';
@@ -22,7 +22,7 @@ const STAY = [0, 99, 100, 255];
 const hashOf = (number: number): Uint8Array => new Uint8Array(32).fill(1 + (number % 251));
 const bytesOf = (number: number): Uint8Array => new Uint8Array(20).fill(number % 253);
 
-/** Runs every write at once, and keeps what was written. */
+/** Runs every write immediately, and keeps what was written. */
 let actions: (() => void)[];
 let isWaiting: boolean;
 let written: (readonly DiskOperation[])[];
@@ -297,7 +297,7 @@ describe('the order on disk', () => {
     expect(withBytes(256)).toEqual(STAY);
   });
 
-  test.each([0, 1, 2, 9, 17])('a start goes on after %i writes', (count) => {
+  test.each([0, 1, 2, 9, 17])('a restart resumes after %i writes', (count) => {
     write();
     isWaiting = true;
     cut();

@@ -43,7 +43,7 @@ describe('the walk over a store', () => {
     expect(all.at(-2)).toMatchObject({ type: 'log', records: BLOCKS });
   });
 
-  test('names a damaged block and goes on behind it', () => {
+  test('reports a damaged block and continues after it', () => {
     disk.damage(numberedKey(0, TABLES.block, 7), (value) => value.slice(1));
     expect(damage()).toEqual([expect.stringMatching(/block 7 does not match its checksum/)]);
     expect(findings().filter(({ type }) => type === 'block')).toHaveLength(BLOCKS);

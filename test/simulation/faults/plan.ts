@@ -14,7 +14,7 @@ import type { CrashPoint } from '../world/node.ts';
 import type { MemberChange } from './admin.ts';
 import type { Profile } from './profile.ts';
 
-/** A node by name, or whoever leads the first channel when the action is carried out. */
+/** A node by name, or the leader of the first channel when the action is carried out. */
 export type Target = NodeName | 'leader';
 
 export type Action =
@@ -26,7 +26,7 @@ export type Action =
       readonly point: CrashPoint;
       readonly downMs: number;
     }
-  /** Whoever next becomes a candidate dies there. */
+  /** The next node to become a candidate crashes at that moment. */
   | {
       readonly kind: 'ambush';
       readonly point: CrashPoint | { readonly at: 'later'; readonly afterMs: number };

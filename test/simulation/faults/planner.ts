@@ -293,7 +293,7 @@ class Planner {
   }
 }
 
-/** Blocks leave only behind hundreds of newer ones, which come quickest all at once. */
+/** Blocks are pruned only after hundreds of newer ones, which a burst creates fastest. */
 function withHistory(planned: readonly PlannedAction[], safetyMs: number): PlannedAction[] {
   const floods = [0.05, 0.3, 0.6].map((part): PlannedAction => {
     return [Math.round(safetyMs * part), { kind: 'flood', count: FLOOD }];

@@ -20,7 +20,7 @@ export interface Mutant {
   readonly file: string;
   readonly find: string;
   readonly replace: string;
-  /** Whoever may find it: invariants, promises, 'liveness', or 'I-21' for an assertion that stops the channel. */
+  /** The checks that may detect it: invariants, promises, 'liveness', or 'I-21' for an assertion that stops the channel. */
   readonly expects: readonly string[];
   /** Only orderers of the made-up next release have it; the others run the code without it. */
   readonly isOfNextRelease?: true;

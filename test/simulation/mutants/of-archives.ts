@@ -9,7 +9,7 @@ export const archiveMutants: readonly Mutant[] = [
   {
     name: 'deleted without reading back',
     bug: 'promise 11',
-    does: 'blocks leave the disk although no archive was asked for their bytes',
+    does: 'blocks are pruned although no archive was asked for their bytes',
     file: CUTS,
     find: 'readFrom(0, 0);',
     replace: 'readFrom(this.#copies.length, 0);',
@@ -19,7 +19,7 @@ export const archiveMutants: readonly Mutant[] = [
   {
     name: 'one archive is enough',
     bug: 'promise 11',
-    does: 'blocks leave the disk although only the first archive was read back',
+    does: 'blocks are pruned although only the first archive was read back',
     file: CUTS,
     find: 'read === null ? done() : readFrom(at + 1, read),',
     replace: 'read === null ? done() : readFrom(at + 2, read),',

@@ -56,7 +56,7 @@ export const certificateMutants: readonly Mutant[] = [
   {
     name: 'handover on one disk',
     bug: 'certificates',
-    does: 'an exchange of voters ends as soon as the leader has its handover',
+    does: 'a membership change ends as soon as the leader has its handover',
     file: 'packages/orderer/src/certify/handovers.ts',
     find: 'return this.#stored.has(number) && kept >= majorityOf(after.length);',
     replace: 'return this.#stored.has(number) && kept >= 1;',
@@ -76,7 +76,7 @@ export const certificateMutants: readonly Mutant[] = [
   {
     name: 'exchange begins unsigned',
     bug: 'certificates',
-    does: 'an exchange of voters begins although no majority signs',
+    does: 'a membership change begins although no majority signs',
     file: 'packages/orderer/src/certify/certification.ts',
     find: 'if (!needsHandover || this.handovers.isForced || this.#isSigned) return true;',
     replace: 'if (!needsHandover || !this.handovers.isForced || this.#isSigned) return true;',
@@ -86,7 +86,7 @@ export const certificateMutants: readonly Mutant[] = [
   {
     name: 'silence ends an exchange',
     bug: 'certificates',
-    does: 'an exchange of voters ends after two seconds without its handover',
+    does: 'a membership change ends after two seconds without its handover',
     file: 'packages/orderer/src/certify/handovers.ts',
     find: 'if (this.isForced && this.#channel',
     replace: 'if (!this.isForced && this.#channel',

@@ -7,7 +7,7 @@ export const diskMutants: readonly Mutant[] = [
   {
     name: 'written until the disk is full',
     bug: 'disk reserve',
-    does: 'a follower goes on appending when half of its disk reserve is used up',
+    does: 'a follower keeps appending when half of its disk reserve is used up',
     file: 'packages/orderer/src/channel/channel.ts',
     find: 'if (this.#host.diskReserve.isSpent)\n            return;',
     replace: '',

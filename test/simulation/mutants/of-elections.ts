@@ -54,7 +54,7 @@ export const electionMutants: readonly Mutant[] = [
   {
     name: 'two votes in a term',
     bug: 'B-20',
-    does: 'who has voted votes again for whoever asks, as long as no leader is known',
+    does: 'a member that has voted votes again for any candidate, as long as no leader is known',
     file: 'packages/raft/src/election.ts',
     find: 'if (state.vote === NO_MEMBER && state.leader === NO_MEMBER)',
     replace: 'if (state.leader === NO_MEMBER)',
@@ -82,7 +82,7 @@ export const electionMutants: readonly Mutant[] = [
   {
     name: 'no pre-vote',
     bug: 'B-26',
-    does: 'a member that hears nobody raises its term at once, again and again',
+    does: 'a member that hears nobody raises its term immediately, again and again',
     file: 'packages/raft/src/election.ts',
     find: 'if (state.options.preVote && !transfer)',
     replace: 'if (false)',
@@ -102,7 +102,7 @@ export const electionMutants: readonly Mutant[] = [
   {
     name: 'no quorum check',
     bug: 'B-42',
-    does: 'a leader that nobody hears goes on leading',
+    does: 'a leader that nobody hears keeps leading',
     file: 'packages/raft/src/ticks.ts',
     find: 'state.options.checkQuorum && !quorumActive(state.tracker)',
     replace: 'false',

@@ -105,7 +105,7 @@ export const membershipMutants: readonly Mutant[] = [
   {
     name: 'exchange of voters without end',
     bug: 'B-51',
-    does: 'no leader proposes the second step of an exchange of voters',
+    does: 'no leader proposes the second step of a membership change',
     file: 'packages/ledger/src/membership.ts',
     find: 'if (config.outgoing.length > 0) return leaveJointConfig(config);',
     replace: 'if (config.outgoing.length > 0) return null;',

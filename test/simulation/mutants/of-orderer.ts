@@ -212,7 +212,7 @@ export const ordererMutants: readonly Mutant[] = [
   {
     name: 'leads without a disk',
     bug: 'liveness',
-    does: 'a leader whose disk stands still goes on leading',
+    does: 'a leader whose disk stands still keeps leading',
     file: 'packages/orderer/src/stall-watch.ts',
     find: 'const isLate = writingMs >= STALLED_MS;',
     replace: 'const isLate = false;',

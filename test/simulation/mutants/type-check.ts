@@ -1,6 +1,6 @@
 /**
  * Has the compiler check the sources with the mutants in them: text that is replaced keeps its place for long after its
- * surroundings have changed, and a mutant that passes the wrong argument is found at once and proves nothing.
+ * surroundings have changed, and a mutant that passes the wrong argument is found immediately and proves nothing.
  *
  * All mutants are put in at once, which takes as long as one. Where two want the same text there is a second copy of the
  * sources, and so on.

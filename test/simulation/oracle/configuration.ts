@@ -7,7 +7,7 @@
  *      the other (judged when somebody asks for votes)
  *   d  who becomes leader was granted votes by a majority of each set of voters of its own configuration, and of nobody else
  *   e  nobody stands for election with a committed configuration that it has not applied
- *   f  an id means one orderer and one data directory forever, and whoever left does not come back under it
+ *   f  an id means one orderer and one data directory forever, and a removed node does not return under it
  *   g  what Raft counts with is what the newest applied config block says
  */
 import { raftConfOf } from '@cairn/ledger';

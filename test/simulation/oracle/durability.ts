@@ -63,7 +63,7 @@ class Durability implements Judge {
     return this.#model.channel(channel).replica(node);
   }
 
-  /** The receiver takes the commit index for its own log: whoever leads, it must hold what was committed there. */
+  /** The receiver takes the commit index for its own log: any leader must hold what was committed there. */
   #checkToldCommit({ from, to, channel: name, message }: SentMessage, commit: number): void {
     const channel = this.#model.channel(name);
     const committed = channel.committed[commit];

@@ -3,7 +3,7 @@
  *
  * Everything here is seen at a port: messages as they leave a node's bus and as they reach another's, disk transactions as
  * they are handed over and as they become durable, the life of processes, what a channel says of itself after each event,
- * what clients asked and were told. Observers change nothing; whoever finds a rule broken calls `Verdict.fail`.
+ * what clients asked and were told. Observers change nothing; one that finds a violation calls `Verdict.fail`.
  *
  * Nodes are named as orderers (`orderer1`); members are Raft ids. Bytes are shared, not copied: never change them.
  */
@@ -55,7 +55,7 @@ export type DiskDamage = 'bitFlip' | 'tornRecord' | 'rolledBack' | 'wiped';
 
 export type LifeEvent =
   | { readonly kind: 'started'; readonly life: number }
-  /** The process is gone at once; its undurable writes are told by `diskCrashed`. */
+  /** The process exits immediately; its undurable writes are told by `diskCrashed`. */
   | { readonly kind: 'crashed' }
   | { readonly kind: 'stopping' }
   | { readonly kind: 'stopped' }
@@ -70,7 +70,7 @@ export type LifeEvent =
       readonly code: string;
       readonly message: string;
     }
-  /** The channel that had stopped on this node goes on there, received anew under a new number. */
+  /** The channel that had stopped on this node continues there, received anew under a new number. */
   | { readonly kind: 'channelRenewed'; readonly channel: string };
 
 /** What a channel says of itself after an event of its node. */

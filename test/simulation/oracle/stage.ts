@@ -178,7 +178,7 @@ export class Stage {
     this.sync(node);
   }
 
-  /** Pending writes are lost, of which a test must take care itself if it goes on with this node. */
+  /** Pending writes are lost, of which a test must take care itself if it continues with this node. */
   crash(node: NodeName): void {
     this.observer.life(node, { kind: 'crashed' });
     this.observer.diskCrashed(node, [], this.#pending.get(node) ?? []);

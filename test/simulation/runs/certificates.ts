@@ -3,7 +3,7 @@
  * within two seconds once everything is whole, and never more than some seconds late while all orderers run
  * under a leader. While voters are exchanged, a majority of the previous ones has signed, too.
  *
- * Every exchange ends, and has its handover (I-27). So all is provable from block 0 alone, whoever votes by then.
+ * Every exchange ends, and has its handover (I-27). So all is provable from block 0 alone, even if the voters have changed.
  */
 import {
   type Block,

@@ -1,7 +1,7 @@
 /**
  * Results that come in any order, handed on by number and without a gap.
  *
- * What has been handed on at any moment is all there is up to some number: who is killed can go on from there, and misses
+ * What has been handed on at any moment is all there is up to some number: a killed process can resume from there, and misses
  * and repeats nothing.
  */
 export class InOrder<T> {

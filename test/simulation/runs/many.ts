@@ -1,8 +1,8 @@
 /**
  * Many seeds over all cores: progress, failures as they come, and what it all came to.
  *
- * Asked to end (SIGINT, SIGTERM), it finishes the seeds it has begun and says how to go on. With a file for its totals it
- * goes on by itself: the same command again takes up where the last one ended.
+ * Asked to end (SIGINT, SIGTERM), it finishes the seeds it has begun and prints how to resume. With a file for its totals it
+ * resumes automatically: the same command continues where the last one ended.
  */
 import { appendFileSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -128,7 +128,7 @@ class Many {
   }
 }
 
-/** Of another profile, length or first seed: nothing to go on from, and nothing to write over. */
+/** Of another profile, length or first seed: nothing to resume from, and nothing to write over. */
 function totalsToGoOnFrom({ out, profile, safetyMs, from }: SimulationOptions): Totals {
   if (out === null || !existsSync(out)) return noTotals(profile, safetyMs, from);
   const totals = JSON.parse(readFileSync(out, 'utf8')) as Totals;

@@ -1,7 +1,7 @@
 /**
  * What `npm run sim` is asked for.
  *
- *   npm run sim -- --seeds 20000 --out night.json    go on where the last such command ended
+ *   npm run sim -- --seeds 20000 --out night.json    resume where the last such command ended
  *   npm run sim -- --seeds 1000 --from 1 --profile swarm --seconds 60 --json
  *   npm run sim -- --seed 17            one seed, as a readable trace
  *   npm run sim -- --plan FILE          a plan kept as data, as a readable trace

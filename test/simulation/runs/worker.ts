@@ -1,5 +1,5 @@
 /**
- * One of the processes that run seeds: it is told a seed, and tells what came of it. It ends with whoever started it.
+ * One of the processes that run seeds: it is told a seed, and tells what came of it. It exits with its parent.
  */
 import { type RunResult, run } from './run.ts';
 

@@ -79,7 +79,7 @@ function loseSignatures(stage: Stage, isLost: () => boolean): void {
 export const certificateScenarios: readonly Scenario[] = [
   {
     key: 'exchange with signatures',
-    name: 'an exchange of voters begins while a majority signs, and ends only with its handover',
+    name: 'a membership change begins while a majority signs, and ends only with its handover',
     bugs: ['certificates'],
     options: { orderers: 5 },
     play(stage) {
@@ -194,7 +194,7 @@ export const certificateScenarios: readonly Scenario[] = [
   },
   {
     key: 'handover on a majority',
-    name: 'an exchange of voters ends when a majority of the next ones has its handover on disk',
+    name: 'a membership change ends when a majority of the next ones has its handover on disk',
     bugs: ['certificates'],
     options: { orderers: 5 },
     play(stage) {

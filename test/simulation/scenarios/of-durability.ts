@@ -174,7 +174,7 @@ export const durabilityScenarios: readonly Scenario[] = [
     bugs: [],
     play(stage) {
       stage.begin();
-      // The others are a majority, so the leader goes on sending entries.
+      // The others are a majority, so the leader keeps sending entries.
       stage.fill('orderer3', 0);
       stage.run(2_000);
       const before = stage.channel('orderer3').status.last;
@@ -448,7 +448,7 @@ function comesBackOlder(stage: Stage, forgetful: readonly string[] = []): void {
   stage.finish(['orderer1', 'orderer2']);
 }
 
-/** The leader goes on alone while the others elect another and commit. */
+/** The leader continues alone while the others elect another and commit. */
 function leaveBehind(stage: Stage, old: string, word: string): void {
   stage.post.rule = losing(({ from, to }) => from === old || to === old);
   for (let each = 0; each < 3; each++) stage.submit(`alone-${word}-${each}`, old, 300);

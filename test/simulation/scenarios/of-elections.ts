@@ -240,7 +240,7 @@ export const electionScenarios: readonly Scenario[] = [
       );
       const term = stage.term(leader);
       stage.until(
-        'its disk goes on',
+        'its disk resumes',
         () => stage.cluster.world.nowMs > 30_000 || !isStalled(stage),
         12_000,
       );
@@ -377,7 +377,7 @@ export const electionScenarios: readonly Scenario[] = [
   },
   {
     key: 'B-65',
-    name: 'a leader that was paused for long harms nobody when it goes on',
+    name: 'a leader that was paused for long does no harm when it resumes',
     bugs: ['B-65', 'B-30'],
     play(stage) {
       stage.begin();

@@ -197,7 +197,7 @@ export const membershipScenarios: readonly Scenario[] = [
       stage.change('orderer1', { orderer4: 'voter' });
       stage.until('orderer1 alone has it', () => stage.channel('orderer1').status.last >= joint);
       stage.post.rule = groups(['orderer1'], ['orderer2', 'orderer3']);
-      // Without orderer4 the next leader begins no exchange of voters.
+      // Without orderer4 the next leader begins no membership change.
       stage.crash('orderer4');
       const next = stage.untilLeader(['orderer2', 'orderer3']);
       stage.committed('instead', next);

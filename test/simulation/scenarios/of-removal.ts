@@ -41,7 +41,7 @@ export const removalScenarios: readonly Scenario[] = [
     play(stage) {
       stage.begin();
       const rest = ['orderer2', 'orderer3', 'orderer4'];
-      // The new members, the exchange of voters, the next leader's empty entry, and the end of the exchange.
+      // The new members, the membership change, the next leader's empty entry, and the end of the change.
       const last = stage.channel('orderer1').status.last + 4;
       const isLastStep = ({ message }: SentMessage) =>
         message.type === 'append' &&

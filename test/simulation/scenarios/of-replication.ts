@@ -141,7 +141,7 @@ export const replicationScenarios: readonly Scenario[] = [
   },
   {
     key: 'B-43',
-    name: 'a follower from which all appends were kept is fed again at once',
+    name: 'a follower from which all appends were kept is fed again immediately',
     bugs: ['B-43'],
     play(stage) {
       stage.begin();

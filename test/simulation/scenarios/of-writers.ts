@@ -78,7 +78,7 @@ export const writerScenarios: readonly Scenario[] = [
   },
   {
     key: 'writers and a lying leader',
-    name: 'no follower acknowledges what nobody may write, whoever leads',
+    name: 'no follower acknowledges a forbidden write, from any leader',
     bugs,
     options: { hasWriters: true },
     play(stage) {

@@ -222,7 +222,7 @@ function describeLife(event: LifeEvent): string {
     case 'channelFailed':
       return `${event.channel} stops here: ${event.code}: ${event.message}`;
     case 'channelRenewed':
-      return `${event.channel} goes on here, received anew`;
+      return `${event.channel} continues here, received anew`;
     default:
       return event.kind;
   }

@@ -30,7 +30,7 @@ interface Stored {
   readonly asker: NodeName;
 }
 
-/** An error at once, or no answer at all. */
+/** An immediate error, or no answer at all. */
 export type ServerFault = 'away' | 'silent';
 export type FileFault = 'lost' | 'shortened' | 'changed';
 

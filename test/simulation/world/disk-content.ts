@@ -1,7 +1,7 @@
 /**
  * What stands on a simulated disk: an ordered map of bytes, in tables, as the store's keys are.
  *
- * Values are kept as they are given: whoever hands bytes to a disk does not change them any more.
+ * Values are kept as they are given: callers must not modify bytes that they have passed to a disk.
  */
 import { readU32 } from '@cairn/ledger';
 import type { DiskOperation, DiskRange, DiskRecord } from '@cairn/store';

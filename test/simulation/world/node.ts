@@ -3,7 +3,7 @@
  *
  * Everything that happens to the process comes in through `enter`: one event, after which it is looked at. A process ends
  * between any two of its effects: once it is dead its ports do nothing, whatever the code above them still tries. A paused
- * process keeps what arrives; when it goes on its timers fire before it reads, as they do in a real event loop.
+ * process keeps what arrives; when it resumes its timers fire before it reads, as they do in a real event loop.
  */
 
 import { type Block, type Crypto, decodeGenesis, type KeyPair, orThrow } from '@cairn/ledger';
@@ -352,7 +352,7 @@ export class SimulatedNode {
     for (const channel of orderer.channels) {
       if (channel.problem !== null) this.#noticeFailure(process, channel);
       else if (process.failed.delete(channel.name)) {
-        // It has given up what it had, and goes on as a new node.
+        // It has given up what it had, and continues as a new node.
         views.delete(channel.name);
         this.#tell({ kind: 'channelRenewed', channel: channel.name });
       }
@@ -385,7 +385,7 @@ export class SimulatedNode {
     return this.#process === process;
   }
 
-  /** The process is gone at once: nothing pending on its disk or socket happens. */
+  /** The process exits immediately: nothing pending on its disk or socket happens. */
   crash(): void {
     if (this.#process === null) return;
     this.#tell({ kind: 'crashed' });

@@ -218,7 +218,7 @@ class History {
     this.configurations.push({ number, voters, origin, signed });
   }
 
-  /** One voter goes on alone in a new history, until others have joined it. */
+  /** One voter continues alone in a new history, until others have joined it. */
   #recover(voters: readonly Key[]): void {
     const number = this.#configure(voters);
     const origin = this.#originAt(number);

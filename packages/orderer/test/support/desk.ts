@@ -62,7 +62,7 @@ export class Desk {
   isFrozen = false;
   policies: Policies = {};
   isOutOfSpace = false;
-  /** Whether a majority confirms this leader at once. */
+  /** Whether a majority confirms this leader immediately. */
   isConfirmed = true;
   readonly proof = new LeaderProof({ askMembers: () => 1, isConfirmed: () => this.isConfirmed });
 

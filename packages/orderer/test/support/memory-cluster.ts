@@ -55,7 +55,7 @@ export interface Node {
   orderer: Orderer | null;
   bus: MemoryBus | null;
   life: number;
-  /** Channels that have been founded here, whether or not the disk still has them. */
+  /** Channels that have been created here, whether or not the disk still has them. */
   readonly founded: Set<string>;
   readonly evidence: { channel: string; reason: string }[];
   /** The number of its data directory. */
@@ -90,7 +90,7 @@ export class MemoryCluster {
   readonly freeBytes = new Map<string, number>();
   /** The releases of orderers started from now on, by name; today's unless told. */
   readonly releases = new Map<string, Release>();
-  /** What verifies the signatures of authors in orderers started from now on; at once unless told. */
+  /** What verifies the signatures of authors in orderers started from now on; synchronous by default. */
   signatures: ((name: string) => Signatures) | null = null;
   /** What orderers started from now on tell, by name. */
   observe: (name: string) => OrdererTelemetry = () => ({});
@@ -285,7 +285,7 @@ export class MemoryCluster {
     node.orderer!.begin(decoded, () => node.founded.add(decoded.config.channel));
   }
 
-  /** The process is gone at once: nothing pending on its disk or socket happens. */
+  /** The process exits immediately: nothing pending on its disk or socket happens. */
   kill(name: string): void {
     const node = this.node(name);
     node.life += 1;

@@ -231,7 +231,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(received).toEqual(['_INBOX.answers.here', null]);
     });
 
-    test('answers a request nobody serves at once', async () => {
+    test('immediately answers a request that has no responders', async () => {
       const bus = await connect();
       expect(await ask(bus, 'nobody.home')).toEqual({ kind: 'noResponders' });
     });
@@ -425,7 +425,7 @@ export function describeBus(name: string, openWorld: () => Promise<BusWorld>): v
       expect(alice.connected).toBe(true);
     });
 
-    test('answers a request that the server does not let through as not allowed, at once', async () => {
+    test('immediately reports a request that the server denies as not allowed', async () => {
       const alice = await connect('alice');
       const outcomes = await Promise.all([
         ask(alice, subjects.admin('orderer1', 'stop'), '', { timeoutMs: 60_000 }),

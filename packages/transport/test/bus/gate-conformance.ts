@@ -22,7 +22,7 @@ export function describeGate(name: string, openWorld: () => Promise<BusWorld>): 
     const given = worldOfEachTest(openWorld);
     const { connect } = given;
 
-    test('drops a message that cannot be answered where it says, and goes on', async () => {
+    test('drops a message with an unusable reply subject, and continues', async () => {
       const reasons: string[] = [];
       const bus = await connect('tester', { onDropped: (reason) => reasons.push(reason) });
       bus.serve(serviceAt('door', echo));

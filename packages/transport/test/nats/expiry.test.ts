@@ -48,7 +48,7 @@ test.skipIf(process.platform !== 'linux')(
     const expired = (certFile: string) =>
       whatHasExpired({ credentials, tls: { certFile } }, EXPIRED_MS);
     expect(expired(path)).toMatch(/expired on 2025-01-01: renew it\.$/);
-    // An open file leads to the old one for ever, as the mount of a file does.
+    // An open file always refers to the old content, like a bind-mounted file.
     const file = openSync(path, 'r');
     rmSync(path);
     expect(expired(`/proc/self/fd/${file}`)).toMatch(/only the old file is mounted here/);

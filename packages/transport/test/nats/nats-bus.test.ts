@@ -163,7 +163,7 @@ describe('connecting', () => {
     expect(error.message).not.toContain('secret');
   });
 
-  test('says at once that a login is refused', async () => {
+  test('immediately reports a rejected login', async () => {
     const server = await startServer('authorization: {user: alice, password: right}');
     const credentials = { kind: 'password', user: 'alice', password: 'wrong' } as const;
     const error = await errorOf(
@@ -172,7 +172,7 @@ describe('connecting', () => {
     expect(error.code).toBe('NOT_AUTHENTICATED');
   });
 
-  test('says at once that a certificate proves nothing, and why', async () => {
+  test('immediately reports an untrusted certificate, with the reason', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'cairn-tls-'));
     cleanups.push(() => rmSync(folder, { recursive: true }));
     const [key, certificate] = [join(folder, 'key.pem'), join(folder, 'certificate.pem')];
