@@ -9,7 +9,7 @@ import { usageError } from '@cairn/toolkit';
 import { type Command, type Named, type Option, type RawValues, valuesOf } from './command.ts';
 import { columns } from './present.ts';
 import type { Terminal } from './terminal.ts';
-import { typedCommand, withTypedCommands } from './typed-commands.ts';
+import { quotedCommand, typedCommand, withTypedCommands } from './typed-commands.ts';
 
 export type Parsed =
   | { readonly kind: 'run'; readonly command: Command; readonly values: RawValues }
@@ -208,10 +208,7 @@ function overview(line: CommandLine): string {
   return [
     'cairn <command>: an ordering service for append-only block ledgers\n',
     `${columns(rows, Math.min(line.terminal.columns, 110))}\n`,
-    withTypedCommands(
-      line.terminal,
-      'Run "cairn COMMAND --help" for details, or "cairn cheat" for the most common commands.',
-    ),
+    `Run "cairn COMMAND --help" for details, or ${quotedCommand(line.terminal, 'cairn cheat')} for the most common commands.`,
     '"cairn completion" prints a completion script for bash or zsh. --version prints the version,',
     'and --no-color or NO_COLOR=1 turns off colors.',
     'Exit codes: 0 success, 1 rejected, 2 usage, 3 not found, 4 unavailable, 5 verification failed, 130 interrupted.',

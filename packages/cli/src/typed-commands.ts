@@ -60,12 +60,16 @@ export function typedCommand({ environment, directory }: Reader, command: string
   return [`${invocation} --dir ${shellWord(directory)}`, ...redirection].join(' > ');
 }
 
+/** Returns `typedCommand` in quotation marks, for use within a sentence. */
+export const quotedCommand = (reader: Reader, command: string): string =>
+  `"${typedCommand(reader, command)}"`;
+
 const QUOTED_COMMAND = /(?<=")cairn (?=-*[a-z])[^"\p{Cc}]+|(?<=`)cairn (?=-*[a-z])[^`\p{Cc}]+/gu;
 
 /**
  * Applies `typedCommand` to the commands that a message quotes. Errors and remedies come from other
  * packages and from orderers, which cannot know how the user starts the CLI. Do not use this on
- * results, which can contain user data.
+ * results, which can contain user data: compose those with `quotedCommand`.
  */
 export const withTypedCommands = (reader: Reader, message: string): string =>
   message.replace(QUOTED_COMMAND, (command) => typedCommand(reader, command));

@@ -46,8 +46,8 @@ import {
 import { withAdministration } from '../connection.ts';
 import { connectionOptions, names, option, optionalChannelOption, toggle } from '../options.ts';
 import { tick } from '../present.ts';
-import { paint } from '../terminal.ts';
-import { withTypedCommands } from '../typed-commands.ts';
+import { paint, type Terminal } from '../terminal.ts';
+import { quotedCommand } from '../typed-commands.ts';
 
 const ordererNames = { words: 'orderers', positional: true } as const;
 
@@ -261,13 +261,13 @@ async function changeAll(input: Input, connection: Connection, session: Session)
 }
 
 /** Reports whether each removed member still needs its key for other channels. */
-async function keyNotes(names: readonly string[], connection: Connection) {
+async function keyNotes(names: readonly string[], connection: Connection, terminal: Terminal) {
   const infos = await describeAllChannels(connection, () => {});
   return names.map((name) => {
     const serving = infos.filter(({ members }) => members.some((member) => member.name === name));
     const channels = serving.map(({ channel }) => channel).join(', ');
     return channels === ''
-      ? `  ${name} is no longer in any channel. To destroy its signing key, run "cairn orderer remove ${name}".`
+      ? `  ${name} is no longer in any channel. To destroy its signing key, run ${quotedCommand(terminal, `cairn orderer remove ${name}`)}.`
       : `  ${name} keeps its signing key, because it serves ${channels}.`;
   });
 }
@@ -303,9 +303,8 @@ async function run(input: Input, session: CommandSession): Promise<Result> {
         ? await changeAll(input, connection, session)
         : await change(input, request, connection, session);
       if (request.leaving.length === 0 || dryRun || out !== undefined || input.json) return result;
-      const keys = await keyNotes(request.leaving, connection);
-      const text = [result.text ?? []].flat();
-      return { ...result, text: [...text, withTypedCommands(session.terminal, keys.join('\n'))] };
+      const keys = await keyNotes(request.leaving, connection, session.terminal);
+      return { ...result, text: [result.text ?? [], keys].flat() };
     });
   const { clusterDir } = session;
   // Take the cluster lock. Stopping one orderer while another leaves could cost the quorum.

@@ -37,7 +37,7 @@ import {
 } from '../options.ts';
 import { tick } from '../present.ts';
 import type { Terminal } from '../terminal.ts';
-import { typedCommand, withTypedCommands } from '../typed-commands.ts';
+import { quotedCommand, typedCommand } from '../typed-commands.ts';
 
 /** Exits without running any more code, which could acknowledge data that is not on disk. */
 function exitImmediately(terminal: Terminal, error: unknown): never {
@@ -84,14 +84,14 @@ async function add(input: Input, { clusterDir, terminal }: CommandSession): Prom
   const { addOrderer } = await import('@cairn/cluster/orderers');
   const added = await withProcessLock(clusterDir, () => addOrderer(clusterDir, { ...input, name }));
   const { configuration, usersFile, isRunning } = added;
-  const start = `  Start it with "cairn up". If you use external NATS servers, copy ${usersFile} to them.`;
+  const start = `  Start it with ${quotedCommand(terminal, 'cairn up')}. If you use external NATS servers, copy ${usersFile} to them.`;
   const lines = [
     `${tick} ${name} ${isRunning ? 'is running' : 'is ready to start'}.`,
     `  configuration  ${configuration}`,
     ...(isRunning ? [] : [start]),
     `  next           ${typedCommand(terminal, `cairn member add ${name} -c mychannel`)}`,
   ];
-  return { json: added, text: withTypedCommands(terminal, lines.join('\n')) };
+  return { json: added, text: lines };
 }
 
 async function withClusterLock<T>(
@@ -115,7 +115,8 @@ async function remove(input: Input, session: CommandSession): Promise<Result> {
   return { json: removed, text };
 }
 
-const remoteRotationSteps = `  Stop it on its machine, run "cairn orderer rotate-key --config FILE" there, and start it.
+const remoteRotationSteps = ({ terminal }: CommandSession): string =>
+  `  Stop it on its machine, run ${quotedCommand(terminal, 'cairn orderer rotate-key --config FILE')} there, and start it.
   Then repeat this command to add the orderer back to its channels.`;
 
 async function rotate(input: Input, session: CommandSession): Promise<Result> {
@@ -138,9 +139,9 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
       const where = channels.join(', ') || 'no channel';
       const text =
         key === null
-          ? `${tick} ${orderer} has left ${where}.\n${remoteRotationSteps}`
+          ? `${tick} ${orderer} has left ${where}.\n${remoteRotationSteps(session)}`
           : `${tick} ${orderer} signs with ${key}.\n  member of  ${where}`;
-      terminal.print(json ? JSON.stringify(rotated) : withTypedCommands(terminal, text));
+      terminal.print(json ? JSON.stringify(rotated) : text);
       return key !== null;
     };
     if (all) {

@@ -25,7 +25,7 @@ import { canAsk, confirm } from '../confirm.ts';
 import { commonOptions, connectionOptions, names, option, toggle } from '../options.ts';
 import { columns, tick } from '../present.ts';
 import { paint } from '../terminal.ts';
-import { typedCommand, withTypedCommands } from '../typed-commands.ts';
+import { quotedCommand, typedCommand } from '../typed-commands.ts';
 
 const schema = z.object({
   action: option(z.enum(['add', 'list', 'remove']), 'Action: add, list or remove', {
@@ -55,10 +55,10 @@ const externalNatsNote = ({ natsUsers }: ClusterDirectory): string =>
 async function addNatsUser(
   { clusterDir, terminal }: CommandSession,
   cluster: ClusterFile | null,
-  wish: UserSpec,
+  spec: UserSpec,
 ): Promise<Result> {
-  const { name, access, prefix } = wish;
-  const user = await addUser(clusterDir, wish);
+  const { name, access, prefix } = spec;
+  const user = await addUser(clusterDir, spec);
   const isReloaded = cluster !== null && (await reloadUsers(clusterDir, user));
   const place = cluster === null ? 'elsewhere' : isReloaded ? 'running' : 'stopped';
   const text = [
@@ -78,7 +78,9 @@ async function addNatsUser(
     const what = access.maySubmit ? `submit -c ${channel} 'hello'` : `fetch newest -c ${channel}`;
     text.push(...factLines({ try: typedCommand(terminal, `cairn ${what} --user ${name}`) }));
     if (place === 'stopped')
-      text.push(`  "cairn up" will load the user. ${externalNatsNote(clusterDir)}`);
+      text.push(
+        `  ${quotedCommand(terminal, 'cairn up')} will load the user. ${externalNatsNote(clusterDir)}`,
+      );
   }
   return { json: { ...user, place }, text };
 }
@@ -98,10 +100,10 @@ async function confirmFirstToken(yes: boolean, session: CommandSession): Promise
 async function addTokenUser(
   clusterDir: ClusterDirectory,
   cluster: ClusterFile | null,
-  wish: UserSpec,
+  spec: UserSpec,
 ): Promise<Result> {
-  const { name, access } = wish;
-  const user = await addHttpUser(clusterDir, wish);
+  const { name, access } = spec;
+  const user = await addHttpUser(clusterDir, spec);
   const address = cluster?.orderers[0]?.http ?? 'http://HOST';
   const path = access.channels === null ? '' : `/${access.channels[0]}`;
   const request = `curl -H "Authorization: Bearer $(cat ${user.tokenFile})" ${address}/v1/channels${path}`;
@@ -116,7 +118,7 @@ async function addTokenUser(
   return { json: user, text };
 }
 
-function listUsersResult(clusterDir: ClusterDirectory): Result {
+function listUsersResult({ clusterDir, terminal }: CommandSession): Result {
   const users = listUsers(clusterDir);
   const kinds = { nats: 'NATS', http: 'REST API' };
   const rows = users.map(({ name, kind, access }) => [
@@ -124,22 +126,22 @@ function listUsersResult(clusterDir: ClusterDirectory): Result {
     kinds[kind],
     `may ${describeAccess(access)}`,
   ]);
-  const none = 'No users. Add one for an application with "cairn user add NAME".';
+  const none = `No users. Add one for an application with ${quotedCommand(terminal, 'cairn user add NAME')}.`;
   return { json: users, text: users.length === 0 ? none : columns(rows) };
 }
 
 async function remove(
-  clusterDir: ClusterDirectory,
-  wish: Omit<UserSpec, 'access'>,
+  { clusterDir, terminal }: CommandSession,
+  spec: Omit<UserSpec, 'access'>,
 ): Promise<Result> {
-  const { name } = wish;
-  const removed = await removeUser(clusterDir, wish);
+  const { name } = spec;
+  const removed = await removeUser(clusterDir, spec);
   const { kind, isCutOff, signingKey } = removed;
   const text = [`${tick} Removed user ${name}.`];
   if (signingKey !== undefined) {
     text.push(
       `  Its signing key is kept in ${clusterDir.removedSigningSeed(signingKey)}.`,
-      `  If a channel lists it as a writer, run "cairn writer remove ${signingKey} -c CHANNEL"`,
+      `  If a channel lists it as a writer, run ${quotedCommand(terminal, `cairn writer remove ${signingKey} -c CHANNEL`)}`,
     );
   }
   if (!isCutOff) text.push(`  ${externalNatsNote(clusterDir)}`);
@@ -155,18 +157,18 @@ async function remove(
 async function run(input: z.output<typeof schema>, session: CommandSession): Promise<Result> {
   const { clusterDir, terminal } = session;
   const { action, name, channels = null, readOnly, prefix } = input;
-  if (action === 'list') return listUsersResult(clusterDir);
+  if (action === 'list') return listUsersResult(session);
   if (name === undefined) throw usageError('<name> is missing. See "cairn user --help".');
-  if (action === 'remove') return await remove(clusterDir, { name, prefix });
+  if (action === 'remove') return await remove(session, { name, prefix });
   const cluster = readClusterFile(clusterDir);
-  const wish = { name, prefix, access: { maySubmit: !readOnly, channels } };
+  const spec = { name, prefix, access: { maySubmit: !readOnly, channels } };
   const unknown = (channels ?? []).filter((each) => cluster?.channels.includes(each) === false);
   for (const channel of unknown) {
     terminal.note(paint('yellow', `! There is no channel ${channel} yet.`));
   }
-  if (!input.http) return await addNatsUser(session, cluster, wish);
+  if (!input.http) return await addNatsUser(session, cluster, spec);
   await confirmFirstToken(input.yes, session);
-  return await addTokenUser(clusterDir, cluster, wish);
+  return await addTokenUser(clusterDir, cluster, spec);
 }
 
 export const userCommand = defineCommand({
@@ -186,8 +188,5 @@ export const userCommand = defineCommand({
     ['cairn user remove billing', 'remove the user and close its connections immediately'],
   ],
   schema,
-  run: async (input, session) => {
-    const { text = [], ...result } = await run(input, session);
-    return { ...result, text: withTypedCommands(session.terminal, [text].flat().join('\n')) };
-  },
+  run,
 });

@@ -23,7 +23,7 @@ import { verifyMembers } from '../commands/verify.ts';
 import { blockView } from '../present.ts';
 import { progressBar } from '../progress.ts';
 import { paint } from '../terminal.ts';
-import { typedCommand, withTypedCommands } from '../typed-commands.ts';
+import { quotedCommand, typedCommand } from '../typed-commands.ts';
 import { tourInput } from './input.ts';
 
 const SHOWN_TRANSACTIONS_MAX = 5;
@@ -89,7 +89,7 @@ function showNext(
   const bin = join('node_modules', '.bin');
   const show = (command: string, meaning: string): void => {
     terminal.print(paint('green', `  ${typedCommand(reader, command)}`));
-    terminal.print(paint('dim', withTypedCommands(reader, `      ${meaning}`)));
+    terminal.print(paint('dim', `      ${meaning}`));
   };
   if (existsSync(join(bin, 'cairn'))) {
     // npx takes two seconds each time.
@@ -105,7 +105,10 @@ function showNext(
     'prove to anyone, offline, that it is in the ledger',
   );
   show(`cairn orderer stop ${leader}${dir}`, 'stop the leader; another takes over');
-  show(`cairn status --watch${dir}`, `watch it, then: "cairn orderer start ${leader}${dir}"`);
+  show(
+    `cairn status --watch${dir}`,
+    `watch it, then: ${quotedCommand(reader, `cairn orderer start ${leader}${dir}`)}`,
+  );
 }
 
 /** Runs the whole tour on a running cluster. */
