@@ -109,7 +109,10 @@ export const connectionOptions = {
     userSchema.optional(),
     "NATS user for request subjects; also selects that user's seed in --dir",
   ),
-  inboxPrefix: setting(optionalText, 'Inbox prefix that the server allows for this user'),
+  inboxPrefix: setting(
+    z.string().regex(/^\S+$/, 'must be a NATS subject without spaces').optional(),
+    'Inbox prefix that the server allows for this user',
+  ),
   tlsCaFile: text('CA certificates for the NATS servers (PEM file)', {
     variables: targetVariables.caFile,
   }),

@@ -130,6 +130,12 @@ export function describeFailure(error: unknown): Failure {
   if (code !== undefined && name === 'StoreError') {
     return { code, exitCode: storeExitCodes[code as StoreErrorCode], message };
   }
+  // Key files are checked for the shape of a seed when read, but the checksum is checked on use.
+  if (code === 'BAD_SEED') {
+    const sentence =
+      'The seed in a key file has a wrong checksum. Check it for a typo, or copy the file again.';
+    return { code: 'CREDENTIALS_INVALID', exitCode: exitCodes.usage, message: sentence };
+  }
   if (code !== undefined && syscall !== undefined) {
     const sentence = `Cannot use ${path ?? syscall}: ${systemReason(error)}.`;
     return { code, exitCode: exitCodes.refused, message: sentence };

@@ -23,9 +23,9 @@ import {
   wholeNumber,
 } from '../options.ts';
 import { tick } from '../present.ts';
-import { submitLines } from '../submit-lines.ts';
 import { paint } from '../terminal.ts';
 import { withAuthorHint } from '../unsigned.ts';
+import { submitLines } from './submit-lines.ts';
 
 const idPrefixSchema = z
   .string()

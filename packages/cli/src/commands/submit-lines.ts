@@ -14,10 +14,10 @@ import {
 } from '@cairn/importer';
 import { formatCount, formatNumber, formatRange, unavailable } from '@cairn/toolkit';
 import { CairnError, exitCodes } from '@cairn/transport';
-import type { Result, Session } from './command.ts';
-import { progressBar } from './progress.ts';
-import type { Terminal } from './terminal.ts';
-import { typedCommand } from './typed-commands.ts';
+import type { Result, Session } from '../command.ts';
+import { progressBar } from '../progress.ts';
+import type { Terminal } from '../terminal.ts';
+import { typedCommand } from '../typed-commands.ts';
 
 interface Input extends Omit<ImportOptions, 'signal'> {
   readonly lines?: string | undefined;
