@@ -31,7 +31,8 @@ type ConsoleFlags = Values<typeof flags>;
 
 const LONG = 'long-chain';
 const FULL = 'full-blocks';
-const FULL_BLOCK_TRANSACTIONS = 2_000;
+/** With 256-byte payloads, this many fit into the default block size of 512 KiB. */
+const FULL_BLOCK_TRANSACTIONS = 1_800;
 const ROW = '.transactions tbody tr';
 const HIDDEN_MS = 20_000;
 const SETTLED_MS = 3_000;
