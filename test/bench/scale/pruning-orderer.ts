@@ -7,6 +7,6 @@ import { loadOrdererConfig, runOrderer } from '@cairn/orderer';
 const [configFile, archive] = process.argv.slice(2);
 const config = loadOrdererConfig(configFile!, { CAIRN_ARCHIVE: archive, CAIRN_KEEP: '1h' });
 await runOrderer(config, {
-  cuts: { keepMs: 1_000, durableAfterMs: 1_000 },
+  pruning: { keepMs: 1_000, durableAfterMs: 1_000 },
   fatal: () => process.exit(1),
 });

@@ -333,7 +333,7 @@ function majorityProblems(summary: Summary, all: readonly Voter[]): Problem[] {
       `${channel} has no leader now: nothing is ordered until one is elected. ${up < quorum ? 'Acknowledged transactions are safe if the voters that do not answer still have their data.' : 'Acknowledged transactions are safe.'}`,
     NO_QUORUM:
       up < quorum &&
-      `${standing} and ${quorum} are needed: nothing is ordered until another starts; blocks can be read.`,
+      `${standing} and ${quorum} are needed. Ordering is paused until enough voters return, but blocks can still be read.`,
     NO_SPARE: up === quorum && up < voters && `${standing}: one more failure stops ordering.`,
   });
 }

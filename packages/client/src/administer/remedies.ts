@@ -11,7 +11,7 @@ export const remedies = {
   NOT_FOUNDED: 'Create it with "cairn channel create", or mount the data directories.',
   DATA_LOST:
     "If the channel has a leader, wait. Otherwise, mount or restore the orderer's data directory.",
-  MEMBER_DOWN: 'Read the end of its log, and start it.',
+  MEMBER_DOWN: "Check the orderer's log for the cause, then start the orderer.",
   MEMBER_APART: 'Check its disk, the NATS permissions of its user, and the end of its log.',
   RELEASES_APART: 'Read docs/operations/upgrade.md.',
   NOT_CERTIFIED: 'Read CairnNotCertified in docs/operations/alerts.md.',

@@ -207,7 +207,7 @@ describe('the status of a channel', () => {
     const two = [answer('orderer1', { leader: null }), answer('orderer3', { leader: null })];
     const meanings = statusOf(two).problems.map(({ message }) => message);
     expect(meanings[0]).toMatch(/no leader now: nothing is ordered until one is elected/);
-    expect(meanings[1]).toMatch(/2 of 5 voters are up and 3 are needed: nothing is ordered/);
+    expect(meanings[1]).toMatch(/2 of 5 voters are up and 3 are needed\. Ordering is paused/);
   });
 
   test('says when orderers mean different channels by one name', () => {

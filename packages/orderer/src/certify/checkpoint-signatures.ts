@@ -204,7 +204,7 @@ export class CheckpointSignatures {
     return this.#droppedSinceMs ?? this.#collected.find(isLate)?.sinceMs ?? null;
   }
 
-  /** Returns whether `name` has signed a checkpoint that covers the block at or after `sinceS`. */
+  /** Returns whether `name` has a signature from `sinceS` or later that covers the block. */
   hasSigned(name: string, block: number, sinceS: number): boolean {
     return this.#collected.some(
       ({ checkpoint, found }) =>
