@@ -180,6 +180,8 @@ tests:
       - eval_time: 50m
         alertname: CairnOldBlocksStay
       - eval_time: 50m
+        alertname: CairnFabricCertificateExpires
+      - eval_time: 50m
         alertname: CairnTablesBehind
       - eval_time: 50m
         alertname: CairnRowsRefused
@@ -1271,3 +1273,23 @@ tests:
             value: 1
           - labels: 'cairn:member{job="cairn", channel="mychannel", instance="orderer2"}'
             value: 1
+  - name: "a certificate of a Fabric adapter expires within two weeks"
+    interval: 1m
+    input_series:
+      - series: 'front_certificate_expire_timestamp_seconds{job="cairn",instance="adapter1",certificate="tls"}'
+        values: "432000x2"
+      - series: 'front_certificate_expire_timestamp_seconds{job="cairn",instance="adapter1",certificate="signing"}'
+        values: "1296000x2"
+    alert_rule_test:
+      - eval_time: 0m
+        alertname: CairnFabricCertificateExpires
+        exp_alerts:
+          - exp_labels:
+              job: cairn
+              instance: adapter1
+              certificate: tls
+              severity: warning
+            exp_annotations:
+              summary: "The tls certificate of the Fabric adapter adapter1 expires in 5d 0h 0m 0s"
+              runbook_url: docs/operations/alerts.md#cairnfabriccertificateexpires
+              description: "Renew the certificate and restart adapter1. Peers cannot connect to an adapter whose TLS certificate has expired."
