@@ -375,6 +375,16 @@ spec:
             summary: "{{ $labels.channel }} has rejected outbox rows: {{ $value }}"
             description: "{{ $labels.instance }} has marked {{ $value }} outbox rows as rejected. Their database transactions committed, but the rows will never be in the ledger."
             runbook_url: docs/operations/alerts.md#cairnrowsrefused
+    - name: cairn-fabric
+      rules:
+        - alert: CairnFabricCertificateExpires
+          expr: front_certificate_expire_timestamp_seconds - time() < 14 * 86400
+          labels:
+            severity: warning
+          annotations:
+            summary: The {{ $labels.certificate }} certificate of the Fabric adapter {{ $labels.instance }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}
+            description: Renew the certificate and restart {{ $labels.instance }}. Peers cannot connect to an adapter whose TLS certificate has expired.
+            runbook_url: docs/operations/alerts.md#cairnfabriccertificateexpires
     - name: fabric-consensus
       rules:
         - record: consensus_etcdraft_is_leader
