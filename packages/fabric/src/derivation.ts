@@ -1,6 +1,11 @@
 /**
- * Derivation rule 1 maps a Cairn channel to a chain of Fabric blocks. The rule can never change,
- * because every adapter must derive the same chain.
+ * A derivation rule maps a Cairn channel to a chain of Fabric blocks. A released rule can never
+ * change, because every adapter must derive the same chain. Any change of a verdict is a new rule,
+ * which applies only after the Cairn channel has announced it in `policies.fabricAdapters`. Rule 2
+ * differs from rule 1 in that a config update may enable the channel capability V3_0.
+ *
+ * The announcement is a Cairn config block, because nothing else stops an adapter of release 0.5:
+ * it skips every transaction that it does not understand, but fails on an unknown setting.
  *
  * Block headers and data depend only on the order of transactions, and not on clocks, adapter
  * settings or Cairn's block boundaries. Skipping a transaction is safe, but including one that
@@ -14,7 +19,12 @@ import { type ReadEnvelope, readEnvelope } from './envelopes.ts';
 import { Rejected, require, UnsupportedInput } from './errors.ts';
 import { channelHeader, configEnvelope, envelope, headerTypes, payload } from './messages.ts';
 
+/** The newest rule that this adapter implements, and the first release that implemented it. */
+export const newestRule = { rule: 2, release: '0.6.0' } as const;
+
 export interface Derivation {
+  /** The rule that the Cairn channel's settings specify at this position. */
+  rule: number;
   configuration: ChannelConfiguration;
   /** The number of the block that contains `configuration`. */
   lastConfig: bigint;
@@ -80,11 +90,12 @@ export function readStartRecord(first: Buffer): StartRecord {
 /**
  * Returns the initial state. Throws unless the start record describes a supported Fabric channel.
  */
-export function begin(first: Buffer): Derivation {
+export function begin(first: Buffer, rule = 1): Derivation {
   const { channel, config, next, previous } = readStartRecord(first);
   const configuration = configurationIn(first.subarray(first.indexOf('\n') + 1));
   require(configuration.channelId === channel, 'The configuration belongs to another channel.');
   return {
+    rule,
     configuration,
     lastConfig: BigInt(config),
     next: BigInt(next),
@@ -190,10 +201,10 @@ function configure(state: Derivation, read: ReadEnvelope, bytes: Buffer): Step {
  * Throws if an older adapter that still follows the channel would skip `next`. No such adapter can
  * follow a channel that already has V3_0, because it cannot parse that configuration.
  */
-export function requireRule({ configuration }: Derivation, next: ChannelConfiguration): void {
-  if (!next.isV3 || configuration.isV3) return;
+export function requireRule({ rule, configuration }: Derivation, next: ChannelConfiguration): void {
+  if (!next.isV3 || configuration.isV3 || rule >= 2) return;
   throw new UnsupportedInput(
-    'V3_0 is supported only in channels that had it when they started on Cairn. Keep V2_0.',
+    `Enabling V3_0 requires derivation rule 2, which stops older adapters. Upgrade the adapters, run "cairn fabric upgrade -c ${next.channelId}", and send the update again.`,
   );
 }
 

@@ -10,6 +10,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { BlockStore } from '../src/adapter/block-store.ts';
 import { framed, messagesIn } from '../src/adapter/grpc.ts';
 import { Metrics } from '../src/adapter/metrics.ts';
+import { applyUpdate } from '../src/configuration/update.ts';
 import { batchSize, type ConfigGroup, consensusType, values } from '../src/configuration/values.ts';
 import { readEnvelope } from '../src/envelopes.ts';
 import {
@@ -18,7 +19,13 @@ import {
   type ServeOptions,
   serveAdapter,
 } from '../src/index.ts';
-import { deliverResponse, envelope, headerTypes, seekInfo } from '../src/messages.ts';
+import {
+  configEnvelope,
+  deliverResponse,
+  envelope,
+  headerTypes,
+  seekInfo,
+} from '../src/messages.ts';
 import { certify, ed25519Key } from './support/certificates.ts';
 import {
   channelGroup,
@@ -617,6 +624,63 @@ describe('the capability V3_0', () => {
     const before = log.ids;
     expect(await broadcast(adapter, update(admins, withV3(root)))).toEqual([400]);
     expect(log.ids).toEqual(before);
+    expect(lines.join()).toContain('cairn fabric upgrade -c trial');
+  });
+
+  const announce = (rule: number, release: string): void =>
+    log.configure({ config: { policies: { fabricAdapters: { rule, release } } } });
+  const channelOf = ({ adapter }: RunningAdapter) => adapter.channels.get('trial')!;
+
+  test('takes effect only after the announcement, even on an adapter that returns later', async () => {
+    const one = await startJoined();
+    const two = await startJoined('two');
+    await broadcast(one, makeTransaction(client, 'trial'));
+    await expect.poll(() => channelOf(two).height).toBe(2);
+    await running.pop()!.close();
+    // Submit around the adapter's check, as a writer of the Cairn channel could.
+    const lastUpdate = envelope.read(update(admins, withV3(root)));
+    const config = applyUpdate(channelOf(one).configuration!, lastUpdate);
+    const data = configEnvelope.write({ config, lastUpdate });
+    const early = signedEnvelope(orderers.members.orderer, {
+      type: headerTypes.config,
+      channelId: 'trial',
+      data,
+    });
+    expect(await channelOf(one).order('early', early)).toMatch('requires derivation rule 2');
+    announce(2, '0.6.0');
+    await broadcast(one, makeTransaction(client, 'trial'));
+    await expect.poll(() => channelOf(one).height).toBe(3);
+    // This restart resumes after the announcement, so it has to look up the rule.
+    await running.pop()!.close();
+    const restarted = await start();
+    await expect.poll(() => channelOf(restarted).isServing).toBe(true);
+    expect(await broadcast(restarted, update(admins, withV3(root)))).toEqual([200]);
+    const returned = await start('two');
+    await expect.poll(() => channelOf(returned).isServing).toBe(true);
+    const headers = async (adapter: RunningAdapter) =>
+      (await deliver(adapter, seek(peer, 0n, 3n))).blocks.map(({ header }) => header);
+    expect(await headers(returned)).toEqual(await headers(restarted));
+    expect(channelOf(returned).configuration?.isV3).toBe(true);
+  });
+
+  test('is followed by a rule that stops this adapter, which names the release it needs', async () => {
+    const adapter = await startJoined();
+    await broadcast(adapter, makeTransaction(client, 'trial'));
+    await expect.poll(() => channelOf(adapter).height).toBe(2);
+    const waiting = deliver(adapter, seek(peer, 2n, 9n));
+    announce(3, '0.9.0');
+    const bytes = makeTransaction(client, 'trial');
+    await log
+      .client()
+      .channel('trial')
+      .submit(bytes, { id: readEnvelope(bytes).transactionId });
+    log.configure();
+    expect(await waiting).toEqual({ blocks: [], status: 503 });
+    expect(await healthOf(adapter)).toMatchObject(unhealthy('Cairn 0.9.0 or later'));
+    await running.pop()!.close();
+    const again = await start();
+    await expect.poll(() => healthOf(again)).toMatchObject(unhealthy('Cairn 0.9.0 or later'));
+    expect(channelOf(again).height).toBe(2);
   });
 });
 

@@ -17,7 +17,10 @@ import {
   genesisBlock,
   makeOrganization,
   makeTransaction,
+  makeUpdate,
   pemOf,
+  setsBetween,
+  withV3,
 } from './support/network.ts';
 
 const orderers = makeOrganization('OrdererMSP');
@@ -183,6 +186,44 @@ test('a frozen Cairn channel orders nothing until it is unfrozen', async () => {
   await expect.poll(pay).toMatchObject({ status: 503, info: 'The Cairn channel is frozen.' });
   await administer('channel', 'unfreeze');
   await expect.poll(pay).toMatchObject(accepted);
+});
+
+test('V3_0 can be enabled after an upgrade, at which the client of release 0.5 stops', async () => {
+  const root = channelGroup({ orderers: [orderers], applications: [organization] });
+  const sets = setsBetween(root, withV3(root));
+  const admins = [orderers.members.admin, organization.members.admin];
+  const enable = () => submit(makeUpdate({ channelId: 'trial', ...sets }, admins));
+  const info = expect.stringContaining('cairn fabric upgrade -c trial');
+  expect(await enable()).toMatchObject({ status: 400, info });
+  const unconfirmed = await cairn(['fabric', 'upgrade', '-c', 'trial', '--dir', cluster.directory]);
+  expect(unconfirmed).toMatchObject({ exitCode: 2, stderr: expect.stringContaining('--yes') });
+  const channel = (await cluster.sdk()).channel('trial');
+  const before = await channel.block('newest');
+  await administer('fabric', 'upgrade', '--yes');
+  const { configNumber } = await channel.info();
+  await expect.poll(enable).toMatchObject(accepted);
+  expect(await pay()).toMatchObject(accepted);
+
+  // An adapter of 0.5 derives only from the blocks that this library yields.
+  const library = new URL('../../../test/releases/0.5.0/programs/library.js', import.meta.url);
+  const { connect }: typeof import('@cairn/client') = await import(library.href);
+  const old = await connect({
+    servers: cluster.natsUrl,
+    credentials: { nkeySeed: cluster.seed('client') },
+    user: 'client',
+  });
+  const follow = async (from: number): Promise<void> => {
+    for await (const { number } of old.channel('trial').follow({ from })) {
+      expect(number).toBeLessThan(configNumber);
+    }
+  };
+  for (const from of [before.number, configNumber + 1]) {
+    await expect(follow(from)).rejects.toMatchObject({
+      code: 'VERIFICATION_FAILED',
+      retryable: false,
+    });
+  }
+  await old.close();
 });
 
 test('a Cairn channel that was made again is not taken for the first one', async () => {

@@ -95,11 +95,23 @@ export interface WriterPolicy {
   readonly keys: readonly string[];
 }
 
+/**
+ * Announces the derivation rule of a Fabric channel. Orderers only store it. An adapter that does
+ * not implement the rule stops at this block.
+ */
+export interface FabricAdapterPolicy {
+  readonly rule: number;
+  /** The first release that implements the rule, such as `0.6.0`. */
+  readonly release: string;
+}
+
 export interface Policies {
   /** If omitted, any login that can publish to the `configure` subject can change the settings. */
   readonly admins?: AdminPolicy;
   /** If omitted, any client can submit transactions, signed or not. */
   readonly writers?: WriterPolicy;
+  /** If omitted, Fabric adapters use derivation rule 1. */
+  readonly fabricAdapters?: FabricAdapterPolicy;
 }
 
 /** The part of the configuration that administrators control, and sign if a policy requires it. */
@@ -359,6 +371,12 @@ const settingsFields = (isAllowed: NameRule) => ({
     // Check only the encoding, because validating hundreds of curve points would block an orderer
     // for a second. An invalid key never verifies a signature; see `AuthorVerifier`.
     writers: optional(checked(object<WriterPolicy>({ keys: list(encodedKey) }), checkWriters)),
+    fabricAdapters: optional(
+      object<FabricAdapterPolicy>({
+        rule: integer(2, U32_MAX),
+        release: name((text) => /^\d{1,4}\.\d{1,4}\.\d{1,4}$/.test(text)),
+      }),
+    ),
   }),
 });
 

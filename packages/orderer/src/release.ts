@@ -123,6 +123,7 @@ const optionalFields: Readonly<Record<OptionalField, ConfigField['isIn'] | null>
   removed: null,
   'policies.admins': null,
   'policies.writers': ({ policies }) => policies.writers !== undefined,
+  'policies.fabricAdapters': ({ policies }) => policies.fabricAdapters !== undefined,
 };
 
 export const thisRelease: Release = {

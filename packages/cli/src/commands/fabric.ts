@@ -15,6 +15,7 @@ import {
   withProcessLock,
 } from '@cairn/cluster';
 import type { BlockSigner, Cairn } from '@cairn/fabric';
+import type { Policies } from '@cairn/ledger';
 import { logLevels, nameSchema } from '@cairn/orderer/settings';
 import { classifyError, keepFreedMemory } from '@cairn/platform';
 import type { FolderLock } from '@cairn/store';
@@ -28,9 +29,11 @@ import {
 import { CairnError, cairnError, certificatesExpireMs, warnOfEndings } from '@cairn/transport';
 import { stringify } from 'yaml';
 import { z } from 'zod';
+import { changeOptions, outOption, withPolicies } from '../channel-changes/change-command.ts';
 import { defineCommand, type Result, type Session } from '../command.ts';
+import { confirm } from '../confirm.ts';
 import { withConnection } from '../connection.ts';
-import { connectionOptions, list, option, text, wholeNumber } from '../options.ts';
+import { connectionOptions, list, option, text, toggle, wholeNumber } from '../options.ts';
 import { tick } from '../present.ts';
 import { createChannels } from './channel/create.ts';
 
@@ -40,10 +43,14 @@ const port = (description: string, value: number) =>
   option(wholeNumber(0, 65_535).default(value), description);
 
 const schema = z.object({
-  action: option(z.enum(['serve', 'copy']).default('serve'), 'Action: serve or copy', {
-    positional: true,
-  }),
-  channel: option(nameSchema.optional(), 'For copy: the channel', {
+  action: option(
+    z.enum(['serve', 'copy', 'upgrade']).default('serve'),
+    'Action: serve, copy or upgrade',
+    {
+      positional: true,
+    },
+  ),
+  channel: option(nameSchema.optional(), 'For copy and upgrade: the channel', {
     alias: 'c',
     words: 'channels',
   }),
@@ -71,6 +78,9 @@ const schema = z.object({
   ),
   blocksDir: text('Directory for blocks; default: fabric/PORT in the cluster directory'),
   author: text('Sign Cairn transactions as this author: a signing seed file, or a user in --dir'),
+  yes: toggle('For upgrade: skip the confirmation prompt', { alias: 'y' }),
+  signWith: changeOptions.signWith,
+  out: outOption,
   logLevel: option(z.enum(logLevels).default('info'), 'Minimum log level'),
   ...connection,
 });
@@ -115,6 +125,23 @@ function keyOf(cert: Buffer, keys: readonly Buffer[], directory: string): Buffer
   throw usageError(
     `${directory} must contain a certificate and its private key, in unencrypted PEM format.`,
   );
+}
+
+/** Announces the newest derivation rule in the settings of the Cairn channel. */
+async function upgrade(input: Input, session: Session): Promise<Result> {
+  const { channel, yes, out } = input;
+  if (channel === undefined) throw usageError('upgrade requires --channel.');
+  const { newestRule } = await import('@cairn/fabric');
+  const loss = `Adapters and other readers from releases before ${newestRule.release} will permanently stop reading ${channel}.`;
+  if (out === undefined) await confirm(session, { loss, word: channel, yes });
+  const next = (before: Policies): Policies =>
+    (before.fabricAdapters?.rule ?? 1) > newestRule.rule
+      ? before
+      : { ...before, fabricAdapters: newestRule };
+  const change = { ...input, channel, action: 'add', json: false } as const;
+  return withPolicies(change, session, next, ({ fabricAdapters }) => ({
+    text: `${tick} ${channel} uses derivation rule ${fabricAdapters?.rule}, so you can enable the capability V3_0.`,
+  }));
 }
 
 async function runAdapter(input: Input, session: Session): Promise<Result> {
@@ -282,13 +309,18 @@ export const fabricCommand = defineCommand({
       'cairn fabric copy -c mychannel --from 127.0.0.1:7050 --from-ca orderer/tls/ca.crt --msp-dir orderer/msp --tls-dir orderer/tls',
       'copy the blocks of a channel that is migrating from etcdraft',
     ],
+    [
+      'cairn fabric upgrade -c mychannel',
+      'stop older adapters, so that the channel can enable V3_0',
+    ],
   ],
   handlesInterrupt: true,
   schema,
   async run(input, session) {
     // Imported lazily, because no other command needs it.
     const { Rejected } = await import('@cairn/fabric');
-    return runAdapter(input, session).catch((error: unknown) => {
+    const work = input.action === 'upgrade' ? upgrade : runAdapter;
+    return work(input, session).catch((error: unknown) => {
       throw error instanceof Rejected ? usageError(error.message) : error;
     });
   },

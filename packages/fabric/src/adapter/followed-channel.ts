@@ -18,6 +18,7 @@ import {
   configurationIn,
   type Derivation,
   derive,
+  newestRule,
   processConfigBlock,
   requireRule,
   type Step,
@@ -97,6 +98,7 @@ export class FollowedChannel {
   #isCutting = false;
   #lost: NodeJS.Timeout | undefined;
   #hasContact = true;
+  #rule = 1;
   /**
    * True if a Cairn administrator has frozen the channel. Its blocks remain readable, but it
    * accepts no transactions.
@@ -235,7 +237,7 @@ export class FollowedChannel {
     const onConnectionChange = (connected: boolean): void => this.#onConnectionChange(connected);
     let hasSettings = false;
     for await (const next of orders.follow({ from, until: signal, onConnectionChange })) {
-      // Use the settings at this position, and apply later config blocks in order.
+      // Use the settings at this position, because the latest ones may specify a later rule.
       if (!hasSettings) this.#applySettings(await orders.block(next.configNumber, { signal }));
       hasSettings = true;
       this.#processBlock(next, next.number === number ? (place?.index ?? 0) : 0, first);
@@ -268,11 +270,19 @@ export class FollowedChannel {
       : `The --author of this adapter is not a writer of the Cairn channel. Run "cairn writer add ${authorKey} -c ${channelId}".`;
   }
 
-  /** Adopts the settings in a Cairn config block. */
+  /** Adopts the settings in a Cairn config block. Throws if they specify an unknown rule. */
   #applySettings({ transactions }: VerifiedBlock): ConfigDocument {
     const { authorKey = '', log } = this.#options;
     const document = jsonOf(transactions[0]!) as ConfigDocument;
-    const { writers } = document.config?.policies ?? {};
+    const { writers, fabricAdapters } = document.config?.policies ?? {};
+    const { rule = 1, release } = fabricAdapters ?? {};
+    if (rule > newestRule.rule) {
+      throw new UnsupportedInput(
+        `The channel uses derivation rule ${rule}, but this adapter supports rules up to ${newestRule.rule}. Upgrade the adapter to Cairn ${release} or later.`,
+      );
+    }
+    this.#rule = rule;
+    if (this.#state !== null) this.#state.rule = rule;
     this.isFrozen = document.config?.frozen === true;
     const problem = writers?.keys.includes(authorKey) === false ? this.#describeAuthor() : null;
     if (problem !== null && this.authorProblem === null)
@@ -302,6 +312,7 @@ export class FollowedChannel {
     const { bytes, lastConfig } = store.read(store.height - 1);
     const configuration = configurationIn(block.read(this.read(lastConfig)).data!.items[0]!);
     return {
+      rule: this.#rule,
       configuration,
       lastConfig: BigInt(lastConfig),
       next: BigInt(store.height),
@@ -337,7 +348,7 @@ export class FollowedChannel {
             'The Cairn channel begins with another Fabric channel, or at a different Fabric block.',
           );
         }
-        this.#state = begin(bytes);
+        this.#state = begin(bytes, this.#rule);
         continue;
       }
       const order = this.#orders.get(id);
