@@ -127,12 +127,23 @@ export async function blockBytes(
   return new Uint8Array(await response.arrayBuffer());
 }
 
-export const transactionPlace = (channel: string, id: string): Promise<TransactionReply> =>
-  json(`${channelPath(channel)}/transactions?id=${encodeURIComponent(id)}`);
+/**
+ * The gateway reads `"payment-17"` as the id `payment-17`, so the result can have the unquoted id.
+ * Any other id in the reply is ignored, because the gateway could substitute another transaction.
+ */
+export async function transactionPlace(channel: string, id: string): Promise<TransactionReply> {
+  const path = `${channelPath(channel)}/transactions?id=${encodeURIComponent(id)}`;
+  const reply = await json<TransactionReply>(path);
+  return JSON.stringify(reply.id) === id ? reply : { ...reply, id };
+}
+
+const LATEST_TIME_MS = Date.parse('9999-12-31T23:59:59Z');
 
 /** Returns the number of the first block at or after a time, or null if there is none yet. */
 export async function firstBlockSince(ledger: Ledger, atMs: number): Promise<number | null> {
-  const query = `since=${Math.max(0, atMs)}&limit=1&channelId=${ledger.channelId}`;
+  // The gateway rejects small numbers, which look like seconds, and years with five digits.
+  const since = new Date(Math.min(Math.max(0, atMs), LATEST_TIME_MS)).toISOString();
+  const query = `since=${since}&limit=1&channelId=${ledger.channelId}`;
   const path = `${channelPath(ledger.channel)}/blocks?${query}`;
   return (await json<{ blocks: { number: number }[] }>(path)).blocks[0]?.number ?? null;
 }

@@ -30,8 +30,8 @@ export async function findMatches(info: Searched, text: string): Promise<readonl
   });
   return [
     (place?.block !== undefined || place?.state === 'pending') && {
-      href: transactionHref(channel, text),
-      title: `Transaction ${text}`,
+      href: transactionHref(channel, place.id),
+      title: `Transaction ${place.id}`,
       detail: place.block === undefined ? 'Pending' : `In block ${numberText(place.block)}`,
     },
     version > 0 && {

@@ -17,17 +17,18 @@ interface TransactionProps extends WatchProps {
   readonly channels: readonly ChannelSummary[];
 }
 
-export function TransactionPage({ watch, id, channels }: TransactionProps) {
+export function TransactionPage({ watch, id: requested, channels }: TransactionProps) {
   const { channel, channelId } = watch.info;
-  const key = /^(.+)@[1-9]\d*$/.exec(id)?.[1] ?? '';
   const load = async () => {
-    const place = await transactionPlace(channel, id);
+    const place = await transactionPlace(channel, requested);
     if (place.block === undefined || place.index === undefined) return { ...place, found: null };
     const checked = await watch.verification.checkCertified(place.block);
     const { header } = checked;
-    return { ...place, found: { ...transactionIn(checked, place.index, id), header } };
+    return { ...place, found: { ...transactionIn(checked, place.index, place.id), header } };
   };
-  const loaded = useLoaded(`${channelId}/${id}`, load, ({ found }) => found === null);
+  const loaded = useLoaded(`${channelId}/${requested}`, load, ({ found }) => found === null);
+  const id = loaded.state === 'loaded' ? loaded.value.id : requested;
+  const key = /^(.+)@[1-9]\d*$/.exec(id)?.[1] ?? '';
   return (
     <article class="page">
       <h1>

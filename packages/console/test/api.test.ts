@@ -29,3 +29,34 @@ test('a gateway that is slow is waited for longer each time, and not called dead
   vi.stubGlobal('fetch', () => Promise.reject(new TypeError('fetch failed')));
   expect(await ask()).toBe('The gateway is not responding.');
 });
+
+/** Loads the module with a gateway that always sends `reply`, and records the requested URLs. */
+async function withReply(reply: object) {
+  const urls: URL[] = [];
+  vi.stubGlobal('sessionStorage', { getItem: () => null });
+  vi.stubGlobal('fetch', async (path: string) => {
+    urls.push(new URL(path, 'http://gateway.invalid'));
+    return Response.json(reply);
+  });
+  return { urls, api: await import('../src/api.ts') };
+}
+
+test.each([
+  ['"payment-17"', 'payment-17', 'payment-17'],
+  ['".."', '..', '..'],
+  ['"payment-17"', '"payment-17"', '"payment-17"'],
+  ['payment-17', 'payment-18', 'payment-17'],
+])('a lookup of %s that the gateway answers for %s has the id %s', async (asked, id, expected) => {
+  const { api } = await withReply({ id, state: 'committed', block: 1, index: 0 });
+  expect((await api.transactionPlace('mychannel', asked)).id).toBe(expected);
+});
+
+test.each([
+  ['1969-01-01T00:00:00Z', '1970-01-01T00:00:00.000Z'],
+  ['1972-01-01T00:00:00Z', '1972-01-01T00:00:00.000Z'],
+  ['+202600-01-01T00:00:00Z', '9999-12-31T23:59:59.000Z'],
+])('a jump to %s asks for a time that the gateway accepts', async (time, expected) => {
+  const { api, urls } = await withReply({ blocks: [] });
+  await api.firstBlockSince({ channel: 'mychannel', channelId: 'a' }, Date.parse(time));
+  expect(urls[0]?.searchParams.get('since')).toBe(expected);
+});
