@@ -218,7 +218,11 @@ function checkOption<Options extends object>(
 
 function unknownOption(call: string, name: string, options: object, checks: object): void {
   if (strictCalls.has(call)) rejectTypo(call, name, options, checks);
-  warnOnce(`${call} has no option ${JSON.stringify(name)}. ${advice(name, checks)}`);
+  const message = `${call} has no option ${JSON.stringify(name)}. ${advice(name, checks)}`;
+  // An ignored filter would return versions that the caller then counts twice. Other calls only
+  // warn, because released applications may pass them unknown options.
+  if (call === 'history') throw malformed(message);
+  warnOnce(message);
 }
 
 function rejectTypo(call: string, name: string, options: object, checks: object): void {

@@ -197,9 +197,14 @@ function checkKeyName(channel: string, name: string): void {
  */
 function checkEvent(payload: Uint8Array | string): void {
   checkSubmission({ payload });
-  const event = jsonOf({ payload: asBytes(payload) ?? utf8(String(payload)) });
-  const eventId: unknown = Reflect.get(Object(event), 'eventId');
+  const bytes = asBytes(payload) ?? utf8(String(payload));
+  const eventId: unknown = Reflect.get(Object(jsonOf({ payload: bytes })), 'eventId');
   if (typeof eventId === 'string' && eventId !== '') return;
+  if (bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf) {
+    throw malformed(
+      'The payload of an append starts with a byte order mark, which JSON does not allow. Save it as UTF-8 without a BOM.',
+    );
+  }
   throw malformed(
     'The payload of an append must be a JSON object with a non-empty string eventId, such as {"eventId":"payment-17","amount":-5}. The eventId distinguishes a retry from another writer\'s event.',
   );

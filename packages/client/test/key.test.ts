@@ -107,6 +107,11 @@ describe('append', () => {
     },
   );
 
+  test('reports a byte order mark, which is invisible in an editor', async () => {
+    const appending = account.append(`\ufeff${event('a')}`, { after: 0 });
+    await expect(appending).rejects.toThrow('byte order mark');
+  });
+
   test.each([
     undefined,
     {},
@@ -183,3 +188,10 @@ test('a false position from an orderer fails verification', async () => {
   vi.spyOn(ChannelReader.prototype, 'transaction').mockResolvedValue(elsewhere);
   await expect(versionsOf(account)).rejects.toMatchObject({ code: 'VERIFICATION_FAILED' });
 });
+
+test.each(['since', 'until', 'from', 'limit', 'afer'])(
+  'history rejects the option %s instead of returning every version',
+  (name) => {
+    expect(() => account.history({ [name]: 1 })).toThrow(`history has no option "${name}"`);
+  },
+);
