@@ -44,7 +44,11 @@ export interface TestLedger {
  * await ledger.close();
  */
 export async function startTestLedger(options: TestLedgerOptions = {}): Promise<TestLedger> {
-  const { channels = ['mychannel'] } = options;
+  const { channels = ['mychannel'], ...others } = options;
+  const [unknown] = Object.keys(others);
+  if (unknown !== undefined) {
+    throw new TypeError(`startTestLedger has no option "${unknown}". The only option is channels.`);
+  }
   if (!Array.isArray(channels) || channels.length === 0) {
     throw new TypeError('The option channels must be an array of one or more channel names.');
   }
@@ -52,7 +56,9 @@ export async function startTestLedger(options: TestLedgerOptions = {}): Promise<
   const orderer = await startMemoryOrderer(broker, [...new Set(channels)]);
   const faults = new UnknownOutcomes(orderer.submissionSubjects);
   const clients: Client[] = [];
+  let isClosed = false;
   const connect = (): Client => {
+    if (isClosed) throw new Error('The test ledger is closed. Start a new ledger for each test.');
     const bus = broker.connect({ name: `client${clients.length + 1}` });
     faults.intercept(bus);
     const client = createClient(bus, { clock: realClock, random: realRandom, crypto: nodeCrypto });
@@ -68,6 +74,7 @@ export async function startTestLedger(options: TestLedgerOptions = {}): Promise<
     connect,
     injectUnknownOutcome: (fault) => faults.add(fault?.committed),
     async close() {
+      isClosed = true;
       await Promise.all(clients.map((each) => each.close()));
       orderer.stop();
     },

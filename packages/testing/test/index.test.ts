@@ -57,9 +57,11 @@ test('closing the ledger closes all of its clients', async () => {
   const other = ledger.connect();
   await ledger.close();
   expect([ledger.client.connected, other.connected]).toEqual([false, false]);
+  expect(() => ledger.connect()).toThrow('The test ledger is closed');
 });
 
 test('invalid options are rejected', async () => {
+  await expect(startTestLedger({ channel: 'a' } as never)).rejects.toThrow('no option "channel"');
   await expect(startTestLedger({ channels: [] })).rejects.toThrow('one or more channel names');
   await expect(startTestLedger({ channels: ['Not Valid'] })).rejects.toThrow(/channel/);
   expect(() => ledger.injectUnknownOutcome({} as never)).toThrow('committed: true');
