@@ -39,10 +39,17 @@ function propertyOf(record: string, name: string): ReturnType<Reader> {
   return { fault: `has ${found} instead of a string or an integer` };
 }
 
+/** `namesakes` are the other columns with the same name, as in the export of a SQL join. */
 const cellReader =
-  (position: number, separator: Separator | null): Reader =>
-  (record) =>
-    cellsOf(record, separator)[position] ?? { fault: `has no column ${position + 1}` };
+  (position: number, separator: Separator | null, namesakes: readonly number[] = []): Reader =>
+  (record) => {
+    const cells = cellsOf(record, separator);
+    const other = namesakes.find((each) => cells[each] !== cells[position]);
+    if (other === undefined) return cells[position] ?? { fault: `has no column ${position + 1}` };
+    return {
+      fault: `has different values in columns ${position + 1} and ${other + 1}, which both have this name (pass a column number instead)`,
+    };
+  };
 
 function readerFor(column: string, { name, reader }: LineInput): Reader {
   const { sample, headerRows } = reader();
@@ -53,8 +60,10 @@ function readerFor(column: string, { name, reader }: LineInput): Reader {
   const rows = sample.slice(0, headerRows).map((row) => cellsOf(row, separator));
   const names = rows.findLast((row) => row.some((cell) => matchesColumnName(cell, column)));
   const cells = names ?? rows.at(-1) ?? [];
-  const position = cells.findIndex((cell) => matchesColumnName(cell, column));
-  if (position >= 0) return cellReader(position, separator);
+  const [position, ...namesakes] = cells.flatMap((cell, at) =>
+    matchesColumnName(cell, column) ? [at] : [],
+  );
+  if (position !== undefined) return cellReader(position, separator, namesakes);
   const known =
     headerRows === 0
       ? 'it has no header row'

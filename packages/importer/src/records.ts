@@ -115,6 +115,11 @@ class FormatDetector {
       const description = `is JSON that does not have one value per line (see line ${line.number})`;
       throw new AmbiguousInput(description, { records: 'json' });
     }
+    // For example, `jq` prints null for a record that it cannot find.
+    if (this.#isJsonLines && !/^\s*[[{]/.test(line.bytes.toString())) {
+      const description = `has a line that is not a JSON object or array (see line ${line.number})`;
+      throw new AmbiguousInput(description, { records: 'json' });
+    }
     this.#array = json === 'array' && this.#filled === 1 ? line.number : null;
     this.#csv.see(line);
     if (this.#csv.found === null) return;
@@ -206,6 +211,7 @@ export class RecordReader {
       } else if (isBlank(row)) continue;
       else if (this.hasCells && NO_CELL.test(row.bytes.toString('utf8'))) this.emptyRows++;
       else {
+        this.#rejectZeroFilled(row);
         this.#rejectFault(row, shape?.faultOf(row) ?? null);
         yield row;
       }
@@ -228,6 +234,14 @@ export class RecordReader {
 
   get #isDeclaredTable(): boolean {
     return this.#source.isTable || this.#format.records === 'csv';
+  }
+
+  /** After a crash, a file system can leave zeros in place of the lines that were last appended. */
+  #rejectZeroFilled({ number, bytes }: Line): void {
+    if (bytes[0] !== 0 || this.#format.records === 'lines') return;
+    throw usageError(
+      `${this.#source.name} may be damaged: line ${number} starts with a NUL byte. Nothing was submitted. Fix the line, or use --records lines to submit each line as is.`,
+    );
   }
 
   #rejectFault({ number, bytes }: Line, fault: string | null): void {

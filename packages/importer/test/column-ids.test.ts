@@ -18,6 +18,7 @@ async function idsIn(text: string, column: string, idPrefix?: string): Promise<s
 test.each([
   ['Nr,Name\n17,a\n18,b\n', 'nr'],
   ['Orders,\n,\nName;Nr\na;17\nb;18\n', 'Nr '],
+  ['Nr,Name,Nr\n17,a,17\n18,b,18\n', 'Nr'],
   ['17\ta\n18\tb\n', '1'],
   ['\ufeff"17";"a; b"\r\n"18";"c"\r\n', '1'],
   ['{"Nr":17}\n{"Nr":"18"}\n', 'Nr'],
@@ -39,6 +40,7 @@ test('any text of a column is an id, and the same one in each Unicode form', asy
 
 test.each([
   ['Nr,a\n17,b\n18,c\n17,d\n,e\n', 'Nr', /lines 2 and 4 both have "17"; line 5 has an empty id/],
+  ['Nr,a,nr\n17,b,5\n', 'Nr', /line 2 has different values in columns 1 and 3/],
   ['a,b\n1,2\n', '3', /line 2 has no column 3/],
   ['{"Nr":1.5}\n', 'Nr', /line 1 has 1.5 instead of a string or an integer/],
   ['{"Nr":null}\n{"Nr":{}}\n', 'Nr', /line 1 has null .*; line 2 has an object/],

@@ -80,6 +80,19 @@ test.each([
   expect(await open('a.txt', text, options)).toMatchObject({ recordCount: 2, notes: [] });
 });
 
+test.each([
+  ['a.jsonl', '{"a":1}\nnull\n{"a":3}\n', /not a JSON object or array \(see line 2\)/],
+  ['a.jsonl', '{"a":1}\n{"a":2}\n2\n', /line 3.*--records json to submit 3 transactions/],
+  ['a.txt', 'pay 1 to bob\n\0\0\0\0\npay 3 to bob\n', /line 2 starts with a NUL byte/],
+  ['a.csv', `${rows}\0\0\0\x0013,carol,9\n`, /line 3 starts with a NUL byte/],
+])(
+  '%s with the stray line in %j is rejected, unless each line is meant',
+  async (name, text, message) => {
+    await expect(open(name, text, {})).rejects.toThrow(message);
+    expect((await open(name, text, { records: 'lines' })).recordCount).toBe(3);
+  },
+);
+
 test('a last line that may be cut within its last cell gets a warning', async () => {
   const { notes } = await open('a.csv', `${header}13,carol,12`, { headerRows: 1 });
   expect(notes).toEqual([expect.stringMatching(/^Line 2 has no line ending/)]);
