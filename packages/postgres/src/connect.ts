@@ -15,6 +15,8 @@ import { badConnectionString, type Settings } from './connection-string.ts';
 import { connectionError, isTransient, PostgresError, UNAVAILABLE } from './errors.ts';
 
 const CONNECT_TIMEOUT_SECONDS = 10;
+/** Node.js fires a longer timer immediately. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** The condition that a server must meet for each value of `target_session_attrs`. */
 const SESSION_CONDITIONS: Settings = {
@@ -70,10 +72,11 @@ async function open(settings: Settings, usesTls: boolean): Promise<pg.Client> {
     const message = 'channel_binding=require needs a server that uses TLS and SCRAM passwords.';
     throw new PostgresError('DATABASE_REFUSED', message);
   };
+  const timeoutSeconds = Number(settings.connect_timeout) || CONNECT_TIMEOUT_SECONDS;
   const client: pg.Client = new pg.Client({
     ...{ host, port: Number(port), user, database: dbname, options, keepAlive: true },
     application_name: settings.application_name ?? 'cairn',
-    connectionTimeoutMillis: 1_000 * (Number(settings.connect_timeout) || CONNECT_TIMEOUT_SECONDS),
+    connectionTimeoutMillis: Math.min(1_000 * timeoutSeconds, TIMER_MS_MAX),
     ssl: usesTls && tlsOptionsOf(settings),
     sslnegotiation: usesTls && settings.sslnegotiation === 'direct' ? 'direct' : 'postgres',
     enableChannelBinding: needsBinding,

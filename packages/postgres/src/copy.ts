@@ -38,8 +38,7 @@ const newestBlock = `
 SELECT number, encode(sha256(decode('02', 'hex') || substring(header FROM 1 FOR 142)), 'hex') AS hash
 FROM "SCHEMA".blocks WHERE number <= $1 ORDER BY number DESC LIMIT 1`;
 
-const insertBlocks = `
-INSERT INTO "SCHEMA".blocks (number, header)
+const selectBlocks = `
 SELECT number, substring($1::bytea FROM start + 1 FOR length)
 FROM unnest($2::bigint[], $3::integer[], $4::integer[]) AS block(number, start, length)`;
 
@@ -49,8 +48,7 @@ FROM unnest($2::bigint[], $3::integer[], $4::integer[]) AS block(number, start, 
  * signature if flag 1 is set. The parameter is referenced only once, because the planner copies it
  * for each reference.
  */
-const insertTransactions = `
-INSERT INTO "SCHEMA".transactions (block, index, time, id, payload, author, author_signature)
+const selectTransactions = `
 SELECT ($2::bigint[])[at], index, timestamptz 'epoch' + ($3::bigint[])[at] * interval '1 millisecond',
   convert_from(substring(bytes FROM start + 4 FOR id_bytes), 'UTF8'),
   substring(bytes FROM payload + 1 FOR finish - payload),
@@ -63,6 +61,15 @@ CROSS JOIN LATERAL (
   SELECT get_byte(bytes, start + 2) AS id_bytes, get_byte(bytes, start + 1) = 1 AS is_signed
 ) AS beginning`;
 
+const COLUMNS = 'block, index, time, id, payload, author, author_signature';
+const insertBlocks = `INSERT INTO "SCHEMA".blocks (number, header) ${selectBlocks}`;
+const insertTransactions = `INSERT INTO "SCHEMA".transactions (${COLUMNS}) ${selectTransactions}`;
+
+const findChangedBlock = `${selectBlocks}
+EXCEPT SELECT number, header FROM "SCHEMA".blocks WHERE number = ANY($2::bigint[]) LIMIT 1`;
+const findChangedTransaction = `${selectTransactions}
+EXCEPT SELECT ${COLUMNS} FROM "SCHEMA".transactions WHERE block = ANY($2::bigint[]) LIMIT 1`;
+
 /** Looks up each new row by id, because a scan of the outbox would visit all dead rows. */
 const deleteOrdered = `
 DELETE FROM "SCHEMA".outbox WHERE ctid = ANY(ARRAY(
@@ -72,11 +79,17 @@ DELETE FROM "SCHEMA".outbox WHERE ctid = ANY(ARRAY(
   ) AS waiting
   WHERE ordered.block BETWEEN $1 AND $2))`;
 
-/** A trigger or rule can discard an INSERT or DELETE without raising an error. */
+/**
+ * A trigger or rule can discard an INSERT or DELETE, or change a row, without raising an error.
+ * Comparing the rows is expensive, so the copy does it only if the tables have such objects.
+ */
 const countWritten = `
 SELECT (SELECT count(*) FROM "SCHEMA".blocks WHERE number BETWEEN $1 AND $2) + count(*) FILTER (WHERE NOT EXISTS (
   SELECT FROM "SCHEMA".outbox WHERE id = ordered.id AND convert_to(payload, 'UTF8') = ordered.payload OFFSET 0
-)) AS written FROM "SCHEMA".transactions AS ordered WHERE block BETWEEN $1 AND $2`;
+)) AS written, (
+  SELECT bool_or(relhastriggers OR relhasrules) FROM pg_class
+  WHERE oid IN ('"SCHEMA".blocks'::regclass, '"SCHEMA".transactions'::regclass)
+) AS can_change FROM "SCHEMA".transactions AS ordered WHERE block BETWEEN $1 AND $2`;
 
 const nextHandover = 'SELECT coalesce(max(number), 0) + 1 AS next FROM "SCHEMA".handovers';
 
@@ -170,16 +183,26 @@ export class Copy {
     const bytes = Buffer.concat(blocks.map((block) => block.bytes));
     const numbers = arrayOf(blocks.map(({ number }) => number));
     const { starts, lengths, columns } = computeOffsets(blocks);
-    await queries.query(insertBlocks, [bytes, numbers, arrayOf(starts), arrayOf(lengths)]);
+    const blockValues = [bytes, numbers, arrayOf(starts), arrayOf(lengths)];
+    await queries.query(insertBlocks, blockValues);
     const times = arrayOf(blocks.map(({ timestampMs }) => timestampMs));
-    await queries.query(insertTransactions, [bytes, numbers, times, ...columns.map(arrayOf)]);
+    const transactionValues = [bytes, numbers, times, ...columns.map(arrayOf)];
+    await queries.query(insertTransactions, transactionValues);
     const range = [blocks[0]!.number, blocks.at(-1)!.number];
     await queries.query(deleteOrdered, range);
-    const { written } = await queryOne(queries, countWritten, range);
-    if (Number(written) < blocks.length + columns[0]!.length) {
-      const message = `PostgreSQL silently skipped an INSERT or DELETE for block ${range[0]} or later.`;
+    const { written, can_change } = await queryOne(queries, countWritten, range);
+    const blocked = async (action: string): Promise<PostgresError> => {
+      const message = `PostgreSQL silently ${action} for block ${range[0]} or later.`;
       const additions = await describeAdditions(queries);
-      throw new PostgresError('DATABASE_BLOCKED', `${message}${additions}`, UNAVAILABLE);
+      return new PostgresError('DATABASE_BLOCKED', `${message}${additions}`, UNAVAILABLE);
+    };
+    if (Number(written) < blocks.length + columns[0]!.length) {
+      throw await blocked('skipped an INSERT or DELETE');
+    }
+    if (can_change) {
+      const [block] = await queries.query(findChangedBlock, blockValues);
+      const [transaction] = await queries.query(findChangedTransaction, transactionValues);
+      if (block ?? transaction) throw await blocked('changed a row');
     }
     for (const each of handovers) await queries.query(insertHandover, [each.number, each.text]);
     const { lease } = this.#options;

@@ -27,7 +27,7 @@ interface Ledger {
  */
 export function checkSchemaName(name: string): string {
   if (/^[a-z_][a-z0-9_]{0,62}$/.test(name) && !name.startsWith('pg_')) return name;
-  const message = `${JSON.stringify(name)} is not a valid schema name. Use a-z, 0-9 and _, and start with a letter.`;
+  const message = `${JSON.stringify(name)} is not a valid schema name. Use up to 63 of the characters a-z, 0-9 and _, and do not start with a digit or with pg_, which PostgreSQL reserves.`;
   throw new PostgresError('BAD_SCHEMA', message);
 }
 

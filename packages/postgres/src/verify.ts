@@ -160,6 +160,10 @@ class Audit {
     const rows = await this.#rows(this.#next, blocks.at(-1)!.number);
     let at = 0;
     for (const { number, head } of blocks) {
+      if (number < this.#next) {
+        this.#report(number, 'the block is stored more than once');
+        continue;
+      }
       if (number > this.#next) this.#reportMissing(this.#next, number - 1);
       for (; at < rows.length && Number(rows[at]!.block) < number; at++)
         this.#reportUnexpected(rows[at]!);
@@ -182,7 +186,11 @@ class Audit {
       (index) => !there.has(index),
     );
     for (const index of missing) this.#report(number, `transaction ${index} is missing`);
-    const unexpected = rows.filter(({ index }) => Number(index) >= count || Number(index) < 0);
+    // The primary key does not cover tables that inherit from this one, so a row can appear twice.
+    const unexpected = rows.filter(
+      ({ index }, at) =>
+        Number(index) >= count || Number(index) < 0 || index === rows[at - 1]?.index,
+    );
     if (header !== null) for (const row of unexpected) this.#reportUnexpected(row);
     if (header !== null && missing.length + unexpected.length > 0) return this.#copy.skip();
     const fault = this.#copy.judge(number, head, rows.map(transactionIn));

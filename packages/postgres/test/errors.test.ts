@@ -7,6 +7,7 @@ import { makeAuthority } from '../../../test/support/authority.ts';
 import { makeGuardedDirectory } from '../../../test/support/guarded-directory.ts';
 import { Database } from '../src/database.ts';
 import { explained, isTransient } from '../src/errors.ts';
+import { checkSchemaName } from '../src/schema.ts';
 
 /** Answers the first message, with which PostgreSQL's protocol asks for TLS. */
 async function serverThat(answer: (socket: Socket) => void): Promise<number> {
@@ -18,9 +19,9 @@ async function serverThat(answer: (socket: Socket) => void): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-async function errorAt(port: number): Promise<unknown> {
+async function errorAt(port: number, options = ''): Promise<unknown> {
   const database = new Database(
-    `postgres://shop@localhost:${port}/shop?sslmode=verify-full`,
+    `postgres://shop@localhost:${port}/shop?sslmode=verify-full${options}`,
     'cairn',
   );
   onTestFinished(() => database.close());
@@ -66,6 +67,18 @@ test('a server that is down, at a name with two addresses', async () => {
   expect(explained(error)).toMatchObject({
     message: expect.stringContaining('no process listens'),
   });
+});
+
+test('a very long connect_timeout does not expire immediately', async () => {
+  const port = await serverThat((socket) => void setTimeout(() => socket.write('N'), 50));
+  expect(explained(await errorAt(port, '&connect_timeout=99999999'))).toMatchObject({
+    message: expect.stringContaining('does not speak TLS'),
+  });
+});
+
+test('the error for a schema name states the rule that the name breaks', () => {
+  expect(() => checkSchemaName('pg_ledger')).toThrow('with pg_');
+  expect(() => checkSchemaName('a'.repeat(64))).toThrow('up to 63');
 });
 
 test('a fault of this program is none of the database', () => {

@@ -83,6 +83,15 @@ const obstacles: readonly (readonly [string, RegExp])[] = [
     trigger('BEFORE INSERT ON cairn.transactions', "RAISE 'no'"),
     /trigger company_rule on transactions/,
   ],
+  ...[
+    ['transactions', 'NEW.id := upper(NEW.id)'],
+    ['transactions', "NEW.payload := 'redacted'"],
+    ['transactions', 'NEW.time := now()'],
+    ['blocks', "NEW.header := 'x'"],
+  ].map(([table, change]): [string, RegExp] => [
+    trigger(`BEFORE INSERT ON cairn.${table}`, `${change}; RETURN NEW`),
+    new RegExp(`changed a row.*trigger company_rule on ${table}`),
+  ]),
   [trigger('BEFORE INSERT ON cairn.transactions', 'RETURN NULL'), /skipped.*trigger company_rule/],
   [
     trigger('BEFORE DELETE ON cairn.outbox', 'RETURN NULL'),

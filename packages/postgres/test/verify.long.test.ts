@@ -81,6 +81,19 @@ describe.skipIf(findPostgres() === null)('the rows', () => {
       /7 unexpected row: transaction 99 with the id new/,
     ],
     [
+      'a second copy of a row',
+      `CREATE TABLE copies () INHERITS (cairn.transactions);
+       INSERT INTO copies (block, index, time, id, payload)
+       SELECT block, index, time, id, payload FROM cairn.transactions WHERE block = 7 AND index = 0`,
+      /^7 unexpected row: transaction 0 with the id \S+$/,
+    ],
+    [
+      'a second copy of a block',
+      `CREATE TABLE copies () INHERITS (cairn.blocks);
+       INSERT INTO copies SELECT * FROM cairn.blocks WHERE number = 7`,
+      /^7 the block is stored more than once$/,
+    ],
+    [
       'a row that is moved',
       'UPDATE cairn.transactions SET block = 9, index = 99 WHERE block = 8 AND index = 0',
       /8 transaction 0 is missing; 9 unexpected row/,
