@@ -14,19 +14,19 @@
 const causes = {
   notListening: 'no process listens there',
   hostUnknown: 'the host name is unknown',
-  hostUnresolved: 'the host name cannot be resolved now',
+  hostUnresolved: 'the host name lookup failed temporarily',
   noRoute: 'there is no route to the host',
-  closed: 'the connection was closed at once',
+  closed: 'the server closed the connection unexpectedly',
   silent: 'the connection timed out',
-  slow: 'the server takes the connection and does not answer in time',
+  slow: 'the server accepted the connection but did not respond in time',
   notTrusted: 'its certificate is not trusted',
   notSecure: 'the server does not speak TLS',
-  redirected: 'the server redirects readers elsewhere',
+  redirected: 'the server redirects the request',
   notAllowed: 'the server does not allow it',
   webPage: 'the server answers with a web page instead',
-  missing: 'the server does not have it',
-  damaged: 'the file there is damaged',
-  noRanges: 'the server ignores ranges and sends whole files',
+  missing: 'the server does not have the file',
+  damaged: 'the file on the server is damaged',
+  noRanges: 'the server does not support range requests',
   cached: 'a cache answers instead of the server',
   unasked: 'the server finds files only without a query string, so a cache may have answered',
   failed: 'the server answers with an error',
@@ -95,17 +95,17 @@ export function classifyError(error: unknown): NetworkFailure {
 
 /** Classifies an HTTP status other than 200 and 206. `location` is the target of a redirect. */
 export function classifyStatus(status: number, location?: string | null): NetworkFailure {
-  const said = ` (status ${status})`;
+  const detail = ` (status ${status})`;
   if (status >= 300 && status < 400) {
-    return networkFailure('redirected', location ? `, to ${location}${said}` : said);
+    return networkFailure('redirected', location ? `, to ${location}${detail}` : detail);
   }
-  if (status === 401 || status === 403) return networkFailure('notAllowed', said);
-  if (status === 404 || status === 410) return networkFailure('missing', said);
-  return networkFailure('failed', said);
+  if (status === 401 || status === 403) return networkFailure('notAllowed', detail);
+  if (status === 404 || status === 410) return networkFailure('missing', detail);
+  return networkFailure('failed', detail);
 }
 
 const PAGE = /^\s*<(!doctype|!--|\?xml|html|head|body|meta|script|title)/i;
-const PAGE_BEGINNING_BYTES = 256;
+const PAGE_PREFIX_BYTES = 256;
 
 /**
  * Detects an HTML page in a 200 response, which captive portals, firewalls and web application
@@ -117,6 +117,6 @@ export function classifyBody(
   body: Uint8Array,
 ): NetworkFailure | null {
   if (!/html/i.test(type ?? '')) return null;
-  const beginning = new TextDecoder().decode(body.subarray(0, PAGE_BEGINNING_BYTES));
-  return PAGE.test(beginning) ? networkFailure('webPage') : null;
+  const prefix = new TextDecoder().decode(body.subarray(0, PAGE_PREFIX_BYTES));
+  return PAGE.test(prefix) ? networkFailure('webPage') : null;
 }
