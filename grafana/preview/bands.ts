@@ -1,6 +1,6 @@
 /** Draws state timelines. */
-import type { FieldDefaults, Panel, PanelData, Place } from './model.ts';
-import { colorOf, textOf } from './words.ts';
+import type { Text } from '@cairn/grafana/render';
+import type { ContentOf, Place } from './model.ts';
 
 const LABEL_WIDTH = 130;
 const AXIS_HEIGHT = 20;
@@ -27,43 +27,42 @@ function drawTimes({ element, width, height, from, to }: Place, left: number): v
 }
 
 interface Run {
-  readonly value: number;
+  readonly value: Text;
   readonly first: number;
   /** The index after the last step. */
   end: number;
 }
 
 /** Merges adjacent points that have the same value. */
-function runsOf(values: readonly (number | null)[]): Run[] {
+function runsOf(values: readonly (Text | null)[]): Run[] {
   const runs: Run[] = [];
   for (const [at, value] of values.entries()) {
     const last = runs.at(-1);
     if (value === null) continue;
-    if (last?.value === value && last.end === at) last.end = at + 1;
+    if (last?.value.text === value.text && last.end === at) last.end = at + 1;
     else runs.push({ value, first: at, end: at + 1 });
   }
   return runs;
 }
 
-export function drawTimeline(panel: Panel, { times, series }: PanelData, place: Place): void {
+export function drawTimeline({ series }: ContentOf<'timeline'>, place: Place): void {
   const { element, width, height } = place;
-  const field: FieldDefaults = panel.fieldConfig?.defaults ?? {};
   const rowHeight = (height - AXIS_HEIGHT) / Math.max(1, series.length);
-  const stepWidth = (width - LABEL_WIDTH) / Math.max(1, times.length);
-  for (const [row, { name, values }] of series.entries()) {
+  const stepWidth = (width - LABEL_WIDTH) / (series[0]?.states.length ?? 1);
+  for (const [row, { name, states }] of series.entries()) {
     const top = row * rowHeight;
     const label = { left: '0', top: px(top), width: px(LABEL_WIDTH - 8), height: px(rowHeight) };
     box(element, { ...label, lineHeight: px(rowHeight) }, name).className = 'row-label';
-    for (const { value, first, end } of runsOf(values)) {
+    for (const { value, first, end } of runsOf(states)) {
       const runWidth = (end - first) * stepWidth;
-      const text = textOf(value, field);
+      const { text, color = '' } = value;
       const style = {
         left: px(LABEL_WIDTH + first * stepWidth),
         top: px(top + rowHeight * 0.08),
         width: px(runWidth),
         height: px(rowHeight * 0.84),
         lineHeight: px(rowHeight * 0.84),
-        background: colorOf(value, field),
+        background: color,
       };
       box(element, style, text.length * 7.5 < runWidth ? text : '').className = 'state';
     }

@@ -1,7 +1,8 @@
 /** Draws time series with uPlot, and marks leader changes with vertical lines. */
 import uPlot from 'uplot';
-import type { Panel, PanelData, Place, Series } from './model.ts';
-import { withUnit } from './words.ts';
+import type { ContentOf, Dashboard, Place } from './model.ts';
+
+type Graph = ContentOf<'graph'>;
 
 /** Grafana's series colors, in order. */
 const palette = [
@@ -13,25 +14,10 @@ const colorAt = (at: number): string => palette[at % palette.length] ?? '#ccccdc
 
 const axis = { stroke: '#9a9ba3', grid: { stroke: '#2c2e33', width: 1 }, ticks: { show: false } };
 
-export interface Mark {
-  readonly time: number;
-  readonly color: string;
-}
-
 const timeOf = (seconds: number): string => new Date(seconds * 1e3).toISOString().slice(11, 19);
 
-const powers = (base: number, from: number, to: number): number[] =>
-  Array.from({ length: to - from + 1 }, (_, at) => base ** (from + at));
-
-/** Returns the tick increments that give round numbers in the axis's unit. */
-function incrementsOf(unit: string | undefined, decimals: number | undefined): number[] {
-  if (unit === 'bytes') return powers(2, 0, 50);
-  const from = decimals === 0 ? 0 : -9;
-  return powers(10, from, 15).flatMap((power) => [power, 2 * power, 5 * power]);
-}
-
 /** Returns a uPlot hook that draws a vertical line at each annotation. */
-function drawMarks(marks: readonly Mark[]) {
+function drawMarks(marks: Dashboard['marks']) {
   return (plot: uPlot): void => {
     const { ctx, bbox } = plot;
     ctx.save();
@@ -49,8 +35,7 @@ function drawMarks(marks: readonly Mark[]) {
   };
 }
 
-function seriesOptions({ fieldConfig }: Panel, series: readonly Series[]): uPlot.Series[] {
-  const isStepped = fieldConfig?.defaults.custom?.lineInterpolation === 'stepAfter';
+function seriesOptions({ series, isStepped }: Graph): uPlot.Series[] {
   const paths = isStepped ? uPlot.paths.stepped?.({ align: 1 }) : undefined;
   return series.map((_, at) => ({
     stroke: colorAt(at),
@@ -60,14 +45,8 @@ function seriesOptions({ fieldConfig }: Panel, series: readonly Series[]): uPlot
   }));
 }
 
-export function drawGraph(
-  panel: Panel,
-  data: PanelData,
-  place: Place,
-  marks: readonly Mark[],
-): void {
+export function drawGraph(data: Graph, place: Place, { times, marks }: Dashboard): void {
   const { element, width, from, to } = place;
-  const { unit, decimals, custom } = panel.fieldConfig?.defaults ?? {};
   const names = legendOf(data.series);
   const legendHeight = 20 * Math.min(3, Math.ceil(textWidth(data.series) / width));
   const shown = document.createElement('div');
@@ -83,21 +62,21 @@ export function drawGraph(
       tzDate: (seconds) => uPlot.tzDate(new Date(seconds * 1e3), 'Etc/UTC'),
       scales: {
         x: { range: [from, to] },
-        y: { range: (_, _min, max) => [0, Math.max(max, custom?.axisSoftMax ?? 0) * 1.05 || 1] },
+        y: { range: [0, data.ticks.at(-1)!.value] },
       },
       axes: [
         { ...axis, space: 90, size: 28, values: (_, ticks) => ticks.map(timeOf) },
         {
           ...axis,
-          size: 64,
-          incrs: incrementsOf(unit, decimals),
-          values: (_, ticks) => ticks.map((tick) => withUnit(tick, unit, decimals)),
+          size: 72,
+          splits: data.ticks.map(({ value }) => value),
+          values: () => data.ticks.map(({ text }) => text),
         },
       ],
-      series: [{}, ...seriesOptions(panel, data.series)],
+      series: [{}, ...seriesOptions(data)],
       hooks: { draw: [drawMarks(marks)] },
     },
-    [[...data.times], ...data.series.map(({ values }) => [...values])],
+    [times, ...data.series.map(({ values }) => [...values])],
     shown,
   );
 }
@@ -106,10 +85,10 @@ const PIXELS_PER_CHARACTER = 6.6;
 const PIXELS_PER_NAME = 30;
 
 /** Estimates the width of the legend in pixels. */
-const textWidth = (series: readonly Series[]): number =>
+const textWidth = (series: Graph['series']): number =>
   series.reduce((sum, { name }) => sum + name.length * PIXELS_PER_CHARACTER + PIXELS_PER_NAME, 0);
 
-function legendOf(series: readonly Series[]): HTMLElement {
+function legendOf(series: Graph['series']): HTMLElement {
   const legend = document.createElement('div');
   legend.className = 'legend';
   for (const [at, { name }] of series.entries()) {

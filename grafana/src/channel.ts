@@ -5,10 +5,11 @@
 import { always, bad, badFromOne, good, plain, statusWords, warning, yesOrNo } from './colors.ts';
 import type { Frame } from './frame.ts';
 import type { Section } from './layout.ts';
-import { leadersOverTime } from './leaders.ts';
+import { currentLeader, leadersOverTime } from './leaders.ts';
 import { graph, stat, timeline } from './panels.ts';
 import {
   clusterSize,
+  labeled,
   maxBy,
   medianBy,
   neededOf,
@@ -26,6 +27,9 @@ const perOrderer = (expression: string): string => maxBy(['channel', 'instance']
 const leads = ofChannel('cairn_raft_is_leader');
 const height = ofChannel('cairn_ledger_height');
 const each = '{{instance}}';
+/** Adds the value -1 for members that cannot be scraped, which would otherwise leave a gap. */
+const orDown = (expression: string): string =>
+  `${maxBy(['instance'], expression)} or (${maxBy(['instance'], `${ofAny('up')} == 0`)} - 1 and on (instance) last_over_time(${height}[1d]))`;
 const timesEver = (counter: Parameters<typeof ofChannel>[0]): string =>
   `sum(increase(${ofChannel(counter)}[$__range]))`;
 
@@ -35,13 +39,19 @@ const now: Section = {
   panels: [
     stat({
       title: 'Leader',
-      description: 'The current leader of the channel.',
+      description:
+        'The current leader of the channel, or "unknown" if Prometheus cannot scrape it.',
       width: 6,
       unit: 'short',
-      queries: [[`${perOrderer(leads)} == 1`, '{{instance}}']],
-      thresholds: always(good),
-      says: 'name',
-      nothing: 'nobody',
+      queries: [
+        [`${currentLeader} or on () ${labeled('vector(-1)', 'instance', 'unknown')}`, each],
+      ],
+      thresholds: [
+        { from: null, color: warning },
+        { from: 0, color: bad },
+        { from: 1, color: good },
+      ],
+      shows: 'name',
     }),
     stat({
       title: 'Members',
@@ -54,7 +64,7 @@ const now: Section = {
         [clusterSize, 'of'],
       ],
       thresholds: always(plain),
-      says: 'both',
+      shows: 'both',
     }),
     stat({
       title: 'Failures tolerated',
@@ -90,7 +100,7 @@ const now: Section = {
         ],
       ],
       thresholds: always(plain),
-      nothing: '-',
+      noData: '-',
     }),
   ],
 };
@@ -103,10 +113,10 @@ const leadership: Section = {
     timeline({
       title: 'Knows a leader',
       description:
-        'Red while the orderer knows no leader. A single red orderer is disconnected. If most are red, the channel has no leader.',
+        'Red while the orderer is down or knows no leader. A single red orderer is disconnected. If most are red, the channel has no leader.',
       width: 8,
       unit: 'short',
-      queries: [[`${perOrderer(ofChannel('cairn_raft_leader_id'))} > bool 0`, each]],
+      queries: [[orDown(`${ofChannel('cairn_raft_leader_id')} > bool 0`), each]],
       mappings: [yesOrNo],
     }),
   ],
@@ -238,7 +248,7 @@ const submissions: Section = {
       unit: 'count:tx/s',
       queries: [
         [
-          `${sumBy(['channel', 'code'], rateOf(ofChannel('cairn_submit_refused_total')))} > 0 or on (channel) ${sumBy(['channel'], rateOf(ofChannel('cairn_submit_refused_total')))}`,
+          `${sumBy(['channel', 'code'], rateOf(ofChannel('cairn_submit_refused_total')))} > 0 or on (channel) ${labeled(sumBy(['channel'], rateOf(ofChannel('cairn_submit_refused_total'))), 'code', 'none')}`,
           '{{code}}',
         ],
       ],
@@ -270,6 +280,7 @@ const idIndex: Section = {
         'Ids that background merges, or the migration after an upgrade, have yet to process. It rises when a large merge starts, and then returns to 0.',
       width: 12,
       unit: 'short',
+      decimals: 0,
       queries: [[perOrderer(ofChannel('cairn_index_merge_backlog_ids')), each]],
     }),
   ],
@@ -294,14 +305,14 @@ const faults: Section = {
         [timesEver('cairn_ledger_evidence_total'), 'contradictions'],
       ],
       thresholds: badFromOne,
-      says: 'both',
+      shows: 'both',
     }),
     timeline({
       title: 'State of the channel on each orderer',
       description: 'A failed channel still serves reads, but does not vote or order transactions.',
       width: 8,
       unit: 'short',
-      queries: [[perOrderer(ofChannel('cairn_channel_status')), each]],
+      queries: [[orDown(ofChannel('cairn_channel_status')), each]],
       mappings: [statusWords],
     }),
   ],

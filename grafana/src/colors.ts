@@ -1,6 +1,15 @@
 /** State colors, and the value mappings that replace numbers with text and colors. */
-import { MappingType, type ValueMapping } from '@grafana/grafana-foundation-sdk/dashboard';
-import type { Threshold } from './panels.ts';
+import {
+  MappingType,
+  SpecialValueMatch,
+  type ValueMapping,
+} from '@grafana/grafana-foundation-sdk/dashboard';
+
+export interface Threshold {
+  /** The lower bound, or null for the base color. */
+  readonly from: number | null;
+  readonly color: string;
+}
 
 export const good = '#56A64B';
 export const warning = '#E0B400';
@@ -29,6 +38,7 @@ export const leaderWords = words({
 });
 
 export const statusWords = words({
+  '-1': { text: 'down', color: bad },
   '0': { text: 'inactive', color: quiet },
   '1': { text: 'active', color: good },
   '2': { text: 'onboarding', color: plain },
@@ -36,9 +46,17 @@ export const statusWords = words({
 });
 
 export const yesOrNo = words({
+  '-1': { text: 'down', color: bad },
   '0': { text: 'no', color: bad },
   '1': { text: 'yes', color: good },
 });
+
+/** Shows missing values in gray. Grafana would use the base threshold's color, which may be green. */
+export const missingAs = (text: string): ValueMapping[] =>
+  [SpecialValueMatch.NullAndNan, SpecialValueMatch.Empty].map((match) => ({
+    type: MappingType.SpecialValue,
+    options: { match, result: { text, color: quiet } },
+  }));
 
 /** Credentials that never expire are reported as +Inf, which is above any real timestamp. */
 export const neverMapping: ValueMapping = {

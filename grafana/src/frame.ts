@@ -9,14 +9,13 @@ import {
   DashboardBuilder,
   DashboardCursorSync,
   DashboardLinkBuilder,
-  DashboardLinkType,
   DatasourceVariableBuilder,
   QueryVariableBuilder,
   VariableRefresh,
   VariableSort,
 } from '@grafana/grafana-foundation-sdk/dashboard';
 import { placeSections, type Section } from './layout.ts';
-import { datasource } from './panels.ts';
+import { datasource, urlOf } from './panels.ts';
 import { ofAny, ofChannel } from './selectors.ts';
 
 export interface Frame {
@@ -31,9 +30,6 @@ export interface Frame {
   readonly isOfOne?: boolean;
   readonly sections: readonly Section[];
 }
-
-/** Every Cairn dashboard has this tag, and the links between dashboards select by it. */
-const TAG = 'cairn';
 
 const all = { text: 'All', value: '$__all', selected: true } as const;
 
@@ -89,25 +85,32 @@ function leaderChanges(): AnnotationQueryBuilder {
     .tagKeys('channel,instance');
 }
 
+/**
+ * Links pass only the cluster. With `includeVars`, the overview would pass "All" to the
+ * single-channel dashboard, whose queries would then match nothing.
+ */
+function linkTo(name: string) {
+  const builder = new DashboardLinkBuilder(`Cairn: ${name}`).url(urlOf(`cairn-${name}`));
+  // The SDK's default placement hides the link in a menu.
+  const { placement: _, ...link } = builder.icon('dashboard').keepTime(true).build();
+  return { build: () => link };
+}
+
 export function dashboardOf(frame: Frame): Dashboard {
   const builder = new DashboardBuilder(frame.title)
     .uid(frame.uid)
     .description(frame.description)
-    .tags([TAG])
+    .tags(['cairn'])
     .timezone('utc')
     .tooltip(DashboardCursorSync.Crosshair)
     .time({ from: 'now-15m', to: 'now' })
     .refresh('5s')
     .withVariable(
       new DatasourceVariableBuilder('datasource').label('Prometheus').type('prometheus'),
-    )
-    .link(
-      new DashboardLinkBuilder('Cairn')
-        .type(DashboardLinkType.Dashboards)
-        .tags([TAG])
-        .includeVars(true)
-        .keepTime(true),
     );
+  for (const name of ['overview', 'channel', 'orderer']) {
+    if (frame.uid !== `cairn-${name}`) builder.link(linkTo(name));
+  }
   for (const choice of clusterChoices()) builder.withVariable(choice);
   // Ad hoc filters support custom labels that distinguish clusters.
   builder.withVariable(new AdHocVariableBuilder('filters').label('Filters').datasource(datasource));

@@ -7,7 +7,7 @@ import { dashboardOf } from './frame.ts';
 import { orderer } from './orderer.ts';
 import { overview } from './overview.ts';
 
-export { startPreview } from './preview.ts';
+export { renderDashboard, startPreview } from './preview.ts';
 export { ask, labelValues, type Sample } from './watch/ask.ts';
 export { exitCodes, WatchError } from './watch/errors.ts';
 export { type ReplayOptions, silentOrderers } from './watch/local-cluster.ts';

@@ -1,12 +1,22 @@
 /** Panels that show leaders over time: by name for one channel, and as counts for many. */
 import { leaderWords } from './colors.ts';
 import { graph, type PlacedPanel, timeline } from './panels.ts';
-import { maxBy, ofChannel, sumBy } from './selectors.ts';
+import { clusterSize, labeled, maxBy, ofChannel, sumBy } from './selectors.ts';
 
 const leads = ofChannel('cairn_raft_is_leader');
 
 /** Selects channels that have not been removed and in which no member knows a leader. */
 export const channelsWithoutLeader = `(${maxBy(['channel'], ofChannel('cairn_raft_leader_id'))} and ${maxBy(['channel'], ofChannel('cairn_raft_cluster_size'))} > 0) == 0`;
+
+/**
+ * One series per channel, whose `instance` is the leader's name (value 1), "no leader" (0), or
+ * "unknown" (-1) if the members know a leader that Prometheus cannot scrape.
+ */
+export const currentLeader = [
+  `${maxBy(['channel', 'instance'], leads)} == 1`,
+  labeled(channelsWithoutLeader, 'instance', 'no leader'),
+  labeled(`${clusterSize} * 0 - 1`, 'instance', 'unknown'),
+].join(' or on (channel) ');
 
 /** Draws one line per orderer, regardless of the number of channels. */
 export const channelsLed = (width: number): PlacedPanel =>

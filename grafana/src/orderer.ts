@@ -3,7 +3,7 @@ import { always, bad, good, neverMapping, plain, warning, yesOrNo } from './colo
 import type { Frame } from './frame.ts';
 import type { Section } from './layout.ts';
 import { graph, stat } from './panels.ts';
-import { maxBy, ofOrderer, quantileOf, rateOf, sumBy } from './selectors.ts';
+import { labeled, maxBy, ofOrderer, quantileOf, rateOf, sumBy } from './selectors.ts';
 
 const each = '{{instance}}';
 const perOrderer = (expression: string): string => maxBy(['instance'], expression);
@@ -19,7 +19,7 @@ const now: Section = {
       unit: 'none',
       queries: [[sumBy(['instance'], ofOrderer('cairn_raft_is_leader')), each]],
       thresholds: always(plain),
-      says: 'both',
+      shows: 'both',
     }),
     stat({
       title: 'Connected to NATS',
@@ -32,7 +32,7 @@ const now: Section = {
         { from: null, color: bad },
         { from: 1, color: good },
       ],
-      says: 'both',
+      shows: 'both',
     }),
     stat({
       title: 'Up for',
@@ -48,9 +48,14 @@ const now: Section = {
       description: 'Several versions are normal only during an upgrade.',
       width: 3,
       unit: 'none',
-      queries: [[`count by (version) (${ofOrderer('cairn_build_info')})`, '{{version}}']],
+      queries: [
+        [
+          `count by (version) (${ofOrderer('cairn_build_info')}) or on () ${labeled('vector(0)', 'version', 'unknown')}`,
+          '{{version}}',
+        ],
+      ],
       thresholds: always(plain),
-      says: 'name',
+      shows: 'name',
     }),
     stat({
       title: 'Credentials expire in',
@@ -68,7 +73,7 @@ const now: Section = {
           'certificate',
         ],
       ],
-      says: 'both',
+      shows: 'both',
       mappings: [neverMapping],
       thresholds: [
         { from: null, color: bad },
@@ -95,7 +100,7 @@ const work: Section = {
       ],
     }),
     graph({
-      title: 'Processor',
+      title: 'CPU',
       description: 'CPU time of each process; 100 % is one core.',
       width: 8,
       unit: 'percentunit',

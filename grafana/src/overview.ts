@@ -2,10 +2,10 @@
  * The overview dashboard shows every channel's leader, members, height, throughput and problems. It
  * also has the blog's three panels, which use Fabric's metric names.
  */
-import { always, bad, badFromOne, good, plain, warning } from './colors.ts';
+import { always, bad, badFromOne, good, plain, warning, words } from './colors.ts';
 import type { Frame } from './frame.ts';
 import type { Section } from './layout.ts';
-import { channelsLed, channelsWithoutLeader } from './leaders.ts';
+import { channelsLed, channelsWithoutLeader, currentLeader } from './leaders.ts';
 import { type Column, graph, stat, table } from './panels.ts';
 import {
   alertsOf,
@@ -23,7 +23,6 @@ import {
 } from './selectors.ts';
 
 const perChannel = (expression: string): string => maxBy(['channel'], expression);
-const leads = ofChannel('cairn_raft_is_leader');
 const transactionRate = medianBy(['channel'], rateOf(ofChannel('cairn_ledger_transactions_total')));
 const firing = (severity: string): string =>
   `count(${alertsOf(`alertstate="firing",severity${severity}`)}) or vector(0)`;
@@ -43,7 +42,7 @@ const glance: Section = {
       unit: 'short',
       queries: [[`count(${perChannel(ofChannel('cairn_raft_term'))})`, 'channels']],
       thresholds: always(plain),
-      nothing: '0',
+      noData: '0',
     }),
     stat({
       title: 'Without a leader',
@@ -51,7 +50,10 @@ const glance: Section = {
         'Channels that cannot order transactions because they have no leader. Normally 0.',
       width: 4,
       unit: 'short',
-      queries: [[`count(${channelsWithoutLeader}) or vector(0)`, 'without a leader']],
+      // A green 0 requires at least one orderer that reports its channels.
+      queries: [
+        [`count(${channelsWithoutLeader}) or count(${clusterSize}) * 0`, 'without a leader'],
+      ],
       thresholds: badFromOne,
     }),
     stat({
@@ -65,7 +67,7 @@ const glance: Section = {
         [orderersOf(`max_over_time(${ofAny('cairn_build_info')}[1d])`), 'known'],
       ],
       thresholds: always(plain),
-      says: 'both',
+      shows: 'both',
     }),
     stat({
       title: 'Alerts firing',
@@ -76,7 +78,7 @@ const glance: Section = {
         [firing('="critical"'), 'critical'],
         [firing('!="critical"'), 'others'],
       ],
-      says: 'both',
+      shows: 'both',
       thresholds: badFromOne,
     }),
     stat({
@@ -101,7 +103,17 @@ const glance: Section = {
 
 const columns: readonly Column[] = [
   { field: 'channel', title: 'Channel', opens: 'cairn-channel' },
-  { field: 'instance', title: 'Leader' },
+  {
+    field: 'instance',
+    title: 'Leader',
+    thresholds: always(good),
+    mappings: [
+      words({
+        'no leader': { text: 'no leader', color: bad },
+        unknown: { text: 'unknown', color: warning },
+      }),
+    ],
+  },
   { field: 'Value #B', title: 'Up', unit: 'short' },
   { field: 'Value #C', title: 'Of', unit: 'short' },
   { field: 'Value #D', title: 'Needed', unit: 'short' },
@@ -134,7 +146,7 @@ const channels: Section = {
       rowsBy: 'channel',
       sortedBy: 'Failures tolerated',
       queries: [
-        [`${maxBy(['channel', 'instance'], leads)} == 1`, ''],
+        [currentLeader, ''],
         [votersUp, ''],
         [clusterSize, ''],
         [neededOf(clusterSize), ''],
@@ -145,7 +157,6 @@ const channels: Section = {
         [`count by (channel) (${alertsOfChannels}) or ${clusterSize} * 0`, ''],
       ],
       columns,
-      hidden: ['Time', ...Array.from({ length: 9 }, (_, at) => `Time ${at + 1}`), 'Value #A'],
     }),
     channelsLed(24),
   ],
@@ -229,7 +240,7 @@ const work: Section = {
   ],
 };
 
-const trouble: Section = {
+const problems: Section = {
   title: 'Problems',
   height: 6,
   panels: [
@@ -250,8 +261,7 @@ const trouble: Section = {
         { field: 'peer', title: 'Member' },
         { field: 'reason', title: 'Reason' },
       ],
-      hidden: ['Time', 'Value', 'Value #A', '__name__', 'job', 'cluster', 'namespace', 'ledger'],
-      nothing: 'No alerts.',
+      noData: 'No alerts.',
     }),
   ],
 };
@@ -261,5 +271,5 @@ export const overview: Frame = {
   title: 'Cairn: overview',
   description: 'All channels: leader, members up, height, throughput and problems.',
   variables: ['channel'],
-  sections: [glance, trouble, channels, work, blog],
+  sections: [glance, problems, channels, work, blog],
 };

@@ -34,19 +34,18 @@ import { PanelBuilder as StatBuilder } from '@grafana/grafana-foundation-sdk/sta
 import { PanelBuilder as TimelineBuilder } from '@grafana/grafana-foundation-sdk/statetimeline';
 import { PanelBuilder as TableBuilder } from '@grafana/grafana-foundation-sdk/table';
 import { PanelBuilder as GraphBuilder } from '@grafana/grafana-foundation-sdk/timeseries';
+import { missingAs, quiet, type Threshold } from './colors.ts';
 import { clusterLabels } from './selectors.ts';
 
 /** The data source that the dashboard's variable selects. */
 export const datasource = { type: 'prometheus', uid: `\${datasource}` } as const;
 
+/** Returns the URL of a dashboard for the same cluster. Other variables get their defaults. */
+export const urlOf = (uid: string): string =>
+  `/d/${uid}?${['datasource', ...clusterLabels, 'filters'].map((name) => `\${${name}:queryparam}`).join('&')}`;
+
 /** A PromQL expression and its legend. */
 export type Query = readonly [expression: string, legend: string];
-
-export interface Threshold {
-  /** The lower bound, or null for the base color. */
-  readonly from: number | null;
-  readonly color: string;
-}
 
 interface Common {
   readonly title: string;
@@ -132,10 +131,10 @@ export function graph(panel: Graph): PlacedPanel {
 
 export interface Stat extends Common {
   readonly thresholds: readonly Threshold[];
-  /** Whether to show the value, the series name, or both. */
-  readonly says?: 'value' | 'name' | 'both';
+  /** Whether to show the value, the series name, or both. `name` is blank if there is no series. */
+  readonly shows?: 'value' | 'name' | 'both';
   /** The text to show when there is no data. */
-  readonly nothing?: string;
+  readonly noData?: string;
 }
 
 const textModes = {
@@ -149,12 +148,12 @@ export function stat(panel: Stat): PlacedPanel {
   const builder = new StatBuilder()
     .graphMode(BigValueGraphMode.None)
     .colorMode(BigValueColorMode.Value)
-    .textMode(textModes[panel.says ?? 'value'])
+    .textMode(textModes[panel.shows ?? 'value'])
     .thresholds(thresholds(panel.thresholds))
     .colorScheme(new FieldColorBuilder().mode(FieldColorModeId.Thresholds))
     .reduceOptions(new ReduceDataOptionsBuilder().calcs(['lastNotNull']).values(false).fields(''));
-  if (panel.nothing !== undefined) builder.noValue(panel.nothing);
-  return placed(builder, panel, instant);
+  const mappings = [...(panel.mappings ?? []), ...missingAs(panel.noData ?? 'No data')];
+  return placed(builder, { ...panel, mappings }, instant);
 }
 
 /** Creates a state timeline, with one bar per series that is colored by value. */
@@ -167,8 +166,8 @@ export function timeline(panel: Common): PlacedPanel {
     .lineWidth(0)
     .legend(legend().showLegend(false))
     .tooltip(new VizTooltipOptionsBuilder().mode(TooltipDisplayMode.Single))
-    .colorScheme(new FieldColorBuilder().mode(FieldColorModeId.Thresholds))
-    .thresholds(thresholds([{ from: null, color: '#6E7783' }]));
+    // In the thresholds color mode, Grafana would ignore the value mappings.
+    .colorScheme(new FieldColorBuilder().mode(FieldColorModeId.Fixed).fixedColor(quiet));
   return placed(builder, panel, range);
 }
 
@@ -189,9 +188,8 @@ export interface Table extends Common {
   readonly rowsBy?: string;
   /** The columns to show, in order. */
   readonly columns: readonly Column[];
-  /** The labels and values in the query results to hide. */
-  readonly hidden: readonly string[];
-  readonly nothing?: string;
+  /** The text to show instead of an empty table. */
+  readonly noData?: string;
   /** The title of the column to sort by, in ascending order. */
   readonly sortedBy?: string;
 }
@@ -201,8 +199,10 @@ export interface Table extends Common {
  * are joined.
  */
 export function table(panel: Table): PlacedPanel {
-  const { columns, hidden, rowsBy, nothing, sortedBy } = panel;
+  const { columns, rowsBy, noData, sortedBy } = panel;
   const builder = new TableBuilder().showHeader(true);
+  // Without this mapping, an empty cell would show the text for an empty table.
+  builder.mappings(missingAs('-'));
   if (rowsBy !== undefined) {
     const options = { byField: rowsBy, mode: 'outer' };
     builder.withTransformation({ id: 'joinByField', options });
@@ -210,12 +210,12 @@ export function table(panel: Table): PlacedPanel {
   builder.withTransformation({
     id: 'organize',
     options: {
-      excludeByName: Object.fromEntries(hidden.map((name) => [name, true])),
+      includeByName: Object.fromEntries(columns.map(({ field }) => [field, true])),
       indexByName: Object.fromEntries(columns.map(({ field }, at) => [field, at])),
       renameByName: Object.fromEntries(columns.map(({ field, title }) => [field, title])),
     },
   });
-  if (nothing !== undefined) builder.noValue(nothing);
+  if (noData !== undefined) builder.noValue(noData);
   if (sortedBy !== undefined) {
     builder.sortBy([new TableSortByFieldStateBuilder().displayName(sortedBy).desc(false)]);
   }
@@ -228,11 +228,10 @@ function propertiesOf(column: Column): DynamicConfigValue[] {
   const properties: DynamicConfigValue[] = [];
   if (unit !== undefined) properties.push({ id: 'unit', value: unit });
   if (decimals !== undefined) properties.push({ id: 'decimals', value: decimals });
-  if (mappings !== undefined) properties.push({ id: 'mappings', value: mappings });
+  if (mappings !== undefined)
+    properties.push({ id: 'mappings', value: [...mappings, ...missingAs('-')] });
   if (opens !== undefined) {
-    const kept = ['datasource', ...clusterLabels].map((name) => `\${${name}:queryparam}`);
-    const variables = `${kept.join('&')}&\${__url_time_range}`;
-    const url = `/d/${opens}?var-channel=\${__value.text}&${variables}`;
+    const url = `${urlOf(opens)}&var-channel=\${__value.text}&\${__url_time_range}`;
     properties.push({ id: 'links', value: [{ title: 'Details', url }] });
   }
   if (column.thresholds !== undefined) {

@@ -70,11 +70,12 @@ interface Shot {
 }
 
 async function shoot(browser: Browser, previewUrl: string, shot: Shot): Promise<void> {
-  const { dashboard, file, channel = '.*' } = shot;
+  const { dashboard, file, channel } = shot;
+  const chosen = channel === undefined ? '' : `&channel=${channel}`;
   const to = Math.floor(Date.now() / 1000) - 1;
   const page = await browser.newPage({ viewport: { width: WIDTH, height: 1000 } });
   const from = to - WINDOW_SECONDS;
-  await page.goto(`${previewUrl}/?dashboard=${dashboard}&channel=${channel}&from=${from}&to=${to}`);
+  await page.goto(`${previewUrl}/?dashboard=${dashboard}${chosen}&from=${from}&to=${to}`);
   await page.waitForFunction('document.body.dataset.state !== undefined', null, {
     timeout: 60_000,
   });

@@ -1,13 +1,14 @@
 /**
- * Serves the preview page, the dashboards and uPlot, and proxies `prometheus/` to a real
- * Prometheus. It is for development and screenshots, and listens only on loopback.
+ * Serves the preview page, and the dashboards that it draws with data from a real Prometheus. It is
+ * for development and screenshots, and listens only on loopback.
  */
 import { readFileSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
 import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
-import { dirname, extname, join } from 'node:path';
+import { basename, dirname, extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import type { Content, Panel, Variable } from './render.ts';
 
 const workspace = fileURLToPath(new URL('..', import.meta.url));
 const uplot = dirname(createRequire(import.meta.url).resolve('uplot'));
@@ -16,7 +17,6 @@ const types: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
   '.js': 'text/javascript; charset=utf-8',
   '.css': 'text/css; charset=utf-8',
-  '.json': 'application/json',
 };
 
 /**
@@ -24,11 +24,10 @@ const types: Readonly<Record<string, string>> = {
  * prevents path traversal.
  */
 function fileOf(path: string): string | null {
-  const parts = /^\/(?:(page|dashboards)\/)?([\w.-]*)$/.exec(path);
+  const parts = /^\/(?:(page)\/)?([\w.-]*)$/.exec(path);
   const [, folder = '', name = ''] = parts ?? [];
   if (parts === null || name.startsWith('.')) return null;
   if (folder === 'page') return join(workspace, 'dist', 'page', name);
-  if (folder === 'dashboards') return join(workspace, 'dashboards', name);
   if (name === '') return join(workspace, 'preview', 'index.html');
   return name.startsWith('uPlot') ? join(uplot, name) : null;
 }
@@ -44,14 +43,38 @@ function sendFile(path: string, response: ServerResponse): void {
   }
 }
 
-async function relay(url: string, response: ServerResponse): Promise<void> {
-  try {
-    const answer = await fetch(url);
-    response.writeHead(answer.status, { 'content-type': 'application/json' });
-    response.end(await answer.text());
-  } catch (error) {
-    response.writeHead(502).end(JSON.stringify({ status: 'error', error: `${error}` }));
-  }
+interface Dashboard {
+  readonly title: string;
+  readonly panels: readonly (Panel & {
+    title: string;
+    gridPos: Record<'x' | 'y' | 'w' | 'h', number>;
+  })[];
+  readonly templating: { readonly list: readonly Variable[] };
+  readonly annotations: { readonly list?: readonly { expr: string; iconColor: string }[] };
+}
+
+/** `parameters` are the dashboard's name, a time range in Unix seconds, and any variables. */
+export async function renderDashboard(prometheus: string, parameters: Record<string, string>) {
+  // Loading Grafana's package takes a second, so it waits for the first request.
+  const { query, renderPanel, timesOf, withDefaults } = await import('./render.ts');
+  const { dashboard: name = 'overview', from: start, to: end, ...variables } = parameters;
+  const file = join(workspace, 'dashboards', `${basename(name)}.json`);
+  const { title, panels, templating, annotations }: Dashboard = JSON.parse(
+    readFileSync(file, 'utf8'),
+  );
+  const to = Math.floor(Number(end ?? Date.now() / 1000));
+  const from = Math.floor(Number(start ?? to - 900));
+  const view = await withDefaults({ prometheus, from, to, variables }, templating.list);
+  const marks = (annotations.list ?? []).map(async ({ expr, iconColor: color }) => {
+    const timesMs = (await query({ expr }, view)).flatMap(({ points }) => [...points.values()]);
+    return [...new Set(timesMs)].map((timeMs) => ({ time: timeMs / 1000, color }));
+  });
+  const rendered = panels.map(async (panel) => {
+    const content: Content | null = panel.type === 'row' ? null : await renderPanel(panel, view);
+    return { title: panel.title, gridPos: panel.gridPos, content };
+  });
+  const [allPanels, allMarks] = await Promise.all([Promise.all(rendered), Promise.all(marks)]);
+  return { title, view, times: timesOf(view), panels: allPanels, marks: allMarks.flat() };
 }
 
 export interface Preview {
@@ -62,9 +85,15 @@ export interface Preview {
 /** Starts the server. Port 0 selects any free port. */
 export async function startPreview(prometheus: string, port: number): Promise<Preview> {
   const server = createServer((request, response) => {
-    const { pathname, search } = new URL(request.url ?? '/', 'http://preview');
-    if (!pathname.startsWith('/prometheus/api/v1/')) return sendFile(pathname, response);
-    void relay(`${prometheus}${pathname.slice('/prometheus'.length)}${search}`, response);
+    const { pathname, searchParams } = new URL(request.url ?? '/', 'http://preview');
+    if (pathname !== '/rendered') return sendFile(pathname, response);
+    renderDashboard(prometheus, Object.fromEntries(searchParams)).then(
+      (rendered) =>
+        response
+          .writeHead(200, { 'content-type': 'application/json' })
+          .end(JSON.stringify(rendered)),
+      (error) => response.writeHead(502, { 'content-type': 'text/plain' }).end(`${error}`),
+    );
   });
   await new Promise<void>((listening, failed) => {
     server.once('error', failed);

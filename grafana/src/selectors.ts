@@ -97,6 +97,10 @@ export const clusterSize = `((max by (channel) (${ofChannel('cairn_raft_cluster_
  */
 export const votersUp = `(max by (channel) (${ofChannel('cairn_raft_active_nodes')} and ${leads}) or (max by (channel) (${ofChannel('cairn_raft_active_nodes')}) unless max by (channel) (${ofChannel('cairn_raft_leader_id')}) > 0))`;
 
+/** Sets a label to a constant, for series that stand in for missing ones. */
+export const labeled = (expression: string, label: string, value: string): string =>
+  `label_replace(${expression}, "${label}", "${value}", "", "")`;
+
 /** Keeps the ten channels with the highest values, because more lines would be unreadable. */
 export const highestOf = (expression: string): string => `topk(10, ${expression})`;
 

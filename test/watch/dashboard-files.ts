@@ -27,8 +27,11 @@ export interface Panel {
   };
   readonly datasource?: { readonly uid: string };
   readonly targets?: readonly Target[];
-  readonly fieldConfig?: { readonly defaults: { readonly unit?: string } };
-  readonly options?: { readonly sortBy?: readonly object[] };
+  readonly fieldConfig?: {
+    readonly defaults: { readonly unit?: string; readonly color?: { readonly mode: string } };
+  };
+  readonly options?: { readonly sortBy?: readonly object[]; readonly textMode?: string };
+  readonly transformations?: readonly { readonly id: string; readonly options: object }[];
 }
 
 export interface Variable {
@@ -45,7 +48,11 @@ export interface Dashboard {
   readonly tags: readonly string[];
   readonly timezone: string;
   readonly graphTooltip: number;
-  readonly links: readonly { readonly type: string; readonly tags: readonly string[] }[];
+  readonly links: readonly {
+    readonly type: string;
+    readonly url?: string;
+    readonly includeVars: boolean;
+  }[];
   readonly panels: readonly Panel[];
   readonly templating: { readonly list: readonly Variable[] };
   readonly annotations: { readonly list?: readonly { readonly expr: string }[] };
@@ -83,7 +90,7 @@ export const rules: readonly Rule[] = ruleFiles.flatMap((name) => {
 });
 
 const wordsOfPromQl =
-  /^(abs|sum|count|max|min|avg|group|floor|time|quantile|rate|increase|changes|histogram_quantile|max_over_time|predict_linear|round|topk|vector|label_replace|by|without|on|and|or|unless|le|bool|ignoring|group_left|group_right)$/;
+  /^(abs|sum|count|max|min|avg|group|floor|time|quantile|rate|increase|changes|histogram_quantile|max_over_time|last_over_time|predict_linear|round|topk|vector|label_replace|by|without|on|and|or|unless|le|bool|ignoring|group_left|group_right)$/;
 
 /** The metrics that an expression names: words that are neither PromQL's own, nor labels, nor inside quotes. */
 export function metricsIn(expression: string): string[] {

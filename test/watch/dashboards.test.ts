@@ -72,10 +72,9 @@ describe('metrics', () => {
 describe.each(dashboards.map((each) => [each.title, each] as const))('%s', (_title, dashboard) => {
   const panels = panelsOf(dashboard);
 
-  test('has a fixed uid, the tag, links by it, UTC and one crosshair', () => {
+  test('has a fixed uid, the tag, UTC and one crosshair', () => {
     expect(dashboard.uid).toMatch(/^cairn-(overview|channel|orderer)$/);
     expect(dashboard.tags).toEqual(['cairn']);
-    expect(dashboard.links).toMatchObject([{ type: 'dashboards', tags: ['cairn'] }]);
     expect(dashboard.timezone).toBe('utc');
     expect(dashboard.graphTooltip).toBe(1);
   });
@@ -101,6 +100,39 @@ describe.each(dashboards.map((each) => [each.title, each] as const))('%s', (_tit
       expect(fieldConfig?.defaults.unit, title).toMatch(/^\w+$|^count:[\w/]+$/);
       expect(targets?.length, title).toBeGreaterThan(0);
     }
+  });
+
+  // The next tests state facts about code that @grafana/data does not contain. Each names its source.
+
+  // Grafana: prepareTimelineFields in public/app/core/components/TimelineChart/utils.ts.
+  test('colors no timeline by thresholds, which makes Grafana ignore value mappings', () => {
+    const timelines = panels.filter(({ type }) => type === 'state-timeline');
+    const modes = timelines.map(({ fieldConfig }) => fieldConfig?.defaults.color?.mode);
+    expect(modes.filter((mode) => mode !== 'fixed')).toEqual([]);
+  });
+
+  // @grafana/ui: getTextValues in BigValueLayout.
+  test('has a fallback series for every stat that shows a name, which would otherwise be blank', () => {
+    for (const { options, targets = [], title } of panels) {
+      if (options?.textMode !== 'name') continue;
+      expect(targets[0]?.expr, title).toMatch(/ or on \(\) label_replace\(vector\(/);
+    }
+  });
+
+  // Grafana: public/app/features/dashboard-scene/scene/DashboardLinksControls.tsx.
+  test('shows its links at the top, which requires that they have no placement', () => {
+    expect(dashboard.links.filter((link) => 'placement' in link)).toEqual([]);
+  });
+
+  // @grafana/scenes: MultiValueVariable keeps a value from the URL, even "All" in a single-valued variable.
+  test('links to the other dashboards with the cluster, but never with a selection such as "All"', () => {
+    expect(dashboard.links.filter(({ includeVars }) => includeVars)).toEqual([]);
+    const passed = ['datasource', 'job', 'cluster', 'namespace', 'filters'];
+    const search = passed.map((name) => `\${${name}:queryparam}`).join('&');
+    const others = dashboards.filter((other) => other !== dashboard);
+    expect(dashboard.links.map(({ type, url }) => `${type} ${url}`).sort()).toEqual(
+      others.map(({ uid }) => `link /d/${uid}?${search}`),
+    );
   });
 
   test('gives every panel an id and a place of its own', () => {

@@ -1,4 +1,4 @@
-/** The previewer's server: the page and what it needs, Prometheus behind it, and nothing else of the machine. */
+/** The preview server serves the page and the rendered dashboards, and no other files. */
 import { startPreview } from '@cairn/grafana';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
@@ -13,12 +13,9 @@ afterAll(() => preview.close());
 const statusOf = async (path: string): Promise<number> =>
   (await fetch(`${preview.url}${path}`)).status;
 
-test.each(['/', '/page/main.js', '/page/words.js', '/dashboards/channel.json', '/uPlot.esm.js'])(
-  'serves %s',
-  async (path) => {
-    expect(await statusOf(path)).toBe(200);
-  },
-);
+test.each(['/', '/page/main.js', '/page/graph.js', '/uPlot.esm.js'])('serves %s', async (path) => {
+  expect(await statusOf(path)).toBe(200);
+});
 
 test.each([
   ...['/package.json', '/page/../../package.json', '/page/..%2f..%2fpackage.json'],
@@ -27,8 +24,13 @@ test.each([
   expect(await statusOf(path)).toBe(404);
 });
 
-test('says that Prometheus is away, instead of ending', async () => {
-  const response = await fetch(`${preview.url}/prometheus/api/v1/query?query=up`);
+test('reports an error instead of exiting if Prometheus is down', async () => {
+  const response = await fetch(`${preview.url}/rendered?dashboard=channel`);
   expect(response.status).toBe(502);
-  expect(await response.json()).toMatchObject({ status: 'error' });
+  expect(await response.text()).toContain('fetch failed');
+});
+
+test('renders no file outside the dashboards directory', async () => {
+  const response = await fetch(`${preview.url}/rendered?dashboard=../package`);
+  expect(await response.text()).toMatch(/ENOENT.*dashboards.package\.json/);
 });

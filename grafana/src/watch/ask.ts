@@ -36,6 +36,28 @@ export async function ask(prometheus: string, expression: string): Promise<Sampl
   return result.map(({ metric, value }) => ({ labels: metric, value: numberOf(value[1]) }));
 }
 
+export interface Series {
+  readonly labels: Sample['labels'];
+  /** The values by their time in seconds. */
+  readonly points: ReadonlyMap<number, number>;
+}
+
+/** Evaluates an expression at every step of a time range, in seconds. */
+export async function askRange(
+  prometheus: string,
+  query: string,
+  { start, end, step }: Readonly<Record<'start' | 'end' | 'step', number>>,
+): Promise<Series[]> {
+  const search = new URLSearchParams({ query, start: `${start}`, end: `${end}`, step: `${step}` });
+  const { result } = await answered<{
+    readonly result: readonly { metric: Vector['metric']; values: Vector['value'][] }[];
+  }>(new URL(`/api/v1/query_range?${search}`, prometheus));
+  return result.map(({ metric, values }) => ({
+    labels: metric,
+    points: new Map(values.map(([time, text]) => [time, numberOf(text)])),
+  }));
+}
+
 /** Returns the same values as Grafana's `label_values(selector, label)`. */
 export async function labelValues(
   prometheus: string,

@@ -102,7 +102,7 @@ async function stay(
   signal: AbortSignal,
 ): Promise<void> {
   const preview = await startPreview(url, 0);
-  say('The dashboards, without Grafana:');
+  say('Previews of the dashboards, without Grafana:');
   say(`  ${preview.url}/?dashboard=channel&channel=${channel}`);
   for (const name of ['overview', 'orderer']) say(`  ${preview.url}/?dashboard=${name}`);
   say(`Try  ${url}/graph?g0.expr=consensus_etcdraft_is_leader%3E0`);

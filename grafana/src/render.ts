@@ -1,0 +1,168 @@
+/**
+ * Computes the text and colors that Grafana shows for a panel. The preview draws this result, and
+ * the tests assert on it.
+ *
+ * Grafana's own `@grafana/data` applies transformations, overrides, mappings, thresholds and units.
+ * The panel plugins are not published under its license, so their few decisions are made here.
+ */
+import { createRequire } from 'node:module';
+import type * as Grafana from '@grafana/data';
+import { queryFrames, type Target, type View } from './frames.ts';
+
+export { query, timesOf, type Variable, type View, withDefaults } from './frames.ts';
+
+// The package's date formats read the browser's language, and Node.js 20 has no `navigator`.
+Object(globalThis).navigator ??= { languages: ['en-US'] };
+// Node.js cannot load the package's ES modules, which are meant for bundlers.
+const grafana: typeof Grafana = createRequire(import.meta.url)('@grafana/data');
+
+export interface Panel {
+  readonly type: string;
+  readonly targets: readonly Target[];
+  readonly fieldConfig: Grafana.FieldConfigSource;
+  readonly transformations?: readonly Grafana.DataTransformerConfig[];
+  readonly options: {
+    readonly textMode?: string;
+    readonly reduceOptions: Grafana.ReduceDataOptions;
+    readonly mergeValues?: boolean;
+    readonly sortBy?: readonly { readonly displayName: string; readonly desc: boolean }[];
+  };
+}
+
+export interface Text {
+  readonly text: string;
+  readonly color: string | undefined;
+}
+
+export type Content =
+  | { readonly kind: 'message'; readonly text: string }
+  | ReturnType<typeof renderStat | typeof renderTable | typeof renderTimeline | typeof renderGraph>;
+
+const theme = grafana.createTheme();
+const replaceVariables = (text: string): string => text;
+
+/** Grafana applies only registered options, and the application rather than the package has them. */
+const fieldConfigRegistry = new grafana.FieldConfigOptionsRegistry(() =>
+  [
+    'unit',
+    'decimals',
+    'noValue',
+    'mappings',
+    'thresholds',
+    'color',
+    'custom.cellOptions',
+    'custom.lineInterpolation',
+  ].map((id) => ({
+    ...{ id, name: id, path: id, editor: () => null, override: () => null },
+    ...{ process: grafana.identityOverrideProcessor, shouldApply: () => true },
+  })),
+);
+
+export async function renderPanel(panel: Panel, view: View): Promise<Content> {
+  const { type, targets, fieldConfig, transformations = [] } = panel;
+  const queried = (await queryFrames(targets, view)).map((fields) =>
+    grafana.createDataFrame({ fields }),
+  );
+  const steps = transformations.map(({ id, options }): Grafana.CustomTransformOperator => {
+    const transformer = Object.values(grafana.standardTransformers).find((each) => each.id === id)!;
+    return (context) =>
+      transformer.operator({ ...transformer.defaultOptions, ...options }, context);
+  });
+  const data = (await grafana.transformDataFrame(steps, queried).toPromise()) ?? [];
+  const frames = grafana.applyFieldOverrides({
+    data,
+    fieldConfig,
+    fieldConfigRegistry,
+    replaceVariables,
+    theme,
+  });
+  if (type === 'stat') return renderStat(panel, frames);
+  if (frames.every(({ length }) => length === 0)) {
+    return { kind: 'message', text: fieldConfig.defaults.noValue ?? 'No data' };
+  }
+  if (type === 'table') return renderTable(panel, frames[0]!);
+  const series = frames.map(({ fields }) => fields[1]!);
+  if (type === 'timeseries') return renderGraph(series);
+  if (type === 'state-timeline') return renderTimeline(panel, series);
+  throw new Error(`The preview does not support panels of type ${type}.`);
+}
+
+const textOf = (value: Grafana.DisplayValue): Text => ({
+  text: grafana.formattedValueToString(value),
+  color: value.color?.toUpperCase(),
+});
+
+function renderStat({ fieldConfig, options }: Panel, data: Grafana.DataFrame[]) {
+  const { reduceOptions, textMode } = options;
+  const values = grafana.getFieldDisplayValues({
+    data,
+    fieldConfig,
+    reduceOptions,
+    replaceVariables,
+    theme,
+  });
+  const tiles = values.map(({ display, display: { title = '' } }) => ({
+    ...textOf(display),
+    // Without data there is no name, so this mode leaves the panel blank.
+    ...(textMode === 'name' && { text: title }),
+    title: textMode === 'value_and_name' ? title : '',
+  }));
+  return { kind: 'stat', tiles } as const;
+}
+
+function renderTable({ options: { sortBy = [] } }: Panel, frame: Grafana.DataFrame) {
+  const columns = frame.fields.map((field) => grafana.getFieldDisplayName(field, frame));
+  const by = columns.indexOf(sortBy[0]?.displayName ?? '');
+  const { fields } = grafana.sortDataFrame(frame, by, sortBy[0]?.desc);
+  const rows = Array.from({ length: frame.length }, (_, at) =>
+    fields.map(({ display, values, config }): Text => {
+      const { text, color } = textOf(display!(values[at]));
+      return { text, color: config.custom?.cellOptions?.type === 'color-text' ? color : undefined };
+    }),
+  );
+  return { kind: 'table', columns, rows } as const;
+}
+
+function renderTimeline({ options }: Panel, fields: readonly Grafana.Field[]) {
+  const series = fields.map(({ config, values, display }) => {
+    // In this combination, Grafana ignores the mappings and shows the threshold instead.
+    const isByThreshold = options.mergeValues === true && config.color?.mode === 'thresholds';
+    const stateOf = (value: number): Text => {
+      if (!isByThreshold) return textOf(display!(value));
+      const step = grafana.getActiveThreshold(value, config.thresholds?.steps);
+      return { text: `${step.value ?? '-∞'}+`, color: step.color };
+    };
+    return {
+      name: config.displayNameFromDS,
+      states: values.map((value) => (value === null ? null : stateOf(value))),
+    };
+  });
+  return { kind: 'timeline', series } as const;
+}
+
+function renderGraph(fields: readonly Grafana.Field<number | null>[]) {
+  const series = fields.map(({ config, values }) => ({
+    name: config.displayNameFromDS ?? '',
+    values,
+  }));
+  const { config, display } = fields[0]!;
+  const max = series
+    .flatMap(({ values }) => values)
+    .filter(Number.isFinite)
+    .reduce<number>((most, value) => Math.max(most, value!), 0);
+  // Grafana gives an axis of zeros the range 0 to 100.
+  const least = Math.max((max || 100) / 4, config.decimals === 0 ? 1 : 0);
+  const [base, factors] = config.unit === 'bytes' ? [2, [1, 2]] : [10, [1, 2, 5, 10]];
+  const power = base ** Math.floor(Math.log(least) / Math.log(base));
+  const step = power * (factors.find((factor) => power * factor >= least) ?? base);
+  const ticks = Array.from({ length: (max || 99) / step + 2 }, (_, at) => ({
+    value: at * step,
+    text: textOf(display!(at * step, 2)).text,
+  }));
+  return {
+    kind: 'graph',
+    series,
+    ticks,
+    isStepped: config.custom?.lineInterpolation === 'stepAfter',
+  } as const;
+}

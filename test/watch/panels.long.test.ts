@@ -1,0 +1,338 @@
+/**
+ * Asserts the text and colors that a person sees in Grafana, as `@grafana/data` computes them from
+ * a real Prometheus. The tests run in order, while a cluster of three loses one orderer after
+ * another. A second cluster with the same names stays healthy.
+ */
+import { spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import {
+  findPrometheus,
+  type RunningPrometheus,
+  startPreview,
+  startPrometheus,
+} from '@cairn/grafana';
+import {
+  type Content,
+  type Panel,
+  renderPanel,
+  type Text,
+  withDefaults,
+} from '@cairn/grafana/render';
+import { chromium } from 'playwright-core';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { startCluster, type TestCluster } from '../support/cluster.ts';
+import { findFreePorts } from '../support/ports.ts';
+import { until } from '../support/until.ts';
+import { dashboards, panelsOf } from './dashboard-files.ts';
+
+const program = findPrometheus(process.env);
+const browserProgram = spawnSync('which', ['chromium'], { encoding: 'utf8' }).stdout?.trim() ?? '';
+
+let cluster: TestCluster;
+let other: TestCluster;
+let prometheus: RunningPrometheus;
+let isLoaded = true;
+let load: Promise<void>;
+let leader = '';
+
+const targetsOf = (of: TestCluster, job: string) =>
+  of.names.map((instance) => ({
+    targets: [new URL(of.place(instance).operations).host],
+    // Kubernetes adds labels such as `pod`, which must not become columns.
+    labels: { job, instance, pod: `pod-${instance}` },
+  }));
+
+beforeAll(async () => {
+  if (program === null) return;
+  const channels = { mychannel: 'channel: mychannel\n', audit: 'channel: audit\n' };
+  cluster = await startCluster({ orderers: 3, channels });
+  other = await startCluster({ orderers: 1 });
+  const directory = join(cluster.directory, 'prometheus');
+  const { nats: port } = await findFreePorts();
+  prometheus = await startPrometheus({
+    program,
+    directory,
+    port,
+    intervalSeconds: 1,
+    orderers: [],
+  });
+  const targets = [...targetsOf(cluster, 'cairn'), ...targetsOf(other, 'other-cairn')];
+  writeFileSync(join(directory, 'targets', 'cairn.json'), JSON.stringify(targets));
+  const channel = (await cluster.sdk()).channel('mychannel', { genesis: cluster.genesis() });
+  load = (async () => {
+    for (; isLoaded; await sleep(100)) await channel.submit('watched');
+  })();
+}, 120_000);
+
+afterAll(async () => {
+  isLoaded = false;
+  await load;
+  await prometheus?.stop();
+  await Promise.all([cluster?.close(), other?.close()]);
+});
+
+type Variables = Readonly<Record<string, string>>;
+
+/** Renders the last 30 seconds of every panel whose title and type `matches` accepts. */
+async function render(name: string, variables: Variables, matches: (key: string) => boolean) {
+  const dashboard = dashboards.find(({ uid }) => uid === `cairn-${name}`)!;
+  const to = Math.floor(Date.now() / 1000);
+  const chosen = { prometheus: prometheus.url, from: to - 30, to, variables };
+  const view = await withDefaults(chosen, dashboard.templating.list);
+  const panels = panelsOf(dashboard).filter(({ title, type }) => matches(`${title} (${type})`));
+  return Promise.all(
+    panels.map(async (panel) => ({
+      key: `${panel.title} (${panel.type})`,
+      content: await renderPanel(panel as unknown as Panel, view),
+    })),
+  );
+}
+
+const colorNames: Variables = {
+  ...{ '#56A64B': 'green', '#E0B400': 'yellow', '#E02F44': 'red' },
+  ...{ '#8AB8FF': 'blue', '#6E7783': 'gray' },
+};
+
+const describeText = ({ text, color }: Text): string =>
+  color === undefined ? text : `${text} [${colorNames[color] ?? color}]`;
+
+/** Describes what is on the screen. For a timeline, that is the right end of each bar. */
+function describeContent(content: Content): unknown {
+  switch (content.kind) {
+    case 'message':
+      return content.text;
+    case 'stat':
+      return content.tiles.map((tile) => `${tile.title} ${describeText(tile)}`.trim()).join(', ');
+    case 'table':
+      return content.rows.map((row) =>
+        Object.fromEntries(row.map((cell, at) => [content.columns[at], describeText(cell)])),
+      );
+    case 'timeline':
+      return Object.fromEntries(
+        content.series.flatMap(({ name, states }) =>
+          states.at(-1) ? [[name, describeText(states.at(-1)!)]] : [],
+        ),
+      );
+    case 'graph':
+      return content.series.map(({ name }) => name);
+  }
+}
+
+/** Waits until each of the given panels shows exactly what is expected. */
+async function expectPanels(
+  name: string,
+  expected: () => Readonly<Record<string, unknown>>,
+  variables: Variables = name === 'channel' ? { channel: 'mychannel' } : {},
+): Promise<void> {
+  const check = async () => {
+    // Leadership can move at any time, because orderers balance their channels.
+    leader = (await cluster.leader()) ?? '';
+    const panels = await render(name, variables, (key) => key in expected());
+    const shown = panels.map(({ key, content }) => [key, describeContent(content)]);
+    expect(Object.fromEntries(shown)).toEqual(expected());
+  };
+  await vi.waitFor(check, { timeout: 30_000, interval: 500 });
+}
+
+const withRows = (...rows: object[]) =>
+  expect.arrayContaining(rows.map((row) => expect.objectContaining(row)));
+
+/** The same state for every orderer, except for those that are stopped. */
+const states = (state: string) =>
+  Object.fromEntries(
+    cluster.names.map((name) => [name, cluster.isRunning(name) ? state : 'down [red]']),
+  );
+
+describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
+  test('a healthy cluster', async () => {
+    await expectPanels('channel', () => ({
+      'Leader (stat)': `${leader} [green]`,
+      'Members (stat)': 'up 3 [blue], needed 2 [blue], of 3 [blue]',
+      'Failures tolerated (stat)': '1 [green]',
+      'Leader (state-timeline)': { [leader]: 'leads [green]' },
+      'Knows a leader (state-timeline)': states('yes [green]'),
+      'State of the channel on each orderer (state-timeline)': states('active [green]'),
+      'Id index size (timeseries)': cluster.names,
+      'Id index backlog (timeseries)': cluster.names,
+    }));
+    await expectPanels('overview', () => ({
+      'Without a leader (stat)': '0 [green]',
+      'Channels (table)': withRows({
+        ...{ Channel: 'mychannel', Leader: `${leader} [green]`, Up: '3', Of: '3', Needed: '2' },
+        ...{ 'Failures tolerated': '1 [green]', Alerts: '0 [green]' },
+        Transactions: expect.stringMatching(/^[1-9]\d*\.\d tx\/s$/),
+        'p99 to commit': expect.stringMatching(/^[\d.]+ m?s$/),
+      }),
+    }));
+    // A busy machine can raise alerts, so this selects a cluster that does not exist.
+    await expectPanels('overview', () => ({ 'Alerts (table)': 'No alerts.' }), { job: 'none' });
+    await expectPanels('orderer', () => ({
+      'Connected to NATS (stat)': cluster.names.map((name) => `${name} yes [green]`).join(', '),
+      'Credentials expire in (stat)': 'credentials never [green]',
+    }));
+  });
+
+  test('an idle channel', async () => {
+    await expectPanels('overview', () => ({
+      'Channels (table)': withRows({
+        Channel: 'audit',
+        Transactions: '0.0 tx/s',
+        'p99 to commit': '-',
+      }),
+    }));
+  });
+
+  /** Renders every panel, and returns the keys of those without data. */
+  async function checkAllPanels(): Promise<string[]> {
+    const all = await Promise.all(
+      ['overview', 'channel', 'orderer'].map((name) => render(name, {}, () => true)),
+    );
+    for (const { key, content } of all.flat()) {
+      const text = JSON.stringify(content.kind === 'graph' ? content.ticks : content);
+      expect(text, key).not.toMatch(/NaN|undefined|Infinity|∞|"text":""/);
+      if (content.kind === 'graph')
+        expect(
+          content.series.map(({ name }) => name),
+          key,
+        ).not.toContain('');
+    }
+    return all
+      .flat()
+      .flatMap(({ key, content }) => (Object(content).text === 'No data' ? [key] : []));
+  }
+
+  test('data in every panel with the default variables, as after following a link', async () => {
+    // These need an archive, PostgreSQL, an hour of history and a mix of releases.
+    const titles = [
+      'Old blocks',
+      'PostgreSQL',
+      'Oldest waiting row',
+      'Days left',
+      'Incompatible releases',
+    ];
+    const allowed = titles.map((title) => `${title} (timeseries)`);
+    expect((await checkAllPanels()).filter((key) => !allowed.includes(key))).toEqual([]);
+  });
+
+  test('a stopped leader', async () => {
+    isLoaded = false;
+    await load;
+    const stopped = await cluster.waitForLeader();
+    await cluster.stop(stopped);
+    await cluster.waitForLeader('mychannel', stopped);
+    await expectPanels('channel', () => ({
+      'Leader (stat)': `${leader} [green]`,
+      'Members (stat)': 'up 2 [blue], needed 2 [blue], of 3 [blue]',
+      'Failures tolerated (stat)': '0 [yellow]',
+      'Leader (state-timeline)': { [leader]: 'leads [green]' },
+      'Knows a leader (state-timeline)': states('yes [green]'),
+      'State of the channel on each orderer (state-timeline)': states('active [green]'),
+    }));
+    await expectPanels('overview', () => ({
+      'Without a leader (stat)': '0 [green]',
+      'Orderers (stat)': 'up 2 [blue], known 3 [blue]',
+      'Alerts (table)': withRows(
+        { Alert: 'CairnOrdererDown', Channel: '-', Orderer: stopped },
+        { Alert: 'CairnMembersDown', Channel: 'mychannel', Orderer: '-' },
+      ),
+    }));
+  });
+
+  test('a lost quorum', async () => {
+    await cluster.kill(await cluster.waitForLeader());
+    await expectPanels('channel', () => ({
+      'Leader (stat)': 'no leader [red]',
+      'Members (stat)': 'up 1 [blue], needed 2 [blue], of 3 [blue]',
+      'Failures tolerated (stat)': '-1 [red]',
+      'Leader for (stat)': '- [gray]',
+      'Leader (state-timeline)': { 'no leader': 'no leader [red]' },
+      'Knows a leader (state-timeline)': states('no [red]'),
+    }));
+    await expectPanels('overview', () => ({
+      'Without a leader (stat)': '2 [red]',
+      'Channels (table)': withRows({
+        Channel: 'mychannel',
+        Leader: 'no leader [red]',
+        'Failures tolerated': '-1 [red]',
+      }),
+      'Alerts (table)': withRows({
+        Severity: 'critical',
+        Alert: 'CairnNoLeader',
+        Channel: 'mychannel',
+        Orderer: '-',
+      }),
+    }));
+    await checkAllPanels();
+  });
+
+  test('only the intended columns in the alert table, and never "No alerts." in a cell', async () => {
+    const [alerts] = await render('overview', {}, (key) => key === 'Alerts (table)');
+    const columns = ['Severity', 'Alert', 'State', 'Channel', 'Orderer', 'Member', 'Reason'];
+    expect.soft(columns).toEqual(expect.arrayContaining(Object(alerts?.content).columns));
+    expect(JSON.stringify(alerts)).not.toContain('No alerts.');
+  });
+
+  test('the second of two clusters as healthy, although the first has the same names', async () => {
+    const job = 'other-cairn';
+    await expectPanels(
+      'channel',
+      () => ({
+        'Leader (stat)': 'orderer1 [green]',
+        'Members (stat)': 'up 1 [blue], needed 1 [blue], of 1 [blue]',
+        'Knows a leader (state-timeline)': { orderer1: 'yes [green]' },
+      }),
+      { job },
+    );
+    await expectPanels(
+      'overview',
+      () => ({
+        'Without a leader (stat)': '0 [green]',
+        'Channels (table)': [
+          expect.objectContaining({ Channel: 'mychannel', Leader: 'orderer1 [green]' }),
+        ],
+        'Alerts (table)': expect.not.arrayContaining([
+          expect.objectContaining({ Alert: 'CairnNoLeader' }),
+        ]),
+      }),
+      { job },
+    );
+  });
+
+  test.skipIf(browserProgram === '')('the same text and colors as the preview', async () => {
+    const preview = await startPreview(prometheus.url, 0);
+    onTestFinished(() => preview.close());
+    const browser = await chromium.launch({ executablePath: browserProgram });
+    onTestFinished(() => browser.close());
+    const page = await browser.newPage({ viewport: { width: 1600, height: 1000 } });
+    const red = 'rgb(224, 47, 68)';
+    const colorsOf = (selector: string, text: string, property: string) =>
+      page.evaluate(
+        `[...document.querySelectorAll('${selector}')].filter((each) => each.textContent === '${text}').map((each) => each.style.${property})`,
+      );
+    const open = async (name: string) => {
+      const from = Math.floor(Date.now() / 1000) - 20;
+      await page.goto(`${preview.url}/?dashboard=${name}&from=${from}`);
+      const state = () => page.evaluate('document.body.dataset.state');
+      expect(await until('the page is drawn', state, 60_000)).toBe('drawn');
+    };
+    await open('channel');
+    expect(await colorsOf('.big', 'no leader', 'color')).toEqual([red]);
+    expect(await colorsOf('.state', 'no leader', 'background')).toContain(red);
+    await open('overview');
+    expect(await colorsOf('td', 'no leader', 'color')).toEqual([red, red]);
+  });
+
+  test('nothing green when all orderers are down', async () => {
+    await cluster.kill(cluster.names.find((name) => cluster.isRunning(name))!);
+    await expectPanels('channel', () => ({
+      'Leader (stat)': 'unknown [yellow]',
+      'Failures tolerated (stat)': 'No data [gray]',
+      'Knows a leader (state-timeline)': states('yes [green]'),
+    }));
+    await expectPanels('overview', () => ({ 'Without a leader (stat)': 'No data [gray]' }));
+    await expectPanels('orderer', () => ({ 'Version (stat)': 'unknown [blue]' }));
+    await checkAllPanels();
+  });
+});
