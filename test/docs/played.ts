@@ -179,7 +179,10 @@ export const elsewhere: readonly Elsewhere[] = [
     where: 'packages/postgres/test/page.long.test.ts',
     commands: [/^cairn postgres |--postgres |^createdb /],
   },
-  { where: 'test/deploy/kubernetes.test.ts', commands: [/^for number in 5 4 3 2 1/] },
+  {
+    where: 'test/deploy/api-server.long.test.ts',
+    commands: [/^(\{ )?set -- |^while \[ \$# |^number=\$1|"kind": "Eviction"|^done$/],
+  },
   {
     where: 'test/deploy/packages.long.test.ts',
     commands: [/^npm install (--global )?(@cairn|\.\/cairn-(cli|client)-)/],
