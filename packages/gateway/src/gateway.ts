@@ -32,7 +32,7 @@ import { type LocalControls, localRoutes } from './local-routes.ts';
 import { logRoutes, proofRoutes } from './log-routes.ts';
 import { allowMethods } from './methods.ts';
 import { openapiOf } from './openapi.ts';
-import { rejectIgnoredQuery } from './parameters.ts';
+import { rejectIgnoredQuery, soleValueOf } from './parameters.ts';
 import { healthResponse, json, refuse, refuseWith } from './replies.ts';
 import type { Log, Route, RouteContext, RouteRequest } from './route.ts';
 import type { ServerEnvironment } from './server.ts';
@@ -257,7 +257,7 @@ function routeRequest(
   const { signal } = req.raw;
   return {
     path: (name) => req.param(name) ?? '',
-    query: (name) => req.query(name),
+    query: (name) => soleValueOf(name, req.queries(name)),
     queryNames: () => Object.keys(req.query()),
     header: (name) => req.header(name),
     body: (bytesMax) => readBody(req.raw, bytesMax),

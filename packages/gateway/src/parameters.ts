@@ -86,6 +86,12 @@ export function rejectIgnoredQuery(route: Route, request: RouteRequest): void {
   }
 }
 
+/** Returns a query parameter's value. Throws if it is ambiguous, as in `?id=a&id=b`. */
+export function soleValueOf(name: string, values: readonly string[] = []): string | undefined {
+  if (new Set(values).size <= 1) return values[0];
+  throw malformed(`The query parameter ${name} has conflicting values. Pass it only once.`);
+}
+
 /** Parses a boolean query parameter, for which `?name` is short for `?name=true`. */
 export function parseFlag({ query }: RouteRequest, name: string): boolean {
   const text = query(name) ?? 'false';

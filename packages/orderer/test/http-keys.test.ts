@@ -36,6 +36,13 @@ describe('a key', () => {
     }
   });
 
+  test('rejects a parameter with conflicting values, and commits nothing', async () => {
+    for (const path of ['/keys/twice?after=0&after=1', '/transactions?id=twice@1&id=other']) {
+      expect(await post(path, event('a'))).toMatchObject(rejected(400, 'MALFORMED_REQUEST'));
+    }
+    expect((await post('/keys/twice?after=0&after=0', event('b'))).status).toBe(200);
+  });
+
   test('has a history in pages, and a newest version', async () => {
     const read = async (query: string) => {
       const { entries, next } = historySchema.parse((await get(`/keys/account-2${query}`)).json);
