@@ -324,7 +324,8 @@ export class Archiver {
         return;
       } catch (error) {
         if (!(error instanceof CairnError && error.retryable)) throw error;
-        // A stream only stalls if no orderer has the block, whereas a direct request reports why.
+        // If no orderer has the block, a stream stalls without an explanation. A direct request
+        // reports the reason.
         yield await channel.block(next, { signal });
       }
     }

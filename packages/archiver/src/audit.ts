@@ -154,7 +154,10 @@ class FilesAudit {
   readonly #chain: ChainVerifier;
   /** Null once some block hashes cannot be found in any file. */
   #tiles: TileWriter | null = new TileWriter();
-  /** The number following each config block since the last membership change. */
+  /**
+   * For each config block since the last membership change, the number of the block that follows
+   * it.
+   */
   #asked: number[] = [1];
   #exchanges: MembershipChange[] = [];
 

@@ -50,8 +50,8 @@ export function directorySource(directory: string): ArchiveSource {
 export function httpSource(address: string, signal: AbortSignal): ArchiveSource {
   const nameOf = (path: string): string => `${address.replace(/\/+$/, '')}/${path}`;
   /**
-   * Object stores deny access both to unreadable files and, if listing is not allowed, to files
-   * that do not exist.
+   * Object stores return "access denied" for an unreadable file. If listing is not allowed, they
+   * return the same error for a file that does not exist.
    */
   const notAllowed = new Map<string, string>();
   return {

@@ -71,7 +71,7 @@ export interface OptionMeta {
    * Shell completions for the value: a word list or a kind of name. Defaults to the schema's enum.
    */
   readonly words?: OfferedWords;
-  /** Offer the completions only after this argument. */
+  /** Offer the completions only when they follow this argument. */
   readonly after?: string;
 }
 

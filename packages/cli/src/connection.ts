@@ -53,7 +53,8 @@ export function targetOf(input: ConnectionInput, { terminal }: Session): Target 
     tls: hasTls ? { caFile, certFile, keyFile } : undefined,
   };
   const target = findTarget(options, terminal.environment, optionNames);
-  // If the given directory has no cluster, fail: the default server would belong to another one.
+  // Fail if the given directory has no cluster, because the default server would belong to a
+  // different cluster.
   const isNamed = dir !== localClusterDirectory({}) && creds === undefined && nkey === undefined;
   if (target.addressFrom === null && isNamed) requireClusterFile(clusterDirectoryAt(dir));
   return {

@@ -111,7 +111,10 @@ export async function tablesState(database: Database, client: Client): Promise<T
   return { ...status, blocksBehind: await blocksBehind(status, client) };
 }
 
-/** Rejected rows are stuck too: they were committed in the database, and will never be ordered. */
+/**
+ * Rejected rows also make the tables unhealthy: the rows were committed in the database, but will
+ * never be ordered.
+ */
 export const areTablesHealthy = ({ problem, refused }: TablesState): boolean =>
   problem === null && refused === 0;
 

@@ -1,7 +1,9 @@
 /**
- * Commands in messages are there to be copied, so each begins as the reader starts this program.
+ * Rewrites the commands that messages suggest. Users copy these commands, so each one must start
+ * the CLI the same way that the user does.
  *
- * It is never `npx cairn`: where ours is not installed, that runs a package of somebody else.
+ * The prefix is never `npx cairn`: if Cairn is not installed, that command runs an unrelated
+ * package.
  */
 import { existsSync, realpathSync } from 'node:fs';
 import { delimiter, dirname, join, relative, sep } from 'node:path';
@@ -13,7 +15,10 @@ const PACKAGE = join('node_modules', '@cairn', 'cli');
 
 const realPath = (path: string): string | null => (existsSync(path) ? realpathSync(path) : null);
 
-/** npm adds directories to the PATH of what it starts, which the shell of the reader does not have. */
+/**
+ * Returns whether `cairn` is on the user's PATH. Ignores the directories that npm adds to the PATH
+ * of its child processes, because the user's shell does not have them.
+ */
 function isOnPath({ PATH = '', npm_command }: Terminal['environment']): boolean {
   const isOfNpm = (directory: string): boolean =>
     Boolean(npm_command) && directory.endsWith(join('node_modules', '.bin'));
@@ -22,7 +27,10 @@ function isOnPath({ PATH = '', npm_command }: Terminal['environment']): boolean 
     .some((directory) => realPath(join(directory, 'cairn')) === cairnExecutable);
 }
 
-/** npx looks in the nearest project first, then in the packages that it has downloaded. */
+/**
+ * Returns whether npx would run this installation. npx searches the nearest project first, and then
+ * the packages that it has downloaded.
+ */
 function isFoundByNpx(directory: string): boolean {
   if (cairnExecutable.includes(`${sep}_npx${sep}`)) return cairnExecutable.includes(PACKAGE);
   const isProject = ['package.json', 'node_modules'].some((each) =>
@@ -33,16 +41,16 @@ function isFoundByNpx(directory: string): boolean {
   return found !== null && cairnExecutable.startsWith(found + sep);
 }
 
-/** What stands for `cairn` in a command that is run in this directory. */
+/** Returns the text that replaces `cairn` in a command that the user runs in `directory`. */
 export function startOf(environment: Terminal['environment'], directory = process.cwd()): string {
-  // Without a PATH, nobody types commands.
+  // Without a PATH, the CLI was not started from a user's shell.
   if (environment.PATH === undefined || isOnPath(environment)) return 'cairn';
   if (isFoundByNpx(directory)) return 'npx @cairn/cli';
   const near = relative(directory, cairnExecutable);
   return `node ${shellWord(near.startsWith('..') ? cairnExecutable : near)}`;
 }
 
-/** Files that were given are verified without a cluster. */
+/** Returns whether the command works without a cluster, as help and file verification do. */
 const needsNoCluster = (command: string): boolean =>
   /^cairn (-|explain|cheat|version|completion|help)|--help\b/.test(command) ||
   (/^cairn verify .*--(proof|evidence|genesis|data)\b/.test(command) &&

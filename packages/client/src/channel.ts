@@ -333,8 +333,8 @@ export class ChannelClient {
   }
 
   /**
-   * Finds the latest state for a new reader, starting from the older state `before` if it is given.
-   * All replies are verified.
+   * Finds the latest trusted state for a new reader, starting from the older state `before` if one
+   * is given. All replies are verified.
    */
   findState(before: string | null = null): Promise<FoundState> {
     return this.#reader.certified.findState(before);

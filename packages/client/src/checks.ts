@@ -152,7 +152,7 @@ export const blocksChecks: Checks<BlocksOptions> = {
   from: startOf('oldest', 'newest'),
   to: endOf('newest'),
   since: time,
-  // Applications of earlier releases may pass the same options to `follow` and `blocks`.
+  // Applications written for earlier releases may pass the same options to `follow` and `blocks`.
   until: (value) => (isSignal(value) ? null : time(value)),
   stallTimeoutMs: duration,
   kind,
@@ -219,8 +219,8 @@ function checkOption<Options extends object>(
 function unknownOption(call: string, name: string, options: object, checks: object): void {
   if (strictCalls.has(call)) rejectTypo(call, name, options, checks);
   const message = `${call} has no option ${JSON.stringify(name)}. ${advice(name, checks)}`;
-  // An ignored filter would return versions that the caller then counts twice. Other calls only
-  // warn, because released applications may pass them unknown options.
+  // `history` throws, because ignoring a filter would return versions that the caller then counts
+  // twice. Other calls only warn, because released applications may pass them unknown options.
   if (call === 'history') throw malformed(message);
   warnOnce(message);
 }

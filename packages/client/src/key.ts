@@ -151,7 +151,8 @@ export class ChannelKey {
   async #requireVersion(reader: ChannelReader, after: number, options: ReadOptions): Promise<void> {
     const exists = await this.#exists(reader, after, options).catch((error: unknown) => {
       if (!(error instanceof CairnError) || !isOutage(error)) throw error;
-      // This call has submitted nothing, but an earlier identical call may still be ordered.
+      // The outcome is unknown: this call has submitted nothing, but the transaction of an earlier
+      // identical call may still be ordered.
       throw new CairnError(unknownBecauseOf(error.refusal, this.#channel, this.#idOf(after + 1)));
     });
     if (!exists) throw this.#conflict(after, `has no version ${after}`);

@@ -54,7 +54,8 @@ export class ChannelPin {
   }
 
   /**
-   * True once an orderer has replied. After that, no responders means an outage, not a wrong name.
+   * True once an orderer has replied. From then on, "no responders" indicates an outage rather than
+   * a wrong channel name.
    */
   get served(): boolean {
     return this.#served;
@@ -109,8 +110,8 @@ export class ChannelPin {
   }
 
   /**
-   * Switches new calls to another ledger when the application is told of the mismatch. Has no
-   * effect if the application specified the ledger.
+   * Switches new calls to the ledger `channelId`. Called when the mismatch is reported to the
+   * application. Has no effect if the application specified the ledger.
    */
   giveUpFor(channelId: unknown): void {
     const isOther = typeof channelId === 'string' && channelId !== this.#channelId;

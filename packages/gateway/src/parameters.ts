@@ -122,7 +122,8 @@ export function parseTimeMs({ query }: RouteRequest, name: string): number | und
   // An unescaped plus sign arrives as a space.
   const text = query(name)?.replace(/ (?=\d\d:\d\d$)/, '+');
   if (text === undefined) return undefined;
-  // Shorter numbers are years, dates without hyphens or Unix seconds, which would all mean 1970.
+  // Except for 0, require at least 12 digits. A shorter number is a year, a date without hyphens or
+  // a time in Unix seconds, and reading it as milliseconds would give a date in 1970.
   if (/^(0|[1-9]\d{11,14})$/.test(text)) return Number(text);
   if (timestampSchema.safeParse(text).success) return Date.parse(text);
   throw malformed(

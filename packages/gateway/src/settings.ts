@@ -9,7 +9,10 @@ export const HEADERS_TIMEOUT_MS = 10_000;
 export const BODY_TIMEOUT_MS = 30_000;
 export const IDLE_TIMEOUT_MS = 120_000;
 
-/** Also reported for a number, because quoting it would still fail on the first character. */
+/**
+ * The message for an invalid name. A number gets this message too, rather than advice to quote it,
+ * because a name must begin with a letter.
+ */
 const NAME_RULE = 'must be lower-case letters, digits and "-", beginning with a letter';
 
 /** Also accepts reserved names, which early releases allowed. */

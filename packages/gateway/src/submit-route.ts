@@ -83,8 +83,9 @@ export const submitRoute: Route = {
 };
 
 /**
- * Also accepts the id in the query, where the lookup route at the same URL takes it. Ignoring it
- * there would make a retry create a duplicate.
+ * Returns the id from the `Idempotency-Key` header or the query. The lookup route at the same URL
+ * takes the id in the query, so callers may put it there. Ignoring that id would make a retry
+ * create a duplicate.
  */
 export function idempotencyKeyOf(request: RouteRequest): string | undefined {
   return request.header('Idempotency-Key') ?? request.query('id');

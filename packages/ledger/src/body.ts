@@ -156,7 +156,10 @@ export interface IdsInPlace {
   readonly idLengths: Uint8Array;
 }
 
-/** Detects duplicates by sorting, because a sort must compare every adjacent pair of its result. */
+/**
+ * Detects duplicates while sorting. Any sort must compare each pair of ids that end up adjacent, so
+ * the comparator sees every duplicate.
+ */
 export function areIdsDistinct(ids: IdsInPlace): boolean {
   if (areIdsAscending(ids)) return true;
   const positions = new Uint32Array(ids.count);

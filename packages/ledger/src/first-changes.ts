@@ -22,7 +22,10 @@ export function withOutgoingNodes(before: ChannelConfig, config: ChannelConfig):
   return { ...config, nodes: nodes.sort((left, right) => left.id - right.id) };
 }
 
-/** If the orderer has rejoined, its new node owns the directory number, so pick a different one. */
+/**
+ * If the orderer has rejoined, its new node has the same directory number, so the leaving node gets
+ * a different number.
+ */
 function leavingNode({ nodes }: ChannelConfig, node: Node): Node {
   const isTaken = nodes.some(({ directory }) => directory === node.directory);
   return { ...node, votes: false, directory: isTaken ? node.directory + node.id : node.directory };

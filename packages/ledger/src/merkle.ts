@@ -93,7 +93,10 @@ export function consistencyRanges(oldSize: number, size: number): LeafRange[] {
   return rest.start > 0 ? [rest, ...siblingRanges] : siblingRanges;
 }
 
-/** Descends toward a leaf until `isRest`. Returns that subtree and the siblings, lowest first. */
+/**
+ * Descends toward the leaf at `index` until `isRest` accepts the current subtree. Returns that
+ * subtree and the siblings along the path, lowest first.
+ */
 function descendTo(index: number, size: number, isRest: (range: LeafRange) => boolean) {
   const siblingRanges: SiblingRange[] = [];
   let rest: LeafRange = { start: 0, end: size };

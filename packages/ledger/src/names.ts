@@ -18,7 +18,10 @@ export type BlockNumber = Branded<number, 'BlockNumber'>;
 /** 32 bytes of SHA-256. */
 export type Hash = Branded<Uint8Array, 'Hash'>;
 
-/** Tokens in Cairn's subjects. A permission for one would also match a channel with that name. */
+/**
+ * Tokens that Cairn uses in its subjects. Channels cannot have these names, because a NATS
+ * permission for such a token would also match the subjects of a channel with the same name.
+ */
 export const RESERVED_NAMES: readonly string[] = [
   'submit',
   'batch',

@@ -80,7 +80,7 @@ export type Verdict = { readonly ok: true } | Fault;
  */
 export interface ChainState {
   readonly channelId: Hash;
-  /** The number of the newest block, followed by its hash, time and term. */
+  /** The number of the newest block. The next three fields also describe that block. */
   readonly number: BlockNumber;
   readonly hash: Hash;
   readonly timestampMs: number;

@@ -220,8 +220,8 @@ export function mergeWrites(earlier: ChannelWrite, later: ChannelWrite): Channel
 }
 
 /**
- * Returns the merged truncation point. The later one applies only if it removes every entry of the
- * earlier write.
+ * Returns the truncation point of the merged write. The later write's truncation point applies only
+ * if it removes every entry of the earlier write.
  */
 function mergedTruncation(
   earlier: ChannelWrite,

@@ -219,7 +219,8 @@ export class Orderer {
       onTime: (lateMs, steps) => {
         telemetry.ticked?.(lateMs);
         for (let step = 0; step < steps; step++) this.#tick();
-        // The certifier visits every channel, so one call is enough after a sleep.
+        // Each call visits every channel, so one call is enough even if the orderer slept through
+        // several ticks.
         this.#certifier.tick();
         // Send all messages from this tick in one write.
         this.#peers.outbound.flush();

@@ -1,6 +1,6 @@
 /**
  * Describes this release for compatibility with adjacent releases: its frame versions, and the
- * configuration fields that the previous release lacks.
+ * configuration fields that the previous release does not support.
  *
  * An orderer reads and writes its own frame version and the previous one. All other modules use
  * only the common layout in `frames/envelope.ts`, and each version defines here how its frames

@@ -1,5 +1,6 @@
 /**
- * Computes the next configuration from a change. Pure and total; knows neither log nor messages.
+ * Computes the next configuration from a change. The functions are pure, are defined for every
+ * input, and depend on neither the log nor messages.
  *
  * Invariants of every configuration returned:
  * C1 it has at least one incoming voter.

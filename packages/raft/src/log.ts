@@ -27,7 +27,10 @@ import { type EntryId, TermRuns } from './terms.ts';
 import type { Entry, EntryReader, Index, RaftInit, Term, Write } from './types.ts';
 import { appendEntriesMax } from './wellformed.ts';
 
-/** Limits the durable entries that stay in memory, to save reads, until the host takes them. */
+/**
+ * The limit on durable entries that stay in memory until the host takes them. Keeping these entries
+ * saves disk reads.
+ */
 const tailBytesMax = 8 * 1024 * 1024;
 const scanBytes = 1024 * 1024;
 
@@ -105,13 +108,16 @@ export class RaftLog {
     return candidate.term > term || (candidate.term === term && candidate.index >= this.#last);
   }
 
-  /** Returns the last position where two logs can match, or `index` with term 0 past the end. */
+  /**
+   * Returns the last position at which two logs can match. If `index` is past the end of this log,
+   * returns `index` with term 0.
+   */
   lastAtMost(index: Index, term: Term): EntryId {
     if (index > this.#last) return { index, term: NO_TERM };
     return this.#terms.lastAtMost(index, term, indexBefore(this.first));
   }
 
-  /** Returns the index of the first entry that this log lacks, or 0 if it has all of them. */
+  /** Returns the index of the first of `entries` that is not in this log, or 0 if all are. */
   firstNew(entries: readonly Entry[]): Index {
     for (const entry of entries) {
       if (!this.matches(entry.index, entry.term)) return entry.index;
@@ -224,7 +230,10 @@ export class RaftLog {
     return this.#handedSizes.reduce((sum, bytes) => sum + bytes, 0);
   }
 
-  /** Returns the next committed, durable entries. About `bytesMax` may be waiting to be applied. */
+  /**
+   * Returns the next committed, durable entries. Entries that were handed out but are not applied
+   * yet are limited to about `bytesMax` in total.
+   */
   handOut(bytesMax: number): readonly Entry[] {
     if (!this.canHandOut(bytesMax)) return [];
     const low = indexAfter(this.#handed);

@@ -34,7 +34,7 @@ export function appliedTo(state: RaftState, index: Index): void {
 /** Every member ignores an invalid change, which can be committed only if validation is off. */
 function applyConfig(state: RaftState, entry: Entry): void {
   const { conf } = state.tracker;
-  // Otherwise a new member without a configuration would become a quorum of one.
+  // Without this check, a new member that has no configuration would become a quorum of one.
   assert(conf.voters.length > 0, 'a change applies to a configuration that is not known');
   const result = applyConfChange(conf, state.ports.confChangeOf(entry, conf));
   if (!result.ok) {

@@ -250,7 +250,10 @@ export class RaftCore {
     startElection(this.#state, false);
   }
 
-  /** Changes the node's id. Promises under the old id are void: no active configuration has it. */
+  /**
+   * Changes the node's id. Votes and acknowledgements under the old id no longer count, because no
+   * active configuration contains that id.
+   */
   takeId(id: MemberId): void {
     const state = this.#state;
     assert(state.tracker.self === null, 'a current member cannot change its id');

@@ -25,7 +25,7 @@ export function appendOwn(state: RaftState, kind: EntryKind, data: Uint8Array): 
   return entry;
 }
 
-/** Sends each member the entries it lacks. With `evenEmpty`, an append may have no entries. */
+/** Sends each member its missing entries. With `evenEmpty`, an append may have no entries. */
 export function broadcastAppend(state: RaftState, evenEmpty = true): void {
   for (const member of state.tracker.members) {
     if (member.id !== state.id) sendAppend(state, member, evenEmpty);

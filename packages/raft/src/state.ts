@@ -20,7 +20,7 @@ export const NOT_DRAWN = 0;
 const IDLE_HEARTBEATS = 25;
 
 export interface RaftState {
-  /** Can change only while the active configuration excludes it. See `RaftCore.takeId`. */
+  /** The id can change only while the active configuration excludes it. See `RaftCore.takeId`. */
   id: MemberId;
   /** Only the tick counts can change. See `RaftCore.setTicks`. */
   options: RaftOptions;

@@ -227,7 +227,10 @@ export interface TermRun {
   readonly term: Term;
 }
 
-/** The durable state at startup. `terms` starts with the term at `first - 1`, unless that is 0. */
+/**
+ * The durable state at startup. `terms` starts with the term at index `first - 1`, unless that
+ * index is 0.
+ */
 export interface RaftInit {
   readonly hard: HardState;
   /** The configuration as of `applied`. */

@@ -122,8 +122,8 @@ export class StoredChannel implements ChannelPlace {
     this.tree = new TreeStore(disk, this);
     const key = soleKey(place.slot, TABLES.kept);
     const { end } = this.tree.old;
-    // If the record is damaged, the stored hashes give the same boundary. In that case, records
-    // that were still awaiting deletion stay on disk.
+    // If the pruning record is damaged, the end of the stored hashes gives the same boundary. In
+    // that case, records that were still awaiting deletion stay on disk.
     this.#issuedKept = openRecord(key, disk.get(key), FORMS.kept) ?? { kept: end, removed: end };
     this.#keep(this.#issuedKept.kept);
     this.index = new IdIndex(disk, place, durable.legacyIndex, ports);

@@ -60,8 +60,8 @@ async function openAndValidate(
   options: LmdbDiskOptions,
   ports: DataDirectoryPorts,
 ): Promise<FileDisk> {
-  // If this is true, `openLmdbDisk` takes the 0.1 lock. Otherwise the migration must take it,
-  // because a 0.1 orderer could start in the meantime.
+  // If `isLocked` is true, `openLmdbDisk` takes the lock of release 0.1. Otherwise the migration
+  // must take that lock, because a 0.1 orderer could start in the meantime.
   const isLocked = mayHaveFirstLock(options.directory);
   const disk = await openLmdbDisk(options);
   try {

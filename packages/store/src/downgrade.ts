@@ -28,7 +28,7 @@ const LEGACY_PAGE_BYTES = 3_900;
 export interface DowngradeStep {
   /** Must be durable before the next step is taken. */
   readonly operations: readonly DiskOperation[];
-  /** The number of ids converted by this step and those before it, and in all. */
+  /** The number of ids converted so far, including this step. `total` counts all ids to convert. */
   readonly converted: number;
   readonly total: number;
 }

@@ -94,7 +94,8 @@ async function tryToLock(folder: string): Promise<FolderLock | Holder> {
     await release();
     const { code } = error as NodeJS.ErrnoException;
     if (server !== null || !NO_SOCKETS.includes(code)) throw error;
-    // Failing would stop deployments that earlier releases ran on such a file system.
+    // Only warn, because an error would stop deployments that already run on such a file system
+    // with an earlier release.
     const message = `Cannot lock ${dirname(folder)}, because its file system does not allow Unix sockets (${code}). Two processes that use the directory at the same time can corrupt it. Move it to a local file system such as ext4 or XFS.`;
     process.emitWarning(message, { code: 'LOCK_UNAVAILABLE' });
     return { release: async () => {} };

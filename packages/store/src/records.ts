@@ -209,7 +209,10 @@ interface ChannelRecord extends Omit<ChannelPlace, 'slot'> {
   readonly isLeft: boolean;
 }
 
-/** Precedes the name, in the position of its length, if the orderer has left the channel. */
+/**
+ * Marks a channel that the orderer has left. This byte precedes the name, at the position where the
+ * name's length would otherwise be.
+ */
 const LEFT = 0;
 
 const channel: Form<ChannelRecord> = {

@@ -1,10 +1,10 @@
 /**
  * Restores an orderer's data directory from a backup.
  *
- * A backup lacks the votes and acknowledgements that the orderer has sent since it was taken.
- * Before the data is moved into place, it therefore gets a directory number that appears in no
- * channel configuration. The orderer keeps its blocks, but votes only after the other members have
- * added it again as a new Raft node.
+ * A backup does not contain the votes and acknowledgements that the orderer sent after the backup
+ * was taken. Before the data is moved into place, the data therefore gets a directory number that
+ * appears in no channel configuration. The orderer keeps its blocks, but votes only after the other
+ * members have added it again as a new Raft node.
  */
 import { chmodSync, constants, existsSync, renameSync, rmSync, statSync } from 'node:fs';
 import { copyFile } from 'node:fs/promises';

@@ -53,8 +53,9 @@ import type {
 } from './types.ts';
 
 /**
- * Release 0.5 loads all blocks that its own index lacks into memory. Once that would take more than
- * this, the store format is raised, so that 0.5 rejects the data instead of running out of memory.
+ * Release 0.5 loads into memory every block that its own index does not cover. Once those blocks
+ * would need more than this limit, the store format is raised, so that 0.5 rejects the data instead
+ * of running out of memory.
  */
 const ROLLBACK_BYTES_MAX = 1024 ** 3;
 
@@ -206,9 +207,9 @@ export class Store {
   }
 
   /**
-   * Assigns a new directory number to a channel whose data lacks votes or acknowledgements that
-   * were sent under the current number. Its blocks are kept. The caller must not read or write the
-   * channel until `done` is called.
+   * Assigns a new directory number to a channel whose data is missing votes or acknowledgements
+   * that were sent under the current number. Its blocks are kept. The caller must not read or write
+   * the channel until `done` is called.
    */
   renumberChannel(channelId: Uint8Array, done: () => void): void {
     const place = this.#placeOf(channelId);
@@ -417,7 +418,10 @@ export class Store {
     return channel;
   }
 
-  /** Stops an index's background work, so that it cannot write after the index that replaces it. */
+  /**
+   * Stops an index's background work, so that the old index cannot write after its replacement has
+   * written.
+   */
   #closeIndex(slot: number): void {
     const channel = this.#channels[slot];
     if (channel === undefined) return;

@@ -91,8 +91,8 @@ export function giveTo(model: string, ...paths: readonly string[]): void {
     try {
       lchownSync(path, uid, gid);
     } catch {
-      // Some file systems and containers forbid this. There, root has no more rights than the
-      // owner.
+      // Some file systems and containers forbid changing the owner. On those, root has no more
+      // rights than the owner.
     }
   }
 }

@@ -130,7 +130,8 @@ export function describeFailure(error: unknown): Failure {
   if (code !== undefined && name === 'StoreError') {
     return { code, exitCode: storeExitCodes[code as StoreErrorCode], message };
   }
-  // Key files are checked for the shape of a seed when read, but the checksum is checked on use.
+  // Reading a key file checks only the format of the seed. The checksum is verified later, when the
+  // seed is used.
   if (code === 'BAD_SEED') {
     const sentence =
       'The seed in a key file has a wrong checksum. Check it for a typo, or copy the file again.';

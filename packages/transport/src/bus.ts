@@ -97,8 +97,8 @@ export interface Bus {
     options?: SubscribeOptions,
   ): Subscription;
   /**
-   * `done` is called exactly once unless cancelled. The caller may reuse the payload's memory after
-   * a reply that proves that the whole payload was read.
+   * `done` is called exactly once, unless the request is cancelled. The caller may reuse the
+   * payload's memory once a reply proves that the receiver has read the whole payload.
    */
   request(
     subject: string,

@@ -18,7 +18,10 @@ import type { Session } from '../command.ts';
 export interface EditedText {
   readonly name: string;
   readonly text: string;
-  /** Returns advice on using the kept file, phrased to complete a sentence. */
+  /**
+   * Returns advice on what to do with the edited file that was kept, worded as the end of a
+   * sentence.
+   */
   readonly whatToDo: (path: string) => string;
 }
 

@@ -12,8 +12,8 @@ import { withProgress } from '../progress.ts';
 import { paint } from '../terminal.ts';
 
 /**
- * The limit on in-flight bytes per connection. Much beyond this, the client rejects submissions and
- * the benchmark would measure the client instead of the channel.
+ * The limit on in-flight bytes per connection. With much more in flight, the client rejects
+ * submissions, and the benchmark would measure the client instead of the channel.
  */
 const OPEN_BYTES_MAX = 32 * 1024 * 1024;
 
@@ -57,7 +57,10 @@ function reportView(report: Report): string {
   return columns(Object.entries(rows).map(([name, value]) => [paint('dim', name), value]));
 }
 
-/** If nothing was ordered, exit as a single submission would with the first error code. */
+/**
+ * Returns the exit code for a run that ordered nothing: the code with which a single submission
+ * would exit after the first error.
+ */
 function exitCodeOfRefused({ refused }: Report): number {
   const [code = ''] = Object.keys(refused);
   return isErrorCode(code) ? exitCodeOf(errorRow(code).status) : exitCodes.unavailable;

@@ -188,7 +188,10 @@ async function runAdapter(input: Input, session: Session): Promise<Result> {
   });
 }
 
-/** Creates the channel in a local cluster, so that new users need only one command. */
+/**
+ * Creates the channel if the local cluster does not have it, so that new users need only one
+ * command.
+ */
 async function createMissing(name: string, input: Input, session: Session): Promise<void> {
   const clusterDir = clusterDirectoryAt(input.dir);
   const create = async (): Promise<void> => {

@@ -171,7 +171,8 @@ export async function submitLines(
 }
 
 /**
- * Throws `INCOMPLETE` if earlier imports cannot be looked up, since lines could be ordered twice.
+ * Throws `INCOMPLETE` if earlier imports cannot be looked up, because continuing could order lines
+ * twice.
  */
 async function requireLookups<T>(preparation: Promise<T>): Promise<T> {
   try {

@@ -37,7 +37,7 @@ export const tourCommand = defineCommand({
     const progress = (step: string): void => terminal.print(`  ${step}`);
     const up = await bringUp(clusterDir, input, { foreground: true, signal, progress });
     for (const note of problemNotes(up)) terminal.note(note);
-    /** Stops the cluster, unless part of it was already running before this command. */
+    /** Stops the cluster, unless some of its processes were running before this command started. */
     const stopAll = async (): Promise<void> => {
       if (up.releaseGuard === null) return;
       await stopCluster(clusterDir);

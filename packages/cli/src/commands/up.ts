@@ -64,7 +64,10 @@ export async function runUntilInterrupted(
   await releaseGuard?.();
 }
 
-/** Warns when creating a cluster below an existing one, which other commands have been using. */
+/**
+ * Warns when a cluster is being created in a subdirectory of an existing cluster's location,
+ * because commands run here have been using the existing cluster.
+ */
 function noteClusterAbove({ terminal }: Session, clusterDir: ClusterDirectory): void {
   const above = resolve(localClusterDirectory({}));
   const isChosen = clusterDir.directory !== resolve('.cairn');

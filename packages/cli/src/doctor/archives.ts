@@ -86,7 +86,8 @@ export async function unreportedArchiveFindings(
 }
 
 /**
- * Reads the archive's id with a range request, so that it hits the same errors as an orderer would.
+ * Reads the archive's id. Uses a range request, as orderers do, so that this check encounters the
+ * same errors as an orderer.
  */
 function readArchiveId(reader: HttpArchive, address: string): Promise<string | NetworkFailure> {
   return new Promise((resolve) =>

@@ -71,7 +71,8 @@ export async function* examine(
     if (isRunning) running.push(config.name);
     if (isLocal) yield localFindings(clusterDir, config.name, { isRunning, hasNats });
     const isSilent = isLocal && !isRunning && runningProcess(clusterDir, config.name) !== null;
-    // An unresponsive orderer holds its own ports, and readiness adds nothing while NATS is down.
+    // Skip the listener findings of an unresponsive orderer, which occupies its own ports. Skip
+    // readiness while NATS is down, because that finding would add nothing.
     if (!isSilent) yield listeners.filter(({ check }) => hasNats || check !== 'readiness');
   }
   if (hasNats) {
@@ -106,7 +107,8 @@ function localFindings(
     const remedy = `Wait a moment. If it is paused, run "kill -CONT ${own.pid}". If it is hung, run "cairn orderer kill ${name}", then "cairn orderer start ${name}".`;
     found.push(finding('readiness', name, 'problem', text, remedy));
   } else if (!isRunning && hasNats) {
-    // Report it here, because an orderer that is in no channel would otherwise go unnoticed.
+    // Report the stopped orderer here, because no other check covers an orderer that is in no
+    // channel.
     const text = 'The cluster is up, but this orderer is not running.';
     found.push(
       finding('readiness', name, 'warning', text, `Start it with "cairn orderer start ${name}".`),

@@ -48,7 +48,10 @@ export function examineOrdererFiles(path: string, environment: NodeJS.ProcessEnv
   }
 }
 
-/** Only warns, because releases have always accepted any case and the prefix may be intentional. */
+/**
+ * Checks the case of the subject prefix. A difference is only a warning, because every release has
+ * accepted any case and the prefix may be intentional.
+ */
 function examinePrefix(path: string, { name, prefix }: OrdererConfig): Finding {
   const isTypo = prefix !== defaultSubjectPrefix && prefix.toLowerCase() === defaultSubjectPrefix;
   return firstMatch(
@@ -88,8 +91,8 @@ function examineKeys({ name, keys, nats }: OrdererConfig): Finding {
 }
 
 /**
- * Compares the orderer with the genesis block. It may have joined later, so absence is only a
- * warning.
+ * Compares the orderer with the genesis block. An orderer that the block does not list may have
+ * joined later, so that case is only a warning.
  */
 function examineGenesis(
   { name, keys }: OrdererConfig,

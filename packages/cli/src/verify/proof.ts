@@ -59,7 +59,8 @@ function explained(
       const files = `--state ${shellWord(state ?? 'FILE')} --out ${shellWord(path)}`;
       return verificationFailed(message.replace('--state FILE --out FILE', files));
     }
-    // A proof establishes only the earliest set of voters of which a majority has signed.
+    // The number of signatures that a proof can establish is limited by the earliest set of voters
+    // of which a majority has signed.
     case 'TOO_FEW_SIGNATURES': {
       if (signatures === undefined) return error;
       const signed = new Set(proof.match(/^\u2014 cairn\/[^/\s]+ /gm)).size;

@@ -117,7 +117,7 @@ async function join(
   return replyIn(orderer, await administer(orderer, 'join', step, ports));
 }
 
-/** A ledger that the other members removed without this orderer noticing. */
+/** A ledger whose channel the other members removed without this orderer's knowledge. */
 export interface EndedLedger {
   readonly channelId: string;
   /** Approvals for removing the channel, based on the settings that this orderer has. */

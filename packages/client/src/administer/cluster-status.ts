@@ -60,7 +60,10 @@ export interface ChannelStatus {
 export interface OrdererStatus {
   readonly name: string;
   readonly up: boolean;
-  /** Present if it leads only as a last resort, until `cairn orderer undrain` or a restart. */
+  /**
+   * Present if the orderer is drained: it leads only as a last resort, until
+   * `cairn orderer undrain` or a restart.
+   */
   readonly drained?: true;
   /** Null if the orderer does not respond. */
   readonly disk: DiskStatus | null;
@@ -92,7 +95,7 @@ export interface InfoAnswer {
 export interface ChannelAnswers {
   readonly channel: string;
   readonly answers: readonly InfoAnswer[];
-  /** The wall clock of the requesting machine, unless an orderer runs there. */
+  /** The wall clock of the requesting machine. Omitted if an orderer runs on that machine. */
   readonly ownClockMs?: number;
   /** Orderers that respond but have no data for the channel. */
   readonly without?: readonly string[];
@@ -226,7 +229,8 @@ function membersOf({ answers, without }: ChannelAnswers, height: number): Member
     }
     const { term, height: held, state: ownState, kept = 0 } = own.info;
     const rest = { term, height: held, ...(kept > 0 && { kept }) };
-    // Report no lag for the leader, even if others have received a block since it replied.
+    // Report no lag for the leader, even if other members have received a block since the leader
+    // replied.
     if (own === leader) return { name, id, role, state: 'leader', ...rest, lag: 0 };
     // A leader of an older term that has not noticed its successor counts as a follower.
     const state = ownState === 'leader' ? 'follower' : ownState;

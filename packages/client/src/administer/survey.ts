@@ -37,7 +37,10 @@ export interface Known {
   readonly orderers: readonly string[];
 }
 
-/** NATS routes each request to a random process, so this many are unlikely to all reach one. */
+/**
+ * The number of requests sent to a name that several processes use. NATS routes each request to a
+ * random process, so the requests are unlikely to all reach the same process.
+ */
 const DUPLICATE_NAME_REQUESTS = 10;
 const NOTHING = new Uint8Array(0);
 

@@ -95,8 +95,8 @@ const TIMEOUT_MS = 2_000;
 
 /**
  * Returns `user` if the server permits that user's subjects, or null if it permits only subjects
- * without a user token. A login that is restricted to specific channels fails both probes and keeps
- * its user.
+ * without a user token. A login that is restricted to specific channels fails both probes, so
+ * `user` is returned for that login too.
  */
 export async function permittedUser(
   bus: Bus,

@@ -185,9 +185,9 @@ function loginIn(
 }
 
 /**
- * Reads a login from the cluster directory, which keeps all users' seeds next to the default
- * client's. For a non-local server, only an explicitly named user logs in, because the server could
- * misuse a login that it does not need.
+ * Reads a login from the cluster directory, which stores every user's seed next to the default
+ * client's seed. For a non-local server, a seed is used only if the user was named explicitly,
+ * because that server could misuse a login that it does not need.
  */
 function loginInClusterDirectory(
   { folder, seedFile }: LocalCluster,

@@ -51,8 +51,8 @@ export interface Question<T> {
   /** An error code that is not retried, even if it is normally retryable. */
   readonly finalCode?: ErrorCode | undefined;
   /**
-   * Set if the block is known to exist. An orderer that lacks it is lagging, so the request is
-   * retried.
+   * Set if the block is known to exist. An orderer that does not have the block is then lagging, so
+   * the request is retried.
    */
   readonly isKnown?: boolean | undefined;
   readonly signal: AbortSignal;

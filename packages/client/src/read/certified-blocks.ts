@@ -176,7 +176,8 @@ export class CertifiedBlocks {
   }
 
   #fetch(request: string, options: ReadOptions = NO_WAIT): Promise<Uint8Array> {
-    // A majority has signed this tree, so an orderer that lacks one of its tiles is lagging.
+    // A majority has signed this tree, so an orderer that is missing one of the tree's tiles is
+    // lagging.
     const isKnown = request.startsWith('tile');
     return this.#options.read(request, { ...NO_WAIT, ...options, isKnown });
   }
@@ -287,8 +288,8 @@ export class CertifiedBlocks {
     const verdict = checkProof(text, { ...wanted, transaction });
     const { id } = place;
     if (verdict instanceof LedgerError) {
-      // If the proof is valid on its own, the voters certified a transaction with different
-      // content.
+      // If the proof is valid without the expected content, the voters certified a transaction with
+      // different content.
       const isOther = transaction && !(checkProof(text, wanted) instanceof LedgerError);
       if (isOther)
         throw falseReceiptError(

@@ -94,8 +94,8 @@ const stateOf = (light: LightClient) => ({
 });
 
 /**
- * Returns true if the error may be caused by a new history. Orderers whose new history is shorter
- * than the older state can only report that they are behind.
+ * Returns true if the error may mean that a recovery started a new history. If the new history is
+ * shorter than the older state, orderers can only report that they are behind.
  */
 async function isOtherHistory(
   tree: TreeSource,
@@ -136,8 +136,8 @@ const hasAdministrators = (block: Block): boolean =>
   orThrow(configOf(block)).policies.admins !== undefined;
 
 /**
- * Returns the blocks that a recovery discarded. Throws if the new history lacks blocks of the older
- * state and no recovery explains it.
+ * Returns the blocks that a recovery discarded. Throws if blocks of the older state are missing
+ * from the new history and no recovery explains the loss.
  */
 async function findLostBlocks(
   tree: TreeSource,

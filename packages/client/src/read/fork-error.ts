@@ -23,7 +23,8 @@ export class ForkError extends CairnError {
 export function unverified(what: string, error: unknown, channel?: string): unknown {
   if (!(error instanceof LedgerError)) return error;
   const { code, message: why } = error;
-  // These codes are about the trusted state, so the message must not blame the verified object.
+  // These codes indicate a problem with the trusted state, so the message must not blame the object
+  // that was being verified.
   const isOfState = code === 'OLD_KEYS' || code === 'BAD_STATE';
   const message = isOfState ? `${why[0]!.toUpperCase()}${why.slice(1)}.` : `${what}: ${why}.`;
   if (!(error instanceof TwoHistoriesError)) {

@@ -351,8 +351,8 @@ export class LightClient {
   #headOf({ size, root }: Checkpoint, certified: Certified): CertifiedHead {
     const { cosignatures, trust } = certified;
     const signedAtMs = majoritySignedAtMs(certified);
-    // The state's own checkpoint is accepted without signatures, but then nothing shows that it is
-    // recent.
+    // The checkpoint of the trusted state is accepted without signatures, but only signatures can
+    // show that a checkpoint is recent.
     if (signedAtMs === undefined)
       throw this.#error('STALE', 'no majority has signed this height again');
     return {

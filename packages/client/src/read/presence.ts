@@ -68,8 +68,8 @@ function noLeader(channel: string, isGone: boolean): Refusal {
 
 /**
  * Determines why a channel has no responders. The channel is missing, unless no orderer is running
- * or an orderer advertises it without serving it yet. The result is inconclusive if the user lacks
- * permission for discovery or the request times out.
+ * or an orderer advertises it without serving it yet. The result is inconclusive if the user is not
+ * permitted to use discovery or the request times out.
  */
 export function explainAbsence(
   { bus, clock }: DiscoveryPorts,

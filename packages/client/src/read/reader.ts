@@ -91,7 +91,10 @@ interface Source {
 
 const NOTHING = new Uint8Array(0);
 
-/** After this many replies that lack a known block, the reader checks for a recovery. */
+/**
+ * The reader checks for a recovery after this many replies from orderers that do not have a block
+ * that is known to exist.
+ */
 const BEHIND_MAX = 3;
 
 export class ChannelReader {
@@ -197,7 +200,7 @@ export class ChannelReader {
         return read(message);
       } catch (error) {
         const isBehind = error instanceof CairnError && error.code === 'NO_ANSWER';
-        // If this finds a fork, the next call that verifies a block reports it.
+        // If `followRecovery` finds a fork, the next call that verifies a block reports the fork.
         if (isBehind && ++behind === BEHIND_MAX) {
           this.certified.followRecovery().catch(() => {});
         }
@@ -377,14 +380,14 @@ export class ChannelReader {
       const present = await this.knownBlock(number, {}).catch(nullIfMissing);
       if (present?.hash !== hash) throw this.#notInThisLedger({ number, hash }, present);
     } catch (error) {
-      // If the check is inconclusive, the caller's verdict on the next block stands.
+      // If this check is inconclusive, the caller still rejects the next block.
       if (isMismatch(error)) throw error;
     }
   }
 
   /**
-   * Returns the error for a position that is not in this ledger. `found` is the block that has this
-   * number instead.
+   * Returns the error for a position (a block number and hash) that is not in this ledger. `found`
+   * is this ledger's block with that number, or null if there is no such block.
    */
   #notInThisLedger({ number, hash }: Place, found: VerifiedBlock | null): CairnError {
     const { pin, channel } = this.#options;
@@ -436,13 +439,15 @@ export class ChannelReader {
       channelId: asHash(fromHex(this.#options.pin.channelId!)),
     };
     const { channel, channelId } = this.#identity;
-    // A config block uses its own configuration, so a proposer that it removes has no name.
+    // Names come from the configuration after the block. If a config block removes its own
+    // proposer, the proposer therefore has no name.
     const nameOf = (nodeId: number) => after && nodeNameOf(after.config.config, nodeId);
     return createVerifiedBlock(block, { channel, channelId, nameOf }, certified, checkSignature);
   }
 
   /**
-   * Set `exists` if the block is known to exist, in which case an orderer that lacks it is lagging.
+   * Set `exists` if the block is known to exist. An orderer that does not have the block is then
+   * treated as lagging.
    */
   #fetch(source: Source, name: BlockName, options: BlockOptions, exists = false): Promise<Block> {
     const { waitMs = READ_WAIT_MS } = options;

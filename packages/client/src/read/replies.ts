@@ -83,8 +83,8 @@ export function infoIn(message: BusMessage, pin: ChannelPin): InfoReply {
 }
 
 /**
- * Returns `info`, or throws `NO_ANSWER` if the orderer lacks blocks below `height`, for which this
- * client holds receipts.
+ * Returns `info`. Throws `NO_ANSWER` if the orderer has fewer than `height` blocks, because this
+ * client holds receipts for blocks up to that height.
  */
 export function presentInfo(info: InfoReply, pin: ChannelPin, height: number): InfoReply {
   // A recovery may have discarded some of those blocks since the request was sent.

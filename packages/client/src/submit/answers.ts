@@ -136,8 +136,8 @@ function answerToAll(pin: ChannelPin, value: unknown): Answer {
 }
 
 /**
- * Whether a rejection may have been meant for another request. `NOT_ALLOWED` cannot be, because the
- * NATS server reports it on this connection.
+ * Returns whether a rejection may have been meant for another request. `NOT_ALLOWED` is never
+ * misdirected, because the NATS server reports that error on this connection.
  */
 function mayBeMisdirected({ status, error }: Refusal): boolean {
   return status === 504 || (!error.retryable && error.code !== 'NOT_ALLOWED');

@@ -270,8 +270,8 @@ export class FrameSender {
   }
 
   /**
-   * Handles a channel that no orderer serves. Its orderers may only be down, and their disks may
-   * hold an earlier submission of an application-chosen id.
+   * Handles a channel that no orderer serves. The channel's orderers may just be down. If the
+   * application chose the id, their disks may hold an earlier submission with the same id.
    */
   #absenceFor(open: readonly Pending[], answer: Refusal, isSure: boolean): readonly Answer[] {
     if (answer.error.code !== 'CHANNEL_NOT_FOUND') {
@@ -299,7 +299,8 @@ export class FrameSender {
 
   /** Splits a frame. This is needed if `max_payload` was raised after the orderers connected. */
   #sendSmaller(frame: Frame, open: readonly Pending[]): void {
-    // A rejection of an entire frame identifies no transaction, so it may be for another frame.
+    // A rejection of an entire frame contains no transaction id, so the rejection may have been
+    // meant for another frame. These transactions may therefore still be ordered.
     for (const pending of open) pending.mayBeOrdered = true;
     this.#plan(frame, { kind: 'tooLarge', transactions: open.length });
     this.#split(frame, open);

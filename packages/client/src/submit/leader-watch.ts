@@ -36,8 +36,8 @@ const POLL_INTERVAL_MS_MAX = 200;
 export interface Leader {
   readonly name: string;
   /**
-   * When the leadership began, at the earliest, on this client's monotonic clock. Null if the
-   * orderer runs an older release.
+   * The earliest time at which the leadership can have begun, on this client's monotonic clock.
+   * Null if the orderer runs an older release.
    */
   readonly sinceMs: number | null;
 }

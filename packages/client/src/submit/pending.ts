@@ -105,9 +105,9 @@ export function isReceipt(outcome: Outcome): outcome is Receipt {
  */
 export function outcomeFor(pending: Pending, outcome: Outcome, channelId: string | null): Outcome {
   if (!isReceipt(outcome)) return { ...outcome, id: pending.id };
-  // After a lost reply, the leader cannot distinguish this submission's first attempt from an
-  // earlier submission. The block number can: a block that already existed holds an earlier
-  // submission.
+  // After a lost reply, the leader cannot tell whether the id was ordered by this submission's
+  // first attempt or by an earlier submission. The client can: if the block existed before the
+  // first attempt was sent, an earlier submission ordered the id.
   const isHere = outcome.channelId === channelId;
   const isEarlier = pending.mayBeOrdered && isHere && outcome.block < pending.heightThen;
   return timed(isEarlier && !outcome.duplicate ? { ...outcome, duplicate: true } : outcome);
@@ -115,7 +115,8 @@ export function outcomeFor(pending: Pending, outcome: Outcome, channelId: string
 
 /**
  * Creates the error for a submission that has no receipt. If the outcome is unknown, `cause` gives
- * the reason: the cause in the rejection, the last attempt's error, or the lack of any reply.
+ * the reason: the cause in the rejection, the last attempt's error, or `NO_ANSWER` if no reply
+ * arrived.
  */
 export function errorOf(refused: Refusal, { lastRefusal }: Pending): CairnError {
   const { code, cause } = refused.error;

@@ -105,7 +105,10 @@ async function verifyChangeReceipt(
   });
 }
 
-/** One concurrent change wins each round, so this is how many commands can run at the same time. */
+/**
+ * Each round of attempts applies one of the concurrent changes, so this limit is also the number of
+ * commands that can run at the same time.
+ */
 const ATTEMPTS_MAX = 100;
 
 export async function sendChange(

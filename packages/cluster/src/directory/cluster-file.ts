@@ -92,7 +92,7 @@ export async function changeClusterFile(
     const changed = cluster === null ? null : change(cluster);
     return isDeepStrictEqual(cluster, changed) ? null : changed;
   };
-  // Check before locking: most commands change nothing and may lack write access.
+  // Check before locking, because most commands change nothing and may not have write access.
   if (next() === null) return;
   await withFileLock(clusterDir, () => {
     const changed = next();

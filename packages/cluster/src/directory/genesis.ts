@@ -111,12 +111,13 @@ export function isEdited(
 ): boolean {
   const path = clusterDir.genesis(file.channel);
   const kept = existsSync(path) ? readGenesisConfig(path) : null;
-  // Compare with the original members and keys: "all" refers to the time of creation, and keys may
-  // have been rotated since.
+  // Compare with the members and keys in the genesis block: "all" means the orderers that existed
+  // when the channel was created, and keys may have been rotated since.
   const all = kept?.members.map(({ name }) => `${name}`) ?? orderers;
   const keyOf = (name: string) => kept?.members.find((member) => member.name === name)?.key;
   const spec = resolveDefinition(clusterDir, file, all, keyOf);
-  // A definition without administrators was given those of the cluster directory.
+  // If the definition lists no administrators, the channel was created with the administrators of
+  // the cluster directory.
   const policies = { ...kept?.policies, ...spec.policies };
   const defined = settingsIn({ ...spec, policies }, kept?.createdMs ?? 0);
   if (kept === null || sameSettings(defined, kept)) return false;

@@ -57,7 +57,8 @@ export function unfinishedRotations(clusterDir: ClusterDirectory) {
   if (round === null)
     return halfDone.map((name) => ({ names: [name], command: `${command} ${name}` }));
   const { first, left } = round;
-  // If the first orderer has since been removed, suggest a new round that starts with another.
+  // If the orderer named `first` has since been removed, suggest a new round that starts with
+  // another orderer.
   const named = first === null || names.includes(first) ? first : left[0]!;
   return [
     {

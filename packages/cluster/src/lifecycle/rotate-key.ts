@@ -108,7 +108,8 @@ const TRIES_MAX = 10;
 const TRY_AGAIN_MS = 2_000;
 
 /**
- * Leaves all channels concurrently, so that no channel lacks the vote for longer than necessary.
+ * Leaves all channels concurrently, so that no channel is without this orderer's vote for longer
+ * than necessary.
  */
 async function leaveAll(
   context: RotationContext,
@@ -122,8 +123,8 @@ async function leaveAll(
   const isRefused = (error: unknown) =>
     error instanceof CairnError && error.code === 'QUORUM_AT_RISK';
   let failures = await leaveEach();
-  // Once the orderer has left some channels, retry the others: a peer may have been busy only
-  // briefly.
+  // Once the orderer has left some channels, retry the remaining channels, because a peer may have
+  // been busy only briefly.
   const isPartly = failures.length < channels.length;
   for (let tries = 0; isPartly && tries < TRIES_MAX && failures.some(isRefused); tries++) {
     await sleep(TRY_AGAIN_MS);
@@ -199,7 +200,7 @@ async function beginRotation(context: RotationContext): Promise<ActiveRotation> 
   return { ...rotation, ended: [] };
 }
 
-/** A partially removed channel accepts no new key, so it would treat the orderer as lost. */
+/** A partially removed channel cannot accept the new key, and would treat the orderer as lost. */
 const unfinishedRemoval = (channel: string): CommandError =>
   refused(
     `The removal of ${channel} is incomplete. Run "cairn channel remove -c ${channel}" again first.`,

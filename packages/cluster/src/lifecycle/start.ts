@@ -152,8 +152,8 @@ export async function startConsole(clusterDir: ClusterDirectory, url: string): P
 }
 
 export function ordererVariables(clusterDir: ClusterDirectory): Readonly<Record<string, string>> {
-  // This is not set in the orderer's file, because the user list would not exist on another
-  // machine.
+  // The path is passed as a variable rather than set in the orderer's configuration file, because
+  // the user list would not exist on another machine.
   return { CAIRN_HTTP_USERS_FILE: clusterDir.httpUsers };
 }
 

@@ -36,8 +36,8 @@ export async function describeQuorumRisk(
 }
 
 /**
- * Returns how far the orderer has caught up and what it still lacks, or null if it is not a member
- * of any channel.
+ * Returns how far the orderer has caught up and what it is still waiting for, or null if the
+ * orderer is not a member of any channel.
  */
 export function catchUpProgress(channels: readonly ChannelAnswers[], orderer: string) {
   const shares = channels.flatMap((asked) => {

@@ -210,7 +210,7 @@ export const bringUp = (
 ) =>
   withProcessLock(clusterDir, async () => {
     const running = await runningCluster(clusterDir);
-    // Release 0.1 had no console, which identifies its directories.
+    // A cluster file without a console identifies a directory of release 0.1.
     if (running === null && readClusterFile(clusterDir)?.console === null) {
       progress(
         'upgrading the data, NATS users and orderer files of this cluster from an earlier release; blocks, keys and your settings are preserved',

@@ -231,7 +231,10 @@ export interface Certified {
   /** The voters that signed the checkpoint. */
   readonly trust: Trust;
   readonly cosignatures: readonly Cosignature[];
-  /** The voter set with the smallest majority along the path. Null for the trusted state's tree. */
+  /**
+   * The set of voters with the smallest majority along the handover path. Null if the checkpoint is
+   * that of the trusted state.
+   */
   readonly weakest: Trust | null;
   /** The handovers that lead to these voters, oldest first. */
   readonly handovers: readonly string[];

@@ -64,7 +64,9 @@ export type RaftLogView = Pick<RaftCore, 'term' | 'commit' | 'termAt'>;
 export interface Conflict {
   /** The first index that is known to differ. */
   readonly index: Index;
-  /** The leader's block at or after it, if the append has one. */
+  /**
+   * The leader's first block at or after that index, or null if the append contains no such block.
+   */
   readonly block: Uint8Array | null;
 }
 
@@ -238,8 +240,8 @@ export class ChainLog {
 
   /**
    * Validates an append before Raft receives it. Only the entries that Raft will add are validated.
-   * If the previous entry matches, they start at the first entry that this log lacks or has with a
-   * different term.
+   * If the append's previous entry matches this log, validation starts at the first entry that is
+   * missing from this log or has a different term here.
    */
   checkAppend(message: AppendMessage, raft: RaftLogView): AppendVerdict {
     if (message.term < raft.term) return NOTHING_FRESH;
@@ -328,7 +330,7 @@ export class ChainLog {
         : { kind: 'violation', reason, message, evidence: entry.data };
     }
     if ((entry.kind === 'config') !== (block.header.kind === 'config')) {
-      // The entry's kind is not signed: any member could have changed it.
+      // The signature does not cover the entry's kind, so any member could have changed the kind.
       return { kind: 'drop', reason: 'KIND' };
     }
     return this.entryAfter(previous, entry, block);

@@ -282,8 +282,8 @@ export class ChannelBlocks {
   }
 
   /**
-   * Returns the height of a member whose log matches up to this index, or 0 if the local record is
-   * damaged.
+   * Returns the height of a member whose log matches up to the index `match`, or 0 if the local
+   * record of that entry is damaged.
    */
   heightHeldBy(match: number): number {
     const { log, damage } = this.#chain;
@@ -297,8 +297,8 @@ export class ChannelBlocks {
 
   /** Returns the number of blocks up to this log index, or up to the base if that is lower. */
   heightAt(index: Index, base: LogPoint): number {
-    // This runs on every turn. The commit index on disk is usually that of the previous base, so
-    // its height, which never changes, is cached.
+    // This method runs on every turn. The commit index on disk is usually the index of the previous
+    // base, so the height at that index is cached. The height at a committed index never changes.
     if (base.index !== this.#heightAtBase.index) {
       this.#heightBelow = this.#heightAtBase;
       this.#heightAtBase = { index: base.index, height: base.state.number + 1 };

@@ -78,7 +78,8 @@ export class IndexBacklog {
     let bytesLeft = this.#bytes;
     for (const block of this.#blocks) {
       if (block.header.kind === 'data') {
-        // The source refers to the block's bytes, so the block stays here until they are written.
+        // The index source refers to the block's bytes, so the block stays in the backlog until the
+        // batch is written.
         const leaves = leavesOf(crypto, block);
         sources.push({ block: block.header.number, ids: block.body, leaves });
         transactions += block.body.count;

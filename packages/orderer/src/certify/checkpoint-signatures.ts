@@ -195,8 +195,8 @@ export class CheckpointSignatures {
   }
 
   /**
-   * Returns since when a checkpoint of at most `sizeMax` blocks has lacked a majority, or null if
-   * none does.
+   * Returns the time since which a checkpoint of at most `sizeMax` blocks has been waiting for a
+   * majority of signatures, or null if no checkpoint is waiting.
    */
   lateSinceMs(sizeMax: number): number | null {
     const certified = this.certified(sizeMax)?.checkpoint.size ?? 0;

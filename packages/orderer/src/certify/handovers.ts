@@ -71,8 +71,8 @@ export interface MembershipChange {
 }
 
 /**
- * Retry interval. Former voters that have become voters again can still sign for a completed
- * change.
+ * The interval between attempts to create a missing handover. Attempts continue after a change
+ * completes, because former voters that have become voters again can still sign.
  */
 const LOOK_AGAIN_MS = 1_000;
 /** After this delay, the handover for the current change is requested from other members. */
@@ -82,8 +82,8 @@ const FORCED_WAIT_MS = 2_000;
 const NO_NUMBERS: readonly number[] = [];
 
 /**
- * Returns whether a majority of the outgoing voters still votes in this configuration and so keeps
- * signing.
+ * Returns whether a majority of the outgoing voters are still voters in `config`, and therefore
+ * still sign checkpoints.
  */
 const canStillSign = (
   { before }: Pick<MembershipChange, 'before'>,
@@ -101,8 +101,8 @@ export class Handovers {
   readonly #stored: Set<number>;
   #lookAgainAtMs = 0;
   /**
-   * Identifies the settings whose changes may proceed without handovers, by the hash of their
-   * block.
+   * The hash of the block that introduced the forced settings, whose membership changes may proceed
+   * without handovers.
    */
   #forced: Hash | null = null;
   /** The latest block that recovered the channel. No handover chain crosses it. */
@@ -343,7 +343,7 @@ export class Handovers {
     return null;
   }
 
-  /** The changes whose handovers this orderer should have but lacks, oldest first. */
+  /** The membership changes whose handovers are missing from this orderer, oldest first. */
   get missing(): readonly number[] {
     // This runs twice a second per channel, and most channels have never changed their voters.
     if (this.#changes.length === 0) return NO_NUMBERS;

@@ -141,9 +141,9 @@ export class SigningSchedule {
   }
 
   /**
-   * Returns whether everything that this orderer may have signed before is applied. If a leader has
-   * replaced the end of the log, the first entry of its term follows everything that earlier
-   * leaders committed.
+   * Returns whether this orderer has applied every block that it may have signed before a restart.
+   * If a leader has replaced the end of the log, applying the first entry of that leader's term is
+   * enough, because the entry follows everything that earlier leaders committed.
    */
   #mayBegin(): boolean {
     if (this.#hasBegun) return true;

@@ -65,7 +65,10 @@ export interface StepRefusal {
 export interface EndedLedger {
   /** The channel id in hex. */
   readonly channelId: string;
-  /** Approvals of this orderer's current settings with `removed` set, sorted by key. */
+  /**
+   * The administrators' approvals of the removal, sorted by key. They sign this orderer's current
+   * settings with `removed` set.
+   */
   readonly approvals: readonly Approval[];
 }
 

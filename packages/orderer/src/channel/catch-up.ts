@@ -1,10 +1,10 @@
 /**
  * Tracks how far this orderer lags behind the leader of each channel.
  *
- * Every append carries the leader's commit index, even to a member that lacks the entries.
- * Invariant: only an index from the current Raft leader counts, and it expires after one election
- * timeout. The leader repeats its index with every heartbeat until the member has caught up, so
- * only a false index expires.
+ * Every append carries the leader's commit index, even if the receiver does not have the committed
+ * entries yet. Invariant: only an index from the current Raft leader counts, and it expires after
+ * one election timeout. The leader repeats its index with every heartbeat until the member has
+ * caught up, so only a false index expires.
  */
 import type { Message, RaftStanding } from '@cairn/raft';
 

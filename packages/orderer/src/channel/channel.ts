@@ -320,7 +320,7 @@ export class Channel {
 
   /** Handles a message from an authenticated member. */
   receive(message: Message): void {
-    // A failed replica serves shared reads until it hears from a live peer, because until then
+    // A failed replica serves shared reads only until it hears from a running member. Until then,
     // every other member may have stopped too.
     if (this.#record.state === 'failed') return this.#host.leaveSharedEndpoints();
     // When the disk is full, drop the message. The sender will retransmit it.

@@ -147,7 +147,8 @@ export class InvitedChannels {
   }
 
   /**
-   * Counts the channels that `orderer` invited us to and that do not list our data directory yet.
+   * Counts the channels to which `orderer` invited this orderer and whose configurations do not
+   * list this data directory yet.
    */
   #waitingFor(orderer: string): number {
     let count = 0;

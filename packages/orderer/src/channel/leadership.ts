@@ -100,7 +100,7 @@ export class Leadership {
   notice(event: RaftEvent): void {
     const { host, raft, counters } = this.#channel;
     if (event.type === 'trace') {
-      // The text may predate the configuration that assigned this directory its node id.
+      // Raft may have written the text before a configuration assigned a node id to this directory.
       const self = raft.id === UNNAMED ? 'this new node' : `${raft.id}`;
       const text = event.text.replaceAll(`${UNNAMED}`, self);
       host.logger[event.level]({ term: raft.term }, text);

@@ -15,7 +15,10 @@ import { type ChannelRecord, type Identity, ownNodeIn } from '../record/record.t
 /** Placeholder id for a node that no configuration lists. It is greater than every real id. */
 export const UNNAMED = toMemberId(0xffff_ffff);
 
-/** Time after startup by which members that know of a removal will have answered a vote request. */
+/**
+ * The delay after startup within which any member that knows of this orderer's removal will have
+ * answered its vote request.
+ */
 const CONFIRMED_AFTER_MS = 300;
 
 export class Membership {
@@ -185,7 +188,8 @@ export class Membership {
     const id = ownNodeIn(config, orderer);
     this.#idInFrames = id ?? 0;
     if (id === null || id === raft.id) return;
-    // Raft must first apply the earlier configurations, which removed its previous node id.
+    // Raft must first apply the earlier configurations, which removed this orderer's previous node
+    // id.
     raft.applied(toIndex(index - 1));
     raft.takeId(id);
     host.logger.info({ term: raft.term }, `This data directory is node ${id} from now on`);

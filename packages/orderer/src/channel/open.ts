@@ -124,7 +124,7 @@ function recover(
   const configs = readConfigs(store, crypto, committed);
   const base = readBlock(store, crypto, newest);
   const state = resumeChain(store.channelId as Hash, base, configs.at(-1)!);
-  // The term of a log index is that of the last run that begins at or below it.
+  // A log index has the term of the last run that begins at or below that index.
   const run = terms.findLast((each) => each.first <= commit);
   if (run === undefined) throw damaged(`no term is known for log index ${commit}`);
   const log = new ChainLog(

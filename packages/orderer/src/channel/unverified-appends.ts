@@ -49,8 +49,8 @@ export class UnverifiedAppends {
   readonly #unsubmitted: { message: AppendMessage; blocks: readonly SignedBlock[] }[] = [];
   #submittedCount = 0;
   /**
-   * The newest append from which Raft will take no entries, because it is empty or follows a lost
-   * append. It is kept only if it arrived after all waiting appends.
+   * The newest append that adds no entries to Raft, because the append is empty or follows a lost
+   * one. This append is kept only if it arrived after all waiting appends.
    */
   #last: AppendMessage | null = null;
   /**

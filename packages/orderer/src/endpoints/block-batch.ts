@@ -38,8 +38,8 @@ export function fillBatch(
       blocks.push(bytes);
     }
   } catch {
-    // A pruned or damaged block ends the batch. It is the first block of the next read, which
-    // fetches it from elsewhere or reports the error.
+    // A pruned or damaged block ends the batch. The reader's next request starts at that block, and
+    // either fetches the block from elsewhere or reports the error.
   }
   const count = blocks.length;
   return { payload: count === 1 ? firstBytes : concatBytes(...blocks), count };

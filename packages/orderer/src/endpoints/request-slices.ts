@@ -36,8 +36,9 @@ interface Lane {
   waiting: Waiting[];
   head: number;
   /**
-   * Time spent on this user. It starts at the value of the most recently served user, because
-   * otherwise a new user would take priority over all others for a long time.
+   * The time spent on this user. A new user starts with the `servedMs` of the most recently served
+   * user, because starting at zero would give the new user priority over all others for a long
+   * time.
    */
   servedMs: number;
   /** The event loop iteration in which the user is served again. */

@@ -50,7 +50,7 @@ export interface StartMark {
    * runs.
    */
   readonly starts: number;
-  /** A random number generated at startup. Zero means that there is no start. */
+  /** A random number generated at startup. Zero only in `NO_START`. */
   readonly nonce: number;
   /** Lets the orderer recognize its own mark when another orderer echoes it. */
   readonly seal: Uint8Array;

@@ -431,8 +431,8 @@ function leaderId({ channel, status }: ChannelSnapshot): number {
 }
 
 /**
- * Only the leader receives messages from all members. Without a leader, each member counts those it
- * hears.
+ * Counts the active voters. Only the leader receives messages from all members. While there is no
+ * leader, each member counts the voters that it hears from.
  */
 function activeNodes(each: ChannelSnapshot): number {
   const { channel } = each;

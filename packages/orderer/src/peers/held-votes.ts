@@ -23,8 +23,9 @@ export interface HeldVote {
 type Votes = Map<string, HeldVote>;
 
 /**
- * Longer than a handshake between two processes on a local network. An orderer that starts later
- * than this requests pre-votes itself, and held requests from the others would split the vote.
+ * How long a pre-vote is held: longer than a handshake between two processes on a local network. An
+ * orderer that starts after this delay requests pre-votes itself, and held requests from other
+ * orderers would then split the vote.
  */
 const PRE_VOTE_HELD_MS = 20;
 

@@ -87,8 +87,8 @@ export class Invitations {
   }
 
   /**
-   * Handles a frame from a directory that no node has. The sender is told that it was removed,
-   * unless it is a member that is about to be invited.
+   * Handles a frame from a data directory that belongs to no node. Tells the sender that it was
+   * removed, unless the sender is a member that is about to be invited.
    */
   notifyIfRemoved(channel: Channel, from: string): void {
     const isMember = channel.config.members.some(({ name }) => name === from);
@@ -97,10 +97,10 @@ export class Invitations {
   }
 
   /**
-   * Answers an invitation from the leader `from`. `replaced` is this member's current node
-   * according to the leader. If that is this very node, the leader simply has not received its
-   * messages yet. If this orderer was removed and added again while it was down, its log still
-   * lists an older node.
+   * Answers an invitation from the leader `from`. `replaced` is the node that the leader has on
+   * record for this member. If `replaced` is this data directory's own node, no answer is needed:
+   * the leader has not received this node's messages yet. If this orderer was removed and added
+   * again while it was down, the local log still lists an older node.
    */
   received(channel: Channel, from: string, replaced: number): void {
     this.receivedForData(channel.name, from);

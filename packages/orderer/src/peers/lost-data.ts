@@ -1,9 +1,9 @@
 /**
  * Stops the channels of an orderer whose data directory is missing entries that it acknowledged.
  *
- * Such a member could help elect a leader that lacks committed blocks. It cannot detect the loss by
- * itself, for example after being restored from a backup, so the other members remember its latest
- * acknowledgement and send it back as proof.
+ * Such a member could help elect a leader that is missing committed blocks. The member cannot
+ * detect the loss by itself, for example after a restore from a backup. The other members therefore
+ * remember its latest acknowledgement, and send that acknowledgement back as proof.
  *
  * Invariants:
  * - A channel stops only for an acknowledgement with this orderer's own seal, never for an unproven

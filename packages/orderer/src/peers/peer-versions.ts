@@ -23,7 +23,7 @@ interface Advertised {
 }
 
 interface Unread {
-  /** The oldest version that the peer sends. It also advertises its newest. */
+  /** The oldest frame version that the peer sends. The peer also advertises its newest version. */
   version: number;
   /** The tick of the first unreadable frame since the last readable one. */
   readonly sinceTick: number;
@@ -100,8 +100,9 @@ export class PeerVersions implements OtherReleases {
   }
 
   /**
-   * Existing members are assumed to support fields that are already set. A new member that has not
-   * sent anything yet is not rejected.
+   * Returns why `next` requires members to be upgraded first, or null. Existing members are assumed
+   * to support the fields that are already set. A new member that has not sent anything yet is not
+   * rejected.
    */
   whyTooOld(before: ChannelSettings, next: ChannelSettings): string | null {
     for (const { name: field, isIn } of this.#release.configFields) {

@@ -1,6 +1,6 @@
 /**
- * Detects a data directory that was restored from an older copy and therefore lacks the votes and
- * acknowledgements issued since.
+ * Detects a data directory that was restored from an older copy and is therefore missing the votes
+ * and acknowledgements issued after the copy was taken.
  *
  * Each directory counts its starts, and the count is also raised periodically by a large step while
  * the orderer runs. Each start also has a random nonce. The other orderers store the latest start
@@ -57,8 +57,8 @@ export class Starts {
   #own: StartMark = NO_START;
   #ticks = 0;
   /**
-   * Set while this directory is known to be a stale copy. Holds the newer start count and the
-   * directory numbers that its channels had.
+   * Set while this directory is known to be a stale copy. Holds the start count that proved the
+   * copy stale, and the directory numbers that the channels had at that time.
    */
   #outdated: { readonly byStarts: number; readonly numbers: ReadonlySet<number> } | null = null;
   #hasPromised = false;

@@ -130,7 +130,8 @@ export async function runOrderer(
     await disk?.close();
   };
   try {
-    // Listening after the lock is taken lets a second process report the lock, not a busy port.
+    // Start listening only after the lock is taken, so that a second process reports the locked
+    // directory rather than a busy port.
     const onLocked = async (): Promise<void> => {
       operations ??= await startOperations(context);
     };

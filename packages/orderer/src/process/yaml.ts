@@ -80,7 +80,8 @@ export function parseYaml(
   try {
     return document.toJS();
   } catch (error) {
-    // The parser resolves aliases only now, and reads a value such as *.example.com as one.
+    // The parser resolves aliases only at this step, and treats a value such as *.example.com as an
+    // alias.
     throw createError(
       `${path} is not YAML: ${(error as Error).message}. Quote a value that begins with *.`,
     );

@@ -32,7 +32,7 @@ export class TickCount {
     return this.ticks >= this.dueAt[slot]!;
   }
 
-  /** Number of ticks before the next one that any channel needs. */
+  /** The number of ticks that can be skipped before any channel needs a tick. */
   get quietTicks(): number {
     let first = Number.POSITIVE_INFINITY;
     for (const dueAt of this.dueAt) if (dueAt < first) first = dueAt;

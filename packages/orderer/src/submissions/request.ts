@@ -64,8 +64,8 @@ const REJECTED = 2;
 const ENDED = 3;
 
 /**
- * If less than 1/FRAME_SHARE of a frame is queued, that part is copied so that a few transactions
- * do not keep the whole frame in memory.
+ * If less than 1/FRAME_SHARE of a frame is queued, the queued part is copied, so that a few
+ * transactions do not keep the whole frame in memory.
  */
 const FRAME_SHARE = 4;
 

@@ -35,7 +35,9 @@ export interface IndexStatistics {
   readonly ids: number;
   readonly bytes: number;
   readonly runs: number;
-  /** Ids that unfinished merges and the migration of the legacy table have yet to process. */
+  /**
+   * The number of ids that unfinished merges and the legacy table's migration have yet to process.
+   */
   readonly backlogIds: number;
 }
 
@@ -150,8 +152,9 @@ export class IdIndex {
   }
 
   /**
-   * Does one step of the work that must not wait for the next batch. Returns false if there was
-   * none. A little garbage does wait, so that a quiet channel needs no extra disk syncs.
+   * Performs one step of the background work that must not wait for the next batch. Returns false
+   * if there was no such work. A small amount of garbage is left for the next batch, so that a
+   * quiet channel needs no extra disk syncs.
    */
   maintain(): boolean {
     let segmentsLeft = PRELOAD_SEGMENTS;
@@ -189,7 +192,8 @@ export class IdIndex {
     for (const run of this.#durable.runs) {
       for (const table of [TABLES.indexEntries, TABLES.indexFilter]) {
         const end = run.first + segmentsIn(run);
-        // A merge may replace the run between two reads, and has then verified its entries.
+        // A merge may replace the run between two reads. The remaining records can then be skipped,
+        // because the merge has verified the run's entries.
         for (let number = run.first; number < end && this.#durable.runs.includes(run); number++) {
           yield () => this.#read(table, number).length;
         }

@@ -90,9 +90,10 @@ export function garbageOf(runs: readonly Run[]): Garbage[] {
 }
 
 /**
- * Reads the manifest, or creates one over the legacy table. Older releases ignore the manifest and
- * extend that table. If one of them has indexed more than the manifest covers, the table is the
- * complete index again, and the pages and runs are discarded.
+ * Reads the manifest, or creates a manifest that covers the legacy table. Older releases ignore the
+ * manifest and extend the legacy table. If an older release has indexed more blocks than the
+ * manifest covers, the legacy table is the complete index again, and the pages and runs are
+ * discarded.
  */
 export function readManifest(
   disk: Disk,

@@ -57,7 +57,10 @@ const STEP_LEGACY_PAGES = 128;
 /** The memory that release 0.5 needs for a decoded block, in addition to the block's bytes. */
 const DECODED_BLOCK_BYTES = 4_096;
 
-/** Damage that background work has met. That work is skipped, and the rest of the index goes on. */
+/**
+ * Damage that background work has found. Work on the damaged records is skipped, and the rest of
+ * the index is still maintained.
+ */
 export interface Quarantine {
   /** Runs that cannot be merged, by their first segment. */
   readonly runs: Set<number>;
@@ -111,13 +114,14 @@ export class IndexUpdate {
   }
 
   /**
-   * Does one step of background work. The manifest must be durable (I2). An id is merged once per
-   * tier, so a step that comes with a batch moves eight entries for each new id: that keeps up with
-   * any load, and spreads the cost evenly over the batches.
+   * Performs one step of background work. The manifest must be durable (I2). Each id is merged once
+   * per tier, so a step that accompanies a batch moves eight entries for each new id. This rate
+   * keeps up with any load, and spreads the cost evenly over the batches.
    */
   maintain(newIds: number, quarantine: Quarantine): void {
     const segmentsMax = Math.max(STEP_SEGMENTS, Math.ceil((FAN_IN * newIds) / SEGMENT_ENTRIES));
-    // A segment has two records. Removing twice as many lets the removal catch up after a merge.
+    // Each segment has two records. Removing twice as many records as a step writes lets the
+    // removal catch up after a merge.
     this.#removeGarbage(4 * segmentsMax);
     this.#startMerges(quarantine);
     let segmentsLeft = segmentsMax;

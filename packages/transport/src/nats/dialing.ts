@@ -66,7 +66,8 @@ function provideSocket(
 export async function moveToAnotherServer(protocol: NatsProtocol): Promise<void> {
   const { transport, servers, options } = protocol;
   const pool = servers.getServers();
-  // A server in lame duck mode refuses connections, so it is never chosen under any of its names.
+  // A server in lame duck mode refuses connections, so the probe never selects that server, even if
+  // the pool lists it under several names.
   const next = await Promise.any(pool.map((server) => probe(server, options))).catch(() => null);
   if (next === null || !protocol.connected || protocol.transport !== transport) return;
   pool.sort((one, other) => Number(other === next) - Number(one === next));

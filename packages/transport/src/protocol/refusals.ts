@@ -93,7 +93,8 @@ export class CairnError extends Error {
   override readonly name = 'CairnError';
   /** A stable code that applications can compare. `docs/reference/errors.md` lists all codes. */
   readonly code: ErrorCode;
-  // Private, because Node.js prints an uncaught error's fields and this one repeats the message.
+  // This field is private because Node.js prints the public fields of an uncaught error, and the
+  // rejection would repeat the message.
   readonly #refusal: Refusal;
 
   /** By default, `cause` is the error that the rejection specifies as its cause. */

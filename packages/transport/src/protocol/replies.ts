@@ -236,7 +236,10 @@ export interface RecoverReply {
   readonly orderer: string;
   readonly channel: string;
   readonly channelId: string;
-  /** The last log entry's term and index. The survivor with the highest continues the channel. */
+  /**
+   * The term and index of the last log entry. The surviving orderer with the highest term and index
+   * continues the channel.
+   */
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly blocks: number;

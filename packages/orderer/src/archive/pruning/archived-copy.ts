@@ -6,7 +6,7 @@ export interface Doubt {
   readonly block: number;
   /** The cause, or null after a restart until the block has been checked again. */
   readonly why: NetworkFailure | null;
-  /** Whether every other archive and member lacks the block too. */
+  /** Whether the block is also missing from every other archive and member. */
   readonly isLost: boolean;
 }
 

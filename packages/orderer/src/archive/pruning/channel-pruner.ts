@@ -387,7 +387,8 @@ export class ChannelPruner {
   }
 
   /**
-   * Persists a missing block's number across restarts. Unpruned blocks are always read back anyway.
+   * Persists the number of a block that is missing from an archive, so that the number survives a
+   * restart. Unpruned blocks are skipped, because they are always read back before pruning.
    */
   #remember(block: number | null): void {
     const isOld = block === null || block < this.#store.kept;
@@ -446,7 +447,7 @@ export class ChannelPruner {
   }
 }
 
-/** Rounds a block count down to complete archive files. */
+/** Rounds a block count down to the number of blocks in complete archive files. */
 const completeIn = (blocks: number): number => blocks - (blocks % TILE_WIDTH);
 
 function checkpointIn(note: Uint8Array): Checkpoint | null {

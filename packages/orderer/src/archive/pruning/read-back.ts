@@ -51,7 +51,8 @@ export type ReadOutcome =
  */
 const PIECE_BYTES_MAX = 1024 * 1024;
 /**
- * The pause after each piece is this many times as long as reading and verifying the piece took.
+ * After each piece, the reader pauses for this factor times the time that it spent reading and
+ * verifying the piece.
  */
 const PAUSE_FACTOR = 20;
 /** Caps the pause, so that a slow archive or a paused process does not stall pruning. */
