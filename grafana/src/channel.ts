@@ -27,7 +27,10 @@ const perOrderer = (expression: string): string => maxBy(['channel', 'instance']
 const leads = ofChannel('cairn_raft_is_leader');
 const height = ofChannel('cairn_ledger_height');
 const each = '{{instance}}';
-/** Adds the value -1 for members that cannot be scraped, which would otherwise leave a gap. */
+/**
+ * Adds the value -1 for members that cannot be scraped. Without that value, the panel would show a
+ * gap.
+ */
 const orDown = (expression: string): string =>
   `${maxBy(['instance'], expression)} or (${maxBy(['instance'], `${ofAny('up')} == 0`)} - 1 and on (instance) last_over_time(${height}[1d]))`;
 const timesEver = (counter: Parameters<typeof ofChannel>[0]): string =>

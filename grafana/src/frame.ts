@@ -86,8 +86,8 @@ function leaderChanges(): AnnotationQueryBuilder {
 }
 
 /**
- * Links pass only the cluster. With `includeVars`, the overview would pass "All" to the
- * single-channel dashboard, whose queries would then match nothing.
+ * A link passes on only the cluster variables. With `includeVars`, the overview would pass "All" to
+ * the single-channel dashboard, whose queries would then match nothing.
  */
 function linkTo(name: string) {
   const builder = new DashboardLinkBuilder(`Cairn: ${name}`).url(urlOf(`cairn-${name}`));

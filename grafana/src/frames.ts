@@ -87,7 +87,7 @@ function seriesFields(target: Target, { labels, points }: Series, view: View): F
   ];
 }
 
-/** Every label becomes a column, whose cell is empty if a series lacks the label. */
+/** Every label becomes a column. The cell is empty if a series does not have that label. */
 function tableFields(valueName: string, series: readonly Series[], { to }: View): FieldDTO[] {
   const names = [...new Set(series.flatMap(({ labels }) => Object.keys(labels)))];
   return [

@@ -50,7 +50,7 @@ const glance: Section = {
         'Channels that cannot order transactions because they have no leader. Normally 0.',
       width: 4,
       unit: 'short',
-      // A green 0 requires at least one orderer that reports its channels.
+      // The panel shows a green 0 only if at least one orderer reports its channels.
       queries: [
         [`count(${channelsWithoutLeader}) or count(${clusterSize}) * 0`, 'without a leader'],
       ],

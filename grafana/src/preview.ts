@@ -55,7 +55,7 @@ interface Dashboard {
 
 /** `parameters` are the dashboard's name, a time range in Unix seconds, and any variables. */
 export async function renderDashboard(prometheus: string, parameters: Record<string, string>) {
-  // Loading Grafana's package takes a second, so it waits for the first request.
+  // Grafana's package takes a second to load, so it is not imported until the first request.
   const { query, renderPanel, timesOf, withDefaults } = await import('./render.ts');
   const { dashboard: name = 'overview', from: start, to: end, ...variables } = parameters;
   const file = join(workspace, 'dashboards', `${basename(name)}.json`);

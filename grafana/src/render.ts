@@ -3,7 +3,8 @@
  * the tests assert on it.
  *
  * Grafana's own `@grafana/data` applies transformations, overrides, mappings, thresholds and units.
- * The panel plugins are not published under its license, so their few decisions are made here.
+ * Grafana's panel plugins have a different license, so this file reproduces the little of their
+ * logic that is needed.
  */
 import { createRequire } from 'node:module';
 import type * as Grafana from '@grafana/data';
@@ -41,7 +42,10 @@ export type Content =
 const theme = grafana.createTheme();
 const replaceVariables = (text: string): string => text;
 
-/** Grafana applies only registered options, and the application rather than the package has them. */
+/**
+ * Grafana applies only registered field options. The Grafana application registers the standard
+ * options, but `@grafana/data` does not, so they are registered here.
+ */
 const fieldConfigRegistry = new grafana.FieldConfigOptionsRegistry(() =>
   [
     'unit',
@@ -103,7 +107,7 @@ function renderStat({ fieldConfig, options }: Panel, data: Grafana.DataFrame[]) 
   });
   const tiles = values.map(({ display, display: { title = '' } }) => ({
     ...textOf(display),
-    // Without data there is no name, so this mode leaves the panel blank.
+    // The `name` mode shows the series name. If the query returns no series, the panel is blank.
     ...(textMode === 'name' && { text: title }),
     title: textMode === 'value_and_name' ? title : '',
   }));
@@ -125,7 +129,8 @@ function renderTable({ options: { sortBy = [] } }: Panel, frame: Grafana.DataFra
 
 function renderTimeline({ options }: Panel, fields: readonly Grafana.Field[]) {
   const series = fields.map(({ config, values, display }) => {
-    // In this combination, Grafana ignores the mappings and shows the threshold instead.
+    // With merged values and threshold colors, Grafana shows the threshold and ignores the
+    // mappings.
     const isByThreshold = options.mergeValues === true && config.color?.mode === 'thresholds';
     const stateOf = (value: number): Text => {
       if (!isByThreshold) return textOf(display!(value));
@@ -150,7 +155,7 @@ function renderGraph(fields: readonly Grafana.Field<number | null>[]) {
     .flatMap(({ values }) => values)
     .filter(Number.isFinite)
     .reduce<number>((most, value) => Math.max(most, value!), 0);
-  // Grafana gives an axis of zeros the range 0 to 100.
+  // If all values are zero, Grafana draws the axis from 0 to 100.
   const least = Math.max((max || 100) / 4, config.decimals === 0 ? 1 : 0);
   const [base, factors] = config.unit === 'bytes' ? [2, [1, 2]] : [10, [1, 2, 5, 10]];
   const power = base ** Math.floor(Math.log(least) / Math.log(base));

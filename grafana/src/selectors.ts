@@ -53,8 +53,8 @@ export function ofOrderer(metric: `${MetricName}${Part}` | ProcessMetric, more =
 export const rateOf = (selector: string): string => `rate(${selector}[$__rate_interval])`;
 
 /**
- * The number of events. Rounded, because Prometheus extrapolates to the whole interval and returns
- * 1.3 elections.
+ * Counts events. The count is rounded, because Prometheus extrapolates to the whole interval and
+ * could report 1.3 elections.
  */
 export const timesOf = (selector: string): string =>
   `round(increase(${selector}[$__rate_interval]))`;
@@ -97,7 +97,7 @@ export const clusterSize = `((max by (channel) (${ofChannel('cairn_raft_cluster_
  */
 export const votersUp = `(max by (channel) (${ofChannel('cairn_raft_active_nodes')} and ${leads}) or (max by (channel) (${ofChannel('cairn_raft_active_nodes')}) unless max by (channel) (${ofChannel('cairn_raft_leader_id')}) > 0))`;
 
-/** Sets a label to a constant, for series that stand in for missing ones. */
+/** Sets a label to a constant value. Used to name a placeholder for a missing series. */
 export const labeled = (expression: string, label: string, value: string): string =>
   `label_replace(${expression}, "${label}", "${value}", "", "")`;
 

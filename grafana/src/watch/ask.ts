@@ -38,7 +38,7 @@ export async function ask(prometheus: string, expression: string): Promise<Sampl
 
 export interface Series {
   readonly labels: Sample['labels'];
-  /** The values by their time in seconds. */
+  /** The values, keyed by their timestamp in seconds. */
   readonly points: ReadonlyMap<number, number>;
 }
 

@@ -61,7 +61,8 @@ const guardScript = `
 `;
 
 /**
- * Starts Prometheus on `port`, which must be free. Throws its error if it does not become ready.
+ * Starts Prometheus on `port`, which must be free. If Prometheus does not become ready, throws the
+ * error that it logged.
  */
 export async function startPrometheus(options: PrometheusOptions): Promise<RunningPrometheus> {
   const { program, directory, port } = options;
@@ -125,7 +126,8 @@ async function isReady(url: string, guard: ChildProcess): Promise<boolean> {
   while (guard.exitCode === null && performance.now() < deadlineMs) {
     const signal = AbortSignal.timeout(ANSWER_TIMEOUT_MS);
     const response = await fetch(`${url}/-/ready`, { signal }).catch(() => null);
-    // Another Prometheus on the same port would respond too, but then ours would have exited.
+    // Another Prometheus on the same port would also respond, but in that case the child process
+    // would have exited.
     if (response?.ok) {
       await sleep(LOOK_AGAIN_MS);
       return guard.exitCode === null;

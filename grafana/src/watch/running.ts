@@ -1,8 +1,8 @@
 /**
  * Detects a running Prometheus for this cluster, and checks whether a port is free.
  *
- * Prometheus is identified by the data directory that it reports, so neither a stale URL file nor
- * another Prometheus on the same port is mistaken for it.
+ * The cluster's Prometheus is identified by the data directory that it reports, so a stale URL file
+ * or an unrelated Prometheus on the same port cannot cause a false match.
  */
 import { once } from 'node:events';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -128,8 +128,9 @@ export async function blockBytes(
 }
 
 /**
- * The gateway reads `"payment-17"` as the id `payment-17`, so the result can have the unquoted id.
- * Any other id in the reply is ignored, because the gateway could substitute another transaction.
+ * Looks up the position of a transaction. The gateway accepts an id in double quotes, so the result
+ * may contain the requested id without its quotes. Any other id in the reply is ignored, because
+ * the gateway could otherwise substitute a different transaction.
  */
 export async function transactionPlace(channel: string, id: string): Promise<TransactionReply> {
   const path = `${channelPath(channel)}/transactions?id=${encodeURIComponent(id)}`;
@@ -141,7 +142,8 @@ const LATEST_TIME_MS = Date.parse('9999-12-31T23:59:59Z');
 
 /** Returns the number of the first block at or after a time, or null if there is none yet. */
 export async function firstBlockSince(ledger: Ledger, atMs: number): Promise<number | null> {
-  // The gateway rejects small numbers, which look like seconds, and years with five digits.
+  // Send a clamped ISO date: the gateway rejects a small number, which looks like a time in
+  // seconds, and a year with five digits.
   const since = new Date(Math.min(Math.max(0, atMs), LATEST_TIME_MS)).toISOString();
   const query = `since=${since}&limit=1&channelId=${ledger.channelId}`;
   const path = `${channelPath(ledger.channel)}/blocks?${query}`;
@@ -174,8 +176,8 @@ export const transactionProof = async (channel: string, id: string): Promise<Blo
 const CONTROLS = 'cairn-controls';
 
 /**
- * The URL that `cairn up` prints carries the key for the process controls in its fragment. Stores
- * the key and removes it from the address bar.
+ * The fragment of the URL that `cairn up` prints contains the key for the process controls. This
+ * function stores the key and removes it from the address bar.
  */
 export function storeControlsKey(): void {
   const key = location.hash.slice(1);

@@ -149,7 +149,7 @@ function Transactions({ watch, checked }: CheckedProps) {
       ),
     [checked, count],
   );
-  // The verification section then comes first, and explains the failure.
+  // If verification failed, the verification section comes first and explains the failure.
   if (faultIn(checked) !== null) return null;
   if (checked.header?.kind === 'config') return <ConfigSection watch={watch} checked={checked} />;
   return (

@@ -100,7 +100,7 @@ export class Certification {
     return fetchFromLog(`${channelPath(channel)}/log/${channelId}`, request);
   }
 
-  /** Compares a block with the one that a majority of the voters has certified. Never rejects. */
+  /** Compares a block with the certified block of the same number. Never rejects. */
   async certificateOf(number: number, hash: Uint8Array): Promise<BlockCertificate> {
     const ask = async () => {
       const light = await this.#open();

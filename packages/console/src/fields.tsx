@@ -3,7 +3,7 @@ import type { ComponentChildren } from 'preact';
 
 export type Field = readonly [name: string, value: ComponentChildren, meaning?: ComponentChildren];
 
-/** Entries that are false are omitted. */
+/** Renders a table of fields, omitting any entry that is `false`. */
 export const Fields = ({ fields }: { readonly fields: readonly (Field | false)[] }) => (
   <table class="fields">
     <tbody>

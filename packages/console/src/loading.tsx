@@ -52,7 +52,10 @@ export function useLoaded<T>(
 
 const POLL_INTERVAL_MS = 2_000;
 
-/** Polls immediately and then while the page is visible, using at most a fifth of the time. */
+/**
+ * Polls immediately, and then repeatedly while the page is visible. The pause between polls is at
+ * least five times the duration of the last poll.
+ */
 export function usePolling(poll: () => Promise<void>): void {
   useEffect(() => {
     let timer: ReturnType<typeof setTimeout>;

@@ -130,7 +130,9 @@ function AllChannels({ channels }: { readonly channels: readonly ChannelSummary[
   );
 }
 
-/** Returns the channel with the most blocks, which is the default when the URL names none. */
+/**
+ * Returns the channel with the most blocks, which is the default if the URL specifies no channel.
+ */
 function longestOf(channels: readonly ChannelSummary[]): string {
   return channels.toSorted((one, other) => other.height - one.height)[0]!.channel;
 }

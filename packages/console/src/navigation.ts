@@ -35,9 +35,7 @@ function hrefOf(event: MouseEvent): string | null {
   return isHere && placeOf(link.pathname).page !== 'nowhere' ? link.href : null;
 }
 
-/**
- * Returns the current path and query, and in `starts` the number of times that `resetApp` has been called.
- */
+/** Returns the current path and query. `starts` counts the calls to `resetApp`. */
 export function useAddress(): { readonly path: string; readonly starts: number } {
   const [address, setAddress] = useState({ path: currentPath(), starts: 0 });
   // Attach listeners before the first paint. A regular effect could miss a very early click.

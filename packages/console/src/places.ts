@@ -10,11 +10,11 @@ export const root: string = import.meta.url.startsWith('http')
   ? new URL('..', import.meta.url).pathname
   : '/';
 
-/** Where a page of transactions starts. */
+/** The starting point of a page of transactions. */
 export type ListStart =
   | { readonly kind: 'live' }
   | { readonly kind: 'time'; readonly atMs: number }
-  /** `from` starts at this position. `after` is the page of newer transactions that precedes it. */
+  /** `from` lists this transaction and older ones. `after` lists the next newer transactions. */
   | { readonly kind: 'from' | 'after'; readonly block: number; readonly index: number };
 
 export type Place =

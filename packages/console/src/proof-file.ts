@@ -58,7 +58,7 @@ function encodingOf(bytes: Uint8Array): string {
   }
 }
 
-/** Every block starts with this byte, and no text does. */
+/** The first byte of every binary block. A text file never starts with this byte. */
 const FIRST_BYTE_OF_BLOCKS = 0x01;
 
 /** Decodes a block 0 that was saved in hex or base64. Returns any other content unchanged. */
@@ -71,7 +71,7 @@ export function genesisIn(bytes: Uint8Array): Uint8Array {
   }
 }
 
-/** Recognizes a file by its content, because the files are easy to mix up. */
+/** Detects the kind of a file from its content, because users can easily mix up the files. */
 export function kindOf(bytes: Uint8Array): FileKind | null {
   if (genesisIn(bytes)[0] === FIRST_BYTE_OF_BLOCKS) return 'genesis';
   const text = textIn(bytes);
@@ -79,7 +79,10 @@ export function kindOf(bytes: Uint8Array): FileKind | null {
   return text.includes('"configBlock"') ? 'state' : null;
 }
 
-/** Only `verifyProof` accepts a proof. The other checks find the best explanation of a failure. */
+/**
+ * Only `verifyProof` can declare a proof valid. The other checks only find the best explanation for
+ * a failure.
+ */
 export function checkProofFile(text: string, anchors: TrustAnchors): ProofVerdict {
   const { genesis, state, witnesses = [] } = anchors;
   let channelId: string | null = null;

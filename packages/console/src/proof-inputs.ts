@@ -30,7 +30,10 @@ export function useProofInputs(): ProofInputs {
   return inputs;
 }
 
-/** Replaces the files of the same kinds. Files of no recognizable kind are taken as `expected`. */
+/**
+ * Opens files, which replace any previously opened files of the same kind. A file whose kind is not
+ * recognized is assumed to be of the `expected` kind.
+ */
 export async function openFiles(chosen: Iterable<File>, expected: FileKind): Promise<void> {
   const read = async (file: File): Promise<OpenedFile> => {
     const content = file.size > PROOF_BYTES_MAX ? null : await file.arrayBuffer().catch(() => null);

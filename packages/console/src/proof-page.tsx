@@ -45,8 +45,9 @@ export function ProofPage(props: WatchProps & { readonly channels: readonly Chan
 }
 
 /**
- * Replaced keys can forge a proof that is valid for block 0, so also compare the block with the
- * live channel. This is separate from the verdict, which must not depend on a server.
+ * Compares the proof's block with the live channel, because an attacker with retired keys can forge
+ * a proof that verifies against block 0. The comparison is separate from the verdict, which must
+ * not depend on a server.
  */
 function Comparison({ watch, proof }: WatchProps & { readonly proof: VerifiedProof }) {
   const { channel, block, blockHash } = proof;

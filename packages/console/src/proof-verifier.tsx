@@ -97,7 +97,7 @@ function Slot(props: {
   const names = files.filter((file) => file.kind === kind).map(({ name }) => name);
   const choose = async (input: HTMLInputElement): Promise<void> => {
     const chosen = [...(input.files ?? [])];
-    // Otherwise, choosing the same file again would not fire an event.
+    // Clear the input, so that choosing the same file again fires another event.
     input.value = '';
     await openFiles(chosen, kind);
   };

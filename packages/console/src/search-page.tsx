@@ -1,4 +1,4 @@
-/** Lists everything that a query matches. If there is only one match, opens it instead. */
+/** Lists all matches of a query, or opens the match directly if there is only one. */
 
 import { useLayoutEffect } from 'preact/hooks';
 import type { ChannelSummary } from './api.ts';

@@ -14,7 +14,10 @@ export interface Match {
   readonly detail: string;
 }
 
-/** Finds a transaction by id, a key by name, and blocks by number or by hash (the latest 2,000). */
+/**
+ * Finds a transaction by id, a key by name, and a block by number or hash. A search by hash covers
+ * only the latest 2,000 blocks.
+ */
 export async function findMatches(info: Searched, text: string): Promise<readonly Match[]> {
   const { channel, height } = info;
   const number = /^(\d+|\d{1,3}(,\d{3})+)$/.test(text) ? Number(text.replaceAll(',', '')) : height;

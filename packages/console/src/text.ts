@@ -57,8 +57,8 @@ export interface PayloadText {
 const isBinary = (text: string): boolean => /\p{Cc}/u.test(text.replaceAll(/[\t\r\n]/g, ''));
 
 /**
- * Replaces invisible characters with their code points, because they may change the order or the
- * meaning of others.
+ * Replaces invisible characters with their code points, because characters such as a right-to-left
+ * override can change the order or meaning of the visible text.
  */
 const withHiddenShown = (text: string): string =>
   text.replaceAll(/[\p{Cf}\p{Zl}\p{Zp}]/gu, (character) => {
@@ -76,7 +76,7 @@ export function payloadTexts(payload: Uint8Array): readonly PayloadText[] {
   return [{ form: 'JSON', text: withHiddenShown(indented(text)) }, plain, hex];
 }
 
-/** Returns the start of a payload as one line of text, or of hex if the payload is binary. */
+/** Returns the start of a payload on one line: as text, or as hex if the payload is binary. */
 export function previewText(payload: Uint8Array, charactersMax: number): string {
   let end = 4 * charactersMax;
   // Do not cut inside a UTF-8 sequence, which would make the text look binary.

@@ -1,4 +1,4 @@
-/** Shows a time in the browser's time zone, with the zone, and in UTC as a tooltip. */
+/** Shows a time in the browser's time zone, followed by its UTC offset. The tooltip shows UTC. */
 import { timeText } from './text.ts';
 
 export function Time({ atMs }: { readonly atMs: number }) {

@@ -54,7 +54,8 @@ export async function readRows(source: BlockSource, start: Position, step: 1 | -
     for (; index >= 0 && index < count && rows.length < PAGE_ROWS; index += step) {
       rows.push(rowAt(checked, { block, index }));
     }
-    // Prefetch the blocks that fill the page if they are as large as this one. `check` caches them.
+    // Prefetch enough blocks to fill the page, assuming that they have as many rows as this block.
+    // `check` caches the blocks.
     for (let ahead = 1; ahead <= Math.ceil((PAGE_ROWS - rows.length) / count); ahead++) {
       if (exists(block + ahead * step)) source.check(block + ahead * step).catch(() => {});
     }

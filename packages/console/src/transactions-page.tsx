@@ -1,6 +1,6 @@
 /**
- * A channel's transactions, newest first. The page is live unless its URL has a position or a time,
- * so pausing just navigates to the URL of the rows on display.
+ * Lists a channel's transactions, newest first. The page updates live unless its URL specifies a
+ * position or a time. Pausing therefore only navigates to the URL of the rows on display.
  */
 import { firstBlockSince } from './api.ts';
 import { useLoaded, WhenLoaded } from './loading.tsx';

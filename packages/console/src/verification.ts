@@ -55,7 +55,7 @@ export function transactionIn(checked: CheckedBlock, index: number, id: string) 
 
 const CACHE_SIZE_MAX = 100;
 
-/** Caches a result unless it fails, and evicts the oldest entry of a full cache. */
+/** Caches a result, but not a failure. Evicts the oldest entry when the cache is full. */
 function cached<T>(
   cache: Map<number, Promise<T>>,
   number: number,
@@ -102,8 +102,9 @@ export class ChannelVerification {
   }
 
   /**
-   * Runs `check`, then compares the block with the certified one, because a single orderer could
-   * sign a conflicting block. The `certified` check is omitted if the block is not certified yet.
+   * Runs `check`, then compares the block with the certified block of the same number, because a
+   * single orderer could sign a conflicting block. The `certified` check is omitted if the block is
+   * not certified yet.
    */
   async checkCertified(number: number): Promise<CheckedBlock> {
     const checked = await this.check(number);

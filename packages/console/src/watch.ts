@@ -48,7 +48,7 @@ const BLOCKS_MAX = Math.min(24, Math.max(12, Math.ceil(screen.width / 140)));
 /** The rate is computed over this many recent blocks, so that it adapts quickly. */
 const RATE_BLOCKS = 12;
 const RECENT_EVENTS_MAX = 40;
-/** Above this rate, individual blocks are too fast to follow, so the page does less for each. */
+/** Above this rate, users cannot follow individual blocks, so the page does less work per block. */
 const LOW_RATE = 3;
 const REFRESH_INTERVAL_MS = 200;
 const BUSY_REFRESH_INTERVAL_MS = 500;
@@ -112,7 +112,10 @@ export class ChannelWatch {
   #showsVotes = false;
   #isCaughtUp = false;
   #isCatchingUp = false;
-  /** True while a page shows `blocks`. Other pages need the connections for their own blocks. */
+  /**
+   * True while a page shows `blocks`. At other times, those blocks are not fetched, which leaves
+   * the browser's connections free for the current page.
+   */
   #showsBlocks = false;
   /** How far the browser's clock is ahead of the orderers' clocks. */
   #aheadMs = 0;
@@ -288,9 +291,7 @@ export class ChannelWatch {
     this.scene = null;
   }
 
-  /**
-   * Checks the latest certified block. One is enough, because earlier blocks are hash-linked to it.
-   */
+  /** Checks only the latest certified block, because all earlier blocks are hash-linked to it. */
   async #updateCertified(): Promise<void> {
     if (this.outage !== null) return;
     const before = this.certified.height;
@@ -342,7 +343,10 @@ export class ChannelWatch {
     }
   }
 
-  /** Verifies the latest block first, because under load older ones scroll off before their turn. */
+  /**
+   * Verifies the latest block first, because under load older blocks scroll off the page before
+   * they can be verified.
+   */
   async #verifyNext(): Promise<void> {
     if (this.#isVerifying || this.#end === null || !this.#showsBlocks) return;
     const next = this.blocks.findLast(({ number }) => !this.proofs.has(number));

@@ -1,16 +1,18 @@
 /**
  * A derivation rule maps a Cairn channel to a chain of Fabric blocks. A released rule can never
- * change, because every adapter must derive the same chain. Any change of a verdict is a new rule,
- * which applies only after the Cairn channel has announced it in `policies.fabricAdapters`. Rule 2
- * differs from rule 1 in that a config update may enable the channel capability V3_0.
+ * change, because every adapter must derive the same chain. Accepting or skipping any transaction
+ * differently requires a new rule, which applies only after the Cairn channel has announced it in
+ * `policies.fabricAdapters`. Rule 2 differs from rule 1 in that a config update may enable the
+ * channel capability V3_0.
  *
- * The announcement is a Cairn config block, because nothing else stops an adapter of release 0.5:
- * it skips every transaction that it does not understand, but fails on an unknown setting.
+ * The announcement is a Cairn config block, because nothing else stops an adapter of release 0.5.
+ * Such an adapter skips every transaction that it does not understand, but fails on an unknown
+ * setting.
  *
  * Block headers and data depend only on the order of transactions, and not on clocks, adapter
- * settings or Cairn's block boundaries. Skipping a transaction is safe, but including one that
- * peers evaluate differently halts every peer. A transaction is therefore skipped unless it can be
- * evaluated exactly as in Fabric.
+ * settings or Cairn's block boundaries. Skipping a transaction is safe, but including a transaction
+ * that peers evaluate differently halts every peer. A transaction is therefore skipped unless it
+ * can be evaluated exactly as in Fabric.
  */
 import { type DerivedBlock, dataHashOf, hashOf } from './blocks.ts';
 import { ChannelConfiguration } from './configuration/channel.ts';
@@ -198,8 +200,9 @@ function configure(state: Derivation, read: ReadEnvelope, bytes: Buffer): Step {
 }
 
 /**
- * Throws if an older adapter that still follows the channel would skip `next`. No such adapter can
- * follow a channel that already has V3_0, because it cannot parse that configuration.
+ * Throws if an older adapter that still follows the channel would skip the configuration `next`. If
+ * the channel already has V3_0, no older adapter can be following it, because older adapters cannot
+ * parse a V3_0 configuration.
  */
 export function requireRule({ rule, configuration }: Derivation, next: ChannelConfiguration): void {
   if (!next.isV3 || configuration.isV3 || rule >= 2) return;
@@ -209,8 +212,8 @@ export function requireRule({ rule, configuration }: Derivation, next: ChannelCo
 }
 
 /**
- * Throws unless every peer will accept the configuration, because a peer halts on one that it
- * rejects.
+ * Throws unless every peer will accept the configuration, because a peer halts when it receives a
+ * configuration that it considers invalid.
  */
 function nextConfiguration(
   current: ChannelConfiguration,

@@ -29,8 +29,8 @@ export interface ReadEnvelope {
 }
 
 /**
- * Returns true if the payload precedes the signature. With strict decoding, the only such encoding
- * is the one that Go produces.
+ * Returns true if the payload precedes the signature. Because decoding is strict, an envelope in
+ * this field order is encoded exactly as Go would encode it.
  */
 const isInOrder = (bytes: Buffer): boolean => bytes[0] === PAYLOAD_TAG;
 

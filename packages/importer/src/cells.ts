@@ -1,9 +1,10 @@
 /**
  * Splits records into cells, and normalizes records for content ids.
  *
- * `normalizeRecord` removes every difference that a spreadsheet could introduce, including some that
- * change a value. Stored ids depend on it, so it is frozen, and `compare.ts` decides whether two
- * records are the same. The result depends only on the record, never on the rest of the file.
+ * `normalizeRecord` removes every difference that a spreadsheet could introduce, even differences
+ * that change a value. Stored ids depend on this normalization, so it must never change. Because it
+ * is lossy, `compare.ts` decides whether two records are really the same. The normalized form
+ * depends only on the record, never on the rest of the file.
  */
 
 export type Separator = '\t' | ';' | ',';
@@ -66,8 +67,8 @@ const INVISIBLE = /[\u00ad\u200b-\u200f\u2060-\u2064\ufeff]/g;
 const EXPONENT = /^[+-]?\d(?:[.,]\d{1,14})?[eE][+-]?\d{1,2}$/;
 
 /**
- * Matches numbers such as 01067 and +49301234. Shorter ones may be the fraction after a decimal
- * comma, where 12,05 differs from 12,5.
+ * Matches numbers such as 01067 and +49301234. A shorter number may be the fraction after a decimal
+ * comma, where the leading zero matters: 12,05 differs from 12,5.
  */
 const WITH_LEADING_SIGNS = /^(?:\+\d{5,15}|0\d{4,14})$/;
 
@@ -191,9 +192,9 @@ export const isJson = (text: string): boolean => /^\s*[[{]/.test(text);
 const WHOLE_AMOUNT = /^"?[+-]?\d+([.,])(?!0{3}"?$)0+"?$/;
 
 /**
- * Returns the decimal marks used in whole amounts, such as the comma in 1300,00. `normalizeRecord` drops
- * them, because applications save such an amount as 1300. No application swaps one mark for the
- * other, though, so 1300.00 is a different record.
+ * Returns the decimal marks used in whole amounts, such as the comma in 1300,00. `normalizeRecord`
+ * drops these marks, because applications save such an amount as 1300. However, no application
+ * swaps one mark for the other, so 1300.00 and 1300,00 belong to different records.
  */
 export function decimalMarksOf(record: Uint8Array): string {
   const text = Buffer.from(record).toString('utf8');

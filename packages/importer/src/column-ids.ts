@@ -20,7 +20,7 @@ const POSITION = /^[1-9]\d{0,3}$/;
 export const headerNameIn = (column: string | undefined): string | undefined =>
   column === undefined || POSITION.test(column) ? undefined : column;
 
-/** Returns a record's value in the id column, or the reason why it has none. */
+/** Returns a record's value in the id column, or the reason why the record has no such value. */
 type Reader = (record: string) => string | { readonly fault: string };
 
 function propertyOf(record: string, name: string): ReturnType<Reader> {
@@ -90,8 +90,8 @@ export class ColumnIds implements ImportIds {
   readonly #read: Reader;
   readonly #idPrefix: string;
   /**
-   * The lowest numeric id. It is the most likely to have lost leading zeros and to be in the ledger
-   * already.
+   * The lowest numeric id. Of all ids, it is the most likely to have lost leading zeros, and to be
+   * in the ledger already.
    */
   #lowest: { readonly text: string; readonly value: number; readonly line: number } | null = null;
 

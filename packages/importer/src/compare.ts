@@ -1,8 +1,9 @@
 /**
  * Decides whether a record is the same as a transaction in the ledger.
  *
- * Only differences that cannot change a value are ignored. The lossy normalization in `cells.ts`
- * never proves that two records are the same: it only finds candidates to show to the user.
+ * The comparison ignores only differences that cannot change a value. The lossy normalization in
+ * `cells.ts` never proves that two records are the same: it only finds candidates to show to the
+ * user.
  */
 import {
   DATE,
@@ -44,9 +45,10 @@ function canonicalJson(text: string): string | null {
 }
 
 /**
- * Returns the exact values of a record, without its format: encoding, line ending, separators,
- * quoting and unambiguous date formats, or the whitespace, escapes and key order of JSON. With
- * `isVerbatim`, text is not split into cells. Exact ids depend on the result, so it is frozen.
+ * Returns the exact values of a record, independent of its format. The format consists of the
+ * encoding, line ending, separators, quoting and unambiguous date formats, and in JSON the
+ * whitespace, escapes and key order. With `isVerbatim`, text is not split into cells. Stored
+ * `exact-` ids depend on the result, so it must never change.
  */
 export function exactValuesOf(record: Uint8Array, isVerbatim: boolean): string {
   const text = Buffer.from(record)
@@ -62,14 +64,14 @@ export function exactValuesOf(record: Uint8Array, isVerbatim: boolean): string {
   return JSON.stringify(cells.map(canonicalCell));
 }
 
-/** Returns the keys and strings of a JSON record in sorted order, or none for any other record. */
+/** Returns the sorted keys and strings of a JSON record, or an empty array for any other record. */
 function stringsOf(record: Uint8Array): string[] {
   const strings = canonicalJson(Buffer.from(record).toString('utf8'))?.match(/"(?:[^"\\]|\\.)*"/g);
   return (strings ?? []).filter((each) => each.startsWith('"s')).sort();
 }
 
 /**
- * For two records whose exact values differ, returns whether one may be a respelling of the other,
+ * Returns whether two records with different exact values may be two spellings of the same data,
  * such as 1.10 and 1.1, or 03/11/2026 and 2026-11-03. Only the user can decide such a case.
  */
 export function isSimilar(record: Uint8Array, earlier: Uint8Array): boolean {
@@ -78,7 +80,8 @@ export function isSimilar(record: Uint8Array, earlier: Uint8Array): boolean {
   // No application turns 1300.00 into 1300,00 and leaves the other cells unchanged.
   const marks = [record, earlier].map(decimalMarksOf);
   if (marks.every(({ length }) => length === 1) && marks[0] !== marks[1]) return false;
-  // JSON strings are compared exactly. Their number differs if a number was put in quotes.
+  // JSON strings must match exactly. The exception is records with different string counts, which
+  // occur when an application has put a number in quotes.
   const [strings, others] = [stringsOf(record), stringsOf(earlier)];
   return strings.length !== others.length || strings.every((each, at) => each === others[at]);
 }

@@ -2,9 +2,10 @@
  * Distinguishes a newer version of an imported file from a different file that shares some records,
  * such as a monthly rent payment.
  *
- * For a newer version, only the new records are submitted. For a different file, that would
- * silently omit transactions. The transactions next to the known records decide the case: a newer
- * version still contains most of them.
+ * For a newer version, only the new records are submitted. Treating a different file that way would
+ * silently omit transactions. To tell the cases apart, the importer examines the other transactions
+ * in the blocks of the shared records: a newer version of the file still contains most of those
+ * transactions.
  */
 import { formatNumber, usageError } from '@cairn/toolkit';
 import { parseContentId } from './import-ids.ts';
@@ -14,7 +15,10 @@ import type { LineInput } from './line-input.ts';
 /** A file that was only appended to starts with at least this many known records. */
 const KNOWN_PREFIX_MIN = 3;
 
-/** Throws a usage error if the input looks like a different file that shares records with the ledger. */
+/**
+ * Throws a usage error if the input shares records with an earlier import, but appears to be a
+ * different file.
+ */
 export async function rejectDifferentFile(plan: ImportPlan, input: LineInput): Promise<void> {
   const neighbors = [...plan.importedIn.values()].reduce((sum, count) => sum + count, 0);
   let [total, known, firstLine, isPrefix] = [0, 0, 0, true];

@@ -150,7 +150,10 @@ export class EarlierLines {
     this.#importOf = new Uint16Array(this.lastLine + 1);
   }
 
-  /** The imports are recognized only as long as no line up to this one changes. */
+  /**
+   * The last line of the longest import. The imports are recognized only while this line and all
+   * earlier lines are unchanged.
+   */
   get lastLine(): number {
     return this.#imports[0]?.lastLine ?? 0;
   }
@@ -191,7 +194,7 @@ const LEADING_RECORDS = 20;
 
 /**
  * Returns whether the first records are in the channel under content ids. If so, the run that
- * submitted them has already checked for earlier imports.
+ * submitted those records has already checked for earlier imports.
  */
 async function startsWithContentIds(
   channel: Transactions,

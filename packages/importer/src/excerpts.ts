@@ -14,7 +14,7 @@ export function excerptOf(record: Buffer, start = 0): string {
 
 const WORD = /[^\t,;":{}[\]]+/g;
 
-/** Returns an excerpt that contains the first value that the other record does not have. */
+/** Returns an excerpt of `record` that shows its first value that is missing from `other`. */
 function excerptOfDifference(record: Buffer, other: Buffer): string {
   const words = new Set(`${other}`.match(WORD));
   const found = [...`${record}`.matchAll(WORD)].find(([word]) => !words.has(word));

@@ -1,11 +1,12 @@
 /**
  * Derives transaction ids for an import, so that a second run completes the first without creating
- * duplicates. The ids are stored in ledgers, so every rule is frozen by `test/id-vectors.test.ts`.
+ * duplicates. The ids are stored in ledgers, so the rules must never change, which
+ * `test/id-vectors.test.ts` enforces.
  *
  * By default, a record's id is `SERIES-N`. The series is a hash of the normalized record, and N
- * counts the records of that series. Normalization is lossy, so an id only locates a candidate:
- * `import-plan.ts` compares the payloads. Alternatively, ids can come from a column, or from a
- * prefix and the line number.
+ * counts the records of that series. Normalization is lossy, so an id only locates a candidate
+ * transaction, and `import-plan.ts` then compares the payloads. Alternatively, ids can come from a
+ * column, or from a prefix and the line number.
  */
 import { createHash } from 'node:crypto';
 import { transactionIdOf } from '@cairn/client';
@@ -31,7 +32,9 @@ export class PrefixIds implements ImportIds {
     this.#idPrefix = idPrefix;
   }
 
-  /** Several JSON records can start on one line. All but the first get a suffix. */
+  /**
+   * Several JSON records can start on one line. The ids of all but the first record get a suffix.
+   */
   idOf({ number }: Line): string {
     this.#recordsOnLine = number === this.#line ? this.#recordsOnLine + 1 : 1;
     this.#line = number;
@@ -64,18 +67,22 @@ export function parseContentId(id: string): { series: string; occurrence: number
 }
 
 /**
- * Returns the series that the record has if its dates are day first, or null if no date depends on
- * that. Content ids read 03/11/2026 as March 11, but Excel in Britain writes it for 2026-11-03.
+ * Returns the record's series when its dates are read day first, or null if that reading changes no
+ * date. Content ids interpret 03/11/2026 as March 11, but Excel in Britain writes 2026-11-03 in
+ * that form.
  */
 export function dayFirstSeries(record: Buffer): string | null {
   const dayFirst = withDayFirst(record);
   return dayFirst.equals(record) ? null : contentSeries(keyOf(normalizeRecord(dayFirst)));
 }
 
-/** Release 0.5 used this series if a record with another decimal mark had taken the content id. */
+/**
+ * Release 0.5 used this series when the content id already belonged to a record with a different
+ * decimal mark.
+ */
 export const decimalMarkSeries = (series: string, record: Buffer): string =>
   `${series}${decimalMarksOf(record).slice(0, 1)}`;
 
-/** Returns the series for a record whose usual id or series is taken by different data. */
+/** Returns the fallback series for a record whose usual id or series belongs to different data. */
 export const exactSeries = (usual: string, exactValues: string): string =>
   `exact-${keyOf(`${usual}\n${exactValues}`).toString('base64url')}`;

@@ -1,13 +1,15 @@
 /**
  * Matches the records of a file with the transactions in the ledger, before anything is submitted.
  *
- * I1  A transaction accounts for at most one record, so repeated records are all ordered.
+ * I1  A transaction matches at most one record, so every occurrence of a repeated record is
+ *     ordered.
  * I2  A record is skipped only if its transaction has the same values, or if the user chose to skip
  *     similar records.
  * I3  New ids leave no gaps in a series, so that a search can stop at the first free id.
  *
- * Most records are either new or found under their usual id, and need only a few hashes of memory.
- * The rest are contested: the ledger has their series, but not their values under their usual id.
+ * Most records are either new or found under their usual id, and only a few hashes are kept in
+ * memory for each of them. The remaining records are called contested: the ledger contains ids of
+ * the record's series, but the record's usual id is unused or belongs to different values.
  */
 import type { Line } from '@cairn/toolkit';
 import { exactValuesOf, isSimilar } from './compare.ts';
@@ -23,14 +25,15 @@ import {
 import type { LedgerLookup } from './ledger-lookup.ts';
 import type { LineInput } from './line-input.ts';
 
-/** What to do with a record that may be a respelling of a transaction. */
+/** The user's choice for records that may be different spellings of existing transactions. */
 export type SimilarChoice = 'skip' | 'submit' | undefined;
 
 export interface Step extends Line {
   readonly id: string;
   /**
-   * `duplicate`: the ledger has these bytes. `skip`: it has the record in another format.
-   * `similar`: the user has to decide. `conflict`: the user chose an id that other data has taken.
+   * `duplicate`: the ledger has exactly these bytes. `skip`: the ledger has the record in another
+   * format. `similar`: the user has to decide. `conflict`: the id that the user chose already
+   * belongs to different data.
    */
   readonly action: 'submit' | 'duplicate' | 'skip' | 'similar' | 'conflict';
   /** The transaction that a contested record was matched with. */
@@ -41,7 +44,7 @@ export interface Step extends Line {
 interface Group {
   readonly values: string;
   readonly exact: string;
-  /** Returns the ids under which the ledger may have the nth occurrence of such a record. */
+  /** Returns the ids under which the ledger may store the nth occurrence of this group's record. */
   readonly idsAt: (occurrence: number) => string[];
   /** The number of occurrences to look up. */
   depth: number;
@@ -59,14 +62,17 @@ export class ImportPlan {
   readonly #input: LineInput;
   readonly #createIds: () => ImportIds;
   readonly similar: SimilarChoice;
-  /** A set of hashes: of the series in the ledger, of their ids and payloads, and of matched ids. */
+  /**
+   * A set of hashed facts: which series exist in the ledger, which payload each id has, and which
+   * ids have been matched with a record.
+   */
   readonly #facts = new Counter();
   #hasFacts = false;
   /** The steps of contested records, by usual id. */
   readonly #resolved = new Map<string, Step>();
   /** The transactions that may match a contested record, by id. */
   readonly #payloads = new Map<string, Buffer>();
-  /** The number of imported transactions in each block that shares an id with this file. */
+  /** For each block that contains one of this file's ids, the number of imported transactions. */
   readonly importedIn = new Map<number, number>();
 
   /** Until `match` is called, every record counts as new. A pipe cannot be matched in advance. */
@@ -107,7 +113,8 @@ export class ImportPlan {
     if (!this.#hasFacts) return;
     const groups = await this.#contestedGroups();
     await this.#findCandidates(ledger, groups);
-    // Equal values go first, so that a similar record cannot take their transaction.
+    // Match equal values first, so that a similar record cannot claim the transaction of an equal
+    // record.
     for (const group of groups) {
       this.#pair(group, 'skip', (_, earlier) => this.valuesOf(earlier) === group.values);
     }
@@ -179,7 +186,10 @@ export class ImportPlan {
     return [...groups.values()];
   }
 
-  /** An earlier file may have had more occurrences than this one, so each series is read to its end. */
+  /**
+   * Reads each series to its end, because an earlier file may have contained more occurrences of a
+   * record than this file does.
+   */
   async #findCandidates(ledger: LedgerLookup, groups: readonly Group[]): Promise<void> {
     const payloads = this.#payloads;
     for (let open = groups; open.length > 0; ) {
@@ -190,7 +200,7 @@ export class ImportPlan {
     }
   }
 
-  /** Pairs the records of a group with the unmatched transactions that pass the test. */
+  /** Pairs the records of a group with the unmatched transactions for which `matches` is true. */
   #pair(
     group: Group,
     action: Step['action'],
@@ -218,7 +228,7 @@ export class ImportPlan {
     for (const record of records) {
       const { series, occurrence = 0 } = parseContentId(record.id) ?? {};
       const earlier = this.#payloads.get(record.id);
-      // An id that the user chose identifies one record, so an edit is rejected.
+      // An id that the user chose identifies exactly one record, so an edited record is a conflict.
       if (series === undefined && earlier !== undefined && !isSimilar(record.bytes, earlier)) {
         this.#resolved.set(record.id, { ...record, action: 'conflict', earlier });
         continue;

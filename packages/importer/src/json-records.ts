@@ -32,8 +32,8 @@ const isArrayOfRecords = (value: unknown): boolean =>
   Array.isArray(value) && value.every((each) => typeof each === 'object' && each !== null);
 
 /**
- * Parses JSON without losing digits. Each number becomes a string of `n` and its spelling, and each
- * string or key gets the prefix `s`.
+ * Parses JSON without losing digits. Each number becomes a string that consists of the prefix `n`
+ * and the number's source text. Each string or key gets the prefix `s`.
  */
 export const parseTagged = (text: string): unknown =>
   JSON.parse(
@@ -47,7 +47,7 @@ export const parseTagged = (text: string): unknown =>
  * a bracket, a truncated record, or a value followed by a comma. `text` is anything else.
  */
 export function classifyJson(line: Uint8Array): 'value' | 'array' | 'part' | 'text' {
-  // An oversized line is rejected later, with its true reason.
+  // Accept an oversized line here, so that it is rejected later for its size and not its format.
   if (line.length > TRANSACTION_BYTES_MAX) return 'value';
   const text = Buffer.from(line).toString('utf8').trim();
   if (!/^[[{]/.test(text)) return SCALAR.test(text) && !/^[\]}:,]/.test(text) ? 'value' : 'text';

@@ -41,7 +41,9 @@ export class LedgerLookup {
     this.#options = options;
   }
 
-  /** Yields the committed transactions. Reads each block once, whatever the order of the ids. */
+  /**
+   * Yields the committed transactions. Reads each block only once, regardless of the order of ids.
+   */
   async *findAll(items: Items<{ readonly id: string }>) {
     const indexesIn = new Map<number, number[]>();
     for await (const { reply } of filterKnown(this.#channel, items, this.#options)) {

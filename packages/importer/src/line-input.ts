@@ -39,7 +39,7 @@ export interface LineInput {
   readonly lineCount: number | null;
   /** 0 for a pipe, whose length is unknown in advance. */
   readonly recordCount: number;
-  /** Whether separators and quotes are content, because the user ruled out a table. */
+  /** True if the user ruled out a table, so that separators and quotes count as content. */
   readonly isVerbatim: boolean;
   /** Warnings about the input. */
   readonly notes: readonly string[];
@@ -67,7 +67,8 @@ async function* textOf(chunks: AsyncIterable<Buffer>, name: string) {
 }
 
 /**
- * Adds to an error how much was already submitted, because a pipe cannot be validated in advance.
+ * Adds the progress so far to any error, because a pipe cannot be validated in advance and some
+ * records may already have been submitted.
  */
 async function* withProgressInErrors(rows: Rows, idPrefix: string): Rows {
   let last = 0;
@@ -96,7 +97,7 @@ function openOrFail(path: string): number {
   }
 }
 
-/** Reads records, and turns an ambiguity into an error that suggests options it has tested. */
+/** Reads records. If the input is ambiguous, the error suggests options that were tested on it. */
 class Input {
   readonly #source: Source;
   readonly #options: LineOptions;
@@ -138,8 +139,8 @@ class Input {
 }
 
 /**
- * Opens the input exactly once, because a path such as `<(...)` cannot be reopened. For a file,
- * throws if it is unreadable or if it is ambiguous whether each line is a record.
+ * Opens the input exactly once, because a path such as `<(...)` cannot be reopened. Throws if a
+ * file is unreadable, or if its lines may not correspond to its records.
  */
 export async function openLines(path: string, options: LineOptions): Promise<LineInput> {
   const fd = openOrFail(path);
@@ -181,7 +182,8 @@ export async function openLines(path: string, options: LineOptions): Promise<Lin
       `${name} ends with a row of totals (line ${lineCount}), which is not a transaction. Nothing was submitted. Delete the row, or use --records lines to submit each line as is.`,
     );
   }
-  // A cut within the last cell or within plain text leaves no other trace.
+  // A missing line ending is the only sign of a file that was truncated in plain text or in the
+  // last cell of a row.
   const mayBeCut = recordCount > 0 && !input.endsWithLineFeed && !isJson(last);
   const note = `Line ${lineCount} has no line ending. If ${name} is still being written, that record may be incomplete.`;
   const notes = mayBeCut ? [note] : [];

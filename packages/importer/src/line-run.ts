@@ -13,7 +13,10 @@ import type { ImportPlan, Step } from './import-plan.ts';
 import { LedgerLookup } from './ledger-lookup.ts';
 import { LineGroups } from './line-groups.ts';
 
-/** Not a receipt: the transaction with this id has other bytes than the record. */
+/**
+ * Reports a skipped record. This is not a receipt, because the payload that the ledger stores under
+ * `id` is not byte-identical to the record.
+ */
 export interface Skipped {
   readonly skipped: true;
   readonly channel: string;
@@ -56,8 +59,8 @@ export class LineRun {
   }
 
   /**
-   * Yields each line's outcome. Gives up after `idleTimeoutMs` without an outcome, not counting time
-   * spent waiting for input. Throws an error that applies to all lines.
+   * Yields each line's outcome. Gives up after `idleTimeoutMs` without an outcome, not counting
+   * time spent waiting for input. Throws if an error applies to all lines.
    */
   async *outcomes(
     channel: ChannelClient,
@@ -105,7 +108,9 @@ export class LineRun {
     }
   }
 
-  /** Also sends the records that the ledger has, so that every outcome comes from the leader. */
+  /**
+   * Also sends records that are already in the ledger, so that every outcome comes from the leader.
+   */
   async *#submissions(): AsyncGenerator<Submission, void, undefined> {
     for await (const step of this.#plan.steps()) {
       this.open.push(step);
@@ -115,7 +120,10 @@ export class LineRun {
     this.isRead = true;
   }
 
-  /** Returns null if the record is skipped. The records of a pipe are first compared here. */
+  /**
+   * Returns the rejection to report for an id conflict, or null if the record is skipped. Records
+   * from a pipe are compared with the ledger for the first time here.
+   */
   async #resolveConflict(
     step: Step,
     conflict: Refusal,
@@ -143,7 +151,7 @@ export class LineRun {
   }
 }
 
-/** Throws a rejection that every other line would also get. */
+/** Throws if the outcome is a rejection that would also apply to every other line. */
 function throwIfFatal(outcome: Outcome): void {
   if (isReceipt(outcome)) return;
   const { status, error } = outcome;

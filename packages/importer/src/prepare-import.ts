@@ -46,7 +46,7 @@ export async function prepareImport(
   const { createIds, notes } = await chooseIds(channel, input, options);
   const plan = new ImportPlan(input, createIds, similar);
   if (input.texts !== null) await plan.match(new LedgerLookup(channel, { signal }));
-  // A dry run lists the similar records first.
+  // A dry run must list the similar records before it fails.
   if (!dryRun) rejectUndecided(plan, input);
   const hasContentIds = idColumn === undefined && input.idPrefix === null;
   if (hasContentIds && !newerVersion) await rejectDifferentFile(plan, input);
@@ -55,7 +55,10 @@ export async function prepareImport(
 
 const EXAMPLES_MAX = 3;
 
-/** Throws a usage error if any record is similar to a transaction, but may be a different value. */
+/**
+ * Throws a usage error if any record resembles an existing transaction but may have different
+ * values.
+ */
 export function rejectUndecided({ undecided }: ImportPlan, { name }: LineInput): void {
   if (undecided.length === 0) return;
   const examples = undecided
@@ -113,9 +116,9 @@ async function firstMultilineRecord(texts: Texts, name: string): Promise<Line | 
 }
 
 /**
- * Throws a usage error if the file was already imported with the other `--records` setting, because
- * the ledger would then hold both versions permanently. `idIn` returns the id that a line had in an
- * earlier import.
+ * Throws a usage error if the file was already imported with a different `--records` setting,
+ * because the ledger would then hold both versions of a record permanently. `idIn` returns the id
+ * that a line had in an earlier import.
  */
 async function rejectOtherFormat(
   channel: ChannelClient,

@@ -1,10 +1,10 @@
 /**
  * Decides how an input is split into records.
  *
- * Submitted data stays in the ledger permanently, so an input whose lines may not be its records
- * raises an `AmbiguousInput` before the first record. The error carries the options that resolve the
- * ambiguity. `explainAmbiguity` tests them with the same code that reads the input when the user passes
- * them.
+ * Submitted data stays in the ledger permanently. If the lines of an input may not correspond to
+ * its records, the reader therefore throws an `AmbiguousInput` before the first record. The error
+ * carries the options that resolve the ambiguity. `explainAmbiguity` tests those options by reading
+ * the input exactly as a real import would.
  */
 import { trimmed } from '@cairn/platform';
 import { CommandError, formatCount, type Line, linesOf, usageError } from '@cairn/toolkit';
@@ -19,8 +19,8 @@ export type Rows = AsyncGenerator<Line, void, undefined>;
 export type Texts = AsyncIterable<Buffer>;
 
 /**
- * The record format and the number of header rows. If an option is undefined, input that appears to
- * need it is rejected.
+ * The record format and the number of header rows. If an option is undefined but the input appears
+ * to need that option, the input is rejected.
  */
 export interface Format {
   readonly records?: 'lines' | 'csv' | 'json' | undefined;
@@ -36,7 +36,7 @@ export interface Source {
   readonly columnName?: string | undefined;
 }
 
-/** Thrown if the lines of an input may not be its records. */
+/** Thrown if the lines of an input may not correspond to its records. */
 export class AmbiguousInput extends Error {
   /** Describes the input, as the predicate of a sentence. */
   readonly description: string;
@@ -115,7 +115,8 @@ class FormatDetector {
       const description = `is JSON that does not have one value per line (see line ${line.number})`;
       throw new AmbiguousInput(description, { records: 'json' });
     }
-    // For example, `jq` prints null for a record that it cannot find.
+    // Detect a line that is not an object or array, such as the null that `jq` prints for a missing
+    // record.
     if (this.#isJsonLines && !/^\s*[[{]/.test(line.bytes.toString())) {
       const description = `has a line that is not a JSON object or array (see line ${line.number})`;
       throw new AmbiguousInput(description, { records: 'json' });

@@ -14,7 +14,10 @@ export class TableShape {
   readonly #separator: Separator | null;
   readonly #isDeclared: boolean;
   readonly #isRectangular: boolean;
-  /** Whether a row of only words is a header, if it is the first record and if it comes later. */
+  /**
+   * Whether a row that contains only words counts as a header row. `first` applies to the first
+   * record, and `later` to all other records.
+   */
   readonly #areWordsHeader: { readonly first: boolean; readonly later: boolean };
   readonly #headers: { readonly line: number; readonly names: ReadonlySet<string> }[] = [];
   /** The row that defines the columns: the last header row, or else the first record. */
@@ -22,8 +25,8 @@ export class TableShape {
   #isFirst = true;
 
   /**
-   * `sample` holds the first rows, including the header rows. Unless the input `isDeclared` to be a
-   * table, it may be plain text or JSON below a title.
+   * `sample` holds the first rows, including the header rows. `isDeclared` is true if the input is
+   * known to be a table. Otherwise, the input may be plain text or JSON below a title.
    */
   constructor(sample: readonly string[], headerRows: number, isDeclared: boolean) {
     this.#separator = separatorIn(sample);
@@ -33,7 +36,8 @@ export class TableShape {
     this.#isRectangular = 2 * filled.filter(({ length }) => length > 1).length >= filled.length;
     this.#areWordsHeader = {
       first: headerRows > 0 && valueColumnsIn(rows.slice(headerRows + 1)) > 0,
-      // A single word in place of a number is more likely a value such as "unknown".
+      // Require two value columns: with only one, a word in place of a number is more likely to be
+      // a value such as "unknown".
       later: valueColumnsIn(rows.slice(headerRows).filter((cells) => !hasOnlyNames(cells))) > 1,
     };
   }
@@ -43,12 +47,15 @@ export class TableShape {
     const width = widthWithoutPadding(cells);
     if (width === 0) return;
     this.#headers.push({ line: number, names: new Set(cells.filter((cell) => cell !== '')) });
-    // A row of units has as many cells as the row of names above it, but may leave them empty.
+    // A row of units has as many cells as the column names above it, but some cells may be empty.
     const above = this.#columns?.max === cells.length ? this.#columns.min : 0;
     this.#columns = { line: number, min: Math.max(width, above), max: cells.length };
   }
 
-  /** Returns why the row cannot be a record, as the predicate of a sentence, or null if it can. */
+  /**
+   * Returns why the row cannot be a record, such as "has a quote that is never closed", or null if
+   * the row is valid.
+   */
   faultOf({ number, bytes }: Line): string | null {
     const text = bytes.toString('utf8');
     if (!this.#isDeclared && isJson(text)) return null;
@@ -58,7 +65,8 @@ export class TableShape {
     const repeated = this.#headers.find(({ names }) => {
       const filled = cells.filter((cell) => cell !== '');
       const shared = new Set(filled.map((cell) => cell.toLowerCase()).filter((c) => names.has(c)));
-      // A later export may have renamed or reordered some columns.
+      // Most names are enough for a match, because a later export may have renamed or reordered
+      // some columns.
       const isMost = 2 * shared.size > Math.max(names.size, filled.length);
       return isMost && (shared.size === filled.length || hasOnlyNames(filled));
     });

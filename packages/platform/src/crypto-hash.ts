@@ -1,6 +1,6 @@
 /**
- * Re-exports `crypto.hash`. Old Node.js versions lack it, and a named import would fail there with
- * a syntax error.
+ * Re-exports `crypto.hash`. Old Node.js versions do not have this function, so a named import would
+ * fail there with a syntax error.
  */
 import * as crypto from 'node:crypto';
 

@@ -5,7 +5,10 @@
 import { fromBase64, fromHex, LedgerError } from '@cairn/ledger';
 import { decodeText, TextError, withoutSpaces } from './text.ts';
 
-/** Every block starts with this byte (`HEADER_VERSION` in the ledger), and no text does. */
+/**
+ * The first byte of every binary block (`HEADER_VERSION` in the ledger). A text file never starts
+ * with this byte.
+ */
 const FIRST_BYTE = 0x01;
 
 /** Decodes a genesis file that is in base64 or hex. Returns any other content unchanged. */

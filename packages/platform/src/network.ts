@@ -8,8 +8,8 @@
  */
 
 /**
- * Clauses that complete a message such as "... cannot be read: ". There are few enough to use as
- * metric label values.
+ * The description of each cause, worded to complete a message such as "... cannot be read: ". The
+ * set is small enough to use as metric label values.
  */
 const causes = {
   notListening: 'no process listens there',
@@ -37,17 +37,22 @@ export type Cause = keyof typeof causes;
 
 export interface NetworkFailure {
   readonly cause: Cause;
-  /** The clause for the cause, followed by any details from the server or the operating system. */
+  /**
+   * The description of the cause, followed by any details from the server or the operating system.
+   */
   readonly text: string;
 }
 
-/** Creates a failure. `detail` is appended to the clause and must include its own punctuation. */
+/** Creates a failure. `detail` is appended to the description, and must include its punctuation. */
 export const networkFailure = (cause: Cause, detail = ''): NetworkFailure => ({
   cause,
   text: `${causes[cause]}${detail}`,
 });
 
-/** Returns the clause without details, which could reveal addresses. */
+/**
+ * Returns the fixed description of a cause. It omits the error's details, because they could reveal
+ * network addresses.
+ */
 export const clauseOf = (cause: Cause): string => causes[cause];
 
 const byCode: Readonly<Record<string, Cause>> = {

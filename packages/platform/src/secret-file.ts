@@ -24,8 +24,8 @@ export function exposureOf(path: string, stats: Stats = statSync(path)): string 
 }
 
 /**
- * Detects a file that was replaced on the host. A container that mounts only that file keeps seeing
- * the old, unlinked one.
+ * Detects a file that was replaced on the host. A container that mounts only that file continues to
+ * see the old, unlinked file.
  */
 export const wasReplaced = (path: string): boolean =>
   statSync(path, { throwIfNoEntry: false })?.nlink === 0;

@@ -226,9 +226,9 @@ const SAMPLE_BYTES = 4096;
 const impossible = /(?![\t\n\f\r])[\p{Cc}\p{Cn}\p{Co}\p{Cs}]/u;
 
 /**
- * Detects UTF-16 without a byte order mark, which is unambiguous if the zero bytes of its ASCII
- * characters make sense in only one byte order. UTF-8 can also contain zero bytes, so if the sample
- * is valid UTF-8, most characters must have one.
+ * Detects UTF-16 without a byte order mark. The encoding is unambiguous if the zero bytes of the
+ * ASCII characters fit only one byte order. UTF-8 can also contain zero bytes, so a sample that is
+ * valid UTF-8 counts as UTF-16 only if most of its characters have a zero byte.
  */
 function unmarkedUtf16(bytes: Uint8Array): Encoding | null {
   const sample = viewFrom(bytes, 0).subarray(0, SAMPLE_BYTES);

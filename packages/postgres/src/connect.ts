@@ -15,7 +15,7 @@ import { badConnectionString, type Settings } from './connection-string.ts';
 import { connectionError, isTransient, PostgresError, UNAVAILABLE } from './errors.ts';
 
 const CONNECT_TIMEOUT_SECONDS = 10;
-/** Node.js fires a longer timer immediately. */
+/** Node.js fires a timer immediately if its delay exceeds this limit. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** The condition that a server must meet for each value of `target_session_attrs`. */
@@ -48,7 +48,9 @@ export async function connect(settings: Settings): Promise<pg.Client> {
   throw new PostgresError(failures[0]!.code, message, UNAVAILABLE);
 }
 
-/** `prefer` and `allow` try the other transport if the server does not accept the first. */
+/**
+ * With `prefer` and `allow`, tries both TLS and plaintext if the server rejects the first choice.
+ */
 async function negotiate(settings: Settings): Promise<pg.Client> {
   const { sslmode, host } = settings;
   if (sslmode === 'disable' || host!.startsWith('/')) return await open(settings, false);
@@ -113,7 +115,8 @@ function tlsOptionsOf(settings: Settings): ConnectionOptions {
   const { sslmode, sslrootcert } = settings;
   const ca = sslrootcert === 'system' ? undefined : read(sslrootcert, 'root.crt');
   const isOptional = sslmode === 'prefer' || sslmode === 'allow';
-  // Anyone can get a certificate from a public CA, so only a private CA makes the name optional.
+  // Anyone can get a certificate from a public CA, so the host name check can be skipped only with
+  // a private CA.
   const skipsName = ca !== undefined && (isOptional || sslmode === 'verify-ca');
   return {
     ca,

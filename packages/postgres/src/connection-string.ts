@@ -16,7 +16,10 @@ const FREE_OPTIONS = [
   ...['options', 'connect_timeout', 'sslrootcert', 'sslcert', 'sslkey', 'sslpassword', 'sslcrl'],
 ];
 
-/** The values that Cairn can honor. `ssl` and `no-verify` are from `pg`, and worked in 0.5. */
+/**
+ * The supported values of each option. `ssl` and `no-verify` come from the `pg` library, and worked
+ * in release 0.5.
+ */
 const CHOICES: Readonly<Record<string, readonly string[]>> = {
   sslmode: ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full', 'no-verify'],
   ssl: ['true', '1', '0', 'no-verify'],
@@ -29,7 +32,10 @@ const CHOICES: Readonly<Record<string, readonly string[]>> = {
   ...{ service: [], hostaddr: [], require_auth: [], requirepeer: [], sslcrldir: [] },
 };
 
-/** Other unknown options are ignored, because ORMs add their own to a shared URL. */
+/**
+ * Matches unknown options that must be rejected. All other unknown options are ignored, because
+ * ORMs add their own options to a shared URL.
+ */
 const SECURITY_OPTION = /ssl|tls|gss|krb|auth|scram|binding|require/i;
 
 const IRREGULAR_VARIABLES: Settings = {
@@ -78,7 +84,10 @@ export function parseConnectionString(text: string, environment: Settings): Sett
   return { ...settings, sslmode: sslModeOf(given, settings) };
 }
 
-/** A URL for which release 0.5 verified the certificate without `sslmode` keeps that protection. */
+/**
+ * Returns the effective `sslmode`. Release 0.5 verified the certificate for some URLs that have no
+ * `sslmode`, and those URLs keep that protection.
+ */
 function sslModeOf(given: Settings, { sslmode, sslrootcert, sslnegotiation }: Settings): string {
   if (sslrootcert === 'system' && (sslmode ?? 'verify-full') !== 'verify-full') {
     throw badConnectionString('sslrootcert=system requires sslmode=verify-full.');

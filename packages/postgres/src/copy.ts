@@ -19,7 +19,10 @@ export interface CopyOptions {
   readonly database: Database;
   readonly lease: Lease;
   readonly isSigned: boolean;
-  /** Called at the start, and after each commit with the channel's height at the start. */
+  /**
+   * Called when the copy starts and after each commit. `target` is the height that the channel had
+   * when the copy started.
+   */
   readonly onBlocks: (height: number, target?: number) => void;
 }
 
@@ -81,7 +84,8 @@ DELETE FROM "SCHEMA".outbox WHERE ctid = ANY(ARRAY(
 
 /**
  * A trigger or rule can discard an INSERT or DELETE, or change a row, without raising an error.
- * Comparing the rows is expensive, so the copy does it only if the tables have such objects.
+ * Comparing the rows is expensive, so the connector compares them only if the tables have such a
+ * trigger or rule.
  */
 const countWritten = `
 SELECT (SELECT count(*) FROM "SCHEMA".blocks WHERE number BETWEEN $1 AND $2) + count(*) FILTER (WHERE NOT EXISTS (
@@ -166,7 +170,7 @@ export class Copy {
     } catch (error) {
       if (isTransient(error) || Object(error).severity === undefined) throw error;
       if (blocks.length === 1) throw await explainRejection(database, last, error);
-      // Bisect the batch, to copy all blocks before the one that PostgreSQL rejects.
+      // Bisect the batch, so that all blocks before the rejected block are still copied.
       await this.#write(blocks.slice(0, blocks.length >> 1), light, signal);
       return await this.#write(blocks.slice(blocks.length >> 1), light, signal);
     }

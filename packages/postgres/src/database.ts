@@ -30,12 +30,12 @@ export interface TransactionOptions {
 const QUERY_TIMEOUT_MS = 120_000;
 /** A commit that waits for a missing synchronous replica is not subject to any server timeout. */
 const COMMIT_TIMEOUT_MS = 15_000;
-/** How often the server is asked what a slow statement is waiting for. */
+/** The interval at which the connector asks the server why a slow statement is waiting. */
 const WATCH_EVERY_MS = 2_000;
 
 /**
- * With these limits, the server releases the locks of a vanished client before its lease expires,
- * and cancels a statement before the client abandons it.
+ * With these limits, the server releases the locks of an unresponsive client before the client's
+ * lease expires, and cancels a slow statement before the client times out.
  */
 const LIMITS = `SET LOCAL statement_timeout = '100s'; SET LOCAL idle_in_transaction_session_timeout = '8s';
 SET LOCAL tcp_keepalives_idle = 5; SET LOCAL tcp_keepalives_interval = 1; SET LOCAL tcp_keepalives_count = 3`;
@@ -60,7 +60,10 @@ SELECT CASE WHEN wait_event = 'SyncRep' THEN 'a replica listed in synchronous_st
 export class Database implements Queries {
   readonly schema: string;
   readonly #settings: Settings;
-  /** `pg.Pool` cannot choose a host for each connection. Each task uses one connection at a time. */
+  /**
+   * The idle connections. `pg.Pool` is not used, because it cannot choose a host for each
+   * connection. Each task uses one connection at a time.
+   */
   readonly #idle = new Set<pg.Client>();
   #isClosed = false;
 

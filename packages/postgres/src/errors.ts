@@ -87,7 +87,7 @@ export function explained(error: unknown): unknown {
   return found === null ? error : unreachable(found);
 }
 
-/** Explains a failure to connect, which is never an internal error, whatever the library throws. */
+/** Explains a connection failure. No error that the library throws here counts as internal. */
 export function connectionError(error: unknown, server: string): PostgresError {
   const { severity, exitCode } = Object(error) as Record<string, unknown>;
   if ((severity ?? exitCode) !== undefined) return explained(error) as PostgresError;

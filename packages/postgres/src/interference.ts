@@ -1,7 +1,7 @@
 /**
- * Finds policies, triggers and other objects that a database's owner has applied to the tables, and
- * that block the connector or hide rows from it. PostgreSQL does not always raise an error for these,
- * and its errors do not identify the index or trigger that failed.
+ * Finds policies, triggers and other objects that a database's owner has added to the tables, and
+ * that block the connector or hide rows from it. PostgreSQL does not always raise an error for
+ * these objects, and its errors do not identify the index or trigger that failed.
  */
 import type { Queries } from './database.ts';
 import { PostgresError, UNAVAILABLE } from './errors.ts';
@@ -49,7 +49,10 @@ export async function requireNoInterference(queries: Queries, access: 'read' | '
   if (found) throw new PostgresError('DATABASE_BLOCKED', String(found.message), UNAVAILABLE);
 }
 
-/** Returns a sentence to append to an error message, or an empty string if nothing was added. */
+/**
+ * Returns a sentence for an error message that lists the objects added to the tables, or an empty
+ * string if there are none.
+ */
 export async function describeAdditions(queries: Queries): Promise<string> {
   const [row] = await queries.query(listAdditions);
   return row?.list ? ` Check these objects, and fix or drop any that cause this: ${row.list}.` : '';

@@ -8,7 +8,7 @@
 /** PostgreSQL can parse this many levels even with the smallest `max_stack_depth`. */
 const DEPTH_MAX = 256;
 
-/** Identifies the body of `json_of` that release 0.5 created, which dumps may still contain. */
+/** The hash of the `json_of` body that release 0.5 created. Dumps may still contain that body. */
 export const JSON_OF_VERSION_1_SHA256 =
   '705a8aa6c0baeb03ecc3f08359c56a97e6abd6b53fab2a7b93c138fb589761d9';
 

@@ -45,7 +45,10 @@ export class Lease {
     if (!(await this.take())) throw new LeaseLost('Another instance has taken over the lease.');
   }
 
-  /** Stores `problem` without extending the lease. The same error may prevent this, too. */
+  /**
+   * Stores `problem` without extending the lease. Failures are ignored, because the error being
+   * recorded may also block this write.
+   */
   async recordProblem(): Promise<void> {
     await this.#database.query(recordProblem, [this.holder, this.problem]).catch(() => {});
   }

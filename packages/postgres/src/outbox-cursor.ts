@@ -1,10 +1,12 @@
 /**
- * Tracks which outbox positions each poll reads: those above the highest position seen, and the gaps
- * below it, because a lower position may commit later. A poll must not rescan deleted rows, because
- * PostgreSQL retains dead rows while a backup runs and a scan visits them all.
+ * Tracks which outbox positions each poll reads. A poll reads all positions above the highest
+ * position seen so far. It also reads the gaps below that position, because a lower position may
+ * commit later. A poll must not rescan deleted rows, because PostgreSQL retains dead rows while a
+ * backup runs and a scan visits them all.
  *
  * Invariant: A gap is dropped only after every transaction that could fill it has ended. A poll
- * therefore never returns a row without also returning all unread rows that committed before it.
+ * therefore never returns a row without also returning all unread rows that committed before that
+ * row.
  */
 
 export interface Range {
@@ -16,7 +18,7 @@ export interface Range {
 export interface Horizon {
   /** The highest position that has been assigned. */
   readonly last: number;
-  /** A new transaction id, which is higher than that of any transaction with a position. */
+  /** A new transaction id, higher than the id of any transaction that already has a position. */
   readonly own: number;
   /** The id of the oldest transaction that is still open. */
   readonly oldest: number;
@@ -26,9 +28,11 @@ const EVERYTHING = { low: Number.MIN_SAFE_INTEGER, high: Number.MAX_SAFE_INTEGER
 
 export class OutboxCursor {
   #ranges: readonly Range[] = [EVERYTHING];
-  /** All transactions with a position up to this one have ended. */
+  /** Every transaction whose position is at most this value has ended. */
   #settled = 0;
-  /** The sample whose transactions are awaited. */
+  /**
+   * The pending sample. It is settled once all transactions that were open at its time have ended.
+   */
   #awaited: Horizon | null = null;
 
   /** The ranges to poll, in ascending order and without overlaps. */

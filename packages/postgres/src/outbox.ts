@@ -2,9 +2,9 @@
  * Submits the rows that applications insert into the outbox.
  *
  * Rows reach the ledger in `position` order, because every request starts with the oldest row that
- * has no receipt, only one request is open at a time, and an orderer admits a prefix of a request. A
- * row is deleted when its block is copied. Until then it may be submitted again, which is safe
- * because it keeps its id.
+ * has no receipt, only one request is open at a time, and an orderer admits a prefix of a request.
+ * A row is deleted when its block is copied. Until then, the row may be submitted again, which is
+ * safe because its id does not change.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { CairnError, type ChannelClient } from '@cairn/client';
@@ -22,8 +22,8 @@ export interface OutboxOptions {
   /** Reports the error that is blocking the outbox, or null once it has cleared. */
   readonly onObstacle: (error: CairnError | null) => void;
   /**
-   * Called when a transaction's block has been copied but the transaction is not in the tables.
-   * Throws if the channel has lost blocks.
+   * Called when a transaction is missing from the tables although its block has been copied. Throws
+   * if the channel has lost blocks.
    */
   readonly onContradiction: () => Promise<void>;
 }
@@ -33,9 +33,9 @@ const SWEEP_MS = 30_000;
 const OBSTACLE_PAUSE_MS = 1_000;
 const HORIZON_MS = 1_000;
 /**
- * The limits of one request, which fits in one frame even with the smallest supported `max_payload`.
- * Separate frames would be retried independently. `ROW_OVERHEAD_BYTES` reserves space for each row's
- * id and signature.
+ * The limits of one request. A request must fit in one frame even with the smallest supported
+ * `max_payload`, because separate frames would be retried independently. `ROW_OVERHEAD_BYTES`
+ * reserves space for each row's id and signature.
  */
 const [ROWS_MAX, ROWS_BYTES_MAX, ROW_OVERHEAD_BYTES] = [1_200, 520_000, 200];
 /** A leader verifies and admits signed transactions in independent groups of this size. */
@@ -162,8 +162,9 @@ export class Outbox {
   }
 
   /**
-   * Sends one request, and returns the error that interrupted it, or null. The first error abandons
-   * all rows, because the client would otherwise resend the later rows without the failed one.
+   * Sends one request, and returns the error that interrupted it, or null. The first error cancels
+   * all rows of the request, because the client would otherwise resend the later rows without the
+   * failed row.
    */
   async #submit(rows: readonly Waiting[], until: AbortSignal): Promise<unknown> {
     const { channel, database, height, onContradiction } = this.#options;

@@ -32,7 +32,9 @@ export interface RunOptions {
 }
 
 const [RENEWED_MS, RETRY_MS] = [3_000, 1_000];
-/** A failure has cleared if it does not recur in this time, which exceeds the lock timeout. */
+/**
+ * A failure counts as cleared if it does not recur for this long, which exceeds the lock timeout.
+ */
 const RECOVERED_MS = 8_000;
 
 /** Reports the current error of the database or the outbox, or null once that error has cleared. */

@@ -2,8 +2,9 @@
  * The tables, and the constraints that PostgreSQL enforces on them.
  *
  * INSERT rejects any row that the ledger would reject, because an application can handle the error
- * only before its COMMIT. Later releases may add columns but never change one, so existing reports
- * keep working. A new schema is created as version 1 and then upgraded, so there is one code path.
+ * only before its COMMIT. Later releases may add columns but never change existing columns, so
+ * reports keep working. A new schema is created as version 1 and then upgraded, so that new and
+ * existing schemas share one code path.
  */
 import { type Database, type Queries, queryOne } from './database.ts';
 import { PostgresError } from './errors.ts';
@@ -57,10 +58,11 @@ BEGIN
 END`;
 
 /**
- * Numbers a row during COMMIT, while its transaction still holds all its locks. A transaction that
- * waits for one of those locks therefore gets a higher position. The statement-level call undoes an
- * earlier SET CONSTRAINTS ALL IMMEDIATE. The row is found by `ctid` if possible, because an index
- * scan would make concurrent SERIALIZABLE transactions conflict.
+ * Numbers a row during COMMIT, while the row's transaction still holds all its locks. A transaction
+ * that waits for one of those locks therefore gets a higher position. When called as a
+ * statement-level trigger, the function undoes an earlier SET CONSTRAINTS ALL IMMEDIATE. The row is
+ * found by `ctid` if possible, because an index scan would make concurrent SERIALIZABLE
+ * transactions conflict.
  */
 const assignPosition = `
 BEGIN
@@ -131,9 +133,10 @@ CREATE TRIGGER refuse_insert AFTER INSERT ON "SCHEMA".outbox
 `;
 
 /**
- * Altering the tables blocks applications, so it comes last, waits only briefly, and takes the locks
- * in the same order as an INSERT. Pending rows get negative positions, which keeps them ahead of new
- * rows. PostgreSQL updates a published table only if it has a replica identity.
+ * ALTER TABLE blocks applications, so those statements run last, wait only briefly for their locks,
+ * and take the locks in the same order as an INSERT. Pending rows get negative positions, which
+ * keeps them ahead of new rows. PostgreSQL allows updates to a published table only if the table
+ * has a replica identity.
  */
 const version2 = `${functions}
 UPDATE "SCHEMA".transactions SET payload = payload
@@ -194,7 +197,7 @@ async function upgrade(queries: Queries): Promise<boolean> {
 async function createSchema(database: Database, ledger: Ledger, isThere: boolean): Promise<void> {
   const { channel, channelId, bytesMax } = ledger;
   const make = async (queries: Queries): Promise<void> => {
-    // The owner of an existing schema may lack the privilege to create schemas.
+    // The owner of an existing schema may not have the privilege to create schemas.
     if (!isThere) await queries.query('CREATE SCHEMA "SCHEMA"');
     await queries.query(version1);
     const row =

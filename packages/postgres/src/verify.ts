@@ -21,7 +21,10 @@ export interface TablesAudit {
   /** The checkpoint that a quorum of voters signed, or null if it fails verification. */
   readonly certified: CertifiedCopy | null;
   readonly transactions: number;
-  /** The number of transactions that reports on the `data` column omit, or cannot rely on. */
+  /**
+   * The number of transactions whose `data` column is null or cannot be verified. Reports that use
+   * the column either omit these transactions or cannot rely on their values.
+   */
   readonly withoutData: number;
   /** The faults, in block order. */
   readonly faults: readonly TablesFault[];
@@ -199,7 +202,7 @@ class Audit {
     for (const { index, time, payload, lacks_data, has_other_data } of rows) {
       const what = `of transaction ${index} was changed: it does not match the`;
       if (time !== header?.timestampMs) this.#report(number, `the time ${what} block`);
-      // For deeply nested JSON, the result of the old function depended on the available stack.
+      // For deeply nested JSON, the result of the old `json_of` depended on the available stack.
       const isUnstable = has_other_data && this.#hasOldFunction && isTooDeep(payload as Buffer);
       if (has_other_data && !isUnstable) this.#report(number, `the data column ${what} payload`);
       if (lacks_data || isUnstable) this.#withoutData++;

@@ -89,7 +89,10 @@ export async function startMemoryOrderer(
   };
 }
 
-/** Returns a clock whose timers do not keep the process alive, and do not fire after `stopped`. */
+/**
+ * Returns a clock whose timers do not keep the process alive, and do not fire once `stopped` is
+ * aborted.
+ */
 function backgroundClock(stopped: AbortSignal): Clock {
   const unlessStopped = (callback: () => void) => () => stopped.aborted || callback();
   return {

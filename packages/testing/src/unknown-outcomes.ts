@@ -1,10 +1,11 @@
 /**
  * Injects `OUTCOME_UNKNOWN` between a client and the orderer.
  *
- * The client library resends a lost request until its timeout, so a single lost message never
- * reaches the application, and a lasting outage would make each test wait for that timeout. The
- * fault therefore has two steps: the first attempt times out immediately, which leaves it in doubt,
- * and the resend gets a non-retryable error, which makes the library report the unknown outcome.
+ * The client library resends a lost request until its timeout. The application therefore never
+ * notices a single lost message, and a lasting outage would make each test wait for that timeout.
+ * Instead, the fault has two steps. The first attempt times out immediately, so its outcome is
+ * unknown. The second attempt gets a non-retryable error, which makes the library report the
+ * unknown outcome.
  */
 import { utf8 } from '@cairn/ledger';
 import {
@@ -59,7 +60,8 @@ export class UnknownOutcomes {
 const NOWHERE = 'nowhere';
 
 function finalRejection(subject: string): RequestOutcome {
-  // The library keeps retrying after a rejection without an id, which may be for another request.
+  // The rejection needs an id. Without an id, the library would keep retrying, because the
+  // rejection could belong to another request.
   const { status, id, error } = refusal('NO_ANSWER', { id: 'injected' });
   const final = {
     code: error.code,

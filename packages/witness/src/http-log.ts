@@ -2,7 +2,9 @@
 import type { LightFetch } from '@cairn/client/verification';
 import { cairnError } from '@cairn/transport';
 
-/** Starts each `update` with the next server in turn, and skips servers that fail. */
+/**
+ * Rotates through the servers, starting each `update` with the next server and skipping failures.
+ */
 export function fetchFromAny(logs: readonly LightFetch[]): LightFetch {
   let first = -1;
   return async (request) => {

@@ -48,7 +48,7 @@ export interface WitnessedChannelOptions {
   readonly channelId: string;
   readonly directory: string;
   readonly key: WitnessKey;
-  /** Whether no trusted state was given for the first start. */
+  /** True if the witness was first started without a trusted state. */
   readonly beginsAtGenesis: boolean;
   /**
    * Opens a light client from saved state. With null, starts from the given trusted state or from

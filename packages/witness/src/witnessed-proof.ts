@@ -36,8 +36,8 @@ export async function proveWithWitness(options: WitnessedProofOptions): Promise<
 }
 
 /**
- * Requires a witness signature. Anyone can relay a checkpoint signed only by the voters, and it
- * would cover the block as well.
+ * Throws unless a witness has signed the checkpoint. Checking that the checkpoint covers the block
+ * is not enough, because any server can relay a checkpoint that only the voters have signed.
  */
 function signedByWitness(checkpoint: string, address: string): string {
   const parsed = parseCheckpoint(checkpoint);

@@ -33,7 +33,7 @@ export interface AdapterOptions {
   readonly directory: string;
   readonly cairn: Cairn;
   readonly signer: BlockSigner;
-  /** The public key with which `cairn` signs transactions, if it does. */
+  /** The public key with which the `cairn` client signs transactions, if signing is enabled. */
   readonly authorKey?: string | undefined;
   /** Returns the logger for a channel, or for the process if `channel` is null. */
   logOf(channel: string | null): Log;
@@ -52,8 +52,8 @@ export function createSigner(mspId: string, certificate: Buffer, key: Buffer): B
 }
 
 /**
- * The marker file contains the id of the Cairn channel. A directory without it holds only copied
- * blocks.
+ * The marker file contains the id of the Cairn channel. A directory without a marker file holds
+ * only copied blocks.
  */
 const MARKER_FILE = 'cairn-channel';
 

@@ -7,15 +7,15 @@
  */
 
 /**
- * The batching delay for each other pending transaction. A client that waits for each response is
- * never delayed.
+ * Each other pending transaction adds this much batching delay. A client that waits for each
+ * response is therefore never delayed.
  */
 const DELAY_PER_PENDING_MS = 10;
 const DELAY_MS_MAX = 100;
 /** This many bytes fill a Cairn block, so waiting longer gains nothing. */
 const BATCH_BYTES_MAX = 2 ** 19;
 
-/** The time between the previous block and the cut of a block with one transaction. */
+/** A block with a single transaction is cut this long after the previous block. */
 const BLOCK_PAUSE_MS = 50;
 /**
  * After this long without a transaction, clients are probably waiting for the block. The value

@@ -48,7 +48,7 @@ const BEST_EFFORT = 1;
 const [SUCCESS, NOT_FOUND] = [200, 404];
 const BLOCK_BYTES_MAX = 128 * 2 ** 20;
 
-/** Builds a request for the blocks from `start` on that the source already has. */
+/** Builds a request for all blocks that the source currently has, beginning at `start`. */
 function requestFor(options: CopyOptions, start: number): Buffer {
   const { signer, channelId, tls, end } = options;
   const none = {

@@ -128,8 +128,8 @@ export class FollowedChannel {
   }
 
   /**
-   * True once the adapter has caught up, so that its clients do not wait for blocks that other
-   * adapters already have.
+   * True once the adapter has caught up. Serving earlier would make clients wait for blocks that
+   * other adapters already have.
    */
   get isServing(): boolean {
     return (
@@ -237,7 +237,8 @@ export class FollowedChannel {
     const onConnectionChange = (connected: boolean): void => this.#onConnectionChange(connected);
     let hasSettings = false;
     for await (const next of orders.follow({ from, until: signal, onConnectionChange })) {
-      // Use the settings at this position, because the latest ones may specify a later rule.
+      // Read the settings that applied at this block, because the latest settings may specify a
+      // later derivation rule.
       if (!hasSettings) this.#applySettings(await orders.block(next.configNumber, { signal }));
       hasSettings = true;
       this.#processBlock(next, next.number === number ? (place?.index ?? 0) : 0, first);

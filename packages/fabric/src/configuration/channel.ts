@@ -30,8 +30,8 @@ export interface SignedData {
 }
 
 /**
- * For each group, the capabilities of which one must be enabled, and a pattern that also matches
- * the older capabilities that they imply.
+ * The capabilities of each group. At least one capability in `needed` must be enabled. `included`
+ * matches those capabilities and the older capabilities that they imply.
  */
 const capabilities = {
   Channel: { needed: ['V2_0', 'V3_0'], included: /^V(1_1|1_3|1_4_2|1_4_3|2_0|3_0)$/ },

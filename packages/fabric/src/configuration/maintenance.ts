@@ -1,6 +1,7 @@
 /**
- * Checks that Fabric's orderers apply to a config update, but its peers do not: entering or leaving
- * maintenance mode must be the only change, and the etcdraft settings must remain usable.
+ * The config update checks that Fabric's orderers perform but its peers do not. An update that
+ * enters or leaves maintenance mode must change nothing else, and the etcdraft settings must remain
+ * usable.
  */
 
 import { require } from '../errors.ts';
@@ -45,8 +46,8 @@ const certificatesOf = (consenter: Consenter): readonly string[] => [
 ];
 
 /**
- * Validates changes to the consenters. Cairn does not use them, but they are needed to migrate back
- * to Fabric's orderers. The certificates of existing consenters are not validated again.
+ * Validates changes to the consenters. Cairn does not use consenters, but a migration back to
+ * Fabric's orderers needs them. The certificates of existing consenters are not validated again.
  */
 function requireConsenters(now: ChannelConfiguration, next: ChannelConfiguration): void {
   if (next.consensusMetadata.equals(now.consensusMetadata)) return;

@@ -46,11 +46,11 @@ const isSelfSigned = (certificate: Certificate): boolean =>
   isSignedBy(certificate, certificate);
 
 /**
- * Returns the canonical form in which certificates are compared, or null if that form needs a chain
- * to a root and the certificate does not have exactly one.
+ * Returns the canonical form in which certificates are compared. Computing that form for an ECDSA
+ * signature requires exactly one chain to a root, and the result is null otherwise.
  */
 function normalize(certificate: Certificate, authorities: Authorities): Certificate | null {
-  // An Ed25519 signature has only one form, so Fabric checks the chain later, when it validates.
+  // An Ed25519 signature is already canonical, so Fabric checks the chain only during validation.
   if (certificate.hash === null) return certificate;
   if (isSelfSigned(certificate)) {
     const root = withLowS(certificate, certificate);

@@ -21,7 +21,7 @@ import {
 export type Policy = (signers: readonly Identity[]) => boolean;
 
 /**
- * Marks the signers that it consumes in `used`. The caller discards the marks if the rule fails.
+ * A rule marks the signers that it consumes in `used`. If it fails, the caller discards the marks.
  */
 type Rule = (signers: readonly Identity[], used: boolean[]) => boolean;
 

@@ -2,7 +2,8 @@
  * Signs and verifies with the key types of Fabric identities: ECDSA and, since Fabric 3, Ed25519.
  *
  * Go and OpenSSL verify Ed25519 signatures with the same equation. Libraries and their versions
- * disagree only about points of small order and noncanonical encodings, so those are not evaluated.
+ * disagree only about points of small order and noncanonical encodings, so the adapter rejects such
+ * input as unsupported.
  */
 import { type KeyObject, sign as signMessage, verify } from 'node:crypto';
 import { UnsupportedInput } from '../errors.ts';

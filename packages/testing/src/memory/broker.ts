@@ -1,10 +1,11 @@
 /**
- * A broker inside one process that behaves like NATS; the caller controls every delivery.
+ * An in-process broker that behaves like NATS, except that the caller controls every delivery.
  *
- * Deterministic: it has no clock, no randomness and no order of its own. Every delivery is passed
- * to `schedule`, which may run it now or later, twice, or never: this is the network of the
- * simulator. Otherwise it behaves as NATS: queue groups, wildcards, "no responders" replies,
- * permission errors that are only reported, and nothing buffered across a disconnect.
+ * The broker is deterministic: it uses no clock or randomness, and does not order deliveries
+ * itself. It passes every delivery to `schedule`, which may run the delivery now, later, twice or
+ * never. The simulator models its network this way. Like NATS, the broker supports queue groups,
+ * wildcards and "no responders" replies, reports permission errors only as events, and buffers
+ * nothing across a disconnect.
  */
 import type { BusCore } from '@cairn/transport';
 import { headerNames, ReceivedMessage } from '@cairn/transport';
@@ -19,9 +20,11 @@ import {
 } from './connection.ts';
 import { SubjectTable } from './subject-table.ts';
 
-/** One message on its way to one receiver. */
+/** A message in transit to one receiver. */
 export interface MemoryDelivery {
-  /** The connection names given to `connect`; null if the broker itself is the sender. */
+  /**
+   * The connection names that were passed to `connect`. `from` is null if the broker is the sender.
+   */
   readonly from: string | null;
   readonly to: string;
   readonly subject: string;
@@ -30,15 +33,15 @@ export interface MemoryDelivery {
 
 export interface MemoryBrokerOptions {
   /**
-   * Must run the deliveries from one sender to one receiver in the order of the calls, if order is
-   * to be as in NATS.
+   * Schedules a delivery. To preserve NATS ordering, deliveries from one sender to one receiver
+   * must run in the order in which they were scheduled.
    */
   readonly schedule: (deliver: () => void, delivery: MemoryDelivery) => void;
   readonly setTimer: BusCore['setTimer'];
   readonly nowMs: BusCore['nowMs'];
-  /** Which of `count` members of a queue group gets the message. Default: in turn. */
+  /** Selects which of a queue group's `count` members gets a message. Defaults to round robin. */
   readonly choose?: (count: number) => number;
-  /** Default 1 MiB, as nats-server. */
+  /** Defaults to 1 MiB, as in nats-server. */
   readonly payloadBytesMax?: number;
 }
 
@@ -68,9 +71,7 @@ export class MemoryBroker {
     for (const connection of this.connections) connection.disconnect();
   }
 
-  /**
-   * Injects a message without any checks, as a hostile client can send it through a NATS server.
-   */
+  /** Injects a message without validating it, as a hostile client could through a NATS server. */
   inject(message: OutgoingMessage): void {
     for (const receiver of this.receiversOf(message.subject)) this.deliver(null, receiver, message);
   }
@@ -103,7 +104,7 @@ export class MemoryBroker {
 
   private receiversOf(subject: string): readonly Interest[] {
     const interests = this.interests.find(subject);
-    // The usual cases: no queue groups, or a single subscription.
+    // Fast path for the common cases: a single subscription, or no queue groups.
     if (interests.length === 1 || interests.every(({ queue }) => queue === null)) return interests;
     return [
       ...interests.filter((interest) => interest.queue === null),
@@ -132,7 +133,7 @@ export class MemoryBroker {
     return turn % count;
   }
 
-  /** As NATS: an empty message with status 503, only to the requesting connection. */
+  /** Like NATS, sends an empty message with status 503 to the requesting connection only. */
   private sayNoResponders(asker: MemoryConnection, reply: string): void {
     const answer: OutgoingMessage = {
       subject: reply,
@@ -160,12 +161,14 @@ export class MemoryBroker {
   }
 }
 
-/** A copy for each receiver, because receivers own their messages. */
+/** Each receiver gets its own copy, because receivers take ownership of their messages. */
 function copyOf({ subject, payload, reply, headerBlock }: OutgoingMessage): ReceivedMessage {
   return new ReceivedMessage({ subject, payload: new Uint8Array(payload), reply }, headerBlock);
 }
 
-/** A broker for tests in real time: microtasks in order, real timers. */
+/**
+ * Creates a broker for real-time tests. It delivers in order as microtasks, and uses real timers.
+ */
 export function createMemoryBroker(options: Partial<MemoryBrokerOptions> = {}): MemoryBroker {
   return new MemoryBroker({
     schedule: (deliver) => queueMicrotask(deliver),

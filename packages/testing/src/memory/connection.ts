@@ -1,7 +1,7 @@
 /**
- * One connection to the broker in memory: the `Bus` that tests and the simulator use.
+ * A connection to the in-memory broker, which implements `Bus` for tests and the simulator.
  *
- * It keeps its permissions, and its subscriptions across reconnects.
+ * A connection keeps its permissions and subscriptions across reconnects.
  */
 
 import type { Cancellable } from '@cairn/platform';
@@ -31,19 +31,19 @@ import { matchesSubject } from './subject-table.ts';
 
 export interface MemoryConnectOptions {
   readonly name: string;
-  /** Default: everything is allowed. */
+  /** By default, all subjects are allowed. */
   readonly permissions?: SubjectPermissions;
   readonly inboxPrefix?: string;
   readonly onDropped?: (reason: DropReason) => void;
   readonly onError?: (text: string) => void;
   /**
-   * Receives exceptions of handlers. By default they propagate to the deliverer, so that tests
-   * fail.
+   * Receives exceptions that handlers throw. By default, an exception propagates to the code that
+   * delivers the message, so that the test fails.
    */
   readonly onFailure?: (error: unknown) => void;
 }
 
-/** A bus whose connection the test cuts and restores. */
+/** A bus that a test can disconnect and reconnect. */
 export interface MemoryBus extends Bus {
   disconnect(): void;
   reconnect(): void;
@@ -59,12 +59,15 @@ export interface OutgoingMessage {
 export interface Interest {
   readonly owner: MemoryConnection;
   readonly queue: string | null;
-  /** False once closed. A drained subscription still receives messages that are on their way. */
+  /**
+   * False once the subscription is closed. A drained subscription still receives messages in
+   * transit.
+   */
   isOpen: boolean;
   readonly handle: (message: BusMessage) => void;
 }
 
-/** The broker's interface for a connection. */
+/** The broker methods that a connection uses. */
 export interface Router extends Pick<BusCore, 'setTimer' | 'nowMs'> {
   payloadBytesMax(): number;
   nextNumber(): number;
@@ -74,7 +77,7 @@ export interface Router extends Pick<BusCore, 'setTimer' | 'nowMs'> {
 
 export class MemoryConnection implements MemoryBus, BusCore {
   readonly name: string;
-  /** Number of the present connection. Messages on their way to an earlier one are lost. */
+  /** Identifies the current connection. Messages in transit to an earlier connection are lost. */
   epoch = 0;
   readonly gate: ArrivalGate;
   private readonly options: MemoryConnectOptions;
@@ -143,7 +146,7 @@ export class MemoryConnection implements MemoryBus, BusCore {
     return permissions.allowResponses && this.answerable.delete(subject);
   }
 
-  /** A message with this reply subject will arrive, and one response to it is allowed. */
+  /** Permits one response to the reply subject of an incoming message. */
   noteReply(reply: string | null): void {
     if (reply !== null && this.options.permissions?.allowResponses) this.answerable.add(reply);
   }
@@ -254,14 +257,15 @@ function rethrow(error: unknown): never {
   throw error;
 }
 
-/** The block that carries these headers; null if there are none. */
+/** Encodes headers as a NATS header block. Returns null if there are no headers. */
 export function encodeHeaders(headers: HeaderRecord | undefined): Uint8Array | null {
   const lines = Object.entries(headers ?? {}).map(([name, value]) => `${name}: ${value}\r\n`);
   return lines.length === 0 ? null : Buffer.from(`NATS/1.0\r\n${lines.join('')}\r\n`);
 }
 
 /**
- * As nats-server: a subscription to a pattern is allowed where an allowed pattern covers all of it.
+ * As in nats-server, a wildcard subscription is allowed only if a single allowed pattern covers
+ * every subject that the subscription matches.
  */
 function isAllowed(patterns: readonly string[], subject: string): boolean {
   return patterns.some((pattern) => matchesSubject(pattern, subject));

@@ -1,20 +1,21 @@
 /**
- * The disk port in memory: for tests and for the simulator.
+ * An in-memory implementation of the disk port, for tests and the simulator.
  *
- * Deterministic: nothing happens by itself. Every commit asks `schedule` for one call back; when it
- * comes, the oldest outstanding commit becomes visible and durable at once and its `done` is
- * called. Values are copied, so a caller that modifies submitted bytes reads different ones later.
+ * The disk is deterministic, and makes progress only through `schedule`. Each commit schedules one
+ * callback. When a callback runs, the oldest outstanding commit becomes both visible and durable,
+ * and its `done` function is called. Values are copied, so a caller that modifies a buffer after
+ * submitting it does not change the stored value.
  */
 
 import type { Disk, DiskOperation, DiskRange, DiskRecord } from '@cairn/store';
 import { assert, checkedBytes } from '@cairn/store';
 
 export interface MemoryDiskOptions {
-  /** Default: no limit. */
+  /** By default, free space is unlimited. */
   readonly freeBytes?: () => number;
   /**
-   * Called once for each commit. It has to call `action` later, or never again after a simulated
-   * crash.
+   * Called once for each commit. It must call `action` later, unless a simulated crash occurs
+   * first.
    */
   readonly schedule: (action: () => void) => void;
 }
@@ -26,7 +27,7 @@ interface Outstanding {
 
 type Content = Map<string, Uint8Array>;
 
-/** Latin-1 strings compare as the bytes do. */
+/** Latin-1 strings sort in the same order as their bytes. */
 const textOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1');
 const bytesOf = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'latin1'));
 
@@ -73,15 +74,16 @@ export class MemoryDisk implements Disk {
     this.#schedule(() => this.#settleOldest());
   }
 
-  /** Commits that a crash now would lose. */
+  /** The number of commits that would be lost in a crash. */
   get outstanding(): number {
     return this.#outstanding.length;
   }
 
   /**
-   * What a restart finds after a power cut now: all durable commits and, because a disk may have
-   * finished what it has not yet reported, the first `unreported` outstanding ones. This disk must
-   * not be used afterwards.
+   * Simulates a power failure, and returns the disk as a restarted process would find it. The
+   * result contains all durable commits. It also contains the first `unreported` outstanding
+   * commits, because a disk can finish a write before reporting it. Do not use the original disk
+   * afterward.
    */
   afterCrash(options: MemoryDiskOptions, unreported = 0): MemoryDisk {
     this.#closed = true;
@@ -90,7 +92,7 @@ export class MemoryDisk implements Disk {
     return new MemoryDisk(options, new Map(this.#content));
   }
 
-  /** For tests: changes stored bytes in place, without any check. */
+  /** Modifies stored bytes in place without validation, so that tests can simulate corruption. */
   damage(key: Uint8Array, change: (value: Uint8Array) => Uint8Array | null): void {
     const value = this.#content.get(textOf(key));
     assert(value !== undefined, 'only what exists can be damaged');
@@ -105,7 +107,7 @@ export class MemoryDisk implements Disk {
     return total;
   }
 
-  /** What was removed is gone. */
+  /** Deleted values are freed immediately, so there is no space to reuse. */
   reusableBytes(): number {
     return 0;
   }
@@ -118,7 +120,7 @@ export class MemoryDisk implements Disk {
     return this.#freeBytes();
   }
 
-  /** Waits for what was committed, as every disk does. */
+  /** Waits for outstanding commits, like every implementation of the disk port. */
   async close(): Promise<void> {
     this.#closed = true;
     if (this.#outstanding.length === 0) return;

@@ -1,7 +1,8 @@
 /**
- * Subjects and patterns: `*` stands for one token, a last `>` for one or more.
+ * Matches subjects against patterns, in which `*` matches one token and a trailing `>` matches one
+ * or more tokens.
  *
- * A table finds what is registered under the patterns that match a subject, in the order of registration.
+ * For a given subject, a table returns the values of all matching patterns in registration order.
  */
 
 export function matchesSubject(pattern: string, subject: string): boolean {
@@ -13,7 +14,8 @@ function matchesTokens(pattern: readonly string[], subject: readonly string[]): 
     const token = pattern[position]!;
     if (position >= subject.length) return false;
     if (token === '>') return position === pattern.length - 1;
-    // `subject` can be a pattern, too: one token does not cover the rest.
+    // `subject` may itself be a pattern. A `*` does not cover a `>`, which can match several
+    // tokens.
     if (token === '*' ? subject[position] === '>' : token !== subject[position]) return false;
   }
   return pattern.length === subject.length;
@@ -29,12 +31,12 @@ const foundMax = 1_000;
 
 export class SubjectTable<T> {
   /**
-   * `exact`: rows by subject. `under`: patterns whose only wildcard is a last `*`, by the subject
-   * before it.
+   * `exact` holds the rows without wildcards, keyed by subject. `under` holds the patterns whose
+   * only wildcard is a trailing `*`, keyed by the tokens before the wildcard.
    */
   private readonly exact = new Map<string, Row<T>[]>();
   private readonly under = new Map<string, Row<T>[]>();
-  /** All other patterns, by their first token. They are searched one by one. */
+  /** All other patterns, keyed by their first token. These are searched linearly. */
   private readonly patterns = new Map<string, Set<Row<T>>>();
   /** Recent results, valid until a row is added or removed. */
   private readonly found = new Map<string, readonly T[]>();
@@ -63,7 +65,7 @@ export class SubjectTable<T> {
     const known = this.found.get(subject);
     if (known !== undefined) return known;
     const under = this.rowsUnder(subject);
-    // Inboxes: each subject is used once, so there is nothing to sort or to cache.
+    // Each inbox subject is used only once, so its single match needs no sorting or caching.
     if (under?.length === 1 && !this.exact.has(subject) && this.patterns.size === 0) {
       return [under[0]!.value];
     }
@@ -74,7 +76,7 @@ export class SubjectTable<T> {
     return values;
   }
 
-  /** `a.*` does not match `a.>`, because one token does not stand for all the rest. */
+  /** `a.*` does not cover `a.>`, because `*` matches only one token. */
   private rowsUnder(subject: string): readonly Row<T>[] | undefined {
     const end = subject.lastIndexOf('.');
     return end < 0 || subject.endsWith('.>') ? undefined : this.under.get(subject.slice(0, end));
@@ -109,8 +111,8 @@ export class SubjectTable<T> {
   private removeFrom(rowsOf: Map<string, Row<T>[]>, name: string, row: Row<T>): void {
     this.found.clear();
     const rows = rowsOf.get(name) ?? [];
-    // A closing connection removes thousands of rows in the order in which it added them, so each
-    // is found at once.
+    // A closing connection removes thousands of rows in insertion order, so the search finds each
+    // row immediately.
     const at = rows.indexOf(row);
     if (at >= 0) rows.splice(at, 1);
     if (rows.length === 0) rowsOf.delete(name);
