@@ -391,7 +391,7 @@ func certifiers(c *checkpoint, handovers [][]byte, believed voters, origin strin
 		require(c.origin == origin, "the checkpoint belongs to another history") // 9
 		signed := believed.signers(c)
 		if isKnown { // 10
-			return signed, believed.majority(), "the tree of your trusted state, and therefore on whoever gave you that state"
+			return signed, believed.majority(), "the tree of your trusted state, and therefore on the source of that state"
 		}
 		if believed.areMajority(signed) { // 11
 			return signed, believed.majority(), basisText(weakest)

@@ -301,7 +301,7 @@ def time_text(block_ms, signed_s, majority):
 def basis_text(voters):
     """Describes what an attacker would need to forge the proof."""
     if voters is None:
-        return "the tree of your trusted state, and therefore on whoever gave you that state"
+        return "the tree of your trusted state, and therefore on the source of that state"
     if len(voters.keys) == 1:
         return f"1 key, which belongs to the only voter of block {voters.number}"
     return f"{voters.majority} keys, a majority of the {len(voters.keys)} voters of block {voters.number}"

@@ -64,7 +64,13 @@ describe.each(Object.entries(readers))('%s', (_, read) => {
     ['no content', /\(status 204\)/, 204, '', 0],
     ['a refusal', /does not allow it \(status 403\)/, 403, PAGE, 0],
     ['the error of a proxy', /answers with an error \(status 502\)/, 502, PAGE, 0],
-    ['half an answer', /: the connection was closed/, 200, 'old', 100],
+    [
+      'half an answer',
+      /: the (server closed the connection|connection was closed)/,
+      200,
+      'old',
+      100,
+    ],
   ])('names %s', async (_, said, status, body, missingBytes) => {
     expect(await read(await serverOf(status, body, missingBytes))).toMatch(said);
   });

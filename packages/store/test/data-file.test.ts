@@ -40,7 +40,8 @@ function lengths(file: string): { needed: number; bytes: number } {
 
 describe('opening for reading only', () => {
   test.each([
-    ['is not there', 'nowhere', /nowhere cannot be used: there is no data\.mdb in it/],
+    ['is not there', 'nowhere', /nowhere cannot be used: it does not exist/],
+    ['has no data file', '.', /cannot be used: there is no data\.mdb in it/],
     ['has an empty data file', 'hollow', /hollow cannot be used: its data\.mdb is empty/],
     ['is a file', 'hollow/data.mdb', /data\.mdb cannot be used: it is not a directory/],
   ])('refuses a directory that %s with a sentence', async (_what, name, sentence) => {
