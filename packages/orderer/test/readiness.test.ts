@@ -210,6 +210,14 @@ describe('health, which load balancers ask for', () => {
     expect(problems).toEqual([null, null, null, null]);
   });
 
+  test('counts a successful readiness probe, even if the health was never checked', () => {
+    let now = facts({});
+    const health = new Health(() => now);
+    expect(health.checkReadiness().ready).toBe(true);
+    now = facts({}, leaderless);
+    expect(health.problem).toBeNull();
+  });
+
   test('begins when the orderer is ready, so that a rolling update waits for it', () => {
     const problems = problemsOf(
       facts({}, leaderless),

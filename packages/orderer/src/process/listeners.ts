@@ -50,8 +50,7 @@ export async function startGateway(
   disk: FileDisk,
 ): Promise<Listener> {
   const { config, log } = context;
-  const facts = (): ReadinessFacts => factsOf(context, orderer, disk);
-  const health = new Health(facts);
+  const health = new Health(() => factsOf(context, orderer, disk));
   const user = await permittedUser(bus, config.prefix, config.name);
   const gateway = new Gateway({
     bus,
@@ -75,7 +74,7 @@ export async function startGateway(
     hosts: new AllowedHosts(hostsOf(config)),
     isStopping: () => orderer.stopping,
   });
-  context.state.running = { facts, health, isStopping: () => orderer.stopping };
+  context.state.running = { health, isStopping: () => orderer.stopping };
   return {
     port: http.port,
     close: () => {

@@ -23,13 +23,7 @@ import { commit, version } from '../version.ts';
 import { logLevels } from './config-schema.ts';
 import type { LogLevel, ProcessLog } from './log.ts';
 import type { Progress } from './progress.ts';
-import {
-  type Health,
-  type Readiness,
-  type ReadinessFacts,
-  readinessOf,
-  STARTING,
-} from './readiness.ts';
+import { type Health, type Readiness, STARTING } from './readiness.ts';
 
 /** The state behind the probes. It changes as the process starts. */
 export interface ProcessState {
@@ -37,7 +31,6 @@ export interface ProcessState {
   check: Progress | null;
   /** Null until the data directory is open and NATS is connected. */
   running: {
-    readonly facts: () => ReadinessFacts;
     readonly health: Health;
     isStopping(): boolean;
   } | null;
@@ -64,7 +57,7 @@ export function operationsApp(options: OperationsOptions): Hono<ServerEnvironmen
   app.get('/readyz', () => {
     const { running, check } = state;
     const readiness: Readiness = running
-      ? readinessOf(running.facts())
+      ? running.health.checkReadiness()
       : {
           ready: false,
           code: 'NOT_OPEN',

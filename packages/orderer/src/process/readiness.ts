@@ -90,11 +90,17 @@ export class Health {
     this.#facts = facts;
   }
 
+  /** Returns the current readiness. Every probe calls this, so that any success is remembered. */
+  checkReadiness(facts = this.#facts()): Readiness {
+    const readiness = readinessOf(facts);
+    this.#hasBeenReady ||= readiness.ready;
+    return readiness;
+  }
+
   /** The reason why this orderer should not receive clients, or null if it is healthy. */
   get problem(): string | null {
     const facts = this.#facts();
-    const readiness = readinessOf(facts);
-    this.#hasBeenReady ||= readiness.ready;
+    const readiness = this.checkReadiness(facts);
     if (facts.stopping) return STOPPING;
     if (!facts.connected) return disconnected(facts);
     if (this.#hasBeenReady) return null;
