@@ -50,7 +50,7 @@ configMapGenerator:
     files:
       - cluster/nats/users.conf
 images:
-  - { name: cairn, newName: registry.example.com/cairn, newTag: 0.1.0 }
+  - { name: cairn, newName: registry.example.com/cairn, newTag: VERSION }
 replicas:
   - { name: orderer, count: 5 }
 patches:
