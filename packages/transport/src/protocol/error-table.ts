@@ -193,7 +193,7 @@ const errorTable = {
   ORDERER_TOO_OLD: {
     status: 409,
     meaning:
-      'The change uses a field that is not supported by the release that one of the members runs.',
+      'A member runs an older release that does not support a field in this change.',
     whatToDo: 'Upgrade all members of the channel, then repeat the change.',
   },
   NOT_A_VOTER: {

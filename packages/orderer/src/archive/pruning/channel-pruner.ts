@@ -232,7 +232,7 @@ export class ChannelPruner {
     if (!isLack(why)) return `${file} cannot be read: ${why.text}.`;
     const lack = `${file} is missing block ${block}, because ${why.text}`;
     return isLost
-      ? `${lack}. No other archive and no member has it on disk: the file can only be restored from a copy, such as a backup of the archive.`
+      ? `${lack}. The block is not in another archive or on any member's disk, so the file can only be restored from a copy, such as a backup of the archive.`
       : `${lack}. Run "cairn archive -c ${this.#channel.name} --to DIRECTORY --once --check" to rewrite it.`;
   }
 
