@@ -29,7 +29,8 @@ export const channelsLed = (width: number): PlacedPanel =>
     decimals: 0,
     queries: [
       [sumBy(['instance'], leads), '{{instance}}'],
-      [`count(${channelsWithoutLeader}) or vector(0)`, 'without a leader'],
+      // With no orderer up, the line ends instead of claiming that every channel has a leader.
+      [`count(${channelsWithoutLeader}) or count(${clusterSize}) * 0`, 'without a leader'],
     ],
     steps: true,
   });

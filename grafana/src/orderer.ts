@@ -3,10 +3,13 @@ import { always, bad, good, neverMapping, plain, warning, yesOrNo } from './colo
 import type { Frame } from './frame.ts';
 import type { Section } from './layout.ts';
 import { graph, stat } from './panels.ts';
-import { labeled, maxBy, ofOrderer, quantileOf, rateOf, sumBy } from './selectors.ts';
+import { labeled, maxBy, ofAny, ofOrderer, quantileOf, rateOf, sumBy } from './selectors.ts';
 
 const each = '{{instance}}';
 const perOrderer = (expression: string): string => maxBy(['instance'], expression);
+
+/** A zero for each orderer that was scraped within the last day, but cannot be scraped now. */
+const stopped = `(${perOrderer(`${ofAny('up')} == 0`)} and on (instance) last_over_time(${ofOrderer('cairn_transport_connected')}[1d]))`;
 
 const now: Section = {
   title: 'Now',
@@ -23,10 +26,10 @@ const now: Section = {
     }),
     stat({
       title: 'Connected to NATS',
-      description: 'A disconnected orderer receives no requests and does not vote.',
+      description: 'A disconnected or stopped orderer receives no requests and does not vote.',
       width: 7,
       unit: 'none',
-      queries: [[perOrderer(ofOrderer('cairn_transport_connected')), each]],
+      queries: [[`${perOrderer(ofOrderer('cairn_transport_connected'))} or ${stopped}`, each]],
       mappings: [yesOrNo],
       thresholds: [
         { from: null, color: bad },
@@ -162,7 +165,8 @@ const disk: Section = {
       title: 'Days left',
       description: 'Days until free space reaches the reserve, at the recent growth rate.',
       width: 6,
-      unit: 'd',
+      unit: 'short',
+      decimals: 0,
       queries: [[perOrderer(ofOrderer('cairn_store_disk_left_days')), each]],
     }),
   ],

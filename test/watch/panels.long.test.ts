@@ -230,6 +230,9 @@ describe.skipIf(program === null)('Grafana shows', { timeout: 90_000 }, () => {
       'Knows a leader (state-timeline)': states('yes [green]'),
       'State of the channel on each orderer (state-timeline)': states('active [green]'),
     }));
+    await expectPanels('orderer', () => ({
+      'Connected to NATS (stat)': expect.stringContaining(`${stopped} no [red]`),
+    }));
     await expectPanels('overview', () => ({
       'Without a leader (stat)': '0 [green]',
       'Orderers (stat)': 'up 2 [blue], known 3 [blue]',
