@@ -152,7 +152,7 @@ export function processConfigBlock(state: Derivation, isRecovered: boolean): Der
  */
 export function derive(state: Derivation, id: string, bytes: Buffer, known?: ReadEnvelope): Step {
   const skip = (refusal: string): Step => ({ before: [], after: [], refusal });
-  if (state.hasEnded) return skip('The chain has ended in this Cairn channel.');
+  if (state.hasEnded) return skip('No further Fabric blocks are derived from this Cairn channel.');
   if (isCut(bytes, state.next)) {
     const after = cut(state);
     return after.length === 0 ? skip('No block is pending.') : { before: [], after, refusal: null };

@@ -52,13 +52,13 @@ export const timeoutParameter = parameter(
 export const parseTimeoutMs = (request: RouteRequest): number =>
   wholeNumber(timeoutMsOf(request), headerNames.timeoutMs);
 
-/** The names with which a caller might try to narrow a list or a stream. */
+/** Parameter names that a caller might use to filter a list or a stream. */
 export const filterNames = [
   ...['from', 'to', 'since', 'until', 'after', 'before', 'start', 'end', 'date', 'offset'],
   ...['limit', 'count', 'kind', 'key', 'id', 'prefix', 'author', 'version', 'filter', 'newest'],
 ];
 
-/** The names with which a caller might try to make a submission conditional. */
+/** Parameter names that a caller might use to make a submission conditional. */
 export const conditionNames = ['after', 'expectedVersion'];
 
 /**
