@@ -120,7 +120,7 @@ test('every program in the README of the client library runs as it is printed', 
     expect.stringMatching(/^account-7@2 \d{4}-\S+Z\n$/),
     expect.stringMatching(/^invoice-a-17 is in block \d+\ninvoice-a-18 is in block \d+\n$/),
     expect.stringMatching(/^\S+Z payment-19 pay 5 to alice$/m),
-    expect.stringMatching(/^\d+ invoice-a-17 \{ number: 'a-17', pay: 5 \}\n/m),
+    expect.stringMatching(/^\d+ account-7@1 \{ eventId: 'deposit-1', amount: 100 \}\n/m),
     expect.stringMatching(/^pay 4 to bob: block \d+, signed by 1 voters\n$/),
     'block 1, duplicate: true\n',
   ]);
