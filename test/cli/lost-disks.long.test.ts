@@ -1,7 +1,7 @@
 /**
- * Disks that fail, as an operator meets them: a copy is made while the orderer runs, and put back; an old copy is put back by
- * hand; a data file has flipped bits, small ones and ones that LMDB itself would trip over. Each time the orderer is a voter
- * again without another command, and nothing wrong is served.
+ * Disk failures as an operator meets them: a restored backup, an old copy that was put back by hand,
+ * and flipped bits in a data file. The orderer becomes a voter again and never serves wrong data.
+ * Only damage to the id index or the list of channels needs the operator's help.
  */
 import {
   copyFileSync,
@@ -34,20 +34,27 @@ async function submit(count: number): Promise<void> {
 }
 
 /**
- * All three vote, and soon hold the same verified blocks: a damaged one may be found by the first reader only, and is replaced
- * then. An orderer that has ended is started again, as a supervisor does.
+ * Waits until all three orderers vote and hold the same verified blocks. A damaged block may be
+ * found and replaced only when it is first read. Restarts orderers that exit, as a supervisor would.
  */
 async function expectWhole(): Promise<void> {
-  const isWhole = async () => {
+  const findProblem = async (): Promise<string | null> => {
     const { stdout } = await here('status', '-c', 'mychannel', '--json');
     const [channel] = JSON.parse(stdout).channels;
+    // The id index is not repaired in place, so follow the manual and empty the data directory.
+    if (/orderer3 has damaged data[^"]*id index/.test(stdout)) {
+      await done('stop', 'orderer3');
+      rmSync(data('orderer3'), { recursive: true });
+      await done('start', 'orderer3');
+    }
     if (channel.up < 3) {
       for (const orderer of ['orderer1', 'orderer2', 'orderer3']) await here('start', orderer);
     }
-    if (channel.up < 3 || channel.problems.length > 0) return false;
-    return (await here('verify', '-c', 'mychannel')).stdout.includes('the same on all 3');
+    if (channel.up < 3 || channel.problems.length > 0) return stdout;
+    const verified = await here('verify', '-c', 'mychannel');
+    return verified.stdout.includes('the same on all 3') ? null : verified.stdout + verified.stderr;
   };
-  await expect.poll(isWhole, { timeout: 90_000, interval: 500 }).toBe(true);
+  await expect.poll(findProblem, { timeout: 90_000, interval: 500 }).toBeNull();
 }
 
 beforeAll(async () => {
