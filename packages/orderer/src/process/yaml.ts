@@ -1,6 +1,15 @@
 /** Parses hand-written YAML: orderer settings, channel definitions and configuration changes. */
 import { isGrouped, type PlaceOf } from '@cairn/gateway/settings';
-import { isNode, LineCounter, parseDocument, Scalar, visit } from 'yaml';
+import {
+  isNode,
+  Lexer,
+  LineCounter,
+  Parser,
+  parseDocument,
+  Scalar,
+  visit,
+  YAMLParseError,
+} from 'yaml';
 
 /** Unicode spaces that YAML does not treat as whitespace. They often come from pasted text. */
 const otherSpaces = /[\u00a0\u2000-\u200b\u202f\u205f\u3000]/g;
@@ -29,11 +38,32 @@ function withPlainIndents(text: string): string {
   return meanings.size === 1 ? readings[0]! : text;
 }
 
+/** The parser recurses for each level, and V8 can abort the process when the stack runs out. */
+const DEPTH_MAX = 100;
+
+/** Returns the offset at which the nesting exceeds `DEPTH_MAX`, or null if it never does. */
+function findExcessiveDepth(text: string): number | null {
+  const parser = new Parser();
+  for (const lexeme of new Lexer().lex(text)) {
+    Array.from(parser.next(lexeme));
+    if (parser.stack.length > DEPTH_MAX) return parser.offset;
+  }
+  return null;
+}
+
 /**
  * Parses a document with its comments, so that it can be rewritten. Check `errors` on the result.
  */
-export const yamlDocumentIn = (text: string, lineCounter = new LineCounter()) =>
-  parseDocument(withPlainIndents(withPlainSpaces(text)), { lineCounter, prettyErrors: false });
+export function yamlDocumentIn(text: string, lineCounter = new LineCounter()) {
+  const plain = withPlainSpaces(text);
+  const options = { lineCounter, prettyErrors: false };
+  const end = findExcessiveDepth(plain);
+  if (end === null) return parseDocument(withPlainIndents(plain), options);
+  const document = parseDocument(plain.slice(0, end), options);
+  const message = `Values are nested too deeply (the limit is about ${DEPTH_MAX} levels)`;
+  document.errors.unshift(new YAMLParseError([end, end], 'IMPOSSIBLE', message));
+  return document;
+}
 
 /**
  * Returns a function that finds the line of a value, or of its nearest existing parent. It also

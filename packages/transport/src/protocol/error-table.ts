@@ -192,8 +192,7 @@ const errorTable = {
   },
   ORDERER_TOO_OLD: {
     status: 409,
-    meaning:
-      'A member runs an older release that does not support a field in this change.',
+    meaning: 'A member runs an older release that does not support a field in this change.',
     whatToDo: 'Upgrade all members of the channel, then repeat the change.',
   },
   NOT_A_VOTER: {
