@@ -170,12 +170,13 @@ describe.skipIf(findPostgres() === null)('the rows', () => {
     ],
   ];
 
+  let copies = 0;
   test.each(changes)('show which place was changed: %s', async (_, change, expected) => {
-    setting.server.sql(
-      `DROP DATABASE IF EXISTS changed; CREATE DATABASE changed TEMPLATE ${original}`,
-    );
-    setting.server.sql(change, 'changed');
-    const { faults } = await audit('changed');
+    // Each case gets its own database, because the previous case's session may still be closing.
+    const copy = `changed${++copies}`;
+    setting.server.sql(`CREATE DATABASE ${copy} TEMPLATE ${original}`);
+    setting.server.sql(change, copy);
+    const { faults } = await audit(copy);
     expect(faults.map(({ block, message }) => `${block} ${message}`).join('; ')).toMatch(expected);
   });
 
