@@ -47,9 +47,14 @@ SET LOCAL extra_float_digits = 3; SET LOCAL bytea_output = hex;
 SELECT pg_backend_pid() AS pid, CASE WHEN current_setting('transaction_timeout', true) <> '0'
   THEN set_config('transaction_timeout', '0', true) END`;
 
-/** Omits the blocking statement, which may contain application data. */
+/**
+ * Omits the blocking statement, which may contain application data. If the holder of a lock is
+ * waiting for a replica, the replica is the cause.
+ */
 const describeWait = `
-SELECT CASE WHEN wait_event = 'SyncRep' THEN 'a replica listed in synchronous_standby_names' ELSE (
+SELECT CASE WHEN EXISTS (
+  SELECT FROM pg_stat_activity WHERE pid = ANY (pg_blocking_pids($1) || $1::int) AND wait_event = 'SyncRep'
+) THEN 'a replica listed in synchronous_standby_names' ELSE (
   SELECT format('a lock on %s, held by %s', coalesce(relation::regclass::text, 'a row'), string_agg(
     CASE WHEN holder = 0 THEN 'a prepared transaction (see pg_prepared_xacts)'
     ELSE format('process %s (user %s, application "%s")', holder, usename, application_name) END, ' and '))

@@ -282,7 +282,11 @@ describe.skipIf(findPostgres() === null)(
       await run('SELECT pg_reload_conf()');
       await until(
         'the replica is reported',
-        () => keeper.messages.some((each) => each.includes('synchronous_standby_names')),
+        async () => {
+          // Only a commit that writes something waits for the replica.
+          await setting.channel.submit('x');
+          return keeper.messages.some((each) => each.includes('synchronous_standby_names'));
+        },
         60_000,
       );
       await run('ALTER SYSTEM RESET synchronous_standby_names');
