@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { sha256 } from '../src/blocks.ts';
 import { ChannelConfiguration } from '../src/configuration/channel.ts';
 import { applyUpdate, parseUpdatedConfiguration } from '../src/configuration/update.ts';
-import { config } from '../src/configuration/values.ts';
+import { config, configUpdate } from '../src/configuration/values.ts';
 import { Rejected } from '../src/errors.ts';
-import { envelope } from '../src/messages.ts';
-import { channelGroup } from './support/network.ts';
+import { configUpdateEnvelope, envelope, headerTypes } from '../src/messages.ts';
+import { channelGroup, group, makeOrganization, signedEnvelope, value } from './support/network.ts';
 import { makeCast, randomUpdate, seeded } from './support/random-updates.ts';
 
 /** Made by `randomUpdate`, and given to Fabric 2.5.5. `result`: the hash of the next configuration. */
@@ -56,4 +56,19 @@ describe('the configuration that follows from an update', () => {
     }
     expect(accepted).toBeGreaterThan(10);
   });
+});
+
+test('does not copy an update for each signature that has no known creator', () => {
+  const { channel: channelId } = vectors;
+  const writeSet = group({ values: new Map([['Large', value(Buffer.alloc(100_000))]]) });
+  const update = configUpdate.write({ channelId, writeSet });
+  const empty = { signatureHeader: Buffer.alloc(0), signature: Buffer.alloc(0) };
+  const data = configUpdateEnvelope.write({ update, signatures: Array(1_000).fill(empty) });
+  const { admin } = makeOrganization('Other').members;
+  const bytes = signedEnvelope(admin, { type: headerTypes.configUpdate, channelId, data });
+  const concat = vi.spyOn(Buffer, 'concat');
+  expect(next(current, bytes)).toBeNull();
+  const copies = concat.mock.results.filter(({ value }) => value.length >= update.length);
+  concat.mockRestore();
+  expect(copies).toHaveLength(0);
 });

@@ -178,12 +178,12 @@ export class ChannelConfiguration implements Features {
    */
   signersOf(signed: readonly SignedData[]): Identity[] {
     const signers = new Map<string, Identity>();
-    for (const { data, creator, signature } of signed) {
-      const identity = this.identify(creator);
+    for (const each of signed) {
+      const identity = this.identify(each.creator);
       if (identity === null) continue;
       const { msp, certificate } = identity;
       const key = `${msp.id} ${certificate.raw.toString('latin1')}`;
-      if (!signers.has(key) && isSigned(data, signature, certificate.publicKey)) {
+      if (!signers.has(key) && isSigned(each.data, each.signature, certificate.publicKey)) {
         signers.set(key, identity);
       }
     }

@@ -143,7 +143,10 @@ export function applyUpdate(current: ChannelConfiguration, envelope: Envelope): 
   require(changes.length > 0, 'The update contains no changes.');
   const signers = current.signersOf(
     signatures.map(({ signatureHeader: signed, signature }) => ({
-      data: Buffer.concat([signed, update]),
+      // Built on demand: one envelope can hold a large update and thousands of empty signatures.
+      get data() {
+        return Buffer.concat([signed, update]);
+      },
       creator: signatureHeader.read(signed).creator,
       signature,
     })),
