@@ -1,7 +1,4 @@
-/**
- * `console`: how soon the web console shows something where there is much to show, and what an open page costs under load.
- */
-import { once } from 'node:events';
+/** `console`: measures page load times on large channels, and the cost of a page under load. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { VerifiedBlock } from '@cairn/client';
 import { type Browser, chromium, type Page } from 'playwright-core';
@@ -18,10 +15,6 @@ const flags = {
   blocks: { value: 500_000, meaning: 'one-transaction blocks in that chain; 0 = skip this part' },
   transactions: { value: 1_000_000, meaning: 'transactions in a second chain, of full blocks' },
   visits: { value: 5, meaning: 'how often each page is opened' },
-  pause: {
-    value: false as const,
-    meaning: 'wait for Enter between writing the chains and measuring',
-  },
   seconds: { value: 300, meaning: 'how long the page is open under load; 0 = skip this part' },
   rate: { value: 2000, meaning: 'transactions a second meanwhile' },
   browser: { value: '/usr/bin/chromium', meaning: 'the browser' },
@@ -96,11 +89,6 @@ async function measurePictures(browser: Browser, values: ConsoleFlags): Promise<
       await cluster.waitForLeader(channel);
       const reader = (await cluster.sdk()).channel(channel);
       while (!(await reader.block(blocks)).certified) await sleep(1_000);
-    }
-    if (values.pause) {
-      say('The chains are ready. Press Enter to measure.');
-      await once(process.stdin, 'data');
-      process.stdin.pause();
     }
     for (const { channel, blocks } of chains) {
       const reader = (await cluster.sdk()).channel(channel);

@@ -1,6 +1,6 @@
 /**
- * Writes a long chain into the data directory of a stopped orderer that is alone in its channel: as many blocks as years of use
- * make, in a minute. They are signed and linked like any others.
+ * Writes a long chain directly into the data directory of a stopped orderer, which must be the only
+ * member of its channel. The blocks are signed and linked like any others.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -79,7 +79,7 @@ class Chain {
     this.#last = last;
   }
 
-  /** The update of the store that appends and commits so many blocks. */
+  /** Returns the store update that appends and commits `count` blocks. */
   next(count: number, transactionsPerBlock: number) {
     const { hard } = this.#store.load();
     const first = this.#last + 1;
@@ -91,11 +91,11 @@ class Chain {
       channel: this.#store,
       hard: { ...hard, commit: toIndex(this.#last) },
       truncateFrom: toIndex(0),
-      entries: blocks.map(({ header, bytes }, at) => ({
+      entries: blocks.map(({ header, bytes, hash }, at) => ({
         index: toIndex(first + at),
         term: hard.term,
         kind: 'data' as const,
-        block: { number: header.number, bytes },
+        block: { number: header.number, bytes, hash },
       })),
       index: {
         mark: this.#newest.header.number,
