@@ -5,6 +5,7 @@ import { type Bench, say } from './bench.ts';
 import { certifiedBench } from './certified.ts';
 import { consoleBench } from './console/console.ts';
 import { distanceBench } from './distance.ts';
+import { fabricPeerBench } from './fabric/commits.ts';
 import { fabricBench } from './fabric/fabric.ts';
 import { framesBench } from './frames.ts';
 import { keysBench } from './keys.ts';
@@ -28,6 +29,7 @@ const benches: readonly Bench[] = [
   scaleBench,
   consoleBench,
   fabricBench,
+  fabricPeerBench,
   postgresBench,
   profileBench,
   framesBench,
