@@ -43,6 +43,8 @@ export interface Derivation {
   hasEnded: boolean;
 }
 
+export const START_RECORD_ID = 'fabric';
+
 /** The point at which a Fabric chain continues in a Cairn channel. */
 export interface StartRecord {
   readonly channel: string;
@@ -207,7 +209,7 @@ function configure(state: Derivation, read: ReadEnvelope, bytes: Buffer): Step {
 export function requireRule({ rule, configuration }: Derivation, next: ChannelConfiguration): void {
   if (!next.isV3 || configuration.isV3 || rule >= 2) return;
   throw new UnsupportedInput(
-    `Enabling V3_0 requires derivation rule 2, which stops older adapters. Upgrade the adapters, run "cairn fabric upgrade -c ${next.channelId}", and send the update again.`,
+    `Enabling V3_0 requires derivation rule 2, which stops older adapters. Upgrade the orderers and adapters, run "cairn fabric upgrade -c ${next.channelId}", and send the update again.`,
   );
 }
 

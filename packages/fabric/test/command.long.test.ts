@@ -188,6 +188,14 @@ test('a frozen Cairn channel orders nothing until it is unfrozen', async () => {
   await expect.poll(pay).toMatchObject(accepted);
 });
 
+test('a channel without a Fabric chain is not upgraded', async () => {
+  const words = ['fabric', 'upgrade', '-c', 'mychannel', '--yes', '--dir', cluster.directory];
+  const stderr = expect.stringContaining('No Fabric adapter has joined mychannel');
+  expect(await cairn(words)).toMatchObject({ exitCode: 2, stderr });
+  const { config } = await (await cluster.sdk()).channel('mychannel').configuration();
+  expect(config.policies.fabricAdapters).toBeUndefined();
+});
+
 test('V3_0 can be enabled after an upgrade, at which the client of release 0.5 stops', async () => {
   const root = channelGroup({ orderers: [orderers], applications: [organization] });
   const sets = setsBetween(root, withV3(root));
@@ -201,6 +209,8 @@ test('V3_0 can be enabled after an upgrade, at which the client of release 0.5 s
   const before = await channel.block('newest');
   await administer('fabric', 'upgrade', '--yes');
   const { configNumber } = await channel.info();
+  const again = await cairn(['fabric', 'upgrade', '-c', 'trial', '--dir', cluster.directory]);
+  expect(again).toMatchObject({ exitCode: 0, stdout: expect.stringContaining('already uses') });
   await expect.poll(enable).toMatchObject(accepted);
   expect(await pay()).toMatchObject(accepted);
 

@@ -20,6 +20,7 @@ import { logLevels, nameSchema } from '@cairn/orderer/settings';
 import { classifyError, keepFreedMemory } from '@cairn/platform';
 import type { FolderLock } from '@cairn/store';
 import {
+  formatCount,
   readFileOrFail,
   unavailable,
   untilInterrupted,
@@ -123,7 +124,7 @@ function keyOf(cert: Buffer, keys: readonly Buffer[], directory: string): Buffer
   });
   if (found !== undefined) return found;
   throw usageError(
-    `${directory} must contain a certificate and its private key, in unencrypted PEM format.`,
+    `${directory} must contain a certificate and its private key, in unencrypted PEM format. No key there matches the certificate.`,
   );
 }
 
@@ -131,17 +132,32 @@ function keyOf(cert: Buffer, keys: readonly Buffer[], directory: string): Buffer
 async function upgrade(input: Input, session: Session): Promise<Result> {
   const { channel, yes, out } = input;
   if (channel === undefined) throw usageError('upgrade requires --channel.');
-  const { newestRule } = await import('@cairn/fabric');
+  const { newestRule, START_RECORD_ID } = await import('@cairn/fabric');
+  const done = ({ fabricAdapters }: Policies, verb = 'uses'): Result => ({
+    text: `${tick} ${channel} ${verb} derivation rule ${fabricAdapters?.rule}, so you can enable the capability V3_0.`,
+  });
+  const isUpgraded = ({ fabricAdapters }: Policies): boolean =>
+    (fabricAdapters?.rule ?? 1) >= newestRule.rule;
+  const { policies } = await withConnection(input, session, async ({ client }) => {
+    const reader = client.channel(channel);
+    if ((await reader.transaction(START_RECORD_ID)).state !== 'committed') {
+      throw usageError(`No Fabric adapter has joined ${channel}, so there is nothing to upgrade.`);
+    }
+    return (await reader.configuration()).config;
+  });
+  if (isUpgraded(policies)) return done(policies, 'already uses');
   const loss = `Adapters and other readers from releases before ${newestRule.release} will permanently stop reading ${channel}.`;
   if (out === undefined) await confirm(session, { loss, word: channel, yes });
   const next = (before: Policies): Policies =>
-    (before.fabricAdapters?.rule ?? 1) > newestRule.rule
-      ? before
-      : { ...before, fabricAdapters: newestRule };
+    isUpgraded(before) ? before : { ...before, fabricAdapters: newestRule };
   const change = { ...input, channel, action: 'add', json: false } as const;
-  return withPolicies(change, session, next, ({ fabricAdapters }) => ({
-    text: `${tick} ${channel} uses derivation rule ${fabricAdapters?.rule}, so you can enable the capability V3_0.`,
-  }));
+  return withPolicies(change, session, next, done).catch((error: unknown) => {
+    // A leader from an older release reports only that it cannot parse the setting.
+    if (error instanceof CairnError && error.message.includes('unknown field "fabricAdapters"')) {
+      error.message = `The orderers of ${channel} are too old for this change. Upgrade them to Cairn ${newestRule.release} or later first.`;
+    }
+    throw error;
+  });
 }
 
 async function runAdapter(input: Input, session: Session): Promise<Result> {
@@ -241,7 +257,9 @@ async function copy(
     throw cairnError('NO_ANSWER', { message: `${source} cannot be read: ${text}.` }, error);
   });
   adapter.close();
-  return { text: `${tick} ${channel} has ${height} blocks here` };
+  return {
+    text: `${tick} ${channel} has ${formatCount(height, 'block')} here. The adapter derives all later blocks from Cairn.`,
+  };
 }
 
 async function serve(
