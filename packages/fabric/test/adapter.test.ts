@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, truncateSync } from 'node:fs';
+import { cpSync, mkdtempSync, rmSync, truncateSync } from 'node:fs';
 import { connect as connectHttp2 } from 'node:http2';
 import { request } from 'node:https';
 import { tmpdir } from 'node:os';
@@ -28,6 +28,7 @@ import {
 } from '../src/messages.ts';
 import { certify, ed25519Key } from './support/certificates.ts';
 import {
+  capability,
   channelGroup,
   enroll,
   genesisBlock,
@@ -611,11 +612,7 @@ describe('the capability V3_0', () => {
   });
 
   test('is named in the error for an Ed25519 key in a channel without it', async () => {
-    const key = ed25519Key();
-    const { pem } = certify({ name: 'orderer', issuer: orderers.root, units: ['orderer'], key });
-    const { adapter } = await start('one', {
-      signer: createSigner('OrdererMSP', pem, pemOf({ key })),
-    });
+    const { adapter } = await start('one', { signer: ed25519Signer() });
     await expect(adapter.join(genesis)).rejects.toThrow('if the channel has the capability V3_0');
   });
 
@@ -661,6 +658,44 @@ describe('the capability V3_0', () => {
       (await deliver(adapter, seek(peer, 0n, 3n))).blocks.map(({ header }) => header);
     expect(await headers(returned)).toEqual(await headers(restarted));
     expect(channelOf(returned).configuration?.isV3).toBe(true);
+  });
+
+  const ed25519Signer = () => {
+    const key = ed25519Key();
+    const { pem } = certify({ name: 'orderer', issuer: orderers.root, units: ['orderer'], key });
+    return createSigner('OrdererMSP', pem, pemOf({ key }));
+  };
+
+  test('is required of an adapter that restarts with an Ed25519 key, which signs nothing', async () => {
+    const other = await startJoined('other');
+    const one = await startJoined();
+    await broadcast(one, makeTransaction(client, 'trial'));
+    await expect.poll(() => channelOf(one).height).toBe(2);
+    await running.pop()!.close();
+    await broadcast(other, makeTransaction(client, 'trial'));
+    await expect.poll(() => channelOf(other).height).toBe(3);
+    const again = await start('one', { signer: ed25519Signer() });
+    await expect.poll(() => healthOf(again)).toMatchObject(unhealthy("this adapter's certificate"));
+    expect(channelOf(again).height).toBe(2);
+  });
+
+  test('lets an Ed25519 adapter continue from copied blocks, until it is disabled', async () => {
+    const one = await startJoined();
+    announce(2, '0.6.0');
+    await expect.poll(() => broadcast(one, update(admins, withV3(root)))).toEqual([200]);
+    cpSync(join(directory, 'one'), join(directory, 'two'), { recursive: true });
+    const first = [{ path: 'trial.block', bytes: genesis }];
+    const two = await start('two', { signer: ed25519Signer(), join: first });
+    await expect.poll(() => healthOf(two)).toMatchObject({ code: 200 });
+    const { group } = channelOf(two).configuration!.config;
+    const sets = setsBetween(group, withValue('Capabilities', capability('V2_0'))(group));
+    expect(await broadcast(one, makeUpdate({ channelId: 'trial', ...sets }, admins))).toEqual([
+      200,
+    ]);
+    await broadcast(one, makeTransaction(client, 'trial'));
+    await expect.poll(() => channelOf(one).height).toBe(4);
+    await expect.poll(() => healthOf(two)).toMatchObject(unhealthy('capability V3_0'));
+    expect(channelOf(two).height).toBe(3);
   });
 
   test('is followed by a rule that stops this adapter, which names the release it needs', async () => {

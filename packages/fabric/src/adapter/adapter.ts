@@ -17,13 +17,14 @@ import type { Client } from '@cairn/client';
 import type { BlockSigner } from '../blocks.ts';
 import { serializedIdentity } from '../configuration/values.ts';
 import { configurationIn, readStartRecord } from '../derivation.ts';
-import { InvalidConfiguration, Rejected, require } from '../errors.ts';
+import { InvalidConfiguration, Rejected, require, within } from '../errors.ts';
 import { block } from '../messages.ts';
 import { orderOf } from '../x509/ecdsa.ts';
 import { isEd25519, sign } from '../x509/signatures.ts';
 import { BlockStore } from './block-store.ts';
 import { type CopyOptions, copyBlocks } from './copy.ts';
 import { FollowedChannel } from './followed-channel.ts';
+import { requireBlockSigner } from './identity.ts';
 import type { Log } from './log.ts';
 
 /** The client of the Cairn cluster. */
@@ -93,20 +94,15 @@ export class Adapter {
 
   /** Joins the channel that a config block describes. All earlier blocks must already be stored. */
   async join(bytes: Buffer): Promise<string> {
-    const { header, data } = block.read(bytes);
+    const { header, data } = within('The file is not a Fabric block', () => block.read(bytes));
     const [configuration, ...others] = data?.items ?? [];
     const isAlone = header !== undefined && configuration !== undefined && others.length === 0;
     require(isAlone, 'The block is not a config block.');
     const read = configurationIn(configuration);
     const { channelId: name } = read;
-    const { creator } = this.#options.signer;
-    const signer = read.identify(creator);
-    const policy = '/Channel/Orderer/BlockValidation';
-    const isAccepted = signer !== null && read.policies.find(policy)?.([signer]) === true;
-    const { mspId } = serializedIdentity.read(creator);
-    require(isAccepted, `Peers would reject this adapter's blocks: its certificate, with MSP id ${mspId}, does not satisfy ${policy}. Check the certificate and the MSP id.`);
     // Check before contacting Cairn, so that a restart with the same options needs no orderer.
     if (this.channels.has(name)) throw new ChannelExists(name);
+    requireBlockSigner(read, this.#options.signer);
     const { channelId } = await this.#options.cairn.info(name);
     if (this.channels.has(name)) throw new ChannelExists(name);
     const store = this.#storeOf(name);
@@ -116,7 +112,7 @@ export class Adapter {
     if (own?.equals(configuration) !== true) {
       store.close();
       throw new InvalidConfiguration(
-        `The adapter does not have the blocks up to ${number}. Copy them first with "cairn fabric copy".`,
+        `The adapter does not have the blocks up to ${number}. Join with the config block that the channel's first adapter joined with. If that is not block 0, copy the earlier blocks first with "cairn fabric copy".`,
       );
     }
     store.sync();

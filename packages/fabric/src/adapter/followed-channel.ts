@@ -21,6 +21,7 @@ import {
   newestRule,
   processConfigBlock,
   requireRule,
+  START_RECORD_ID,
   type Step,
   writeCut,
   writeStartRecord,
@@ -30,6 +31,7 @@ import { Rejected, UnsupportedInput } from '../errors.ts';
 import { block } from '../messages.ts';
 import { Batcher, blockEndMs } from './batching.ts';
 import type { BlockStore, CairnPlace } from './block-store.ts';
+import { requireBlockSigner } from './identity.ts';
 import type { Log } from './log.ts';
 
 export type Orders = Pick<ChannelClient, 'submit' | 'follow' | 'info' | 'transaction' | 'block'>;
@@ -99,6 +101,7 @@ export class FollowedChannel {
   #lost: NodeJS.Timeout | undefined;
   #hasContact = true;
   #rule = 1;
+  #signerCheckedIn: ChannelConfiguration | null = null;
   /**
    * True if a Cairn administrator has frozen the channel. Its blocks remain readable, but it
    * accepts no transactions.
@@ -230,6 +233,7 @@ export class FollowedChannel {
     const first = place === null ? this.#buildStartRecord() : null;
     if (first !== null) await this.#submitStartRecord(first);
     this.#state = place === null ? null : this.#restoreState();
+    this.#checkSigner();
     const { height } = await orders.info({ signal });
     this.#cairnHeightAtStart = height;
     const { block: number, previousHash: hash } = place ?? {};
@@ -255,7 +259,7 @@ export class FollowedChannel {
    */
   async #submitStartRecord(first: Buffer): Promise<void> {
     const { orders } = this.#options;
-    await orders.submit(first, { id: 'fabric' }).catch((error: unknown) => {
+    await orders.submit(first, { id: START_RECORD_ID }).catch((error: unknown) => {
       if (!(error instanceof CairnError)) throw error;
       if (/^NOT_(SIGNED|A_WRITER)$/.test(error.code)) {
         throw new Rejected(`${this.#describeAuthor()} Then restart the adapter.`);
@@ -350,6 +354,7 @@ export class FollowedChannel {
           );
         }
         this.#state = begin(bytes, this.#rule);
+        this.#checkSigner();
         continue;
       }
       const order = this.#orders.get(id);
@@ -358,6 +363,7 @@ export class FollowedChannel {
       this.#storeBlocks(step.before, place(index));
       this.#storeBlocks(step.after, place(index + 1));
       if (order !== undefined) order.outcome = step.refusal;
+      this.#checkSigner();
       if (step.refusal === null) {
         if (this.#state.pending.length === 1) this.#times.firstAtMs = nowMs;
         this.#times.lastAtMs = nowMs;
@@ -368,6 +374,17 @@ export class FollowedChannel {
         );
       }
     }
+  }
+
+  /**
+   * Stops the channel before it stores a signature that peers would reject. Peers verify each block
+   * against the previous configuration, so a config block is stored before this check.
+   */
+  #checkSigner(): void {
+    const { configuration } = this;
+    if (configuration === null || configuration === this.#signerCheckedIn) return;
+    requireBlockSigner(configuration, this.#options.signer);
+    this.#signerCheckedIn = configuration;
   }
 
   #storeBlocks(blocks: readonly DerivedBlock[], place: CairnPlace): void {

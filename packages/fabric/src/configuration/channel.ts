@@ -217,7 +217,7 @@ export class ChannelConfiguration implements Features {
     const group = groups.get('Orderer');
     require(group !== undefined, 'The configuration has no Orderer group.');
     if (group.values.has('Orderers')) {
-      throw new UnsupportedInput('BFT and its Orderers value are not supported. Use etcdraft.');
+      throw new UnsupportedInput('BFT is not supported. Use etcdraft, without a ConsenterMapping.');
     }
     const orderer = read('Orderer', group, values.orderer);
     requireCapabilities('Orderer', orderer.Capabilities);

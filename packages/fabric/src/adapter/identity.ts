@@ -1,0 +1,24 @@
+/** Checks that peers will accept the blocks that this adapter signs. */
+import type { BlockSigner } from '../blocks.ts';
+import type { ChannelConfiguration } from '../configuration/channel.ts';
+import { serializedIdentity } from '../configuration/values.ts';
+import { require, within } from '../errors.ts';
+
+const POLICY = '/Channel/Orderer/BlockValidation';
+
+/** Throws `Rejected` unless `signer` may sign the blocks that follow `configuration`. */
+export function requireBlockSigner(
+  configuration: ChannelConfiguration,
+  { creator }: BlockSigner,
+): void {
+  const { mspId } = serializedIdentity.read(creator);
+  within(
+    `Peers would reject blocks signed by this adapter's certificate, with MSP id ${mspId}`,
+    () => {
+      const identity = configuration.identify(creator);
+      const isAccepted =
+        identity !== null && configuration.policies.find(POLICY)?.([identity]) === true;
+      require(isAccepted, `It does not satisfy ${POLICY}. Check the certificate and the MSP id.`);
+    },
+  );
+}
