@@ -2,10 +2,12 @@
  * Converts the data of a stopped orderer so that releases 0.2 to 0.5 can open it. It copies the ids
  * that were indexed since the upgrade into the legacy table, and then lowers the store format.
  *
- * Each transaction copies whole blocks and advances the legacy table's mark with them. The current
- * index is left intact, so an interrupted conversion can be repeated or abandoned.
+ * The legacy table is sorted, so the ids are copied in sorted order. In chain order, every random id
+ * would rewrite a page. A partly copied table has ids beyond its mark, which older releases must not
+ * see, so the format is 5 until the last step. The current index is left intact, so an interrupted
+ * conversion can be repeated or abandoned.
  */
-import { ByteWriter } from '@cairn/ledger';
+import { ByteWriter, compareSlices } from '@cairn/ledger';
 import { NO_WRITES, StoredChannel } from './channel-store.ts';
 import { prepareDirectory } from './data-directory.ts';
 import type { Disk, DiskOperation } from './disk.ts';
@@ -17,11 +19,14 @@ import { legacyIndexKey, storeKey, TABLES } from './keys.ts';
 import { openLmdbDisk } from './lmdb-disk.ts';
 import { putState } from './operations.ts';
 import { readChannelState } from './reading.ts';
-import { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMS, put } from './records.ts';
+import { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS, FORMS, put } from './records.ts';
 import { readPlaces, readStoreRecord } from './store.ts';
 import type { ChannelPlace, LegacyIndex } from './types.ts';
 
-const STEP_IDS = 50_000;
+const STEP_IDS = 20_000;
+/** Index pages that are sorted together: 256 MiB, which hold about four million UUIDs. */
+const SORTED_PAGES = 65_536;
+const INDEX_PAGE_BYTES = 4_096;
 /** Older releases split a page once its records reach this size. */
 const LEGACY_PAGE_BYTES = 3_900;
 
@@ -56,7 +61,10 @@ export async function downgradeData(
   }
 }
 
-export function* downgradeSteps(disk: Disk): Generator<DowngradeStep, void> {
+export function* downgradeSteps(
+  disk: Disk,
+  sortedPages = SORTED_PAGES,
+): Generator<DowngradeStep, void> {
   if (isFirstFormat(disk)) return;
   const store = readStoreRecord(disk);
   if (store === null) throw new StoreError('STORE_MISSING', 'The data directory holds no store.');
@@ -70,46 +78,61 @@ export function* downgradeSteps(disk: Disk): Generator<DowngradeStep, void> {
   for (const { state, channel } of channels) {
     total += channel.index.manifest.count - state.legacyIndex.count;
   }
+  const putFormat = (formatVersion: number) =>
+    put(storeKey(), FORMS.store, { ...store, formatVersion });
+  const last: DiskOperation[] = [];
   let converted = 0;
   for (const { state, channel } of channels) {
+    const { firstPage, nextPage, mark } = channel.index.manifest;
     let { legacyIndex } = state;
-    for (const { mark, records } of newerRecords(disk, channel, legacyIndex.mark)) {
-      const inserted = insert(disk, channel, legacyIndex, records);
-      legacyIndex = { mark, count: inserted.count, greatestId: inserted.greatestId };
-      converted += records.size;
-      const operations = [
-        ...inserted.operations,
-        putState(channel.slot, { ...state, legacyIndex }),
-      ];
-      yield { operations, converted, total };
+    if (mark <= legacyIndex.mark) continue;
+    for (let from = firstPage; from < nextPage; from += sortedPages) {
+      const pages = { from, to: Math.min(nextPage, from + sortedPages) };
+      for (const records of sortedRecords(disk, channel, pages, legacyIndex.mark)) {
+        const { operations, count, greatestId } = insert(disk, channel, legacyIndex, records);
+        converted += count - legacyIndex.count;
+        legacyIndex = { ...legacyIndex, count, greatestId };
+        operations.push(
+          putState(channel.slot, { ...state, legacyIndex }),
+          putFormat(FORMAT_VERSION_RUNS),
+        );
+        yield { operations, converted, total };
+      }
     }
+    last.push(putState(channel.slot, { ...state, legacyIndex: { ...legacyIndex, mark } }));
   }
   const isPruned = channels.some(({ channel }) => channel.kept > 0);
-  const formatVersion = isPruned ? FORMAT_VERSION_CUT : FORMAT_VERSION;
-  const operations = [put(storeKey(), FORMS.store, { ...store, formatVersion })];
-  yield { operations, converted: total, total };
+  last.push(putFormat(isPruned ? FORMAT_VERSION_CUT : FORMAT_VERSION));
+  yield { operations: last, converted: total, total };
 }
 
-/** Yields the records of the blocks above `after`, in groups of whole blocks. */
-function* newerRecords(disk: Disk, channel: StoredChannel, after: number) {
-  const { firstPage, nextPage, mark } = channel.index.manifest;
-  let records: RecordsById = new Map();
-  let lastBlock = after;
-  for (let number = firstPage; number < nextPage && mark > after; number += 1) {
+/** Yields the pages' records of the blocks above `after` in groups, in the order of their ids. */
+function* sortedRecords(
+  disk: Disk,
+  channel: ChannelPlace,
+  { from, to }: { readonly from: number; readonly to: number },
+  after: number,
+): Generator<RecordsById, void> {
+  const all = Buffer.allocUnsafe((to - from) * INDEX_PAGE_BYTES);
+  const starts: number[] = [];
+  for (let number = from, end = 0; number < to; number += 1) {
     const page = readChecked(disk, channel, TABLES.indexPage, number);
+    all.set(page, end);
     for (let at = 0; at < page.length; at = recordEnd(page, at)) {
-      const block = blockOfRecord(page, at);
-      if (block <= after) continue;
-      if (block > lastBlock && records.size >= STEP_IDS) {
-        yield { mark: lastBlock, records };
-        records = new Map();
-      }
-      lastBlock = block;
-      const id = idOfRecord(page, at);
-      if (!records.has(id)) records.set(id, page.subarray(at, recordEnd(page, at)));
+      if (blockOfRecord(page, at) > after) starts.push(end + at);
     }
+    end += page.length;
   }
-  if (mark > after) yield { mark, records };
+  // The sort is stable, so an id that a faulty leader has repeated keeps its first place.
+  starts.sort((one, other) => compareSlices(all, one + 1, all[one]!, all, other + 1, all[other]!));
+  for (let first = 0; first < starts.length; first += STEP_IDS) {
+    const records: RecordsById = new Map();
+    for (const at of starts.slice(first, first + STEP_IDS)) {
+      const id = idOfRecord(all, at);
+      if (!records.has(id)) records.set(id, all.subarray(at, recordEnd(all, at)));
+    }
+    yield records;
+  }
 }
 
 /** Rewrites the legacy pages that receive records. Ids above all others go to the last page. */

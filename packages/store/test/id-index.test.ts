@@ -107,13 +107,17 @@ class Ledger {
     }
   }
 
-  downgrade(stepsMax = Number.POSITIVE_INFINITY): void {
+  /** Returns the number of records written. */
+  downgrade(stepsMax = Number.POSITIVE_INFINITY, sortedPages?: number): number {
     let steps = 0;
-    for (const { operations } of downgradeSteps(this.disk)) {
+    let writes = 0;
+    for (const { operations } of downgradeSteps(this.disk, sortedPages)) {
       if (++steps > stepsMax) break;
+      writes += operations.filter(({ type }) => type === 'put').length;
       this.disk.commit(operations, () => {});
       this.settle();
     }
+    return writes;
   }
 
   /** Leaves the data as release 0.5 would have written it. */
@@ -348,11 +352,31 @@ describe('data of release 0.5', () => {
   });
 
   test('is upgraded again after 0.5 has indexed part of the newer blocks', () => {
-    const ledger = legacy().add(11, 5_000);
-    ledger.downgrade(1);
+    const ledger = legacy().add(2, 5_000);
+    ledger.downgrade();
     ledger.open();
+    ledger.add(1, 5_000).open();
     ledger.expectIntact(97);
     ledger.add(1, 10).becomeLegacy().expectIntact(97);
+  });
+
+  test('is closed to 0.5 after an interrupted downgrade, which can be abandoned or repeated', () => {
+    const ledger = legacy().add(5, 5_000);
+    ledger.downgrade(1);
+    expect(ledger.format).toBe(5);
+    ledger.open();
+    ledger.expectIntact(97);
+    ledger.add(1, 10).finishBackgroundWork();
+    ledger.expectIntact(97);
+    ledger.downgrade(Number.POSITIVE_INFINITY, 100);
+    expect(ledger.format).toBe(3);
+    ledger.becomeLegacy().expectIntact(7);
+  });
+
+  test('is written about once by a downgrade, even if the ids are random', () => {
+    const ledger = new Ledger().add(24, 5_000);
+    const writes = ledger.downgrade();
+    expect(writes).toBeLessThan(1.1 * ledger.keysOf(TABLES.legacyIndex).length);
   });
 
   test('is upgraded again after 0.5 has indexed more than this release had', () => {
