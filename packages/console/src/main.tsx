@@ -82,8 +82,10 @@ function Console({ place }: { readonly place: Place }) {
   if (channels.state === 'failed' && channels.code === 'NOT_AUTHENTICATED') {
     return <Login message={channels.message} />;
   }
-  if (channels.state !== 'loaded') return <Layout>{waitingFor(channels)}</Layout>;
-  const found = channels.value;
+  // Transactions do not wait for the list of channels, which needs replies from all orderers.
+  const isEarly = channels.state === 'loading' && place.page === 'channel';
+  if (channels.state !== 'loaded' && !isEarly) return <Layout>{waitingFor(channels)}</Layout>;
+  const found = channels.state === 'loaded' ? channels.value : [];
   if (place.page === 'channels') return <AllChannels channels={found} />;
   const name = 'channel' in place ? place.channel : longestOf(found);
   return <WithChannel key={name} name={name} channels={found} place={place} />;

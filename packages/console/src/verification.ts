@@ -120,7 +120,10 @@ export class ChannelVerification {
   }
 
   async #check(number: number): Promise<CheckedBlock> {
-    const bytes = await this.#fetch(number);
+    const fetching = this.#fetch(number);
+    // Prefetch the block for the link check, which reports any failure.
+    if (number > 0) this.#fetch(number - 1).catch(() => {});
+    const bytes = await fetching;
     const found: { block: Block | null; state: ChainState | null } = { block: null, state: null };
     const steps: readonly (readonly [Check['name'], () => unknown])[] = [
       ['bytes', () => (found.block = this.#verifier.read(bytes, number))],
