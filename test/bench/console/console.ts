@@ -110,14 +110,25 @@ async function measurePictures(browser: Browser, values: ConsoleFlags): Promise<
   }
 }
 
-/** With an empty cache, from the first request until the element is there. */
+/**
+ * Resolves at the first frame that contains the element. Playwright's own waits poll up to 500 ms
+ * apart, which would be added to the result.
+ */
+async function waitUntilShown(page: Page, selector: string): Promise<void> {
+  await page.evaluate(`new Promise(function look(resolve) {
+    if (document.querySelector(${JSON.stringify(selector)})) resolve();
+    else requestAnimationFrame(() => look(resolve));
+  })`);
+}
+
+/** Returns the time from the first request until the element is shown, with an empty cache. */
 async function firstPicture(browser: Browser, url: string, shown: string): Promise<number> {
   const context = await browser.newContext();
   try {
     const page = await context.newPage();
     const startMs = performance.now();
     await page.goto(url, { waitUntil: 'commit' });
-    await page.locator(shown).first().waitFor();
+    await waitUntilShown(page, shown);
     return performance.now() - startMs;
   } finally {
     await context.close();
@@ -133,7 +144,7 @@ async function jumpTo(browser: Browser, url: string, block: VerifiedBlock): Prom
     await page.getByLabel('Date and time').fill(block.timestamp.slice(0, 19).replace(/:00$/, ''));
     const startMs = performance.now();
     await page.getByRole('button', { name: 'Jump' }).click();
-    await page.locator(`${ROW} a[href$="/blocks/${block.number}"]`).first().waitFor();
+    await waitUntilShown(page, `${ROW} a[href$="/blocks/${block.number}"]`);
     return performance.now() - startMs;
   } finally {
     await page.close();
