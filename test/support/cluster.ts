@@ -63,6 +63,11 @@ export async function startCluster(options: ClusterOptions = {}): Promise<TestCl
     await cluster.startNats();
     if (options.apartMs) await cluster.separate(options.apartMs);
     await Promise.all(cluster.names.map((name) => cluster.start(name)));
+    // The listeners answer before an orderer has connected to NATS, but its metrics do not.
+    for (const name of cluster.names) {
+      const url = `${cluster.place(name).operations}/metrics`;
+      await until(`${name} has started`, async () => (await fetch(url)).ok, readyTimeoutMs);
+    }
     await cluster.found();
     for (const channel of cluster.channels) await cluster.waitForLeader(channel);
     return cluster;
