@@ -38,7 +38,9 @@ async function runCommits(values: Values<typeof flags>): Promise<void> {
     for (const side of sides) {
       const peer = await startPeer(network, side.service);
       const gateway = new Gateway(network, peer.address);
-      await until('the peer has discovered the chaincode', () => gateway.commit().catch(() => null));
+      await until('the peer has discovered the chaincode', () =>
+        gateway.commit().catch(() => null),
+      );
       members.push({ side, peer, gateway });
     }
     for (let round = 0; values.rounds > 0 && round <= values.rounds; round++) {
