@@ -70,7 +70,7 @@ async function release(version) {
   if (!/^\d+\.\d+\.\d+$/.test(version)) stop('Give the new version: npm run release -- 0.2.0');
   if (run('git', 'status', '--porcelain') !== '') stop('Commit your changes first.');
   const heading = '## Unreleased\n';
-  if (/## Unreleased\s+(##|$)/.test(readFileSync(join(checkout, 'CHANGELOG.md'), 'utf8'))) {
+  if (/## Unreleased\s+(## |$)/.test(readFileSync(join(checkout, 'CHANGELOG.md'), 'utf8'))) {
     stop('CHANGELOG.md has no entries under "Unreleased".');
   }
   const today = new Date().toISOString().slice(0, 10);
