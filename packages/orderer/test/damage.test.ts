@@ -133,3 +133,25 @@ describe('a damaged block', () => {
     expect([channel.state, channel.problem]).toEqual(['active', null]);
   });
 });
+
+test('leadership reaches the only member whose id index is intact', () => {
+  const cluster = new MemoryCluster({ seed: 41, orderers: 3 });
+  cluster.start();
+  cluster.awaitLeader();
+  const submit = () => cluster.ask(subjects.submit('mychannel'), 'x', { 'Nats-Msg-Id': 'a' }).json;
+  const { block } = submit();
+  cluster.world.runFor(3_000);
+  const [first, second, intact] = cluster.nodes;
+  for (const { content } of [first!, second!]) {
+    const [key, page] = [...content].find(([each]) => each[0] === '\x10' && each[5] === 'p')!;
+    content.set(key, page.with(9, page[9]! ^ 1));
+  }
+  cluster.channelOf(cluster.awaitLeader()).leadership.transfer(first!.name);
+  cluster.world.runFor(1_000);
+  expect(cluster.awaitLeader()).toBe(first!.name);
+  for (let tries = 0; tries < 60 && submit()?.status !== 200; tries++) {
+    cluster.world.runFor(1_000);
+  }
+  expect(submit()).toMatchObject({ status: 200, block, duplicate: true });
+  expect(cluster.awaitLeader()).toBe(intact!.name);
+});

@@ -37,6 +37,8 @@ export class Leadership {
   #isStalled = false;
   #isYielding = false;
   #isHandOverDue = false;
+  /** How often this orderer has transferred leadership to each voter while its data was damaged. */
+  readonly #damageTransfers = new Map<MemberId, number>();
   #isCampaignDue = false;
   /** Whether the leader is transferring leadership to this orderer. */
   #isTransferTarget = false;
@@ -230,8 +232,17 @@ export class Leadership {
     const { status } = this.#channel.raft;
     // A transfer is in progress, and a second candidate would compete with the first.
     if (status.transferee !== NO_MEMBER) return true;
-    const target = bestSuccessor(status, this.#successor);
-    if (target !== null) this.#giveTo(target);
+    const isDamaged = this.#channel.damage.count > 0;
+    // Take turns, or two damaged members could pass leadership back and forth forever.
+    const transfersTo = (id: MemberId) => (isDamaged ? (this.#damageTransfers.get(id) ?? 0) : 0);
+    const target = bestSuccessor(status, (id) => ({
+      ...this.#successor(id),
+      tries: transfersTo(id),
+    }));
+    if (target !== null) {
+      if (isDamaged) this.#damageTransfers.set(target, transfersTo(target) + 1);
+      this.#giveTo(target);
+    }
     return target !== null || status.conf.voters.length > 1;
   }
 
@@ -353,11 +364,13 @@ export const burdens = { none: 0, drained: 1, diskFull: 2 } as const;
 export interface Successor {
   readonly burden: number;
   readonly leads: number;
+  /** Earlier transfers to this voter that did not keep leadership away from damaged data. */
+  readonly tries?: number;
 }
 
 /**
- * Returns the active voter with the lowest penalty. Ties are broken by the longest known log, then
- * by the fewest channels led, then by the lowest id.
+ * Returns the active voter with the lowest penalty. Ties are broken by the fewest tries, then by the
+ * longest known log, then by the fewest channels led, then by the lowest id.
  */
 export function bestSuccessor(
   { id: self, progress, conf }: Succession,
@@ -369,6 +382,7 @@ export function bestSuccessor(
   candidates.sort(
     (left, right) =>
       left.burden - right.burden ||
+      (left.tries ?? 0) - (right.tries ?? 0) ||
       right.match - left.match ||
       left.leads - right.leads ||
       left.id - right.id,
