@@ -23,7 +23,7 @@ import {
 } from 'node:fs';
 import { connect, createServer, type ListenOptions, type Server } from 'node:net';
 import { hostname, tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { resolve as absolute, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { giveTo } from './whole-file.ts';
 
@@ -40,8 +40,10 @@ export interface Holder {
 const SUFFIX = '.socket';
 /** Matches `PID-RANDOM-HOST.socket`. */
 const NAME = /^(\d+)-[0-9a-f]+-(.*)\.socket$/;
-const HOST_LENGTH_MAX = 30;
+const HOST_BYTES_MAX = 30;
 const RETRY_MS = 10;
+/** The limit of macOS, without the terminating null byte. Linux allows 107 bytes. */
+const SOCKET_PATH_BYTES_MAX = 103;
 /** The errors with which a file system that does not support sockets rejects `listen`. */
 const NO_SOCKETS: readonly (string | undefined)[] = [
   'EPERM',
@@ -59,11 +61,14 @@ const NO_SOCKETS: readonly (string | undefined)[] = [
  */
 export async function lockFolder(folder: string, timeoutMs: number): Promise<FolderLock | Holder> {
   createFolder(folder);
-  const deadlineMs = performance.now() + timeoutMs;
+  const startMs = performance.now();
   for (;;) {
     const lock = (await holderOf(folder)) ?? (await tryToLock(folder));
-    if (!('pid' in lock) || performance.now() >= deadlineMs) return lock;
-    await sleep(RETRY_MS * (0.5 + Math.random()));
+    const waitedMs = performance.now() - startMs;
+    if (!('pid' in lock) || waitedMs >= timeoutMs) return lock;
+    // Back off, because macOS refuses connections once 128 are waiting for a busy holder, which
+    // would then be mistaken for a dead one.
+    await sleep(Math.max(RETRY_MS, waitedMs / 10) * (0.5 + Math.random()));
   }
 }
 
@@ -72,9 +77,15 @@ function createFolder(folder: string): void {
   giveTo(dirname(folder), folder);
 }
 
+/** Returns the start of the host name. The limit is in bytes, like that of a socket's path. */
+function shortHostName(): string {
+  const { read } = new TextEncoder().encodeInto(hostname(), new Uint8Array(HOST_BYTES_MAX));
+  return hostname().slice(0, read);
+}
+
 async function tryToLock(folder: string): Promise<FolderLock | Holder> {
-  const own = `${process.pid}-${randomBytes(4).toString('hex')}-${hostname().slice(0, HOST_LENGTH_MAX)}${SUFFIX}`;
-  const alias = createShortPath(folder);
+  const own = `${process.pid}-${randomBytes(4).toString('hex')}-${shortHostName()}${SUFFIX}`;
+  const alias = createShortPath(folder, `${own}.new`);
   const path = join(folder, own);
   let server: Server | null = null;
   const release = async (): Promise<void> => {
@@ -84,7 +95,7 @@ async function tryToLock(folder: string): Promise<FolderLock | Holder> {
   };
   try {
     // Other users of a shared directory must be able to connect, to see that this process is alive.
-    server = await listen({ path: join(alias.path, `${own}.new`), writableAll: true });
+    server = await listen({ path: alias.path, writableAll: true });
     renameSync(`${path}.new`, path);
     const holder = await holderOf(folder, own);
     if (holder === null) return { release };
@@ -102,15 +113,20 @@ async function tryToLock(folder: string): Promise<FolderLock | Holder> {
   }
 }
 
-/** Returns a short alias for the directory, because socket paths are limited to about 100 bytes. */
-function createShortPath(folder: string): { readonly path: string; end(): void } {
+/**
+ * Returns a short alias for a socket in the directory. Depending on its version, Node.js truncates
+ * a path that is too long, or reports it like a file system without sockets.
+ */
+function createShortPath(folder: string, name: string): { readonly path: string; end(): void } {
   if (process.platform === 'linux') {
     const descriptor = openSync(folder, 'r');
-    return { path: `/proc/self/fd/${descriptor}`, end: () => closeSync(descriptor) };
+    return { path: `/proc/self/fd/${descriptor}/${name}`, end: () => closeSync(descriptor) };
   }
-  const place = mkdtempSync(join(tmpdir(), 'cairn-'));
-  symlinkSync(folder, join(place, 'f'));
-  return { path: join(place, 'f'), end: () => rmSync(place, { recursive: true }) };
+  // The temporary directory of macOS alone takes 48 bytes.
+  const fits = Buffer.byteLength(join(tmpdir(), 'cairn-XXXXXX/f', name)) <= SOCKET_PATH_BYTES_MAX;
+  const place = mkdtempSync(join(fits ? tmpdir() : '/tmp', 'cairn-'));
+  symlinkSync(absolute(folder), join(place, 'f'));
+  return { path: join(place, 'f', name), end: () => rmSync(place, { recursive: true }) };
 }
 
 /** Starts a server that closes every connection. It only proves that this process is alive. */
@@ -125,20 +141,15 @@ export function listen(options: ListenOptions): Promise<Server> {
 /** Returns the first other live process, or null. Deletes the sockets of dead processes. */
 async function holderOf(folder: string, own?: string): Promise<Holder | null> {
   const others = readdirSync(folder).filter((name) => NAME.test(name) && name !== own);
-  if (others.length === 0) return null;
-  const alias = createShortPath(folder);
-  try {
-    for (const name of others) {
-      if (await acceptsConnections(join(alias.path, name))) {
-        const [, pid, host = ''] = NAME.exec(name)!;
-        return { pid: Number(pid), host };
-      }
-      rmSync(join(folder, name), { force: true });
+  for (const name of others) {
+    const alias = createShortPath(folder, name);
+    if (await acceptsConnections(alias.path).finally(alias.end)) {
+      const [, pid, host = ''] = NAME.exec(name)!;
+      return { pid: Number(pid), host };
     }
-    return null;
-  } finally {
-    alias.end();
+    rmSync(join(folder, name), { force: true });
   }
+  return null;
 }
 
 const DEAD_PROCESS_CODES: readonly (string | undefined)[] = ['ECONNREFUSED', 'ENOENT'];

@@ -1,8 +1,10 @@
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { Server } from 'node:net';
-import { hostname } from 'node:os';
-import { join } from 'node:path';
+import os, { hostname } from 'node:os';
+import { join, relative } from 'node:path';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { pretendPlatform } from '../../../test/support/pretend-platform.ts';
 import { lockDirectory } from '../src/directory-lock.ts';
 import { downgradeData } from '../src/downgrade.ts';
 import { type FolderLock, lockFolder } from '../src/folder-lock.ts';
@@ -94,5 +96,40 @@ describe('the lock of a folder', () => {
     );
     await expect(downgradeData(join(data, 'none'), () => {})).rejects.toThrow('does not exist');
     expect(readdirSync(join(data, 'lock')).sort()).toEqual(['data.mdb', 'lock.mdb']);
+  });
+});
+
+describe('the lock of a folder on macOS', () => {
+  /** Locks the folder, and checks that a second caller is refused and that nothing is left over. */
+  async function expectExclusive(folder: string): Promise<void> {
+    pretendPlatform('darwin');
+    const lock = await taken(folder);
+    const holder = await lockFolder(folder, 0);
+    expect(holder).toMatchObject({ pid: process.pid });
+    expect(hostname()).toContain(Object(holder).host);
+    await lock.release();
+    expect(readdirSync(folder)).toEqual([]);
+  }
+
+  test.for(['Alexanders-MacBook-Pro.local', '会議室'.repeat(7)])(
+    'works with a long temporary directory and the host name %s',
+    async (host) => {
+      const temporary = join(directory, 'T'.repeat(48));
+      mkdirSync(temporary, { recursive: true });
+      vi.stubEnv('TMPDIR', temporary);
+      vi.spyOn(os, 'hostname').mockReturnValue(host);
+      syncBuiltinESMExports();
+      onTestFinished(() => {
+        vi.unstubAllEnvs();
+        vi.restoreAllMocks();
+        syncBuiltinESMExports();
+      });
+      await expectExclusive(join(directory, 'mac'));
+      expect(readdirSync(temporary)).toEqual([]);
+    },
+  );
+
+  test('works with a relative path', async () => {
+    await expectExclusive(relative(process.cwd(), join(directory, 'relative')));
   });
 });
