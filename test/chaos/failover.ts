@@ -5,8 +5,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
-import { ask } from '../support/bare.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
+import { ask } from '../support/plain-nats.ts';
 import { check, type Fault } from './checker.ts';
 import { collectChains, leadersInLogs } from './collect.ts';
 import { History } from './history.ts';

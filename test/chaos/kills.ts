@@ -4,9 +4,9 @@
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { type Chains, check, digestOf, type Evidence, type Fault } from './checker.ts';
 import { collectChains, errorsInLogs, handoversInLogs, leadersInLogs, Reader } from './collect.ts';
-import { type Disturbance, Disturber, type Plan, REPLACED } from './disturber.ts';
+import { FaultInjector, type InjectedFault, type Plan, REPLACED } from './fault-injector.ts';
 import { History } from './history.ts';
-import { type QuestionCounts, Questions } from './questions.ts';
+import { ReadChecker, type ReadCounts } from './read-checker.ts';
 import { LAST_ID, settle } from './settle.ts';
 import { Workload } from './workload.ts';
 
@@ -34,7 +34,7 @@ export interface KillRunResult {
   readonly refused: number;
   readonly refusals: ReadonlyMap<string, number>;
   readonly unknown: number;
-  readonly disturbances: readonly Disturbance[];
+  readonly disturbances: readonly InjectedFault[];
   readonly healedMs: readonly number[];
   /** Time without a leader at each planned change. */
   readonly handoversMs: readonly number[];
@@ -44,7 +44,7 @@ export interface KillRunResult {
   readonly digests: ReadonlyMap<string, string>;
   readonly served: number;
   /** How often was asked for what receipts prove, by the way in which it was asked. */
-  readonly questions: ReadonlyMap<string, QuestionCounts>;
+  readonly questions: ReadonlyMap<string, ReadCounts>;
   readonly longestGapMs: number;
   /** How often the NATS server closed a connection that did not read in time. */
   readonly slowConsumers: number;
@@ -92,7 +92,7 @@ async function disturb(
   const reader = new Reader(bare, cluster, CHANNEL);
   const everyMs = options.everySeconds * 1000;
   const before = blocksBefore * perBlock(options.plan);
-  const disturber = new Disturber(cluster, sdk, { everyMs, plan: options.plan });
+  const disturber = new FaultInjector(cluster, sdk, { everyMs, plan: options.plan });
   const progress = setInterval(() => {
     const { submitted } = workload;
     const open = history.openCount;
@@ -102,7 +102,7 @@ async function disturb(
   }, 5_000);
   if (before > 0) await workload.run({ transactions: before, seconds: 1, openMax: 2_000 });
   void reader.start();
-  const questions = new Questions(cluster, { sdk, bare }, history);
+  const questions = new ReadChecker(cluster, { sdk, bare }, history);
   const asking = questions.run();
   const startMs = performance.now();
   const disturbing = disturber.run();

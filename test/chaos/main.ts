@@ -32,13 +32,13 @@
 import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { type Plan, plans } from './disturber.ts';
-import { runExchanges } from './exchanges.ts';
+import { runCatchUp } from './catch-up.ts';
 import { runFailover } from './failover.ts';
+import { type Plan, plans } from './fault-injector.ts';
 import { runHostile } from './hostile.ts';
 import { runKills } from './kills.ts';
-import { runNewcomer } from './newcomer.ts';
-import { failoverTable, hostileTable, killTable, newcomerTable } from './report.ts';
+import { runMembershipChanges } from './membership-changes.ts';
+import { catchUpTable, failoverTable, hostileTable, killTable } from './report.ts';
 import { runWallets } from './wallets.ts';
 
 const { values } = parseArgs({
@@ -123,15 +123,15 @@ async function runFailovers(rounds: number): Promise<number> {
 const NEWCOMER_KILLS = 5;
 
 async function runJoining(transactions: number): Promise<number> {
-  const result = await runNewcomer({ transactions, kills: NEWCOMER_KILLS }, say);
-  print(newcomerTable(result));
+  const result = await runCatchUp({ transactions, kills: NEWCOMER_KILLS }, say);
+  print(catchUpTable(result));
   return result.refusedMeanwhile;
 }
 
 const CERTIFIED_WITHIN_MS = 2_000;
 
 async function runExchanging(exchanges: number): Promise<number> {
-  const result = await runExchanges({ exchanges, perSecond: Number(values.rate) }, say);
+  const result = await runMembershipChanges({ exchanges, perSecond: Number(values.rate) }, say);
   print(JSON.stringify(result, null, 2));
   const isLate = result.lateMs > CERTIFIED_WITHIN_MS;
   return result.withoutHandover.length + Number(isLate) + Number(!result.isProved);

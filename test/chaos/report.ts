@@ -1,9 +1,10 @@
 /** What a chaos run found, as one table of text. */
+
+import type { CatchUpResult } from './catch-up.ts';
 import type { Fault } from './checker.ts';
 import { type FailoverResult, percentile } from './failover.ts';
 import type { HostileResult } from './hostile.ts';
 import type { KillRunResult } from './kills.ts';
-import type { NewcomerResult } from './newcomer.ts';
 
 const FAULTS_SHOWN = 20;
 
@@ -75,7 +76,7 @@ export function failoverTable({ killGapsMs, stopGapsMs, pause }: FailoverResult)
   return [table(rows), ...linesOf(pause.faults)].join('\n');
 }
 
-export function newcomerTable(result: NewcomerResult): string {
+export function catchUpTable(result: CatchUpResult): string {
   return table([
     ['blocks before it joined', result.height],
     ['killed on the way', result.kills],

@@ -36,7 +36,7 @@ import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-
 import { startGuarded } from '../support/guarded-process.ts';
 import { answersOf, firstVoters, ModelChannel } from '../support/model-channel.ts';
 import { startNatsServer, type TestNatsServer } from '../support/nats-server.ts';
-import { tellChannel } from '../support/told-channel.ts';
+import { serveScriptedChannel } from '../support/scripted-channel.ts';
 import { until } from '../support/until.ts';
 
 let nats: TestNatsServer;
@@ -101,7 +101,7 @@ function pacedDeliveries(of: Bus): Bus {
 beforeAll(async () => {
   nats = await startNatsServer();
   bus = await connectNatsBus({ servers: [nats.url], credentials: { kind: 'none' }, name: 'test' });
-  tellChannel(pacedDeliveries(bus), 'mychannel', 'orderer1', () => ({
+  serveScriptedChannel(pacedDeliveries(bus), 'mychannel', 'orderer1', () => ({
     ...{ blocks: channel, height: channel.size, tree: answersOf(channel, channel.size - unsigned) },
   }));
 });

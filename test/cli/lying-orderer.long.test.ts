@@ -16,7 +16,7 @@ import { cairnHere } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { answersOf, firstVoters, ModelChannel } from '../support/model-channel.ts';
 import { startNatsServer, type TestNatsServer } from '../support/nats-server.ts';
-import { type Story, tellChannel } from '../support/told-channel.ts';
+import { type Story, serveScriptedChannel } from '../support/scripted-channel.ts';
 import { until } from '../support/until.ts';
 
 const program = '/usr/bin/chromium';
@@ -71,7 +71,7 @@ beforeAll(async () => {
     buses.push(await connectNatsBus(options));
   }
   const [ofOrderer, ofGateway] = buses as [Bus, Bus];
-  tellChannel(ofOrderer, CHANNEL, 'orderer1', () => {
+  serveScriptedChannel(ofOrderer, CHANNEL, 'orderer1', () => {
     asked += 1;
     return story;
   });

@@ -10,8 +10,8 @@ import { collectChains, errorsInLogs, leadersInLogs } from '../chaos/collect.ts'
 import { History } from '../chaos/history.ts';
 import { settle } from '../chaos/settle.ts';
 import { Workload } from '../chaos/workload.ts';
-import { askAnswered, batchFrame, transactionBytes } from '../support/bare.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
+import { askAnswered, batchFrame, transactionBytes } from '../support/plain-nats.ts';
 import { until } from '../support/until.ts';
 
 const CHANNEL = 'mychannel';

@@ -3,9 +3,9 @@
  */
 import { createInbox, type Msg, type NatsConnection } from 'nats';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { answerOf, askAnswered } from '../support/bare.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { IndependentVerifier } from '../support/independent-verifier.ts';
+import { answerOf, askAnswered } from '../support/plain-nats.ts';
 import { until } from '../support/until.ts';
 
 let cluster: TestCluster;

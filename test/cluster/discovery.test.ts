@@ -4,8 +4,8 @@
  */
 import { connect, createInbox, type NatsConnection } from 'nats';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { ask, askAnswered } from '../support/bare.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
+import { ask, askAnswered } from '../support/plain-nats.ts';
 
 let cluster: TestCluster;
 let nats: NatsConnection;

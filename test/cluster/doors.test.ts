@@ -3,9 +3,9 @@
  */
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { type Answer, askAnswered, batchFrame, transactionBytes } from '../support/bare.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { IndependentVerifier } from '../support/independent-verifier.ts';
+import { type Answer, askAnswered, batchFrame, transactionBytes } from '../support/plain-nats.ts';
 import { until } from '../support/until.ts';
 
 let cluster: TestCluster;

@@ -8,8 +8,8 @@ import type { Client } from '@cairn/client';
 import type { CairnError } from '@cairn/transport';
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { ask } from '../support/bare.ts';
 import { makeCluster, type TestCluster } from '../support/cluster.ts';
+import { ask } from '../support/plain-nats.ts';
 
 interface Reply {
   readonly status: number;

@@ -10,9 +10,9 @@ import { type ChannelClient, foundChannel, realClock } from '@cairn/client';
 import { nodeCrypto } from '@cairn/platform';
 import { type Bus, connectNatsBus, subjectsOf } from '@cairn/transport';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { ask } from '../support/bare.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { cairnHere } from '../support/command.ts';
+import { ask } from '../support/plain-nats.ts';
 import { until } from '../support/until.ts';
 
 const ROUNDS = Number(process.env.CAIRN_ROUNDS ?? 3);

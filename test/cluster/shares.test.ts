@@ -5,8 +5,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { ask } from '../support/bare.ts';
 import { makeCluster, type TestCluster } from '../support/cluster.ts';
+import { ask } from '../support/plain-nats.ts';
 import { until } from '../support/until.ts';
 
 const STREAMS = 10;

@@ -4,12 +4,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectClient } from '@cairn/client';
 import { connect, type NatsConnection, NatsError, nkeyAuthenticator } from 'nats';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { ask } from '../support/bare.ts';
 import { makeCluster, type TestCluster } from '../support/cluster.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import type { GuardedProcess } from '../support/guarded-process.ts';
 import { startNatsServer } from '../support/nats-server.ts';
 import { createNkey } from '../support/nkey.ts';
+import { ask } from '../support/plain-nats.ts';
 import { until } from '../support/until.ts';
 import {
   logOf,

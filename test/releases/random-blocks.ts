@@ -39,7 +39,7 @@ import {
   ZERO_HASH,
 } from '@cairn/ledger';
 import { signerOf } from '../simulation/world/crypto.ts';
-import type { Chance } from '../simulation/world/random.ts';
+import type { Rng } from '../simulation/world/random.ts';
 
 /** Seeds of keys: orderers have their numbers. */
 const ADMINS = [31, 32];
@@ -52,9 +52,9 @@ type Change = (config: ChannelConfig) => Loose<ChannelConfig> | null;
 
 export class RandomBlocks {
   readonly #crypto: Crypto;
-  readonly #chance: Chance;
+  readonly #chance: Rng;
 
-  constructor(crypto: Crypto, chance: Chance) {
+  constructor(crypto: Crypto, chance: Rng) {
     this.#crypto = crypto;
     this.#chance = chance;
   }
@@ -235,7 +235,7 @@ const sorted = (approvals: readonly Approval[]) =>
   approvals.toSorted((one, other) => (one.key < other.key ? -1 : 1));
 
 /** Changes of settings: at the limits of each field, and one beyond them. */
-function changesBy(crypto: Crypto, chance: Chance): readonly Change[] {
+function changesBy(crypto: Crypto, chance: Rng): readonly Change[] {
   const keysOf = (seeds: readonly number[]): string[] =>
     seeds.map((seed) => encodeKey(signerOf(crypto, seed).publicKey)).sort();
   const some = <T>(all: readonly T[]): T[] => all.filter(() => chance.happens(0.8));

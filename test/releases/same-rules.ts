@@ -12,7 +12,7 @@ import {
   startChain,
 } from '@cairn/ledger';
 import { keyedHashCrypto, signerOf } from '../simulation/world/crypto.ts';
-import { chanceOf } from '../simulation/world/random.ts';
+import { createRng } from '../simulation/world/random.ts';
 import { RandomBlocks } from './random-blocks.ts';
 
 export type Judge = (crypto: Crypto, state: ChainState | null, bytes: Uint8Array) => ChainVerdict;
@@ -21,7 +21,7 @@ export type Judge = (crypto: Crypto, state: ChainState | null, bytes: Uint8Array
 export const crypto = keyedHashCrypto;
 
 export const randomBlocks = (seed: number): RandomBlocks =>
-  new RandomBlocks(crypto, chanceOf(seed, 'blocks'));
+  new RandomBlocks(crypto, createRng(seed, 'blocks'));
 
 const member = (number: number, role: 'voter' | 'learner') => ({
   ...{ name: parseOrdererName(`orderer${number}`), role },

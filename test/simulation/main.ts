@@ -9,13 +9,13 @@ import { runMinimise } from './minimise/run-minimise.ts';
 import { importWithMutant, mutantHere } from './mutants/register.ts';
 import { runMutants } from './mutants/run-mutants.ts';
 import { runBench } from './runs/bench.ts';
-import { runMany } from './runs/many.ts';
+import { runCampaign } from './runs/campaign.ts';
 import { readOptions, type SimulationOptions, UsageError, usage } from './runs/options.ts';
 import { readPlan } from './runs/plan-file.ts';
 import { type RunOptions, type RunResult, run } from './runs/run.ts';
 import { reportManyChannels } from './runs/run-many-channels.ts';
 import { describeFailure } from './runs/summary.ts';
-import { isLegible, Picture } from './trace/picture.ts';
+import { Diagram, isShownInDiagram } from './trace/diagram.ts';
 
 const say = (line: string): void => {
   stdout.write(`${line}\n`);
@@ -44,7 +44,7 @@ async function main(words: readonly string[]): Promise<number> {
   }
   if (options.minimise !== null) return runMinimise(options.minimise, options, say);
   if (seed !== null) return replay({ seed, profile, safetyMs }, options);
-  return runMany(options, say);
+  return runCampaign(options, say);
 }
 
 function replay(wanted: RunOptions, { json, verbose }: SimulationOptions): number {
@@ -56,9 +56,9 @@ function replay(wanted: RunOptions, { json, verbose }: SimulationOptions): numbe
   const drawn = profileOf(wanted.profile ?? 'swarm', wanted.seed);
   const { orderers } = { ...drawn, ...wanted.plan?.change };
   const nodes = Array.from({ length: orderers }, (_, at) => `orderer${at + 1}`);
-  const picture = new Picture(nodes, say);
+  const picture = new Diagram(nodes, say);
   const listener: RunOptions['listener'] = (event) => {
-    if (verbose || isLegible(event)) picture.add(event);
+    if (verbose || isShownInDiagram(event)) picture.add(event);
   };
   const result = run({ ...wanted, listener });
   say(

@@ -10,14 +10,14 @@ const TIME = 10;
 const GAP = '  ';
 const COLUMN_MAX = 30;
 
-export interface Told {
+export interface RecordedEvent {
   readonly atMs: number;
   /** Null: across the page. */
   readonly node: string | null;
   readonly text: string;
 }
 
-export function pictureOf(told: readonly Told[], nodes: readonly string[]): string[] {
+export function diagramOf(told: readonly RecordedEvent[], nodes: readonly string[]): string[] {
   if (told.length === 0) return [];
   const width = Math.min(
     COLUMN_MAX,
@@ -35,8 +35,8 @@ export function pictureOf(told: readonly Told[], nodes: readonly string[]): stri
 }
 
 /** What goes side by side: of one millisecond, and nothing of it across the page. */
-function instantsOf(told: readonly Told[]): Told[][] {
-  const instants: Told[][] = [];
+function instantsOf(told: readonly RecordedEvent[]): RecordedEvent[][] {
+  const instants: RecordedEvent[][] = [];
   for (const each of told) {
     const last = instants.at(-1)?.[0];
     const isNew = last === undefined || last.atMs !== each.atMs;
@@ -48,7 +48,7 @@ function instantsOf(told: readonly Told[]): Told[][] {
 
 function rowsOf(
   time: string,
-  instant: readonly Told[],
+  instant: readonly RecordedEvent[],
   nodes: readonly string[],
   width: number,
 ): string[] {

@@ -3,16 +3,16 @@
  * leader`, `the others` (all but those named first) or `all`.
  */
 import type { Cluster } from '../simulation/world/cluster.ts';
-import { giveLog } from './given.ts';
+import { writeInitialLog } from './initial-log.ts';
 import { tableOfEntries, tableOfTerms } from './logs.ts';
-import type { Topic } from './teller.ts';
-import type { Theatre, Wish } from './theatre.ts';
+import type { Topic } from './recorder.ts';
+import type { ClientRequest, StoryCluster } from './story-cluster.ts';
 
-type Act = (theatre: Theatre) => void;
+type Act = (theatre: StoryCluster) => void;
 
 type Make = (...groups: string[]) => Act;
 
-function namesIn(theatre: Theatre, words: string, besides: readonly string[] = []): string[] {
+function namesIn(theatre: StoryCluster, words: string, besides: readonly string[] = []): string[] {
   if (words === 'the leader') return [theatre.leader];
   if (words === 'all') return theatre.names;
   if (words === 'the others') return theatre.names.filter((name) => !besides.includes(name));
@@ -22,24 +22,28 @@ function namesIn(theatre: Theatre, words: string, besides: readonly string[] = [
 }
 
 const each =
-  (words: string, act: (theatre: Theatre, name: string) => void): Act =>
+  (words: string, act: (theatre: StoryCluster, name: string) => void): Act =>
   (theatre) => {
     for (const name of namesIn(theatre, words)) act(theatre, name);
   };
 
 const between =
-  (from: string, to: string, act: (theatre: Theatre, from: string[], to: string[]) => void): Act =>
+  (
+    from: string,
+    to: string,
+    act: (theatre: StoryCluster, from: string[], to: string[]) => void,
+  ): Act =>
   (theatre) => {
     const first = namesIn(theatre, from);
     act(theatre, first, namesIn(theatre, to, first));
   };
 
-const cutBothWays = (theatre: Theatre, from: string[], to: string[]): void => {
+const cutBothWays = (theatre: StoryCluster, from: string[], to: string[]): void => {
   theatre.setCut(from, to, true);
   theatre.setCut(to, from, true);
 };
 
-function wishesIn(text: string): Wish[] {
+function wishesIn(text: string): ClientRequest[] {
   return [...text.matchAll(/"([^"]*)" as ([\w-]+)/g)].map(([, payload, id]) => ({
     id: id!,
     text: payload!,
@@ -71,7 +75,7 @@ const commands: readonly (readonly [RegExp, Make])[] = [
   [
     /^give (orderer\d+) the log ([\d ]+), and term (\d+)$/,
     (name, terms, heardOf) => (theatre) =>
-      giveLog(theatre.cluster, name!, terms!.split(' ').map(Number), Number(heardOf)),
+      writeInitialLog(theatre.cluster, name!, terms!.split(' ').map(Number), Number(heardOf)),
   ],
   [/^start (.+)$/, (names) => each(names!, (theatre, name) => theatre.node(name).start())],
   [/^kill (.+)$/, (names) => each(names!, (theatre, name) => theatre.node(name).crash())],
@@ -117,7 +121,7 @@ type Condition = () => boolean;
 
 const conditions: readonly (readonly [
   RegExp,
-  (theatre: Theatre, ...groups: string[]) => Condition,
+  (theatre: StoryCluster, ...groups: string[]) => Condition,
 ])[] = [
   [/^(orderer\d+) leads$/, (theatre, name) => () => theatre.channel(name!).isLeader],
   [
@@ -136,7 +140,7 @@ const conditions: readonly (readonly [
   [/^the change is made$/, (theatre) => () => theatre.isChangeMade && theatre.isAgreed],
 ];
 
-function conditionOf(theatre: Theatre, what: string): Condition {
+function conditionOf(theatre: StoryCluster, what: string): Condition {
   for (const [pattern, make] of conditions) {
     const found = pattern.exec(what);
     if (found !== null) return make(theatre, ...found.slice(1));
@@ -158,7 +162,7 @@ const tables: Readonly<Record<string, (cluster: Cluster) => string[]>> = {
 };
 
 /** What it shows, beside what the teller hears on the way. */
-export function carryOut(theatre: Theatre, command: string): readonly string[] {
+export function runCommand(theatre: StoryCluster, command: string): readonly string[] {
   const table = tables[command];
   if (table !== undefined) return table(theatre.cluster);
   for (const [pattern, make] of commands) {

@@ -12,8 +12,8 @@ import {
   utf8Decode,
 } from '@cairn/ledger';
 import type { EntryKind } from '@cairn/raft';
+import { probeOf } from '../simulation/oracle/cluster-probe.ts';
 import type { ChannelRecordWrite, WrittenEntry } from '../simulation/oracle/observer.ts';
-import { watchedOf } from '../simulation/oracle/watched.ts';
 import type { Cluster } from '../simulation/world/cluster.ts';
 import { keyedHashCrypto } from '../simulation/world/crypto.ts';
 import { tableOf } from './columns.ts';
@@ -45,7 +45,7 @@ interface StoredLog extends ChannelRecordWrite {
 }
 
 function storedLogs(cluster: Cluster): StoredLog[] {
-  const { stored } = watchedOf(cluster);
+  const { stored } = probeOf(cluster);
   return cluster.nodes.flatMap((node) =>
     stored(node.name).channels.map((record) => {
       const commit = node.view(record.channel)?.commit ?? record.hard.commit;

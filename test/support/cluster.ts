@@ -10,9 +10,9 @@ import { join } from 'node:path';
 import { type Client, connect as connectClient } from '@cairn/client';
 import { connect as connectNats, type NatsConnection, nkeyAuthenticator } from 'nats';
 import { cairn, cairnHere, cairnProgram, environmentWithoutSettings } from './command.ts';
-import { type Distance, startDistance } from './distance.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from './guarded-directory.ts';
 import { type GuardedProcess, startGuarded } from './guarded-process.ts';
+import { type LatencyProxy, startLatencyProxy } from './latency-proxy.ts';
 import { parseMetrics, type Samples } from './metrics.ts';
 import { startNatsServer, type TestNatsServer } from './nats-server.ts';
 import { findFreePorts } from './ports.ts';
@@ -131,7 +131,7 @@ export class TestCluster {
   readonly #programs: Map<string, string>;
   #nats: TestNatsServer | null = null;
   /** Between the broker and the orderers. */
-  #distance: Distance | null = null;
+  #distance: LatencyProxy | null = null;
 
   /** Use `startCluster` or `makeCluster`. */
   constructor(
@@ -171,7 +171,7 @@ export class TestCluster {
   /** Orderers that are started from now on are so far from one another, there and back. */
   async separate(apartMs: number): Promise<void> {
     // A message and its answer cross the distance to the broker four times.
-    this.#distance = await startDistance(this.natsUrl, apartMs / 4);
+    this.#distance = await startLatencyProxy(this.natsUrl, apartMs / 4);
   }
 
   /** SIGKILL. */

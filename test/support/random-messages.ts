@@ -4,7 +4,7 @@
  * The same seed makes the same messages. Ids and block numbers come from small pools, so that messages meet each other.
  */
 import type { HostileMessage } from '../chaos/hostile-messages.ts';
-import { batchFrame, transactionBytes } from './bare.ts';
+import { batchFrame, transactionBytes } from './plain-nats.ts';
 
 const MEGABYTE = 1_000_000;
 const verbs = ['submit', 'batch', 'fetch', 'deliver', 'transaction', 'info'] as const;

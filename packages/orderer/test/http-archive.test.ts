@@ -8,9 +8,9 @@ import { join } from 'node:path';
 import type { Cause } from '@cairn/platform';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { makeAuthority } from '../../../test/support/authority.ts';
-import { startDistance } from '../../../test/support/distance.ts';
 import { makeGuardedDirectory } from '../../../test/support/guarded-directory.ts';
 import { startGuarded } from '../../../test/support/guarded-process.ts';
+import { startLatencyProxy } from '../../../test/support/latency-proxy.ts';
 import { until } from '../../../test/support/until.ts';
 import type { ArchiveAnswer } from '../src/ports.ts';
 import { HttpArchive } from '../src/process/http-archive.ts';
@@ -225,7 +225,7 @@ describe('a server', () => {
     await new Promise<void>((resolve) => secure.listen(0, '127.0.0.1', resolve));
     const { port } = secure.address() as AddressInfo;
     // A handshake and an answer take longer than a server may be silent.
-    const distance = await startDistance(`https://127.0.0.1:${port}`, 300);
+    const distance = await startLatencyProxy(`https://127.0.0.1:${port}`, 300);
     onTestFinished(async () => {
       await distance.close();
       secure.closeAllConnections();

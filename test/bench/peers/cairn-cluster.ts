@@ -12,7 +12,7 @@ import { connect, foundChannel, realClock } from '@cairn/client';
 import { encodeSeed } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { connectNatsBus, subjectsOf } from '@cairn/transport';
-import { startDistance } from '../../support/distance.ts';
+import { startLatencyProxy } from '../../support/latency-proxy.ts';
 import { startNatsServer } from '../../support/nats-server.ts';
 import type { NamedProcess } from '../support/cpu-time.ts';
 import { type GuardedProcess, hasEnded, startGuarded } from '../support/guarded-process.ts';
@@ -53,7 +53,7 @@ export async function startCairn(options: CairnOptions): Promise<Cluster> {
   const broker = await startNatsServer({ environment: natsServerEnvironment(process.env) });
   const orderers: GuardedProcess[] = [];
   const { apartMs = 0 } = options;
-  const distance = apartMs > 0 ? await startDistance(broker.url, apartMs / 4) : null;
+  const distance = apartMs > 0 ? await startLatencyProxy(broker.url, apartMs / 4) : null;
   const stop = async (inGoodOrder = false) => {
     await Promise.all(
       orderers.map((orderer) => (inGoodOrder ? orderer.stop(STOP_PATIENCE_MS) : orderer.kill())),

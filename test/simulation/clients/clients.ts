@@ -11,9 +11,9 @@ import type { BusMessage, RequestOutcome } from '@cairn/transport';
 import { NEW_BYTES_MAX } from '../../support/next-release.ts';
 import type { Answer, Observer, Submission, Verdict } from '../oracle/observer.ts';
 import { type Cluster, subjects } from '../world/cluster.ts';
-import type { Chance } from '../world/random.ts';
-import { Authors, headersOf } from './authors.ts';
-import { type FalseAuthor, newWish, type Wish } from './wishes.ts';
+import type { Rng } from '../world/random.ts';
+import { type ClientRequest, type InvalidSigner, newRequest } from './requests.ts';
+import { headersOf, Signers } from './signers.ts';
 
 export interface WorkloadBehaviour {
   /** Submissions in a second, in the mean. */
@@ -60,7 +60,7 @@ const TIMEOUT_MS = 3_000;
 const CLIENTS = 2;
 const FLOOD_PATIENCE_MS = 500;
 const PATIENCE_MAX = 8;
-const FALSE_AUTHORS: readonly FalseAuthor[] = ['none', 'stranger', 'forged'];
+const FALSE_AUTHORS: readonly InvalidSigner[] = ['none', 'stranger', 'forged'];
 
 interface Reply {
   readonly status: number;
@@ -77,18 +77,18 @@ interface Reply {
 }
 
 export class Clients {
-  readonly wishes: Wish[] = [];
+  readonly wishes: ClientRequest[] = [];
   /** Those with a receipt, in the order in which the receipts came. */
-  readonly acknowledged: Wish[] = [];
+  readonly acknowledged: ClientRequest[] = [];
   readonly #cluster: Cluster;
   readonly #observer: Observer;
   readonly #verdict: Verdict;
-  readonly #chance: Chance;
+  readonly #chance: Rng;
   readonly #behaviour: WorkloadBehaviour;
-  readonly #repeats: Chance;
+  readonly #repeats: Rng;
   readonly #buses: { readonly name: string; readonly bus: MemoryBus }[];
   readonly #channel: string;
-  readonly #authors: Authors;
+  readonly #authors: Signers;
   #number = 0;
   #openCount = 0;
   #untilMs = 0;
@@ -96,20 +96,20 @@ export class Clients {
   constructor(
     cluster: Cluster,
     channel: string,
-    chance: Chance,
+    chance: Rng,
     behaviour: WorkloadBehaviour,
     watch: {
       readonly observer: Observer;
       readonly verdict: Verdict;
       /** Drawn apart, so that the other draws stay what they are without repeated submissions. */
-      readonly repeats?: Chance;
+      readonly repeats?: Rng;
       /** The connection of all clients; default: each has its own. */
       readonly bus?: MemoryBus;
     },
   ) {
     this.#cluster = cluster;
     this.#channel = channel;
-    this.#authors = new Authors(cluster, channel);
+    this.#authors = new Signers(cluster, channel);
     this.#chance = chance;
     this.#behaviour = behaviour;
     this.#repeats = watch.repeats ?? chance;
@@ -121,7 +121,7 @@ export class Clients {
     });
   }
 
-  get open(): readonly Wish[] {
+  get open(): readonly ClientRequest[] {
     return this.wishes.filter(({ outcome }) => outcome === 'open');
   }
 
@@ -136,7 +136,7 @@ export class Clients {
   }
 
   /** One plain wish, tried until it is done: the proof that the cluster serves again. */
-  probe(): Wish {
+  probe(): ClientRequest {
     // Small, so that no rule of any release refuses it.
     const id = this.#newId();
     const wish = this.#add(0, id, utf8(id), null, false);
@@ -184,7 +184,7 @@ export class Clients {
       return;
     }
     const client = chance.below(this.#buses.length);
-    const frame: Wish[] = [];
+    const frame: ClientRequest[] = [];
     while (frame.length < size) {
       const isIllegal = size === 1 && chance.happens(illegalRate);
       frame.push(this.#newWish(client, onceWithinMs, isIllegal));
@@ -195,7 +195,7 @@ export class Clients {
   }
 
   /** Another client uses the same ids, with the same bytes or with others. */
-  #rival(frame: readonly Wish[]): void {
+  #rival(frame: readonly ClientRequest[]): void {
     const client = this.#chance.below(this.#buses.length);
     const isSame = this.#chance.happens(0.6);
     const rivals = frame
@@ -210,7 +210,7 @@ export class Clients {
     return `${this.#channel}-${String(this.#number++).padStart(6, '0')}`;
   }
 
-  #newWish(client: number, onceWithinMs: number | null, isIllegal: boolean): Wish {
+  #newWish(client: number, onceWithinMs: number | null, isIllegal: boolean): ClientRequest {
     const chance = this.#chance;
     const id = this.#newId();
     if (isIllegal) return this.#illegalWish(client, id);
@@ -220,7 +220,7 @@ export class Clients {
     return this.#add(client, id, payload, onceWithinMs, false);
   }
 
-  #illegalWish(client: number, id: string): Wish {
+  #illegalWish(client: number, id: string): ClientRequest {
     if (this.#authors.areNamed && this.#chance.happens(0.7)) {
       const falseAuthor = this.#chance.pick(FALSE_AUTHORS);
       return this.#add(client, id, utf8(`by ${falseAuthor}`), null, true, falseAuthor);
@@ -241,12 +241,12 @@ export class Clients {
     payload: Uint8Array,
     onceWithinMs: number | null,
     isIllegal: boolean,
-    falseAuthor?: FalseAuthor,
-  ): Wish {
+    falseAuthor?: InvalidSigner,
+  ): ClientRequest {
     const { name } = this.#buses[client]!;
     const channel = this.#channel;
     const number = this.wishes.length;
-    const wish = newWish({
+    const wish = newRequest({
       ...{ number, client: name, channel, id, payload, onceWithinMs, isIllegal },
       ...(falseAuthor !== undefined && { falseAuthor }),
     });
@@ -255,7 +255,7 @@ export class Clients {
     return wish;
   }
 
-  #attempt(frame: readonly Wish[], client: number): void {
+  #attempt(frame: readonly ClientRequest[], client: number): void {
     const open = frame.filter(({ outcome }) => outcome === 'open');
     if (open.length === 0) return;
     for (const wish of open) {
@@ -273,7 +273,11 @@ export class Clients {
     });
   }
 
-  #send(bus: MemoryBus, frame: readonly Wish[], done: (outcome: RequestOutcome) => void): void {
+  #send(
+    bus: MemoryBus,
+    frame: readonly ClientRequest[],
+    done: (outcome: RequestOutcome) => void,
+  ): void {
     const [first] = frame;
     const timeoutMs = first!.onceWithinMs ?? TIMEOUT_MS;
     const isAlone = frame.length === 1;
@@ -287,7 +291,7 @@ export class Clients {
     bus.request(subject, payload, { timeoutMs: ATTEMPT_MS, headers }, done);
   }
 
-  #hear(frame: readonly Wish[], outcome: RequestOutcome): void {
+  #hear(frame: readonly ClientRequest[], outcome: RequestOutcome): void {
     const replies = repliesTo(outcome, frame.length);
     if (replies === null) {
       this.#verdict.fail('promise 4', `a frame of ${frame.length} was not answered line by line`);
@@ -296,7 +300,7 @@ export class Clients {
     for (let at = 0; at < frame.length; at++) this.#judge(frame[at]!, replies[at]!, frame.length);
   }
 
-  #judge(wish: Wish, reply: Reply, frameSize: number): void {
+  #judge(wish: ClientRequest, reply: Reply, frameSize: number): void {
     if (wish.outcome !== 'open') return;
     this.#observer.answered(submissionOf(wish), answerOf(reply));
     const { status, error } = reply;
@@ -321,7 +325,7 @@ export class Clients {
   }
 
   /** Another process of the application, perhaps, submits it under the same id, and gives up soon. */
-  #repeat({ id, payload }: Wish): void {
+  #repeat({ id, payload }: ClientRequest): void {
     if (this.#cluster.world.nowMs > this.#untilMs) return;
     const client = this.#repeats.below(this.#buses.length);
     const withinMs = this.#repeats.between(1, 400);
@@ -343,7 +347,7 @@ export class Clients {
     });
   }
 
-  #refusedForItsForm(wish: Wish, { error }: Reply, frameSize: number): void {
+  #refusedForItsForm(wish: ClientRequest, { error }: Reply, frameSize: number): void {
     wish.outcome = 'refused';
     const isNewRule = this.#cluster.hasNewRule && wish.payload.length > NEW_BYTES_MAX / 2;
     if (wish.isIllegal || frameSize > 1 || isNewRule) return;
@@ -351,7 +355,14 @@ export class Clients {
   }
 }
 
-function submissionOf({ number, client, attempts, channel, id, payload }: Wish): Submission {
+function submissionOf({
+  number,
+  client,
+  attempts,
+  channel,
+  id,
+  payload,
+}: ClientRequest): Submission {
   return { client, attempt: attempts, wish: number, channel, id, payload };
 }
 

@@ -2,10 +2,10 @@ import { toHex } from '@cairn/ledger';
 import { expect, test } from 'vitest';
 import { observerOf } from '../oracle/observer.ts';
 import { Cluster } from '../world/cluster.ts';
-import { chanceOf } from '../world/random.ts';
+import { createRng } from '../world/random.ts';
 import { Clients, standardWorkload } from './clients.ts';
 import { Follower } from './followers.ts';
-import { finalChain } from './promises.ts';
+import { finalChain } from './guarantees.ts';
 
 /** Three orderers that crash in turn under load, with a follower. */
 function followed() {
@@ -18,7 +18,7 @@ function followed() {
   const follower = new Follower(cluster, 'mychannel', verdict);
   for (const node of cluster.nodes) node.start();
   const watch = { observer, verdict };
-  const chance = chanceOf(3, 'clients');
+  const chance = createRng(3, 'clients');
   new Clients(cluster, 'mychannel', chance, standardWorkload, watch).runUntil(12_000);
   follower.runUntil(30_000);
   for (const node of cluster.nodes) {

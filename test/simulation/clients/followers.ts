@@ -8,7 +8,7 @@ import type { MemoryBus } from '@cairn/testing/memory';
 import type { BusMessage, Subscription } from '@cairn/transport';
 import type { Verdict } from '../oracle/observer.ts';
 import { type Cluster, subjects } from '../world/cluster.ts';
-import type { FinalChain } from './promises.ts';
+import type { FinalChain } from './guarantees.ts';
 
 /** An idle stream says every two seconds that it lives. */
 const SILENCE_MS = 5_000;

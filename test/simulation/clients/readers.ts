@@ -7,8 +7,8 @@ import { decodeBlockHead, orThrow, toHex } from '@cairn/ledger';
 import type { MemoryBus } from '@cairn/testing/memory';
 import type { Observer, Verdict } from '../oracle/observer.ts';
 import { type Cluster, subjects } from '../world/cluster.ts';
-import type { Chance } from '../world/random.ts';
-import type { FinalChain } from './promises.ts';
+import type { Rng } from '../world/random.ts';
+import type { FinalChain } from './guarantees.ts';
 import { repeat } from './repeat.ts';
 
 const ATTEMPT_MS = 1_000;
@@ -17,7 +17,7 @@ export class Readers {
   served = 0;
   readonly #cluster: Cluster;
   readonly #channel: string;
-  readonly #chance: Chance;
+  readonly #chance: Rng;
   readonly #observer: Observer;
   readonly #verdict: Verdict;
   readonly #bus: MemoryBus;
@@ -29,7 +29,7 @@ export class Readers {
   constructor(
     cluster: Cluster,
     channel: string,
-    chance: Chance,
+    chance: Rng,
     watch: {
       readonly observer: Observer;
       readonly verdict: Verdict;

@@ -1,5 +1,5 @@
 /** Readers and askers work again and again, at times that chance draws. */
-import type { Chance } from '../world/random.ts';
+import type { Rng } from '../world/random.ts';
 import type { World } from '../world/world.ts';
 
 interface Times {
@@ -8,7 +8,7 @@ interface Times {
   readonly everyMs: number;
 }
 
-export function repeat(world: World, chance: Chance, times: Times, work: () => void): void {
+export function repeat(world: World, chance: Rng, times: Times, work: () => void): void {
   world.in(chance.around(times.everyMs), () => {
     if (world.nowMs > times.untilMs) return;
     work();

@@ -21,7 +21,7 @@ import { encodeHeartbeatFrames } from '../../support/heartbeat-frames.ts';
 import type { Cluster } from '../world/cluster.ts';
 import type { Channel, SimulatedNode } from '../world/node.ts';
 import { EPOCH_MS } from '../world/node-clock.ts';
-import { type Chance, chanceOf } from '../world/random.ts';
+import { createRng, type Rng } from '../world/random.ts';
 
 const EVERY_MS = 60;
 const HUGE = 2 ** 53 - 2;
@@ -42,12 +42,12 @@ type Body = FramedMessage extends infer Each
 export class HostileMember {
   readonly #cluster: Cluster;
   readonly #node: SimulatedNode;
-  readonly #chance: Chance;
+  readonly #chance: Rng;
 
   constructor(cluster: Cluster, node: SimulatedNode, words: number) {
     this.#cluster = cluster;
     this.#node = node;
-    this.#chance = chanceOf(words, 'hostile member');
+    this.#chance = createRng(words, 'hostile member');
   }
 
   /** Sends to one other member after the other until `isOver`. */

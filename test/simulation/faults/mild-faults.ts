@@ -3,7 +3,7 @@
  * enough to make hundreds of channels elect at once, and to open a thousand of them from a disk.
  */
 
-import type { Chance } from '../world/random.ts';
+import type { Rng } from '../world/random.ts';
 import type { Action, PlannedAction } from './plan.ts';
 
 export const orderers = ['orderer1', 'orderer2', 'orderer3'] as const;
@@ -11,7 +11,7 @@ export const orderers = ['orderer1', 'orderer2', 'orderer3'] as const;
 const FIRST_MS = 5_000;
 const QUIET_MS = { least: 10_000, most: 60_000 };
 
-export function mildFaults(chance: Chance, untilMs: number): PlannedAction[] {
+export function mildFaults(chance: Rng, untilMs: number): PlannedAction[] {
   const actions: PlannedAction[] = [];
   let atMs = FIRST_MS;
   while (atMs < untilMs) {
@@ -24,7 +24,7 @@ export function mildFaults(chance: Chance, untilMs: number): PlannedAction[] {
 /** However short the run: leaders change. */
 const crashOfLeader: Action = { kind: 'crash', node: 'leader', downMs: 3_000 };
 
-function mildFault(chance: Chance): Action {
+function mildFault(chance: Rng): Action {
   const node = chance.pick(orderers);
   const other = chance.pick(orderers.filter((name) => name !== node));
   const forMs = chance.between(1_500, 8_000);

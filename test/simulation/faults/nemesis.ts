@@ -11,7 +11,7 @@ import type { Cluster } from '../world/cluster.ts';
 import { calmNetwork } from '../world/network.ts';
 import type { SimulatedNode } from '../world/node.ts';
 import { changedBatch, changedMembers, type MemberChange, propose, transfer } from './admin.ts';
-import type { Atlas } from './atlas.ts';
+import type { FaultBudget } from './fault-budget.ts';
 import { HostileMember } from './hostile-member.ts';
 import { type Action, describeAction, type PlannedAction, type Target } from './plan.ts';
 import { Quarantine } from './quarantine.ts';
@@ -31,7 +31,7 @@ const THAWS = 50;
 
 export class Nemesis implements Partial<Observer> {
   readonly #cluster: Cluster;
-  readonly #atlas: Atlas;
+  readonly #atlas: FaultBudget;
   readonly #observer: Observer;
   /** How long a node that goes down now stays down. */
   readonly #downMs = new Map<NodeName, number>();
@@ -49,7 +49,7 @@ export class Nemesis implements Partial<Observer> {
   /** `flood` makes clients submit so much at once. */
   constructor(
     cluster: Cluster,
-    atlas: Atlas,
+    atlas: FaultBudget,
     observer: Observer,
     flood: (count: number) => void = () => {},
   ) {

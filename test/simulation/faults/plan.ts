@@ -8,7 +8,7 @@
 
 import type { NodeName } from '../oracle/observer.ts';
 import type { FileFault } from '../world/archives.ts';
-import type { Fate } from '../world/fates.ts';
+import type { MessageFault } from '../world/message-faults.ts';
 import type { NetworkBehaviour } from '../world/network.ts';
 import type { CrashPoint } from '../world/node.ts';
 import type { MemberChange } from './admin.ts';
@@ -123,7 +123,7 @@ export interface Plan {
   readonly safetyMs: number;
   readonly actions: readonly PlannedAction[];
   /** What befalls messages, instead of chance at the rates of the actions. */
-  readonly fates?: readonly Fate[];
+  readonly fates?: readonly MessageFault[];
   /** What is other than the profile and the seed have it. */
   readonly change?: ProfileChange;
 }

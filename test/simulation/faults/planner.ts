@@ -2,7 +2,7 @@
  * From a profile and a seed to a plan: how often what goes wrong, to whom, and for how long.
  */
 import type { CrashPoint } from '../world/node.ts';
-import { type Chance, chanceOf } from '../world/random.ts';
+import { createRng, type Rng } from '../world/random.ts';
 import type { Action, Plan, PlannedAction, Target } from './plan.ts';
 import type { Family, Profile } from './profile.ts';
 
@@ -12,13 +12,13 @@ const DAY_MS = 24 * HOUR_MS;
 const FLOOD = 300;
 
 export function planOf(profile: Profile, seed: number, safetyMs: number): Plan {
-  const planner = new Planner(profile, chanceOf(seed, 'nemesis'));
+  const planner = new Planner(profile, createRng(seed, 'nemesis'));
   return { seed, profile: profile.name, safetyMs, actions: planner.actions(safetyMs) };
 }
 
 class Planner {
   readonly #profile: Profile;
-  readonly #chance: Chance;
+  readonly #chance: Rng;
   readonly #names: readonly string[];
   /** Of whose directories there is a copy to go back to. */
   readonly #copied: string[] = [];
@@ -26,7 +26,7 @@ class Planner {
   /** One member's login at most is in other hands. */
   #hostileMember: string | null = null;
 
-  constructor(profile: Profile, chance: Chance) {
+  constructor(profile: Profile, chance: Rng) {
     this.#profile = profile;
     this.#chance = chance;
     this.#names = Array.from({ length: profile.orderers }, (_, at) => `orderer${at + 1}`);

@@ -9,7 +9,7 @@
  */
 import type { BatchConfig, RaftConfig } from '@cairn/ledger';
 import { standardWorkload, type WorkloadBehaviour } from '../clients/clients.ts';
-import { type Chance, chanceOf } from '../world/random.ts';
+import { createRng, type Rng } from '../world/random.ts';
 
 export const families = [
   'crashes',
@@ -170,21 +170,21 @@ export function profileOf(name: string, seed: number): Profile {
   if (isMeasured(name)) return measuredProfile(name);
   const subjects = subjectsOfProfile[name];
   if (subjects === undefined) throw new RangeError(`there is no profile ${name}`);
-  const chance = chanceOf(seed, 'topology');
+  const chance = createRng(seed, 'topology');
   const isLight = name === 'light';
   const isSwarm = name === 'swarm' || isLight;
   const load = isLight ? lightLoad : (loadOfProfile[name] ?? usualLoad);
   const chosen = subjects
     .filter((family) => !rareFamilies.includes(family) && family !== hostile && family !== drains)
     .filter(() => !isSwarm || chance.happens(0.3));
-  const rare = chanceOf(seed, 'rare');
+  const rare = createRng(seed, 'rare');
   const rareOnes = subjects
     .filter((family) => rareFamilies.includes(family))
     .filter(() => !isSwarm || rare.happens(0.12));
-  const attack = chanceOf(seed, 'hostile');
+  const attack = createRng(seed, 'hostile');
   const isAttacked = subjects.includes(hostile) && (!isSwarm || attack.happens(0.15));
   const isDrained =
-    subjects.includes(drains) && (!isSwarm || chanceOf(seed, 'drains').happens(0.2));
+    subjects.includes(drains) && (!isSwarm || createRng(seed, 'drains').happens(0.2));
   return {
     name,
     orderers: chance.pick([1, 3, 3, 3, 3, 5, 5, 5, 5, 5]),
@@ -195,7 +195,7 @@ export function profileOf(name: string, seed: number): Profile {
       ...weighted(chosen, chance),
       ...weighted(rareOnes, rare),
       ...weighted(isAttacked ? [hostile] : [], attack),
-      ...weighted(isDrained ? [drains] : [], chanceOf(seed, 'drained')),
+      ...weighted(isDrained ? [drains] : [], createRng(seed, 'drained')),
     ]),
     everyMs: chance.pick([300, 800, 1_500, 1_500, 3_000]),
     drift: chance.happens(0.4) ? 0.2 : 0,
@@ -207,7 +207,7 @@ export function profileOf(name: string, seed: number): Profile {
     isFollowed: rare.happens(0.5),
     ...(name === 'writers' && { hasWriters: true }),
     ...(name === 'releases' && { hasNeighbours: true }),
-    ...(name === 'archives' && archived(chanceOf(seed, 'archives'))),
+    ...(name === 'archives' && archived(createRng(seed, 'archives'))),
   };
 }
 
@@ -219,7 +219,7 @@ function pipelineOf(drawn: number, isFlooded: boolean) {
 }
 
 /** Each transaction is a block of its own, so that hundreds of blocks are soon there. */
-const archived = (chance: Chance) => ({
+const archived = (chance: Rng) => ({
   orderers: 3,
   channels: 1,
   archives: chance.pick([1, 2]),
@@ -261,7 +261,7 @@ const loadOfProfile: Readonly<Record<string, Load>> = {
   archives: archivedLoad,
 };
 
-function workloadOf(chance: Chance, load: Load): WorkloadBehaviour {
+function workloadOf(chance: Rng, load: Load): WorkloadBehaviour {
   const { rates, burstRates, patienceMax } = load;
   return {
     ...standardWorkload,
@@ -278,11 +278,11 @@ function workloadOf(chance: Chance, load: Load): WorkloadBehaviour {
 function repeatsOf(name: string, seed: number): Partial<WorkloadBehaviour> {
   if (name === 'retries') return { hastyRate: 0.5, repeatRate: 0.9, namelessRate: 0.1 };
   if (name === 'writers') return { illegalRate: 0.1 };
-  const isOn = chanceOf(seed, 'repeated submissions').happens(0.2);
+  const isOn = createRng(seed, 'repeated submissions').happens(0.2);
   return isOn ? { repeatRate: 0.7, namelessRate: 0.05 } : {};
 }
 
-function weighted(chosen: readonly Family[], chance: Chance): Map<Family, number> {
+function weighted(chosen: readonly Family[], chance: Rng): Map<Family, number> {
   return new Map(
     chosen.map((family) => [family, (weightOf[family] ?? 1) * (0.25 + chance.real())]),
   );

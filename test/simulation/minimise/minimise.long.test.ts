@@ -4,10 +4,10 @@ import type { Action, Plan, PlannedAction } from '../faults/plan.ts';
 import { planOf } from '../faults/planner.ts';
 import { profileOf } from '../faults/profile.ts';
 import { run } from '../runs/run.ts';
-import type { Fate } from '../world/fates.ts';
+import type { MessageFault } from '../world/message-faults.ts';
 import { shortest } from './ddmin.ts';
-import { minimise, type Tried, type Workbench } from './minimise.ts';
-import { fewerNodes, wholePlan } from './smaller.ts';
+import { type MinimiseOptions, minimise, type Tried } from './minimise.ts';
+import { fewerNodes, wholePlan } from './shrink-steps.ts';
 
 const wholeOf = (seed: number, safetyMs: number): Plan => {
   const profile = profileOf('swarm', seed);
@@ -34,7 +34,10 @@ describe('the shortest list for which something holds', () => {
 });
 
 /** A run that fails if something is so; it needs no cluster. */
-function bench(fails: (plan: Plan) => number | null, fates: readonly Fate[] = []): Workbench {
+function bench(
+  fails: (plan: Plan) => number | null,
+  fates: readonly MessageFault[] = [],
+): MinimiseOptions {
   const tried = (plan: Plan): Tried => {
     const atMs = fails(plan);
     const failure = atMs === null ? null : { invariant: 'I-4', sentence: 'it fails', atMs };
@@ -98,7 +101,7 @@ describe('a failing plan made small', () => {
       500,
       { kind: 'network', behaviour: { lossRate: 0.2 }, forMs: 9_000 },
     ];
-    const fates = Array.from({ length: 40 }, (_, each): Fate => [each, 'lost', 0]);
+    const fates = Array.from({ length: 40 }, (_, each): MessageFault => [each, 'lost', 0]);
     const isLost = ({ actions, fates: told }: Plan) =>
       told === undefined ? actions.length > 0 : told.some(([message]) => message === 17);
     const small = minimise(

@@ -8,7 +8,7 @@
 
 import type { Plan } from '../faults/plan.ts';
 import type { Failure } from '../runs/run.ts';
-import type { Fate } from '../world/fates.ts';
+import type { MessageFault } from '../world/message-faults.ts';
 import { shortest } from './ddmin.ts';
 import {
   calmer,
@@ -16,22 +16,22 @@ import {
   earlier,
   fewerNodes,
   fewerSubmissions,
-  hasFates,
+  hasMessageFaults,
   plainer,
   plainerWorkload,
   rounded,
   type Step,
   shorter,
   withoutRates,
-} from './smaller.ts';
+} from './shrink-steps.ts';
 
 export interface Tried {
   readonly failure: Failure | null;
   /** What chance did to messages. */
-  readonly fates: readonly Fate[];
+  readonly fates: readonly MessageFault[];
 }
 
-export interface Workbench {
+export interface MinimiseOptions {
   readonly run: (plan: Plan) => Tried;
   readonly isTimeUp: () => boolean;
   readonly progress: (line: string) => void;
@@ -47,19 +47,19 @@ export interface Minimised {
 const FATES_MAX = 20_000;
 
 /** Null if the plan does not fail. */
-export function minimise(plan: Plan, bench: Workbench): Minimised | null {
+export function minimise(plan: Plan, bench: MinimiseOptions): Minimised | null {
   const { failure } = bench.run(plan);
   return failure === null ? null : new Minimiser(plan, failure, bench).result();
 }
 
 class Minimiser {
-  readonly #bench: Workbench;
+  readonly #bench: MinimiseOptions;
   readonly #invariant: string;
   #plan: Plan;
   #failure: Failure;
   #runs = 1;
 
-  constructor(plan: Plan, failure: Failure, bench: Workbench) {
+  constructor(plan: Plan, failure: Failure, bench: MinimiseOptions) {
     this.#bench = bench;
     this.#invariant = failure.invariant;
     this.#plan = plan;
@@ -127,7 +127,7 @@ class Minimiser {
   }
 
   #fewerFates(): void {
-    if (!hasFates(this.#plan)) return;
+    if (!hasMessageFaults(this.#plan)) return;
     const { fates } = this.#bench.run(this.#plan);
     this.#runs += 1;
     if (fates.length > FATES_MAX || !this.#takes(withoutRates({ ...this.#plan, fates }))) return;

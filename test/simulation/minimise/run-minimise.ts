@@ -9,10 +9,10 @@ import { describeAction, type Plan } from '../faults/plan.ts';
 import { planOf } from '../faults/planner.ts';
 import { profileOf } from '../faults/profile.ts';
 import type { SimulationOptions } from '../runs/options.ts';
-import { type KeptPlan, plansDirectory, writePlan } from '../runs/plan-file.ts';
+import { plansDirectory, type SavedPlan, writePlan } from '../runs/plan-file.ts';
 import { run } from '../runs/run.ts';
-import { type Minimised, minimise, type Workbench } from './minimise.ts';
-import { wholePlan } from './smaller.ts';
+import { type Minimised, type MinimiseOptions, minimise } from './minimise.ts';
+import { wholePlan } from './shrink-steps.ts';
 
 export function runMinimise(
   seed: number,
@@ -47,7 +47,7 @@ export function runMinimise(
 const mutantFlag = ({ mutant }: SimulationOptions): string =>
   mutant === null ? '' : `--mutant '${mutant}' `;
 
-function benchOf(isTimeUp: () => boolean): Workbench {
+function benchOf(isTimeUp: () => boolean): MinimiseOptions {
   return {
     run: (plan) => run({ ...plan, plan, writesFates: true }),
     isTimeUp,
@@ -71,7 +71,7 @@ function keep({ plan, failure }: Minimised, options: SimulationOptions, seed: nu
   const file = out ?? join(plansDirectory, `${name}.json`);
   mkdirSync(plansDirectory, { recursive: true });
   const { invariant, sentence } = failure;
-  const kept: KeptPlan = {
+  const kept: SavedPlan = {
     name: basename(file, '.json'),
     showed: { invariant, sentence, mutant },
     plan,

@@ -1,18 +1,19 @@
 /**
  * Every mutant, in the order of the table.
  */
+
+import { archiveMutants } from './archive-mutants.ts';
+import { certificateMutants } from './certificate-mutants.ts';
+import { diskMutants } from './disk-mutants.ts';
+import { electionMutants } from './election-mutants.ts';
+import { idMutants } from './id-mutants.ts';
+import { logMutants } from './log-mutants.ts';
+import { membershipMutants } from './membership-mutants.ts';
 import type { Mutant } from './mutant.ts';
-import { archiveMutants } from './of-archives.ts';
-import { certificateMutants } from './of-certificates.ts';
-import { diskMutants } from './of-disk.ts';
-import { electionMutants } from './of-elections.ts';
-import { idMutants } from './of-ids.ts';
-import { logMutants } from './of-log.ts';
-import { membershipMutants } from './of-membership.ts';
-import { ordererMutants } from './of-orderer.ts';
-import { peerMutants } from './of-peers.ts';
-import { releaseMutants, soundReleases } from './of-releases.ts';
-import { writerMutants } from './of-writers.ts';
+import { ordererMutants } from './orderer-mutants.ts';
+import { peerMutants } from './peer-mutants.ts';
+import { releaseMutants, soundReleases } from './release-mutants.ts';
+import { writerMutants } from './writer-mutants.ts';
 
 export const mutants: readonly Mutant[] = [
   ...electionMutants,

@@ -1,31 +1,34 @@
 import { availableParallelism } from 'node:os';
 import { afterAll, describe, expect, test } from 'vitest';
 import { mutants } from './all.ts';
-import { Hound } from './hounds.ts';
-import type { Hunt } from './hunt.ts';
 import { readKills } from './report.ts';
+import type { Trial } from './trial.ts';
+import { WorkerHandle } from './worker-handle.ts';
 
 const known = readKills();
 
-const hounds = Array.from({ length: Math.min(2, availableParallelism()) }, () => new Hound());
+const hounds = Array.from(
+  { length: Math.min(2, availableParallelism()) },
+  () => new WorkerHandle(),
+);
 const free = [...hounds];
-const waiting: ((hound: Hound) => void)[] = [];
+const waiting: ((hound: WorkerHandle) => void)[] = [];
 
-const takeHound = (): Promise<Hound> => {
+const takeHound = (): Promise<WorkerHandle> => {
   const hound = free.pop();
   return hound === undefined
     ? new Promise((resolve) => waiting.push(resolve))
     : Promise.resolve(hound);
 };
 
-const giveBack = (hound: Hound): void => {
+const giveBack = (hound: WorkerHandle): void => {
   const next = waiting.shift();
   if (next === undefined) free.push(hound);
   else next(hound);
 };
 
 /** Any of them will do: where chance draws anew because the simulator has changed, one of three still finds it. */
-async function isKilled(name: string, orders: readonly Hunt[]): Promise<boolean> {
+async function isKilled(name: string, orders: readonly Trial[]): Promise<boolean> {
   const hound = await takeHound();
   try {
     for (const order of orders) {

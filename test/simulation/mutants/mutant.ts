@@ -30,16 +30,18 @@ export interface Mutant {
   readonly scenario?: string;
 }
 
-export class UnfitMutant extends Error {}
+export class StaleMutantError extends Error {}
 
-/** Where `find` begins and ends in the source. Throws `UnfitMutant` if it does not occur exactly once. */
+/** Where `find` begins and ends in the source. Throws `StaleMutantError` if it does not occur exactly once. */
 export function placeOf({ name, file, find }: Mutant, source: string): readonly [number, number] {
   const pattern = new RegExp(find.trim().split(/\s+/).map(literally).join('\\s+'), 'g');
   const found = [...source.matchAll(pattern)];
   const [first] = found;
   if (first === undefined || found.length > 1) {
     const count = found.length;
-    throw new UnfitMutant(`${name} does not fit ${file} any more: its text occurs ${count} times`);
+    throw new StaleMutantError(
+      `${name} does not fit ${file} any more: its text occurs ${count} times`,
+    );
   }
   return [first.index, first.index + first[0].length];
 }
@@ -62,6 +64,6 @@ export function compiled(mutant: Mutant): string {
   const { code, errors } = transformSync(mutant.file, mutated(mutant, source), {
     typescript: { onlyRemoveTypeImports: true, rewriteImportExtensions: 'rewrite' },
   });
-  if (errors.length > 0) throw new UnfitMutant(`${mutant.name}: ${errors[0]?.message}`);
+  if (errors.length > 0) throw new StaleMutantError(`${mutant.name}: ${errors[0]?.message}`);
   return code;
 }

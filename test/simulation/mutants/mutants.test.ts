@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { mutants as hunted } from './all.ts';
-import { compiled, mutated, UnfitMutant } from './mutant.ts';
-import { soundReleases } from './of-releases.ts';
-import { witnessMutants } from './of-witness.ts';
+import { compiled, mutated, StaleMutantError } from './mutant.ts';
+import { soundReleases } from './release-mutants.ts';
 import { typeErrors } from './type-check.ts';
+import { witnessMutants } from './witness-mutants.ts';
 
 const mutants = [...hunted, ...soundReleases, ...witnessMutants];
 
@@ -19,8 +19,8 @@ describe('the mutant', () => {
 
   test('that does not fit any more is an error', () => {
     const mutant = { ...mutants[0]!, find: 'this text', replace: '' };
-    expect(() => mutated(mutant, 'this\n  text and this text')).toThrow(UnfitMutant);
-    expect(() => mutated(mutant, 'another text')).toThrow(UnfitMutant);
+    expect(() => mutated(mutant, 'this\n  text and this text')).toThrow(StaleMutantError);
+    expect(() => mutated(mutant, 'another text')).toThrow(StaleMutantError);
     expect(mutated(mutant, 'this\n  text, once')).toBe(', once');
   });
 });

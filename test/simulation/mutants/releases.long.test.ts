@@ -1,9 +1,9 @@
 /** A stricter next release orders together with today's, as long as only its leaders are stricter. */
 import { afterAll, expect, test } from 'vitest';
-import { Hound } from './hounds.ts';
-import { soundReleases } from './of-releases.ts';
+import { soundReleases } from './release-mutants.ts';
+import { WorkerHandle } from './worker-handle.ts';
 
-const hound = new Hound();
+const hound = new WorkerHandle();
 afterAll(() => hound.end());
 
 test.each(soundReleases)('$name stops no channel of two releases', async ({ name, profile }) => {

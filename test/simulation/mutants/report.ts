@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkout } from '../../docs/checkout.ts';
 import { mutants } from './all.ts';
-import type { Chase, Kill } from './chase.ts';
+import type { Evaluation, Kill } from './evaluate.ts';
 import type { Mutant } from './mutant.ts';
 
 const killsFile = join(checkout, 'test/simulation/mutants/kills.json');
@@ -21,7 +21,7 @@ export type Kills = Readonly<{ [name: string]: KillRecord | undefined }>;
 export const readKills = (): Kills => JSON.parse(readFileSync(killsFile, 'utf8')) as Kills;
 
 /** What was found takes the place of what was known of the mutant; mutants that are no more go. */
-export function writeKills(result: Chase): void {
+export function writeKills(result: Evaluation): void {
   const before = readKills();
   const known = mutants.flatMap((mutant) => {
     const record = before[mutant.name];
@@ -35,7 +35,7 @@ export function writeKills(result: Chase): void {
 /** A script that kills is kept: it is quicker, and chance may change its mind. */
 function recordOf(
   { scenario }: Mutant,
-  { kills, survived }: Chase,
+  { kills, survived }: Evaluation,
   before?: KillRecord,
 ): KillRecord | undefined {
   const found = kills.map(({ seeds, by, order }) => ({ seeds, by, order }));

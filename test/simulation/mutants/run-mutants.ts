@@ -16,7 +16,7 @@ import { availableParallelism } from 'node:os';
 import { stdout } from 'node:process';
 import { parseArgs } from 'node:util';
 import { mutants } from './all.ts';
-import { type Budget, type Chase, chase } from './chase.ts';
+import { type Budget, type Evaluation, evaluateMutant } from './evaluate.ts';
 import type { Mutant } from './mutant.ts';
 import { median, readKills, writeKills } from './report.ts';
 
@@ -67,12 +67,12 @@ async function chaseAll(
   chosen: readonly Mutant[],
   budget: Budget,
   workers: number,
-): Promise<Chase[]> {
-  const chases = new Map<string, Chase>();
+): Promise<Evaluation[]> {
+  const chases = new Map<string, Evaluation>();
   const waiting = chosen.values();
   const work = async (): Promise<void> => {
     for (const mutant of waiting) {
-      const result = await chase(mutant, budget);
+      const result = await evaluateMutant(mutant, budget);
       chases.set(mutant.name, result);
       writeKills(result);
       say(describe(result));
@@ -82,7 +82,7 @@ async function chaseAll(
   return chosen.map(({ name }) => chases.get(name)!);
 }
 
-function describe({ mutant, kills, survived }: Chase): string {
+function describe({ mutant, kills, survived }: Evaluation): string {
   if (kills.length === 0) return `${mutant}: SURVIVED`;
   const by = [...new Set(kills.map((kill) => kill.by))].join(', ');
   const some = survived === 0 ? '' : `, SURVIVED ${survived} of ${survived + kills.length} starts`;

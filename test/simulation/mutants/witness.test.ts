@@ -10,7 +10,7 @@ import { checkout } from '../../docs/checkout.ts';
 import { makeGuardedDirectory } from '../../support/guarded-directory.ts';
 import { answersOf, ModelChannel, signerOf } from '../../support/model-channel.ts';
 import { builtFile, compiled } from './mutant.ts';
-import { witnessMutants } from './of-witness.ts';
+import { witnessMutants } from './witness-mutants.ts';
 
 interface Witness {
   readonly signed: { readonly size: number } | null;

@@ -5,7 +5,7 @@
  * and what waits in its queue. The limits are those that the orderer was given; for the rate, four times what a leader was
  * ever seen to need: hundreds of small blocks after an outage, each to four followers.
  */
-import type { Judge, Model } from './model.ts';
+import type { Checker, Model } from './model.ts';
 import type { ChannelView, NodeName, SentMessage, Verdict } from './observer.ts';
 
 export const MESSAGES_A_SECOND_MAX = 20_000;
@@ -14,11 +14,11 @@ export const INFLIGHT_APPENDS_MAX = 64;
 export const APPEND_BYTES_MAX = 512 * 1024;
 const CHANGES_BETWEEN_LOOKS = 8;
 
-export function bounds(model: Model, verdict: Verdict): Judge {
+export function bounds(model: Model, verdict: Verdict): Checker {
   return new Bounds(model, verdict);
 }
 
-class Bounds implements Judge {
+class Bounds implements Checker {
   readonly #model: Model;
   readonly #verdict: Verdict;
   readonly #sent = new Map<NodeName, number>();

@@ -6,7 +6,7 @@
 import { type ChannelConfig, type Node, votersOf } from '@cairn/ledger';
 import { majorityOf } from '@cairn/raft';
 import { type LogEntry, LogTree } from './log-tree.ts';
-import type { Watched } from './model.ts';
+import type { ClusterProbe } from './model.ts';
 import type { NodeName } from './observer.ts';
 import { Replica } from './replica.ts';
 
@@ -32,11 +32,11 @@ export class ChannelModel {
   readonly #nodes = new Map<number, Node>();
   readonly #configs = new Map<LogEntry, ChannelConfig>();
   readonly #configIn: (block: Uint8Array) => ChannelConfig;
-  readonly #directoryOf: Watched['directoryOf'];
+  readonly #directoryOf: ClusterProbe['directoryOf'];
 
   constructor(
     name: string,
-    { configIn, directoryOf }: Pick<Watched, 'configIn' | 'directoryOf'>,
+    { configIn, directoryOf }: Pick<ClusterProbe, 'configIn' | 'directoryOf'>,
     contradicted: (first: LogEntry, other: LogEntry) => void,
   ) {
     this.name = name;

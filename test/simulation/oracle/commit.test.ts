@@ -8,12 +8,12 @@ import {
   CHANNEL,
   configWith,
   entry,
+  OracleFixture,
   replicated,
-  Stage,
-} from './stage.ts';
+} from './fixture.ts';
 
 test('a cluster that does everything right breaks nothing', () => {
-  const stage = Stage.led();
+  const stage = OracleFixture.led();
   const submission = stage.submit('a');
   replicated(stage);
   stage.send(B, A, acknowledgement(2, 3));
@@ -34,7 +34,7 @@ test('a cluster that does everything right breaks nothing', () => {
 
 describe('the commit index', () => {
   test('I-9: a member applies another entry than was committed', () => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     for (const node of [A, B]) stage.store(node, {}, [entry(3, 2, 'a')]);
     stage.view(A, { last: 3, commit: 3 });
     stage.store(C, { term: 3 }, [entry(3, 3)]);
@@ -43,7 +43,7 @@ describe('the commit index', () => {
   });
 
   test('I-9: another chain is committed', () => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     for (const node of [A, B]) stage.store(node, {}, [entry(3, 2, 'a')]);
     stage.view(A, { last: 3, commit: 3 });
     stage.elect(C, 3, [B]);
@@ -54,7 +54,7 @@ describe('the commit index', () => {
   });
 
   test('I-10: a leader commits an entry that only its own disk holds', () => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     stage.store(A, {}, [entry(3, 2, 'a')]);
     for (const node of [B, C]) stage.write(node, {}, [entry(3, 2, 'a')]);
     stage.send(A, B, append(2, 3, 3));
@@ -62,7 +62,7 @@ describe('the commit index', () => {
   });
 
   test('I-10: a joint configuration needs a majority of both sets', () => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     const config = configWith(3);
     const nodes = config.nodes.map((node) => ({ ...node, votes: node.id !== 1 }));
     stage.configs.set('config 1', { ...config, nodes, outgoing: [1, 2, 3] });
@@ -74,7 +74,7 @@ describe('the commit index', () => {
   });
 
   test('I-11: a leader commits an entry of an older term by counting', () => {
-    const stage = replicated(Stage.led());
+    const stage = replicated(OracleFixture.led());
     stage.elect(B, 3, [C]);
     stage.view(B, { commit: 3 });
     expect(stage.broken).toBe('I-11');
@@ -87,13 +87,13 @@ describe('the commit index', () => {
     ['applied is beyond commit', { applied: 3 }],
     ['a follower commits what no leader has', { commit: 3, last: 3 }],
   ])('I-12: %s', (_, change) => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     stage.view(B, change);
     expect(stage.broken).toBe('I-12');
   });
 
   test('I-12: an entry is applied before it is on the own disk', () => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     for (const node of [A, C]) stage.store(node, {}, [entry(3, 2, 'a')]);
     stage.view(A, { last: 3, commit: 3 });
     stage.write(B, {}, [entry(3, 2, 'a')]);
@@ -102,13 +102,13 @@ describe('the commit index', () => {
   });
 
   test('I-12: the commit index falls on disk', () => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     stage.write(B, { commit: 1 });
     expect(stage.broken).toBe('I-12');
   });
 
   test('a leader with a slow disk may learn late that others hold what is committed by now', () => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     stage.view(A, { last: 3 });
     for (const node of [B, C]) stage.store(node, {}, [entry(3, 2, 'a')]);
     stage.elect(B, 3, [C]);

@@ -10,15 +10,15 @@
  * Within one event a leader may apply a configuration and then commit more under it: then either of the two must agree.
  */
 import { describeEntry, type LogEntry } from './log-tree.ts';
-import type { CommitRaise, Judge, Model } from './model.ts';
+import type { Checker, CommitRaise, Model } from './model.ts';
 import type { ChannelView, NodeName, Verdict } from './observer.ts';
 import type { LogImage } from './replica.ts';
 
-export function commits(model: Model, verdict: Verdict): Judge {
+export function commits(model: Model, verdict: Verdict): Checker {
   return new Commits(model, verdict);
 }
 
-class Commits implements Judge {
+class Commits implements Checker {
   readonly #model: Model;
   readonly #verdict: Verdict;
 
@@ -27,7 +27,7 @@ class Commits implements Judge {
     this.#verdict = verdict;
   }
 
-  leaderCommitted: NonNullable<Judge['leaderCommitted']> = (raise) => {
+  leaderCommitted: NonNullable<Checker['leaderCommitted']> = (raise) => {
     const { channel, replica, term, index, entry } = raise;
     if (entry?.term === term && this.#isOnQuorum(raise, entry)) return;
     const text = `${replica.node} commits ${index} of ${channel.name} in term ${term}`;
@@ -50,7 +50,7 @@ class Commits implements Judge {
       .some((each) => channel.isQuorum(each, holds));
   }
 
-  channelChanged: NonNullable<Judge['channelChanged']> = (node, name, now, before) => {
+  channelChanged: NonNullable<Checker['channelChanged']> = (node, name, now, before) => {
     const channel = this.#model.channel(name);
     const { durable } = channel.replica(node);
     const rule = brokenRule(now, before, durable, channel.commit);
@@ -67,7 +67,7 @@ class Commits implements Judge {
     this.#verdict.fail('I-9', `${text}, and ${describeEntry(committed)} was committed`);
   }
 
-  wrote: NonNullable<Judge['wrote']> = ({ channel, replica, write, before }) => {
+  wrote: NonNullable<Checker['wrote']> = ({ channel, replica, write, before }) => {
     const { commit } = write.hard;
     if (commit >= before.commit && commit <= write.last) return;
     const text = `${replica.node} writes commit ${commit} of ${channel.name}`;

@@ -14,16 +14,16 @@ import { raftConfOf } from '@cairn/ledger';
 import type { RaftStatus } from '@cairn/raft';
 import type { ChannelModel, Leading } from './channel-model.ts';
 import type { LogEntry } from './log-tree.ts';
-import type { Judge, Model } from './model.ts';
+import type { Checker, Model } from './model.ts';
 import type { ChannelView, NodeName, SentMessage, Verdict } from './observer.ts';
 import { type Contender, disjointQuorums } from './quorums.ts';
 import type { Replica } from './replica.ts';
 
-export function configuration(model: Model, verdict: Verdict): Judge {
+export function configuration(model: Model, verdict: Verdict): Checker {
   return new Configuration(model, verdict);
 }
 
-class Configuration implements Judge {
+class Configuration implements Checker {
   readonly #model: Model;
   readonly #verdict: Verdict;
   /** By channel, term and candidate: who granted it a vote, as it has heard. */
@@ -87,7 +87,7 @@ class Configuration implements Judge {
     else grants.add(message.from);
   }
 
-  led: NonNullable<Judge['led']> = (channel: ChannelModel, { node, term }: Leading) => {
+  led: NonNullable<Checker['led']> = (channel: ChannelModel, { node, term }: Leading) => {
     const replica = channel.replica(node);
     const config = configInForce(replica);
     if (config === null) return;
@@ -142,7 +142,7 @@ class Configuration implements Judge {
     this.#fail(`${text}, and configuration ${applied.config.index} says ${expected}`);
   }
 
-  committed: NonNullable<Judge['committed']> = (channel, entry) => {
+  committed: NonNullable<Checker['committed']> = (channel, entry) => {
     if (entry.kind !== 'config') return;
     let known = this.#members.get(channel.name);
     if (known === undefined) {

@@ -8,28 +8,28 @@ import {
   entry,
   grant,
   memberOf,
+  OracleFixture,
   replicated,
-  Stage,
   vote,
-} from './stage.ts';
+} from './fixture.ts';
 
 describe('durability', () => {
   test('I-4: a vote leaves before it is on disk', () => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     stage.write(C, { term: 3, vote: 2 });
     stage.send(C, B, grant(3));
     expect(stage.broken).toBe('I-4');
   });
 
   test('I-4: a vote request leaves before the own vote is on disk', () => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     stage.write(C, { term: 3, vote: 3 });
     stage.send(C, B, vote(3, 2, 2));
     expect(stage.broken).toBe('I-4');
   });
 
   test('I-4: a candidate quotes an entry that it does not hold', () => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     stage.store(C, { term: 3, vote: 3 });
     stage.view(C, { term: 3, role: 'candidate' });
     stage.send(C, B, vote(3, 3, 2));
@@ -37,14 +37,14 @@ describe('durability', () => {
   });
 
   test('I-4: an acknowledgement leaves before its entry is on disk', () => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     stage.write(B, {}, [entry(3, 2, 'a')]);
     stage.send(B, A, acknowledgement(2, 3));
     expect(stage.broken).toBe('I-4');
   });
 
   test('I-4: an acknowledgement speaks of another entry than the leader has there', () => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     stage.store(A, {}, [entry(3, 2, 'a')]);
     stage.store(B, { term: 3 }, [entry(3, 1, 'b')]);
     stage.store(C, { term: 2 }, [entry(3, 1, 'b')]);
@@ -54,7 +54,7 @@ describe('durability', () => {
   });
 
   test('a message that waited behind a higher term is not binding', () => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     stage.store(C, { term: 4, vote: 0 });
     stage.send(C, A, acknowledgement(2, 3));
     stage.send(C, B, vote(3, 9, 2));
@@ -62,7 +62,7 @@ describe('durability', () => {
   });
 
   test('I-13: a leader believes that a member holds what it does not', () => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     for (const node of [A, B]) stage.store(node, {}, [entry(3, 2, 'a')]);
     const member = (node: string, match: number) => ({ id: memberOf(node), match });
     const progress = [member(A, 3), member(B, 3), member(C, 3)];
@@ -72,7 +72,7 @@ describe('durability', () => {
   });
 
   test('I-13: a heartbeat calls committed what its receiver does not hold', () => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     for (const node of [A, B]) stage.store(node, {}, [entry(3, 2, 'a')]);
     stage.send(A, C, { type: 'heartbeat', term: 2, commit: 2, probe: 0 });
     expect(stage.broken).toBeNull();
@@ -81,7 +81,7 @@ describe('durability', () => {
   });
 
   test('I-15: a new life begins with less than the disk holds', () => {
-    const stage = replicated(Stage.led());
+    const stage = replicated(OracleFixture.led());
     stage.crash(B);
     stage.observer.life(B, { kind: 'started', life: 2 });
     const view = { nodeId: memberOf(B), role: 'follower', leader: memberOf(A) } as const;
@@ -91,13 +91,13 @@ describe('durability', () => {
   });
 
   test('I-15: a log is written with a gap', () => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     stage.write(B, {}, [entry(4, 2, 'b')]);
     expect(stage.broken).toBe('I-15');
   });
 
   test('I-15: a later write is durable before an earlier one', () => {
-    const stage = Stage.led();
+    const stage = OracleFixture.led();
     stage.write(B, {}, [entry(3, 2, 'a')]);
     const unknown = { seq: 999, begunAgain: [], operations: 1, channels: [{} as never] };
     stage.observer.diskDurable(B, unknown);
@@ -105,7 +105,7 @@ describe('durability', () => {
   });
 
   test('a disk that was rolled back is read anew, and owes its votes and entries no more', () => {
-    const stage = replicated(Stage.led());
+    const stage = replicated(OracleFixture.led());
     stage.send(C, A, acknowledgement(2, 3));
     stage.store(C, { term: 3, vote: 2 });
     stage.send(C, B, grant(3));
@@ -120,7 +120,7 @@ describe('durability', () => {
   });
 
   test('a copy with flipped bits is not a contradiction', () => {
-    const stage = replicated(Stage.led());
+    const stage = replicated(OracleFixture.led());
     stage.crash(C);
     const copy = [entry(1, 1, 'config 0'), entry(2, 2), entry(3, 2, 'flipped')];
     stage.rollBack(C, { term: 2, commit: 2 }, copy);
@@ -131,7 +131,7 @@ describe('durability', () => {
     { where: 'in the middle', terms: [1, 130, 2] },
     { where: 'at the end', terms: [1, 2, 66] },
   ])('a copy that has a flipped term $where holds what it held', ({ terms }) => {
-    const stage = replicated(Stage.led());
+    const stage = replicated(OracleFixture.led());
     stage.crash(C);
     const copy = terms.map((term, at) => entry(at + 1, term, at === 0 ? 'config 0' : undefined));
     stage.rollBack(C, { term: 2, commit: 2 }, copy);

@@ -12,17 +12,17 @@
  */
 import type { Message } from '@cairn/raft';
 import { describeEntry } from './log-tree.ts';
-import type { Judge, Model } from './model.ts';
+import type { Checker, Model } from './model.ts';
 import type { SentMessage, Verdict } from './observer.ts';
 import type { Replica } from './replica.ts';
 
 type Vote = Extract<Message, { type: 'vote' }>;
 
-export function durability(model: Model, verdict: Verdict): Judge {
+export function durability(model: Model, verdict: Verdict): Checker {
   return new Durability(model, verdict);
 }
 
-class Durability implements Judge {
+class Durability implements Checker {
   readonly #model: Model;
   readonly #verdict: Verdict;
 
@@ -126,7 +126,7 @@ class Durability implements Judge {
     return leader.issued.entries[index];
   }
 
-  channelChanged: NonNullable<Judge['channelChanged']> = (node, channel, now, before) => {
+  channelChanged: NonNullable<Checker['channelChanged']> = (node, channel, now, before) => {
     if (before === null) this.#checkRecovery(this.#replica(node, channel), now);
     if (now.role === 'leader' && now.commit !== before?.commit) this.#checkMatches(node, channel);
   };

@@ -8,15 +8,15 @@
  * A directory that was rolled back or wiped has forgotten its votes: what it says afterwards is held against nothing it said
  * before. That it may say anything at all is judged where entries are.
  */
-import type { Judge, Model } from './model.ts';
+import type { Checker, Model } from './model.ts';
 import type { NodeName, SentMessage, Verdict } from './observer.ts';
 import type { Replica } from './replica.ts';
 
-export function elections(model: Model, verdict: Verdict): Judge {
+export function elections(model: Model, verdict: Verdict): Checker {
   return new Elections(model, verdict);
 }
 
-class Elections implements Judge {
+class Elections implements Checker {
   readonly #model: Model;
   readonly #verdict: Verdict;
   /** By node and channel: the candidate voted for in each term. */
@@ -27,7 +27,7 @@ class Elections implements Judge {
     this.#verdict = verdict;
   }
 
-  led: NonNullable<Judge['led']> = (channel, { term, node, life }, before) => {
+  led: NonNullable<Checker['led']> = (channel, { term, node, life }, before) => {
     if (before === undefined || this.#model.isForgetful(before.node)) return;
     const text = `${node} (life ${life}) leads ${channel.name} in term ${term}`;
     const other = `${before.node} (life ${before.life}) has led that term`;
@@ -56,7 +56,7 @@ class Elections implements Judge {
     this.#verdict.fail('I-2', `${text}, having voted for member ${before}: one vote a term`);
   }
 
-  wrote: NonNullable<Judge['wrote']> = ({ replica, write: { hard }, before }) => {
+  wrote: NonNullable<Checker['wrote']> = ({ replica, write: { hard }, before }) => {
     if (hard.term < before.term) {
       const text = `term ${hard.term} after ${before.term}: it never falls`;
       this.#verdict.fail('I-3', `${writes(replica)} ${text}`);
@@ -66,7 +66,7 @@ class Elections implements Judge {
     }
   };
 
-  channelChanged: NonNullable<Judge['channelChanged']> = (node, channel, now, before) => {
+  channelChanged: NonNullable<Checker['channelChanged']> = (node, channel, now, before) => {
     const least = before?.term ?? this.#model.channel(channel).replica(node).durable.hard.term;
     if (now.term >= least) return;
     const since = before === null ? 'on its disk' : 'an event ago';
@@ -74,7 +74,7 @@ class Elections implements Judge {
     this.#verdict.fail('I-3', `${text} and was in ${least} ${since}: it never falls`);
   };
 
-  forgot: NonNullable<Judge['forgot']> = (node, channel) => {
+  forgot: NonNullable<Checker['forgot']> = (node, channel) => {
     this.#votes.delete(`${node} ${channel}`);
   };
 }

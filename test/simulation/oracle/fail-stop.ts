@@ -5,14 +5,14 @@
  * channel has failed on a node, the node says nothing of it and writes nothing for it until it is started again, or has
  * received the channel anew. Whether an end was right, given what was done to the machine, the run itself expects or not.
  */
-import type { Judge, Model } from './model.ts';
+import type { Checker, Model } from './model.ts';
 import type { LifeEvent, NodeName, SentMessage, Verdict } from './observer.ts';
 
-export function failStop(_model: Model, verdict: Verdict): Judge {
+export function failStop(_model: Model, verdict: Verdict): Checker {
   return new FailStop(verdict);
 }
 
-class FailStop implements Judge {
+class FailStop implements Checker {
   readonly #verdict: Verdict;
   /** What must be silent, and why: nodes, and channels of nodes. */
   readonly #silent = new Map<string, string>();
@@ -25,7 +25,7 @@ class FailStop implements Judge {
     this.#silent.set(node, `its disk failed (${kind})`);
   }
 
-  forgot: NonNullable<Judge['forgot']> = (node, channel) => {
+  forgot: NonNullable<Checker['forgot']> = (node, channel) => {
     this.#silent.delete(`${node} ${channel}`);
   };
 
@@ -57,7 +57,7 @@ class FailStop implements Judge {
     this.#verdict.fail('I-21', `${from} sends a ${message.type} of ${channel} after ${why}`);
   }
 
-  wrote: NonNullable<Judge['wrote']> = ({ replica: { node, channel }, write }) => {
+  wrote: NonNullable<Checker['wrote']> = ({ replica: { node, channel }, write }) => {
     if (this.#silent.size === 0 || write.entries.length === 0) return;
     const why = this.#silent.get(`${node} ${channel}`);
     if (why === undefined) return;

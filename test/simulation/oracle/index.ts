@@ -11,22 +11,22 @@
  */
 import type { Cluster } from '../world/cluster.ts';
 import { bounds } from './bounds.ts';
+import { probeOf } from './cluster-probe.ts';
 import { commits } from './commit.ts';
 import { configuration } from './configuration.ts';
 import { durability } from './durability.ts';
 import { elections } from './elections.ts';
 import { failStop } from './fail-stop.ts';
-import { honesty } from './honesty.ts';
 import { logs } from './logs.ts';
-import { type Judge, Model, type Watched } from './model.ts';
+import { type Checker, type ClusterProbe, Model } from './model.ts';
 import type { Observer, Verdict } from './observer.ts';
 import { reads } from './reads.ts';
+import { replies } from './replies.ts';
 import { snapshots } from './snapshots.ts';
 import { time } from './time.ts';
-import { watchedOf } from './watched.ts';
 import { wire } from './wire.ts';
 
-const families: readonly ((model: Model, verdict: Verdict) => Judge)[] = [
+const families: readonly ((model: Model, verdict: Verdict) => Checker)[] = [
   elections,
   durability,
   logs,
@@ -36,7 +36,7 @@ const families: readonly ((model: Model, verdict: Verdict) => Judge)[] = [
   bounds,
   failStop,
   wire,
-  honesty,
+  replies,
   reads,
   time,
 ];
@@ -44,11 +44,10 @@ const families: readonly ((model: Model, verdict: Verdict) => Judge)[] = [
 export type MakeOracles = (cluster: Cluster, verdict: Verdict) => readonly Partial<Observer>[];
 
 /** Every judge of a run, in the order in which they are told. */
-export const allOracles: MakeOracles = (cluster, verdict) =>
-  oraclesOver(watchedOf(cluster), verdict);
+export const allOracles: MakeOracles = (cluster, verdict) => oraclesOver(probeOf(cluster), verdict);
 
 /** The model is told first: the judges see what follows from an event before they are told the event itself. */
-export function oraclesOver(watched: Watched, verdict: Verdict): readonly Partial<Observer>[] {
+export function oraclesOver(watched: ClusterProbe, verdict: Verdict): readonly Partial<Observer>[] {
   const model = new Model(watched, verdict);
   const judges = families.map((family) => family(model, verdict));
   model.tell(judges);

@@ -9,14 +9,14 @@
  */
 import type { ChannelModel, Leading } from './channel-model.ts';
 import { describeEntry, type LogEntry } from './log-tree.ts';
-import type { Judge, Model, SeenWrite } from './model.ts';
+import type { Checker, Model, SeenWrite } from './model.ts';
 import type { SentMessage, Verdict } from './observer.ts';
 
-export function logs(model: Model, verdict: Verdict): Judge {
+export function logs(model: Model, verdict: Verdict): Checker {
   return new Logs(model, verdict);
 }
 
-class Logs implements Judge {
+class Logs implements Checker {
   readonly #model: Model;
   readonly #verdict: Verdict;
 
@@ -36,7 +36,7 @@ class Logs implements Judge {
     }
   }
 
-  wrote: NonNullable<Judge['wrote']> = (seen) => {
+  wrote: NonNullable<Checker['wrote']> = (seen) => {
     this.#checkTerms(seen);
     const first = seen.removed[0];
     if (first !== undefined) this.#checkRemoval(seen, first);
@@ -66,7 +66,7 @@ class Logs implements Judge {
     }
   }
 
-  led: NonNullable<Judge['led']> = (channel: ChannelModel, { node, term }: Leading) => {
+  led: NonNullable<Checker['led']> = (channel: ChannelModel, { node, term }: Leading) => {
     let index = 0;
     for (const [lower, committed] of channel.commitOf) {
       if (lower < term && committed > index) index = committed;
@@ -78,7 +78,7 @@ class Logs implements Judge {
     this.#verdict.fail('I-8', `${text} where ${describeEntry(committed)} was committed`);
   };
 
-  life: NonNullable<Judge['life']> = (node, { kind }) => {
+  life: NonNullable<Checker['life']> = (node, { kind }) => {
     if (kind !== 'started') return;
     // A new life owes the acknowledgements of the one before, unless its directory lost its word.
     if (!this.#model.isForgetful(node)) return;

@@ -2,7 +2,7 @@
  * What all judges share: every disk as its transactions left it, every log, who led, what is committed.
  *
  * Told first of everything; it then tells the judges what follows from it, in one place and once. Nothing here comes from
- * the inside of a node but what is asked of `Watched`.
+ * the inside of a node but what is asked of `ClusterProbe`.
  */
 import type { ChannelConfig } from '@cairn/ledger';
 import type { Index, RaftStatus } from '@cairn/raft';
@@ -22,7 +22,7 @@ import type {
 import type { HardImage, Replica, ResolvedWrite } from './replica.ts';
 
 /** What is asked of the world beside what it tells. */
-export interface Watched {
+export interface ClusterProbe {
   /** Events run so far: what is told under one number belongs to one event. */
   eventNumber(): number;
   nowMs(): number;
@@ -70,7 +70,7 @@ export interface CommitRaise {
   readonly entry: LogEntry | undefined;
 }
 
-export interface Judge extends Partial<Observer> {
+export interface Checker extends Partial<Observer> {
   wrote?(write: SeenWrite): void;
   /** Somebody leads a term: seen for the first time in this life. `before`: who was seen leading it. */
   led?(channel: ChannelModel, leading: Leading, before: Leading | undefined): void;
@@ -81,7 +81,7 @@ export interface Judge extends Partial<Observer> {
 }
 
 /** Who cares for what, found once: asking eleven judges each time whether they do costs more than the answer. */
-function toldOf(judges: readonly Judge[]) {
+function toldOf(judges: readonly Checker[]) {
   return {
     wrote: judges.flatMap((judge) => judge.wrote?.bind(judge) ?? []),
     led: judges.flatMap((judge) => judge.led?.bind(judge) ?? []),
@@ -97,19 +97,19 @@ interface PendingWrite {
 }
 
 export class Model implements Partial<Observer> {
-  readonly watched: Watched;
+  readonly watched: ClusterProbe;
   readonly channels = new Map<string, ChannelModel>();
   readonly #verdict: Verdict;
   readonly #pending = new Map<NodeName, PendingWrite[]>();
   readonly #lives = new Map<NodeName, number>();
   #judges = toldOf([]);
 
-  constructor(watched: Watched, verdict: Verdict) {
+  constructor(watched: ClusterProbe, verdict: Verdict) {
     this.watched = watched;
     this.#verdict = verdict;
   }
 
-  tell(judges: readonly Judge[]): void {
+  tell(judges: readonly Checker[]): void {
     this.#judges = toldOf(judges);
   }
 

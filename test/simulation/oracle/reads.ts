@@ -6,10 +6,10 @@
  * it again after a crash.
  */
 import { describeEntry } from './log-tree.ts';
-import type { Judge, Model } from './model.ts';
+import type { Checker, Model } from './model.ts';
 import type { ServedBlock, Verdict } from './observer.ts';
 
-export function reads(model: Model, verdict: Verdict): Judge {
+export function reads(model: Model, verdict: Verdict): Checker {
   return {
     served: ({ node, channel: name, number, hash }: ServedBlock) => {
       const channel = model.channel(name);

@@ -5,12 +5,12 @@
  * begins at index 2 behind block 0, and no write moves that. On the day one is sent, this fails, and the rule belongs here:
  * index, term and configuration are those of the committed chain, above the receiver's commit, in one durable step.
  */
-import type { Judge, Model } from './model.ts';
+import type { Checker, Model } from './model.ts';
 import type { Verdict } from './observer.ts';
 
 const GENESIS_INDEX = 1;
 
-export function snapshots(_model: Model, verdict: Verdict): Judge {
+export function snapshots(_model: Model, verdict: Verdict): Checker {
   return {
     messageSent: ({ from, to, channel, message }) => {
       if (message.type !== 'snapshot') return;

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import { EPOCH_MS } from '../world/node-clock.ts';
-import { A, B, C, CHANNEL, replicated, Stage } from './stage.ts';
+import { A, B, C, CHANNEL, OracleFixture, replicated } from './fixture.ts';
 
 const DAY_MS = 86_400_000;
 
 /** Block 1, which the leader has just made, is committed with this time. */
 function committedWith(offMs: number, ...wrong: readonly string[]): string | null {
-  const stage = Stage.led();
+  const stage = OracleFixture.led();
   for (const node of [B, C]) {
     stage.exchange(node, A, { type: 'heartbeatResponse', term: 2, probe: 0 });
   }

@@ -10,7 +10,7 @@ import { raftConfOf } from '@cairn/ledger';
 import { EPOCH_MS } from '../world/node-clock.ts';
 import type { ChannelModel } from './channel-model.ts';
 import type { LogEntry } from './log-tree.ts';
-import type { Judge, Model } from './model.ts';
+import type { Checker, Model } from './model.ts';
 import type { LifeEvent, NodeName, SentMessage, Verdict } from './observer.ts';
 
 export const OFF_MS_MAX = 10_000;
@@ -26,11 +26,11 @@ interface Made {
   readonly heard: ReadonlySet<NodeName>;
 }
 
-export function time(model: Model, verdict: Verdict): Judge {
+export function time(model: Model, verdict: Verdict): Checker {
   return new Time(model, verdict);
 }
 
-class Time implements Judge {
+class Time implements Checker {
   readonly #model: Model;
   readonly #verdict: Verdict;
   readonly #made = new Map<string, Made>();
@@ -80,7 +80,7 @@ class Time implements Judge {
     });
   }
 
-  committed: NonNullable<Judge['committed']> = (channel, entry) => {
+  committed: NonNullable<Checker['committed']> = (channel, entry) => {
     if (entry.block === null) return;
     const number = entry.blockCount - 1;
     const made = this.#made.get(`${channel.name}/${entry.term}/${number}`);

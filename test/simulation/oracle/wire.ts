@@ -6,14 +6,14 @@
  * it, and take the rest. What must not happen, that the damaged block is written, makes two logs of one term (I-5). What a
  * hostile member says may depose a leader, as any member can; what it must not do shows in all other invariants.
  */
-import type { Judge, Model } from './model.ts';
+import type { Checker, Model } from './model.ts';
 import type { NodeName, Verdict } from './observer.ts';
 
-export function wire(model: Model, verdict: Verdict): Judge {
+export function wire(model: Model, verdict: Verdict): Checker {
   return new Wire(model, verdict);
 }
 
-class Wire implements Judge {
+class Wire implements Checker {
   readonly #model: Model;
   readonly #verdict: Verdict;
   #node: NodeName = '';
@@ -25,7 +25,7 @@ class Wire implements Judge {
     this.#verdict = verdict;
   }
 
-  garbageDelivered: NonNullable<Judge['garbageDelivered']> = (to, what, kind) => {
+  garbageDelivered: NonNullable<Checker['garbageDelivered']> = (to, what, kind) => {
     if (kind === 'accepted') {
       return this.#verdict.fail('I-23', `${to} accepts a frame on ${what} whose code does not fit`);
     }
@@ -39,7 +39,7 @@ class Wire implements Judge {
     this.#judge(node, 'changes its state of', channel);
   }
 
-  wrote: NonNullable<Judge['wrote']> = ({ replica }) => {
+  wrote: NonNullable<Checker['wrote']> = ({ replica }) => {
     this.#judge(replica.node, 'writes for', replica.channel);
   };
 

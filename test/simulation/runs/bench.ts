@@ -7,8 +7,8 @@
  */
 
 import type { MeasuredProfile } from '../faults/profile.ts';
-import { sail } from './fleet.ts';
-import type { Order, Outcome } from './worker.ts';
+import type { Outcome, SeedJob } from './worker.ts';
+import { runInPool } from './worker-pool.ts';
 
 interface Measurement {
   readonly profile: MeasuredProfile;
@@ -24,9 +24,9 @@ const counted: readonly Measurement[] = [
 ];
 
 export async function runBench(safetyMs: number, say: (line: string) => void): Promise<number> {
-  const outcomes: (Outcome & { readonly order: Order })[] = [];
+  const outcomes: (Outcome & { readonly order: SeedJob })[] = [];
   let isBroken = false;
-  await sail({
+  await runInPool({
     workers: 1,
     orders: [warming, ...counted].flatMap((each) => ordersOf(each, safetyMs)),
     done: (order, outcome) => {
@@ -47,7 +47,7 @@ export async function runBench(safetyMs: number, say: (line: string) => void): P
   return isBroken ? 1 : 0;
 }
 
-function ordersOf({ profile, from, seeds }: Measurement, safetyMs: number): Order[] {
+function ordersOf({ profile, from, seeds }: Measurement, safetyMs: number): SeedJob[] {
   return Array.from({ length: seeds }, (_, at) => ({ seed: from + at, profile, safetyMs }));
 }
 

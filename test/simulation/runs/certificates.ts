@@ -22,7 +22,7 @@ import {
   orThrow,
   type SignedCheckpoint,
 } from '@cairn/ledger';
-import type { FinalChain } from '../clients/promises.ts';
+import type { FinalChain } from '../clients/guarantees.ts';
 import type { Verdict } from '../oracle/observer.ts';
 import type { Cluster } from '../world/cluster.ts';
 import type { SimulatedNode } from '../world/node.ts';

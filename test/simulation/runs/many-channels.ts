@@ -7,14 +7,14 @@
  */
 import { configOf, orThrow, type RaftConfig } from '@cairn/ledger';
 import { Clients, standardWorkload } from '../clients/clients.ts';
-import { checkWishes, type FinalChain, finalChain } from '../clients/promises.ts';
-import { Atlas } from '../faults/atlas.ts';
+import { checkRequests, type FinalChain, finalChain } from '../clients/guarantees.ts';
+import { FaultBudget } from '../faults/fault-budget.ts';
 import { mildFaults, orderers } from '../faults/mild-faults.ts';
 import { Nemesis } from '../faults/nemesis.ts';
 import type { PlannedAction } from '../faults/plan.ts';
 import { type Observer, observerOf } from '../oracle/observer.ts';
 import { Cluster } from '../world/cluster.ts';
-import { chanceOf } from '../world/random.ts';
+import { createRng } from '../world/random.ts';
 
 export interface ManyChannelsResult {
   /** In words; none: everything was kept. */
@@ -78,14 +78,14 @@ class ManyChannelsRun {
       { seed, orderers: orderers.length, channels: names, isWatched },
       observer,
     );
-    this.#nemesis = new Nemesis(this.#cluster, new Atlas(orderers.length, false), observer);
+    this.#nemesis = new Nemesis(this.#cluster, new FaultBudget(orderers.length, false), observer);
     Object.assign(observer, observerOf([this.#nemesis, this.#ears()]));
-    this.#plan = mildFaults(chanceOf(seed, 'plan'), simulatedMs);
+    this.#plan = mildFaults(createRng(seed, 'plan'), simulatedMs);
     const workload = { ...standardWorkload, rate: SUBMISSIONS_RATE / channels, clients: 1 };
     const bus = this.#cluster.connectClient('clients');
     const watch = { observer, verdict: { fail: (...words: string[]) => this.#fail(words) }, bus };
     this.#clients = names.map((channel) => {
-      const chance = chanceOf(seed, `workload ${channel}`);
+      const chance = createRng(seed, `workload ${channel}`);
       return new Clients(this.#cluster, channel, chance, workload, watch);
     });
   }
@@ -138,7 +138,7 @@ class ManyChannelsRun {
 
   #safety(): void {
     const { nodes, world } = this.#cluster;
-    const chance = chanceOf(this.#seed, 'clocks');
+    const chance = createRng(this.#seed, 'clocks');
     for (const node of nodes) world.in(chance.below(START_WITHIN_MS), () => node.start());
     this.#nemesis.follow(this.#plan);
     for (const each of this.#clients) each.runUntil(this.#simulatedMs);
@@ -200,7 +200,7 @@ class ManyChannelsRun {
     this.#checkStates(name, chain?.blocks.length ?? 0);
     if (chain === null) return null;
     this.#blocks += chain.blocks.length;
-    checkWishes(this.#clients[at]!.wishes, chain, verdict);
+    checkRequests(this.#clients[at]!.wishes, chain, verdict);
     return chain;
   }
 

@@ -3,10 +3,10 @@
  */
 import { expect, test } from 'vitest';
 import { mutants } from '../mutants/all.ts';
-import { readKeptPlans } from './plan-file.ts';
+import { readSavedPlans } from './plan-file.ts';
 import { run } from './run.ts';
 
-const kept = readKeptPlans();
+const kept = readSavedPlans();
 
 test('plans are kept, each with a name of its own and what it showed', () => {
   expect(kept.length).toBeGreaterThan(0);

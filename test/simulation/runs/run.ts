@@ -8,13 +8,13 @@
 import { type Orderer, thisRelease } from '@cairn/orderer';
 import { nodeCrypto } from '@cairn/platform';
 import { nextRelease } from '../../support/next-release.ts';
-import { Askers } from '../clients/askers.ts';
 import { Clients } from '../clients/clients.ts';
 import { Follower } from '../clients/followers.ts';
-import { checkWishes, finalChain } from '../clients/promises.ts';
+import { checkRequests, finalChain } from '../clients/guarantees.ts';
+import { QueryClients } from '../clients/query-clients.ts';
 import { Readers } from '../clients/readers.ts';
-import { Atlas } from '../faults/atlas.ts';
-import { Expectations } from '../faults/expectations.ts';
+import { ExitChecker } from '../faults/exit-checker.ts';
+import { FaultBudget } from '../faults/fault-budget.ts';
 import { Nemesis } from '../faults/nemesis.ts';
 import type { Plan } from '../faults/plan.ts';
 import { planOf } from '../faults/planner.ts';
@@ -24,12 +24,12 @@ import { type Observer, observerOf, type Verdict } from '../oracle/observer.ts';
 import { Trace, type TracedEvent } from '../trace/trace.ts';
 import { Cluster, standardLimits } from '../world/cluster.ts';
 import { keyedHashCrypto } from '../world/crypto.ts';
-import type { Fate } from '../world/fates.ts';
-import { chanceOf } from '../world/random.ts';
+import type { MessageFault } from '../world/message-faults.ts';
+import { createRng } from '../world/random.ts';
 import { Certificates } from './certificates.ts';
-import { Cuts } from './cuts.ts';
+import { Coverage, type MarkName } from './coverage.ts';
 import { checkLiveness } from './liveness.ts';
-import { type MarkName, Marks } from './marks.ts';
+import { PruningChecker } from './pruning.ts';
 
 export interface Failure {
   /** 'I-4', 'promise 2', 'liveness', 'vacuity', 'crash' of the simulator itself. */
@@ -52,7 +52,7 @@ export interface RunResult {
   readonly committed: number;
   readonly leaderChanges: number;
   readonly marks: Readonly<Partial<Record<MarkName, number>>>;
-  readonly fates: readonly Fate[];
+  readonly fates: readonly MessageFault[];
   /** The last events in words, oldest first; none for a run without a failure. */
   readonly last: readonly TracedEvent[];
 }
@@ -92,16 +92,16 @@ class Run {
   readonly #profile: Profile;
   readonly #plan: Plan;
   readonly #cluster: Cluster;
-  readonly #atlas: Atlas;
+  readonly #atlas: FaultBudget;
   readonly #nemesis: Nemesis;
-  readonly #marks = new Marks();
+  readonly #marks = new Coverage();
   readonly #trace: Trace;
   readonly #clients: readonly Clients[];
   readonly #readers: readonly Readers[];
-  readonly #askers: readonly Askers[];
+  readonly #askers: readonly QueryClients[];
   readonly #followers: readonly Follower[];
   readonly #certificates: readonly Certificates[];
-  readonly #cuts: readonly Cuts[];
+  readonly #cuts: readonly PruningChecker[];
   readonly #verdict: Verdict;
   #failure: Failure | null = null;
   #blocks = 0;
@@ -115,7 +115,7 @@ class Run {
     if (options.writesFates === true) this.#cluster.network.fates.written = [];
     this.#verdict = { fail: (invariant, sentence) => this.#fail(invariant, sentence) };
     const doMembersChange = plan.actions.some(([, { kind }]) => kind === 'member');
-    this.#atlas = new Atlas(profile.orderers, doMembersChange);
+    this.#atlas = new FaultBudget(profile.orderers, doMembersChange);
     const flood = (count: number) => this.#clients[0]!.flood(count);
     this.#nemesis = new Nemesis(this.#cluster, this.#atlas, observer, flood);
     this.#trace = new Trace(this.#cluster.world, options.listener ?? null);
@@ -125,19 +125,19 @@ class Run {
     const watch = { observer, verdict: this.#verdict };
     const { seed } = plan;
     this.#clients = this.#cluster.channels.map((channel) => {
-      const chance = chanceOf(seed, `workload ${channel}`);
-      const repeats = chanceOf(seed, `repeats ${channel}`);
+      const chance = createRng(seed, `workload ${channel}`);
+      const repeats = createRng(seed, `repeats ${channel}`);
       return new Clients(this.#cluster, channel, chance, profile.workload, { ...watch, repeats });
     });
     this.#readers = this.#cluster.channels.map((channel) => {
       const isForgetful = (node: string) => this.#nemesis.forgetful.has(node);
-      const chance = chanceOf(seed, `readers ${channel}`);
+      const chance = createRng(seed, `readers ${channel}`);
       return new Readers(this.#cluster, channel, chance, { ...watch, isForgetful });
     });
     this.#askers = this.#cluster.channels.map((channel, at) => {
-      const chance = chanceOf(seed, `askers ${channel}`);
+      const chance = createRng(seed, `askers ${channel}`);
       const parts = { chance, clients: this.#clients[at]!, verdict: this.#verdict };
-      return new Askers(this.#cluster, channel, parts);
+      return new QueryClients(this.#cluster, channel, parts);
     });
     this.#certificates = this.#cluster.channels.map(
       (name) => new Certificates(this.#cluster, name, this.#verdict),
@@ -145,17 +145,21 @@ class Run {
     const { archives } = this.#cluster;
     const archived = archives === null ? [] : this.#cluster.channels;
     this.#cuts = archived.map((name) => {
-      const chance = chanceOf(seed, `historian ${name}`);
+      const chance = createRng(seed, `historian ${name}`);
       const left = () => this.#marks.mark('old blocks left a disk');
-      return new Cuts(this.#cluster, archives!, name, { verdict: this.#verdict, chance, left });
+      return new PruningChecker(this.#cluster, archives!, name, {
+        verdict: this.#verdict,
+        chance,
+        left,
+      });
     });
     const followed = profile.isFollowed ? this.#cluster.channels : [];
     this.#followers = followed.map((name) => new Follower(this.#cluster, name, this.#verdict));
   }
 
-  #expectations(): Expectations {
+  #expectations(): ExitChecker {
     const mayBeRemoved = (name: string) => this.#nemesis.mayBeRemovedFromAll(name);
-    return new Expectations(this.#atlas, this.#verdict, mayBeRemoved);
+    return new ExitChecker(this.#atlas, this.#verdict, mayBeRemoved);
   }
 
   #fail(invariant: string, sentence: string): void {
@@ -177,7 +181,7 @@ class Run {
   #safety(): void {
     const { safetyMs, actions } = this.#plan;
     const { drift } = this.#profile;
-    const chance = chanceOf(this.#plan.seed, 'clocks');
+    const chance = createRng(this.#plan.seed, 'clocks');
     for (const node of this.#cluster.nodes) {
       node.clock.rate = 1 + drift * (2 * chance.real() - 1);
       this.#cluster.world.in(chance.below(200), () => node.start());
@@ -213,7 +217,7 @@ class Run {
       const chain = finalChain(this.#cluster, this.#nemesis.core, channel, this.#verdict);
       if (chain === null) continue;
       this.#blocks += chain.blocks.length;
-      checkWishes(this.#clients[at]!.wishes, chain, this.#verdict);
+      checkRequests(this.#clients[at]!.wishes, chain, this.#verdict);
       this.#readers[at]!.check(chain);
       this.#followers[at]?.check(chain);
       this.#certificates[at]!.check(chain, this.#nemesis.core);

@@ -11,8 +11,8 @@ import type { Failure } from './run.ts';
 const SAFETY_MS = 120_000;
 
 /** The built one: its workers are processes of their own, which end with this one. */
-async function builtFleet(): Promise<typeof import('./fleet.ts')> {
-  const path = join(checkout, 'test', 'dist', 'simulation', 'runs', 'fleet.js');
+async function builtFleet(): Promise<typeof import('./worker-pool.ts')> {
+  const path = join(checkout, 'test', 'dist', 'simulation', 'runs', 'worker-pool.js');
   return import(pathToFileURL(path).href);
 }
 
@@ -26,9 +26,9 @@ test.each([
   '$seeds.length seeds of $profile keep every promise for two minutes',
   { timeout: 600_000 },
   async ({ profile, seeds }) => {
-    const { sail } = await builtFleet();
+    const { runInPool } = await builtFleet();
     const failures = new Map<number, Failure | 'died' | null>();
-    await sail({
+    await runInPool({
       workers: 2,
       orders: seeds.map((seed) => ({ seed, profile, safetyMs: SAFETY_MS })),
       done: ({ seed }, outcome) =>

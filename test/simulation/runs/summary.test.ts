@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { markNames } from './marks.ts';
+import { markNames } from './coverage.ts';
 import type { Failure, RunResult } from './run.ts';
 import { noTotals, Summary } from './summary.ts';
 

@@ -6,7 +6,7 @@ import { type RunResult, run } from './run.ts';
 /** One seed in a hundred runs twice: both must leave the same trace. */
 const TWICE_EVERY = 100;
 
-export interface Order {
+export interface SeedJob {
   readonly seed: number;
   readonly profile: string;
   readonly safetyMs: number;
@@ -19,7 +19,7 @@ export interface Outcome {
   readonly runs: number;
 }
 
-export function carryOut(order: Order): Outcome {
+export function runJob(order: SeedJob): Outcome {
   const before = process.cpuUsage();
   const first = run(order);
   const isTwice = order.seed % TWICE_EVERY === 0;
@@ -39,6 +39,6 @@ if (process.send !== undefined && process.argv[2] === 'worker') {
   // Meant for who started this one, and lets it finish its seed.
   process.on('SIGINT', () => {}).on('SIGTERM', () => {});
   process.on('message', (order) => {
-    process.send!(carryOut(order as Order));
+    process.send!(runJob(order as SeedJob));
   });
 }

@@ -1,17 +1,17 @@
 /**
  * Every scenario; what the catalogue of known bugs has beside them is in `not-applicable.ts`.
  */
-import { catchUpScenarios } from './of-catch-up.ts';
-import { certificateScenarios } from './of-certificates.ts';
-import { durabilityScenarios } from './of-durability.ts';
-import { electionScenarios } from './of-elections.ts';
-import { membershipScenarios } from './of-membership.ts';
-import { refusalScenarios } from './of-refusals.ts';
-import { releaseScenarios } from './of-releases.ts';
-import { removalScenarios } from './of-removal.ts';
-import { replicationScenarios } from './of-replication.ts';
-import { writerScenarios } from './of-writers.ts';
+import { catchUpScenarios } from './catch-up-scenarios.ts';
+import { certificateScenarios } from './certificate-scenarios.ts';
+import { durabilityScenarios } from './durability-scenarios.ts';
+import { electionScenarios } from './election-scenarios.ts';
+import { membershipScenarios } from './membership-scenarios.ts';
+import { refusalScenarios } from './refusal-scenarios.ts';
+import { releaseScenarios } from './release-scenarios.ts';
+import { removalScenarios } from './removal-scenarios.ts';
+import { replicationScenarios } from './replication-scenarios.ts';
 import type { Scenario } from './scenario.ts';
+import { writerScenarios } from './writer-scenarios.ts';
 
 export const scenarios: readonly Scenario[] = [
   ...durabilityScenarios,

@@ -2,7 +2,7 @@
  * A known bug as a script: a fixed beginning, and what must happen.
  */
 import type { ClusterOptions } from '../world/cluster.ts';
-import type { Stage } from './stage.ts';
+import type { Harness } from './harness.ts';
 
 export interface Scenario {
   /** Its bug, and a word more where one bug has several scripts. */
@@ -11,5 +11,5 @@ export interface Scenario {
   readonly name: string;
   readonly bugs: readonly string[];
   readonly options?: Partial<ClusterOptions>;
-  readonly play: (stage: Stage) => void;
+  readonly play: (stage: Harness) => void;
 }

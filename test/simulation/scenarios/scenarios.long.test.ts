@@ -3,7 +3,7 @@ import { standardWorkload } from '../clients/clients.ts';
 import { run } from '../runs/run.ts';
 import { scenarios } from './all.ts';
 import { notApplicable } from './not-applicable.ts';
-import { play } from './play.ts';
+import { play } from './run-scenario.ts';
 
 const SEEDS = [1, 2, 3];
 

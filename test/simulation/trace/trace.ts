@@ -17,7 +17,7 @@ import type {
   Submission,
 } from '../oracle/observer.ts';
 import type { World } from '../world/world.ts';
-import { describeMessage, describeTransaction, describeView } from './words.ts';
+import { describeMessage, describeTransaction, describeView } from './describe.ts';
 
 const KEPT = 200;
 

@@ -21,7 +21,7 @@ import { networkFailure } from '@cairn/platform';
 import { fileOfBlocks, pathOfBlocks } from '../../support/memory-archive.ts';
 import type { NodeName } from '../oracle/observer.ts';
 import type { SimulatedNode } from './node.ts';
-import type { Chance } from './random.ts';
+import type { Rng } from './random.ts';
 import type { World } from './world.ts';
 
 /** What a cache in front of a server keeps, for whichever orderer asked first. */
@@ -51,14 +51,14 @@ interface Server {
 export class Archives {
   readonly addresses: readonly string[];
   readonly #world: World;
-  readonly #chance: Chance;
+  readonly #chance: Rng;
   readonly #servers = new Map<string, Server>();
   /** Every file as the archiver wrote it first. */
   readonly #written = new Map<string, Uint8Array>();
   /** Bytes of whole files that each process was served, by node, address and path. */
   readonly #served = new Map<string, number>();
 
-  constructor(world: World, chance: Chance, count: number) {
+  constructor(world: World, chance: Rng, count: number) {
     this.#world = world;
     this.#chance = chance;
     this.addresses = Array.from({ length: count }, (_, at) => `http://archive${at + 1}`);

@@ -23,11 +23,11 @@ import type { NodeName, Observer } from '../oracle/observer.ts';
 import { Archives } from './archives.ts';
 import { keyedHashCrypto, signerOf } from './crypto.ts';
 import { SimulatedDisk } from './disk.ts';
-import { MemberMail } from './member-bus.ts';
+import { MemberNetwork } from './member-bus.ts';
 import { Network } from './network.ts';
-import { type Channel, firstDirectoryOf, type NodeSurroundings, SimulatedNode } from './node.ts';
+import { type Channel, firstDirectoryOf, type NodeOptions, SimulatedNode } from './node.ts';
 import { EPOCH_MS } from './node-clock.ts';
-import { chanceOf } from './random.ts';
+import { createRng } from './random.ts';
 import { World } from './world.ts';
 
 export const subjects = subjectsOf('cairn');
@@ -52,7 +52,7 @@ export interface ClusterOptions {
   /** Old blocks leave the disks for so many archives; none unless told. */
   readonly archives?: number;
   /** What an orderer runs in each of its lives; today's release unless told. */
-  readonly releaseOf?: NodeSurroundings['releaseOf'];
+  readonly releaseOf?: NodeOptions['releaseOf'];
   /** The code of orderers of today's release, if those of the next one have a new rule in theirs. */
   readonly todaysCode?: typeof Orderer | undefined;
   /**
@@ -74,7 +74,7 @@ export class Cluster {
   readonly world = new World();
   readonly network: Network;
   readonly broker: MemoryBroker;
-  readonly mail: MemberMail;
+  readonly mail: MemberNetwork;
   readonly nodes: readonly SimulatedNode[];
   readonly genesis: readonly Block[];
   readonly channels: readonly string[];
@@ -94,24 +94,24 @@ export class Cluster {
     this.writer = options.hasWriters === true ? signerOf(this.crypto, WRITER) : null;
     const { archives = 0 } = options;
     this.archives =
-      archives === 0 ? null : new Archives(this.world, chanceOf(seed, 'archives'), archives);
-    this.network = new Network(this.world, chanceOf(seed, 'network'), chanceOf(seed, 'pace'));
+      archives === 0 ? null : new Archives(this.world, createRng(seed, 'archives'), archives);
+    this.network = new Network(this.world, createRng(seed, 'network'), createRng(seed, 'pace'));
     this.broker = this.#makeBroker();
     const { limits = standardLimits, isWatched = true } = options;
     const told = isWatched ? observer : null;
     const { world, network, crypto } = this;
     const ownerNamed = (name: NodeName) => this.node(name);
     const surroundingsOfMail = { world, network, crypto, ownerNamed };
-    this.mail = new MemberMail(
+    this.mail = new MemberNetwork(
       surroundingsOfMail,
-      chanceOf(seed, 'frames'),
-      chanceOf(seed, 'attacker'),
+      createRng(seed, 'frames'),
+      createRng(seed, 'attacker'),
       told,
     );
     this.genesis = this.channels.map((name) => this.#makeGenesis(name, options));
     const channelNamed = namesById(this.genesis, this.channels);
     const { mail, broker, genesis, archives: servers } = this;
-    const surroundings: NodeSurroundings = {
+    const surroundings: NodeOptions = {
       world,
       network,
       mail,
@@ -152,11 +152,11 @@ export class Cluster {
     });
   }
 
-  #makeNode(number: number, seed: number, surroundings: NodeSurroundings): SimulatedNode {
+  #makeNode(number: number, seed: number, surroundings: NodeOptions): SimulatedNode {
     const name = `orderer${number}`;
     const { world, observer } = surroundings;
-    const disk = new SimulatedDisk(world, chanceOf(seed, `disk ${name}`), name, observer);
-    const chance = chanceOf(seed, `node ${name}`);
+    const disk = new SimulatedDisk(world, createRng(seed, `disk ${name}`), name, observer);
+    const chance = createRng(seed, `node ${name}`);
     const signer = signerOf(this.crypto, number);
     return new SimulatedNode(name, signer, disk, chance, surroundings);
   }

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { observerOf } from '../oracle/observer.ts';
 import { SimulatedDisk } from './disk.ts';
 import { DiskContent } from './disk-content.ts';
-import { chanceOf } from './random.ts';
+import { createRng } from './random.ts';
 import { World } from './world.ts';
 
 const key = (text: string) => Buffer.from(text, 'latin1');
@@ -15,7 +15,7 @@ const put = (text: string, value: string): DiskOperation => ({
 
 function openDisk(seed = 1) {
   const world = new World();
-  const disk = new SimulatedDisk(world, chanceOf(seed, 'disk'), 'orderer1', observerOf([]));
+  const disk = new SimulatedDisk(world, createRng(seed, 'disk'), 'orderer1', observerOf([]));
   const errors: string[] = [];
   const open = () =>
     disk.open({
@@ -124,7 +124,7 @@ function numbered(table: number, number: number): string {
 }
 
 test.each(namings)('the content of a disk answers ranges as a sorted list does: %s', (_, named) => {
-  const chance = chanceOf(5, 'content');
+  const chance = createRng(5, 'content');
   const content = new DiskContent();
   const model = new Map<string, string>();
   const draw = () => named(chance.below(3), chance.below(60));

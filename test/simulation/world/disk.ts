@@ -11,7 +11,7 @@ import type { Disk, DiskOperation, DiskRange, DiskRecord } from '@cairn/store';
 import { StoreError } from '@cairn/store';
 import type { DiskTransaction, NodeName, Observer } from '../oracle/observer.ts';
 import { DiskContent } from './disk-content.ts';
-import type { Chance } from './random.ts';
+import type { Rng } from './random.ts';
 import { RecordReader } from './record-reader.ts';
 import type { World } from './world.ts';
 
@@ -51,7 +51,7 @@ export class SimulatedDisk {
   };
   content = new DiskContent();
   readonly #world: World;
-  readonly #chance: Chance;
+  readonly #chance: Rng;
   readonly #node: NodeName;
   readonly #observer: Observer;
   #reader = new RecordReader();
@@ -63,7 +63,7 @@ export class SimulatedDisk {
   /** What really is on the disk while it lies. */
   #truth: DiskContent | null = null;
 
-  constructor(world: World, chance: Chance, node: NodeName, observer: Observer) {
+  constructor(world: World, chance: Rng, node: NodeName, observer: Observer) {
     this.#world = world;
     this.#chance = chance;
     this.#node = node;

@@ -21,7 +21,7 @@ import { Forger, type Owner } from '../../support/forged-frames.ts';
 import type { Garbage, NodeName, Observer, SentMessage } from '../oracle/observer.ts';
 import { MEMBERS, MessageReader, messageOfHeartbeat, readdressed } from './message-reader.ts';
 import type { Network, Passage } from './network.ts';
-import type { Chance } from './random.ts';
+import type { Rng } from './random.ts';
 import type { World } from './world.ts';
 
 type Handler = (message: BusMessage) => void;
@@ -129,7 +129,7 @@ class MemberBus implements Bus {
   }
 }
 
-export interface MailSurroundings {
+export interface MemberNetworkOptions {
   readonly world: World;
   readonly network: Network;
   readonly crypto: Crypto;
@@ -137,10 +137,10 @@ export interface MailSurroundings {
   readonly ownerNamed: (name: NodeName) => Owner;
 }
 
-export class MemberMail {
+export class MemberNetwork {
   readonly #world: World;
   readonly #network: Network;
-  readonly #chance: Chance;
+  readonly #chance: Rng;
   /** Null: nobody wants to know, and nothing is decoded for it. */
   readonly #observer: Observer | null;
   readonly #endpoints = new Map<
@@ -154,7 +154,7 @@ export class MemberMail {
   /** False: the broker does not tell who is gone, and every election waits for its timeout. */
   tellsWhoIsGone = true;
   #sentCount = 0;
-  readonly #attack: Chance;
+  readonly #attack: Rng;
   /** Frames that have arrived, from which an attacker chooses: the newest, and some from long ago. */
   readonly #arrived: Frame[] = [];
   /** Makes frames with the codes of an orderer. */
@@ -162,9 +162,9 @@ export class MemberMail {
   readonly #ownerNamed: (name: NodeName) => Owner;
 
   constructor(
-    { world, network, crypto, ownerNamed }: MailSurroundings,
-    chance: Chance,
-    attack: Chance,
+    { world, network, crypto, ownerNamed }: MemberNetworkOptions,
+    chance: Rng,
+    attack: Rng,
     observer: Observer | null,
   ) {
     this.#attack = attack;

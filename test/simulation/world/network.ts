@@ -5,12 +5,12 @@
  * latency, loss, repetition (now, or up to a minute later), a cut, a clog. Per process: a reconnect loses all that is in
  * flight to and from it, and a receiver too slow for what comes is cut off, as NATS does with slow consumers.
  */
-import { type FateRates, Fates } from './fates.ts';
-import type { Chance } from './random.ts';
+import { type MessageFaultRates, MessageFaults } from './message-faults.ts';
+import type { Rng } from './random.ts';
 import type { World } from './world.ts';
 
 /** How a whole network behaves now; the nemesis changes it. */
-export interface NetworkBehaviour extends FateRates {
+export interface NetworkBehaviour extends MessageFaultRates {
   latencyMs: { least: number; mean: number };
   corruptRate: number;
   misrouteRate: number;
@@ -87,8 +87,8 @@ export class Network {
   readonly behaviour: NetworkBehaviour = { ...calmNetwork };
   readonly #world: World;
   /** Draws how long messages take. */
-  readonly #pace: Chance;
-  readonly fates: Fates;
+  readonly #pace: Rng;
+  readonly fates: MessageFaults;
   /** What a process had sent when it ended is still delivered. */
   hasLateWords = false;
   readonly #parties = new Map<string, Party>();
@@ -96,10 +96,10 @@ export class Network {
   #generation = 0;
   readonly counts = { sent: 0, lost: 0, repeated: 0, cutOff: 0 };
 
-  constructor(world: World, chance: Chance, pace: Chance = chance) {
+  constructor(world: World, chance: Rng, pace: Rng = chance) {
     this.#world = world;
     this.#pace = pace;
-    this.fates = new Fates(chance, this.behaviour);
+    this.fates = new MessageFaults(chance, this.behaviour);
   }
 
   /** `overflowed` is called when more is in front of the party than it may leave unread. */

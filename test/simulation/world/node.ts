@@ -14,10 +14,10 @@ import type { MemoryBroker, MemoryBus } from '@cairn/testing/memory';
 import type { ChannelView, LifeEvent, NodeName, Observer } from '../oracle/observer.ts';
 import type { Archives } from './archives.ts';
 import type { DiskMoment, SimulatedDisk } from './disk.ts';
-import type { MemberEndpoint, MemberMail } from './member-bus.ts';
+import type { MemberEndpoint, MemberNetwork } from './member-bus.ts';
 import type { Network, Passage } from './network.ts';
 import { type ClockBehaviour, clockOf } from './node-clock.ts';
-import type { Chance } from './random.ts';
+import type { Rng } from './random.ts';
 import type { World } from './world.ts';
 
 /** The number of a machine's first data directory. */
@@ -31,10 +31,10 @@ export type CrashPoint =
   | { readonly at: 'disk'; readonly moment: DiskMoment }
   | { readonly at: 'send'; sends: number };
 
-export interface NodeSurroundings {
+export interface NodeOptions {
   readonly world: World;
   readonly network: Network;
-  readonly mail: MemberMail;
+  readonly mail: MemberNetwork;
   readonly broker: MemoryBroker;
   readonly observer: Observer;
   readonly crypto: Crypto;
@@ -79,8 +79,8 @@ export class SimulatedNode {
   electionDelayTicks: number | null = null;
   /** Ended itself and must not be started as it is: a refusal to vote, or a damaged disk. */
   refusal: { readonly code: string; readonly message: string } | null = null;
-  readonly #surroundings: NodeSurroundings;
-  readonly #chance: Chance;
+  readonly #surroundings: NodeOptions;
+  readonly #chance: Rng;
   #process: Process | null = null;
   readonly #founded = new Set<string>();
   #directory = 0;
@@ -92,8 +92,8 @@ export class SimulatedNode {
     name: NodeName,
     signer: KeyPair,
     disk: SimulatedDisk,
-    chance: Chance,
-    surroundings: NodeSurroundings,
+    chance: Rng,
+    surroundings: NodeOptions,
   ) {
     this.name = name;
     this.signer = signer;

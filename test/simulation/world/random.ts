@@ -6,7 +6,7 @@
  */
 import type { Random } from '@cairn/orderer';
 
-export interface Chance extends Random {
+export interface Rng extends Random {
   /** A real number in [0, 1). */
   real(): number;
   /** A whole number from `least` to `most`, both included. */
@@ -27,7 +27,7 @@ function hashedWith(seed: number, name: string): number {
   return hash;
 }
 
-export function chanceOf(seed: number, name: string): Chance {
+export function createRng(seed: number, name: string): Rng {
   let a = seed | 0;
   let b = hashedWith(seed, name);
   let c = 0x243f6a88 | 0;

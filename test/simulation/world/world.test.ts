@@ -4,11 +4,11 @@ import { planOf } from '../faults/planner.ts';
 import { profileNames, profileOf } from '../faults/profile.ts';
 import { EventWheel } from './event-wheel.ts';
 import { Network } from './network.ts';
-import { chanceOf } from './random.ts';
+import { createRng } from './random.ts';
 import { World } from './world.ts';
 
 test('of what is due at one time, that which was asked for first comes first, however far ahead it was', () => {
-  const chance = chanceOf(3, 'wheel');
+  const chance = createRng(3, 'wheel');
   const wheel = new EventWheel();
   const times = Array.from({ length: 500 }, () => chance.below(3) * 4096 + chance.below(40));
   const asked = times.map((atMs, order) => wheel.add(atMs, () => {}, order));
@@ -40,7 +40,7 @@ test('what is asked for now comes after all that was due now, in the order it wa
 });
 
 test('a stream does not know how often another one was asked', () => {
-  const draw = (name: string) => Array.from({ length: 5 }, chanceOf(9, name).real);
+  const draw = (name: string) => Array.from({ length: 5 }, createRng(9, name).real);
   const alone = draw('network');
   draw('disk');
   expect(draw('network')).toEqual(alone);
@@ -50,7 +50,7 @@ test('a stream does not know how often another one was asked', () => {
 describe('a network', () => {
   function twoParties() {
     const world = new World();
-    const network = new Network(world, chanceOf(4, 'network'));
+    const network = new Network(world, createRng(4, 'network'));
     for (const name of ['a', 'b']) network.add(name, () => {});
     const arrived: number[] = [];
     const send = (number: number, isOrderly: boolean) =>

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { utf8 } from '@cairn/ledger';
 import { type Bus, connectNatsBus } from '@cairn/transport';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { batchFrame, transactionBytes } from '../../../../test/support/bare.ts';
+import { batchFrame, transactionBytes } from '../../../../test/support/plain-nats.ts';
 import { RunningCluster, until } from '../support/running-cluster.ts';
 
 const names = ['orderer1', 'orderer2', 'orderer3'];

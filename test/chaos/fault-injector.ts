@@ -1,0 +1,308 @@
+/**
+ * Disturbs the cluster at a steady pace.
+ *
+ *   leader    kills the leader every time
+ *   mixed     every time something else
+ *   wipes     an orderer loses its data directory, one after the other, and has to become a voter again
+ *   hangs     as "wipes", and every second orderer is paused for 13 s while it receives the chain
+ *   copies    an older copy of an orderer's data directory is put back, after the leader has changed
+ *   restarts  the leader is restarted, and the next one once it is ready, as in an upgrade; every second one is drained
+ *             before
+ *   upgrade   each orderer of another release is restarted with this one; then one loses its data directory, and orderers
+ *             are restarted as above
+ *   members   three members are replaced by others in one change, every second time while the leader is killed
+ *
+ * Whatever it does it undoes a little later, so that the cluster is whole between two disturbances, if it can be.
+ */
+import { rmSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ChannelClient } from '@cairn/client';
+import type { TestCluster } from '../support/cluster.ts';
+import { cairn } from '../support/command.ts';
+import { copyData } from '../support/copy-data.ts';
+import { until } from '../support/until.ts';
+
+const disturbances = [
+  'kill the leader',
+  'kill a follower',
+  'kill a majority',
+  'kill all',
+  'pause the leader',
+  'pause a follower',
+  'stop the leader',
+  'kill the broker',
+] as const;
+
+export type InjectedFault =
+  | (typeof disturbances)[number]
+  | 'wipe a member'
+  | 'wipe a member and pause it'
+  | 'put an old copy back'
+  | 'restart an orderer'
+  | 'drain and restart an orderer'
+  | 'upgrade an orderer'
+  | 'replace three members'
+  | 'replace three members and kill the leader';
+
+export const plans = [
+  'leader',
+  'mixed',
+  'wipes',
+  'hangs',
+  'copies',
+  'members',
+  'restarts',
+  'upgrade',
+] as const;
+export type Plan = (typeof plans)[number];
+
+export const REPLACED = 3;
+/** A leader is killed within this time after a change of members has begun. */
+const KILL_WITHIN_MS = 1_500;
+const HEAL_TIMEOUT_MS = 120_000;
+/** Longer than a NATS server waits for a client that does not read: ten seconds by default. */
+const HANG_MS = 13_000;
+/** A wiped orderer is paused once it has received this many blocks. */
+const HANG_AT_HEIGHT = 500;
+/** An orderer raises the number of its start a minute after it: copies from before are recognised by it. */
+const RAISED_AFTER_MS = 65_000;
+
+export class FaultInjector {
+  readonly done: InjectedFault[] = [];
+  /** How long each wiped or restarted member took to be ready again, or each change of members to be finished. */
+  readonly healedMs: number[] = [];
+  readonly #cluster: TestCluster;
+  readonly #channel: ChannelClient;
+  readonly #everyMs: number;
+  readonly #plan: Plan;
+  readonly #undoing: Promise<void>[] = [];
+  /** Orderers whose data directory was copied and has not been put back yet. */
+  #copied: string[] = [];
+  #stopped = false;
+
+  constructor(
+    cluster: TestCluster,
+    channel: ChannelClient,
+    options: { everyMs: number; plan: Plan },
+  ) {
+    this.#cluster = cluster;
+    this.#channel = channel;
+    this.#everyMs = options.everyMs;
+    this.#plan = options.plan;
+  }
+
+  /** Returns when everything is undone. */
+  async run(): Promise<void> {
+    let nextMs = performance.now() + this.#everyMs;
+    while (!this.#stopped) {
+      await sleep(50);
+      if (performance.now() < nextMs || this.#stopped) continue;
+      nextMs = performance.now() + this.#everyMs;
+      await this.#disturb();
+    }
+    await Promise.all(this.#undoing);
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  async #disturb(): Promise<void> {
+    const which = this.#next();
+    this.done.push(which);
+    const leader = await this.#cluster.waitForLeader(this.#channel.name);
+    await this.#do(which, leader);
+    if (this.#plan !== 'leader') await Promise.all(this.#undoing);
+  }
+
+  #next(): InjectedFault {
+    switch (this.#plan) {
+      case 'leader':
+        return 'kill the leader';
+      case 'mixed':
+        return anyOf(disturbances);
+      case 'wipes':
+        return 'wipe a member';
+      case 'hangs':
+        return this.done.length % 2 === 0 ? 'wipe a member' : 'wipe a member and pause it';
+      case 'copies':
+        return 'put an old copy back';
+      case 'restarts':
+        return this.done.length % 2 === 0 ? 'restart an orderer' : 'drain and restart an orderer';
+      case 'upgrade': {
+        const left = this.#cluster.names.length - this.done.length;
+        if (left > 0) return 'upgrade an orderer';
+        return left === 0 ? 'wipe a member' : 'restart an orderer';
+      }
+      case 'members':
+        return this.done.length % 2 === 0
+          ? 'replace three members'
+          : 'replace three members and kill the leader';
+    }
+  }
+
+  async #do(which: InjectedFault, leader: string): Promise<void> {
+    const cluster = this.#cluster;
+    const followers = cluster.names.filter((name) => name !== leader);
+    const quorum = Math.floor(cluster.names.length / 2) + 1;
+    switch (which) {
+      case 'kill the leader':
+        return this.#kill([leader]);
+      case 'kill a follower':
+        return this.#kill([anyOf(followers)]);
+      case 'kill a majority':
+        return this.#kill([leader, ...followers.slice(0, quorum - 1)]);
+      case 'kill all':
+        return this.#kill(cluster.names);
+      case 'pause the leader':
+        return this.#pause(leader);
+      case 'pause a follower':
+        return this.#pause(anyOf(followers));
+      case 'stop the leader':
+        await cluster.stop(leader);
+        return this.#later(() => cluster.start(leader));
+      case 'wipe a member':
+        return await this.#wipe(this.#inTurn);
+      case 'wipe a member and pause it':
+        return await this.#wipe(this.#inTurn, HANG_MS);
+      case 'put an old copy back':
+        return await this.#putCopyBack();
+      case 'upgrade an orderer':
+        this.#cluster.upgrade(this.#inTurn);
+        return await this.#restart(this.#inTurn);
+      case 'restart an orderer':
+        return await this.#restart(leader);
+      case 'drain and restart an orderer':
+        await this.#drain(leader);
+        return await this.#restart(leader);
+      case 'replace three members':
+        return await this.#replace();
+      case 'replace three members and kill the leader':
+        void sleep(Math.random() * KILL_WITHIN_MS).then(() => this.#kill([leader]));
+        return await this.#replace();
+      case 'kill the broker':
+        await cluster.stopNats();
+        return this.#later(async () => {
+          await cluster.startNats();
+        });
+    }
+  }
+
+  get #inTurn(): string {
+    const { names } = this.#cluster;
+    return names[this.done.length % names.length]!;
+  }
+
+  async #wipe(name: string, hangMs = 0): Promise<void> {
+    await this.#cluster.kill(name);
+    rmSync(this.#cluster.place(name).data, { recursive: true });
+    const startMs = performance.now();
+    await this.#cluster.start(name);
+    if (hangMs > 0) {
+      await this.#cluster.waitForHeight(HANG_AT_HEIGHT, [name]);
+      this.#cluster.pause(name);
+      await sleep(hangMs);
+      this.#cluster.continue(name);
+    }
+    await this.#untilVoting(name);
+    this.healedMs.push(performance.now() - startMs);
+  }
+
+  async #putCopyBack(): Promise<void> {
+    if (this.#copied.length === 0) await this.#copyAll();
+    const name = this.#copied.shift()!;
+    const { data } = this.#cluster.place(name);
+    await this.#cluster.kill(name);
+    rmSync(data, { recursive: true });
+    copyData(copyOf(data), data);
+    const startMs = performance.now();
+    await this.#cluster.start(name);
+    await this.#untilVoting(name);
+    this.healedMs.push(performance.now() - startMs);
+  }
+
+  /** Every second one while its orderer runs. Returns when another orderer leads and all copies are old. */
+  async #copyAll(): Promise<void> {
+    const cluster = this.#cluster;
+    for (const [at, name] of cluster.names.entries()) {
+      const { data } = cluster.place(name);
+      const copy = (): void => {
+        rmSync(copyOf(data), { recursive: true, force: true });
+        copyData(data, copyOf(data));
+      };
+      await cluster.stop(name);
+      if (at % 2 === 0) copy();
+      await cluster.start(name);
+      await this.#untilVoting(name);
+      if (at % 2 === 1) copy();
+    }
+    await sleep(RAISED_AFTER_MS);
+    const leader = await cluster.waitForLeader(this.#channel.name);
+    await this.#restart(leader);
+    this.#copied = shuffled(cluster.names);
+  }
+
+  async #untilVoting(name: string): Promise<void> {
+    const votes = async () => (await this.#cluster.readiness(name))?.ready === true;
+    await until(`${name} votes again`, votes, HEAL_TIMEOUT_MS);
+  }
+
+  async #drain(name: string): Promise<void> {
+    const done = await cairn(['drain', name, '--dir', this.#cluster.directory]);
+    if (done.exitCode !== 0) throw new Error(`cairn orderer drain ${name}: ${done.stderr}`);
+  }
+
+  /** In good order, and until it is ready: what every upgrade does. */
+  async #restart(name: string): Promise<void> {
+    const startMs = performance.now();
+    await this.#cluster.stop(name);
+    await this.#cluster.start(name);
+    await this.#untilVoting(name);
+    this.healedMs.push(performance.now() - startMs);
+  }
+
+  /** Three members, the leader sometimes among them, make room for three that are none. */
+  async #replace(): Promise<void> {
+    const { directory, names } = this.#cluster;
+    const { config } = await this.#channel.configuration();
+    const members = config.members.map((member) => `${member.name}`);
+    const leaving = shuffled(members).slice(0, REPLACED).join(',');
+    const coming = names
+      .filter((name) => !members.includes(name))
+      .slice(0, REPLACED)
+      .join(',');
+    const startMs = performance.now();
+    const words = ['member', 'replace', leaving, coming, '-c', this.#channel.name];
+    const options = ['--dir', directory, '--timeout-ms', '60000'];
+    const done = await cairn([...words, ...options], { timeoutMs: HEAL_TIMEOUT_MS });
+    if (done.exitCode !== 0) throw new Error(`cairn ${words.join(' ')}: ${done.stderr}`);
+    this.healedMs.push(performance.now() - startMs);
+  }
+
+  async #kill(names: readonly string[]): Promise<void> {
+    await Promise.all(names.map((name) => this.#cluster.kill(name)));
+    this.#later(async () => {
+      await Promise.all(names.map((name) => this.#cluster.start(name)));
+    });
+  }
+
+  #pause(name: string): void {
+    this.#cluster.pause(name);
+    this.#later(async () => this.#cluster.continue(name));
+  }
+
+  #later(undo: () => Promise<void>): void {
+    this.#undoing.push(sleep(this.#everyMs / 5).then(undo));
+  }
+}
+
+const copyOf = (data: string): string => `${data}.copy`;
+
+function shuffled<Item>(items: readonly Item[]): Item[] {
+  const keyed = items.map((item) => ({ item, key: Math.random() }));
+  return keyed.sort((left, right) => left.key - right.key).map(({ item }) => item);
+}
+
+function anyOf<Item>(items: readonly Item[]): Item {
+  return items[Math.floor(Math.random() * items.length)]!;
+}

@@ -1,0 +1,138 @@
+/**
+ * Asks for what receipts prove, all the time: through the library, over REST at every orderer, and with plain NATS.
+ *
+ *   C10 no answer denies a receipt that was given before the question: neither its transaction, nor its block, nor
+ *       the height. To refuse with a code that may be repeated denies nothing.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { CairnError, type ChannelClient } from '@cairn/client';
+import type { NatsConnection } from 'nats';
+import type { TestCluster } from '../support/cluster.ts';
+import type { Fault } from './checker.ts';
+import type { Acknowledged, History } from './history.ts';
+
+const PAUSE_MS = 5;
+const TIMEOUT_MS = 3_000;
+/** How many of the newest receipts are asked for. Orderers that lack blocks lack the newest ones. */
+const NEWEST = 50;
+
+type Json = Readonly<Record<string, unknown>>;
+
+/** `null`: no answer, or one that may be repeated. */
+type Ask = (receipt: Acknowledged) => Promise<Json | null>;
+type IsTrue = (answer: Json, receipt: Acknowledged) => boolean;
+
+const isItsPlace: IsTrue = ({ state, block, index }, { place }) =>
+  state === 'committed' && block === place.block && index === place.index;
+const isHighEnough: IsTrue = ({ leader, height }, { place }) =>
+  leader === null || Number(height) > place.block;
+const isNewEnough: IsTrue = ({ number }, { place }) => Number(number) >= place.block;
+
+export interface ReadCounts {
+  readonly asked: number;
+  readonly answered: number;
+  readonly refused: number;
+}
+
+export class ReadChecker {
+  readonly faults: Fault[] = [];
+  readonly counts = new Map<string, { asked: number; answered: number; refused: number }>();
+  readonly #history: History;
+  readonly #kinds: readonly (readonly [name: string, ask: Ask, isTrue: IsTrue])[];
+  #stopped = false;
+
+  constructor(
+    cluster: TestCluster,
+    clients: { readonly sdk: ChannelClient; readonly bare: NatsConnection },
+    history: History,
+  ) {
+    this.#history = history;
+    const { sdk, bare } = clients;
+    const channel = 'mychannel';
+    const options = { timeoutMs: TIMEOUT_MS };
+    const rest = (path: (receipt: Acknowledged) => string): Ask => {
+      return async (receipt) => {
+        const { http } = cluster.place(
+          cluster.names[Math.floor(Math.random() * cluster.names.length)]!,
+        );
+        const url = `${http}/v1/channels/${channel}${path(receipt)}`;
+        return (
+          await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS) })
+        ).json() as Promise<Json>;
+      };
+    };
+    const nats = (verb: string, payload: (receipt: Acknowledged) => string): Ask => {
+      return async (receipt) =>
+        (
+          await bare.request(`cairn.${channel}.${verb}`, payload(receipt), { timeout: TIMEOUT_MS })
+        ).json<Json>();
+    };
+    const blockOf =
+      (ask: Ask): Ask =>
+      async (receipt) => {
+        const answer = await ask(receipt);
+        return answer?.block === undefined ? answer : (answer.block as Json);
+      };
+    this.#kinds = [
+      [
+        'library: transaction',
+        async ({ id }) => ({ ...(await sdk.transaction(id, options)) }),
+        isItsPlace,
+      ],
+      ['library: info', async () => ({ ...(await sdk.info(options)) }), isHighEnough],
+      ['library: newest', async () => ({ ...(await sdk.block('newest', options)) }), isNewEnough],
+      ['REST: transaction', rest(({ id }) => `/transactions/${id}`), isItsPlace],
+      ['REST: info', rest(() => ''), isHighEnough],
+      ['REST: newest', blockOf(rest(() => '/blocks/newest')), isNewEnough],
+      ['NATS: transaction', nats('transaction', ({ id }) => id), isItsPlace],
+      ['NATS: info', nats('info', () => ''), isHighEnough],
+      ['NATS: newest', blockOf(nats('fetch', () => 'newest')), isNewEnough],
+      ['NATS: block', blockOf(nats('fetch', ({ place }) => `${place.block}`)), isNewEnough],
+    ];
+  }
+
+  async run(): Promise<void> {
+    const asking = this.#kinds.map(async ([name, ask, isTrue]) => {
+      while (!this.#stopped) {
+        await this.#askOnce(name, ask, isTrue);
+        await sleep(PAUSE_MS);
+      }
+    });
+    await Promise.all(asking);
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  async #askOnce(name: string, ask: Ask, isTrue: IsTrue): Promise<void> {
+    const { acknowledged } = this.#history;
+    const back = Math.floor(Math.random() * Math.min(NEWEST, acknowledged.length));
+    const receipt = acknowledged[acknowledged.length - 1 - back];
+    if (receipt === undefined) return;
+    const counts = this.counts.get(name) ?? { asked: 0, answered: 0, refused: 0 };
+    this.counts.set(name, counts);
+    counts.asked += 1;
+    const answer = await ask(receipt).catch(errorIn);
+    if (answer === null) return;
+    const { error } = answer as { readonly error?: { code: string; retryable: boolean } };
+    if (error?.retryable === true) counts.refused += 1;
+    else {
+      counts.answered += 1;
+      if (error === undefined && isTrue(answer, receipt)) return;
+      const { id, place } = receipt;
+      const told = JSON.stringify(answer).slice(0, 300);
+      this.faults.push({
+        check: 'C10',
+        sentence: `${id} is in block ${place.block}; ${name}: ${told}`,
+      });
+    }
+  }
+}
+
+/** A connection that was cut, or a process that is gone, says nothing. */
+function errorIn(error: unknown): Json | null {
+  if (!(error instanceof CairnError)) return null;
+  const { code, retryable } = error;
+  return { error: { code, retryable } };
+}

@@ -1,0 +1,31 @@
+/**
+ * The process that runs mutants: it is told a mutant and a seed or a scenario, and answers what was found. It ends with the
+ * process that started it.
+ */
+import { Orderer } from '@cairn/orderer';
+import { mutantNamed } from './all.ts';
+import { importWithMutant, mutantHere } from './register.ts';
+import type { Detection, Trial } from './trial.ts';
+
+export interface TrialRequest {
+  readonly mutant: string;
+  readonly order: Trial;
+}
+
+const loaded = new Map<string, typeof import('./trial.ts')>();
+
+async function answer({ mutant, order }: TrialRequest): Promise<Detection | null> {
+  let code = loaded.get(mutant);
+  if (code === undefined) {
+    const url = new URL('./trial.js', import.meta.url);
+    code = (await importWithMutant(url, mutant)) as typeof import('./trial.ts');
+    if (mutantHere() !== mutant) throw new Error(`no run loads the file of the mutant ${mutant}`);
+    loaded.set(mutant, code);
+  }
+  return code.runTrial(order, mutantNamed(mutant).isOfNextRelease ? Orderer : undefined);
+}
+
+process.on('disconnect', () => process.exit(0));
+process.on('message', async (question) => {
+  process.send!({ found: await answer(question as TrialRequest) });
+});

@@ -1,0 +1,124 @@
+/**
+ * The endpoints of one orderer for readers, which tell what a test wants them to: the blocks of one history
+ * and the tree of another, for example. It orders nothing.
+ */
+import { toHex, utf8, utf8Decode } from '@cairn/ledger';
+import { type Cancellable, realClock } from '@cairn/platform';
+import {
+  type Bus,
+  type BusMessage,
+  contentTypes,
+  type ErrorCode,
+  headerNames,
+  refusal,
+  subjectsOf,
+} from '@cairn/transport';
+import type { ModelChannel, Serve } from './model-channel.ts';
+
+export interface Story {
+  readonly blocks: ModelChannel;
+  /** How many of them it has. */
+  readonly height: number;
+  readonly tree: Serve;
+  /** Number of the config block that it calls the newest; the right one unless told. */
+  readonly configNumber?: number;
+}
+
+const HEARTBEAT_MS = 1_000;
+
+/** `tell` is asked for each request, so that the story may change. */
+export function serveScriptedChannel(
+  bus: Bus,
+  channel: string,
+  orderer: string,
+  tell: () => Story,
+): void {
+  const subjects = subjectsOf();
+  const answer = (subject: string, respond: (message: BusMessage, story: Story) => void): void => {
+    bus.subscribe(subject, (message) => {
+      if (message.reply !== null) respond(message, tell());
+      bus.flush();
+    });
+  };
+  const reply = ({ reply: to }: BusMessage, value: object): void => {
+    bus.publish(to!, utf8(JSON.stringify(value)));
+  };
+  const refuse = ({ reply: to }: BusMessage, { blocks }: Story, code: ErrorCode): void => {
+    const answered = refusal(code, { channel, channelId: blocks.channelId });
+    const headers = { [headerNames.errorCode]: `${answered.status}` };
+    bus.publish(to!, utf8(JSON.stringify(answered)), { headers });
+  };
+
+  bus.serve({
+    version: '0.0.0',
+    description: 'an orderer of a test',
+    metadata: { channel, orderer },
+    endpoints: [],
+  });
+
+  const info = (message: BusMessage, { blocks, height, configNumber }: Story): void => {
+    const { hash, header } = blocks.blocks[height - 1]!;
+    const [settled] = blocks.blocks;
+    reply(message, {
+      ...{ status: 200, channel, channelId: blocks.channelId, height, newestHash: toHex(hash) },
+      ...{ newestTimestampMs: header.timestampMs, timeAheadMs: 0, certifiedHeight: height },
+      ...{ leader: orderer, state: 'leader', term: header.term },
+      configNumber: configNumber ?? header.configNumber,
+      ...{ settledBy: toHex(settled!.hash), frozen: false, removed: false },
+      members: [{ id: 1, name: orderer, role: 'voter', active: true, height }],
+      ...{ voters: [{ id: 1, name: orderer }], node: 1, problem: null },
+    });
+  };
+  answer(subjects.info(channel), info);
+  answer(subjects.infoFrom(channel, orderer), info);
+
+  const fetch = (message: BusMessage, story: Story): void => {
+    const { blocks, height, tree } = story;
+    const wanted = utf8Decode(message.payload)!;
+    const names: Readonly<Record<string, number>> = { oldest: 0, newest: height - 1 };
+    const number = names[wanted] ?? (/^\d+$/.test(wanted) ? Number(wanted) : null);
+    if (number !== null && number >= height) return refuse(message, story, 'BLOCK_NOT_FOUND');
+    const found = number === null ? tree(wanted) : blocks.blocks[number]!.bytes;
+    if (found === null) return refuse(message, story, 'BLOCK_NOT_FOUND');
+    bus.publish(message.reply!, typeof found === 'string' ? utf8(found) : found, {
+      headers: { [headerNames.contentType]: contentTypes.bytes },
+    });
+  };
+  answer(subjects.fetch(channel), fetch);
+  answer(subjects.fetchFrom(channel, orderer), fetch);
+
+  answer(subjects.transaction(channel), (message, { blocks, height }) => {
+    const id = utf8Decode(message.payload)!;
+    const [, number = '', letter] = /^tx-(\d+)-([ab])$/.exec(id) ?? [];
+    const about = { status: 200, channel, channelId: blocks.channelId, id, height };
+    if (number === '' || Number(number) >= height) {
+      return reply(message, { ...about, state: 'unknown' });
+    }
+    const index = letter === 'a' ? 0 : 1;
+    reply(message, { ...about, state: 'committed', block: Number(number), index });
+  });
+
+  /** Blocks from `start` on, and then heartbeats. */
+  answer(subjects.deliver(channel), ({ payload, reply: to }, { blocks, height }) => {
+    const { start, stop = height - 1 } = JSON.parse(utf8Decode(payload)!) as Record<string, number>;
+    const inbox = bus.createInbox();
+    let sequence = 0;
+    let beating: Cancellable | null = null;
+    const publish = (bytes: Uint8Array, headers: Record<string, string>): void => {
+      sequence += 1;
+      bus.publish(to!, bytes, { reply: `${inbox}.${sequence}`, headers });
+    };
+    bus.subscribe(`${inbox}.*`, (message) => {
+      if (message.header(headerNames.status) === '503') beating?.cancel();
+    });
+    for (const { bytes, header } of blocks.blocks.slice(start, Math.min(stop + 1, height))) {
+      publish(bytes, { [headerNames.block]: `${header.number}` });
+    }
+    const beat = (): void => {
+      publish(new Uint8Array(0), { [headerNames.status]: '100' });
+      bus.flush();
+      beating = realClock.after(HEARTBEAT_MS, beat);
+    };
+    beat();
+  });
+}
