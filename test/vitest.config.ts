@@ -1,50 +1,51 @@
-/** One configuration for all tests: sources are run as they are, without a build. */
+/** The configuration for all tests. Packages are imported from source, without a build. */
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 
-// `npm test` was killed: nobody waits for the tests any more, and what they have started ends with them.
+// Exit if `npm test` is killed. The guards of the processes that tests started then stop those.
 process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 process.channel?.unref();
 
-/** From `run.js`: `quick` leaves the long proofs out, `long` runs them alone. */
+/** Set by `run.js`: `quick` excludes the long tests, and `long` runs only those. */
 const { CAIRN_TESTS: selection = 'all' } = process.env;
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 
-const ofPackages = 'packages/*/test/**/*.test.ts';
-const ofAll = 'test/**/*.test.ts';
+const packageTests = 'packages/*/test/**/*.test.ts';
+const systemTests = 'test/**/*.test.ts';
 const long = '**/*.long.test.ts';
-/** They put known bugs into the modules that they import. */
-const ofMutants = 'test/simulation/mutants/**/*.test.ts';
-const notOurs = ['**/node_modules/**', '**/dist/**'];
+/** These tests inject bugs into the modules that they import, so they need isolation. */
+const mutantTests = 'test/simulation/mutants/**/*.test.ts';
+const generated = ['**/node_modules/**', '**/dist/**'];
 
 export default defineConfig({
   root,
   resolve: { conditions: ['cairn-source'] },
   ssr: { resolve: { conditions: ['cairn-source'], externalConditions: ['cairn-source'] } },
   test: {
-    // Messages name commands as somebody reads them who has `cairn` on the PATH.
+    setupFiles: ['test/runner/setup.ts'],
+    // Messages spell commands as they do for a user who has `cairn` on the PATH.
     env: {
       npm_command: '',
       PATH: [join(root, 'node_modules/.bin'), process.env.PATH].join(delimiter),
     },
-    // A test waits for somebody some of the time: an election, a disk, a process.
+    // More workers than a small machine has cores, because tests often wait for other processes.
     maxWorkers: 3,
-    // Three times what the slowest case takes alone: a busy machine is no failure.
+    // Generous limits, so that a busy machine does not fail a test.
     testTimeout: 90_000,
     hookTimeout: 90_000,
     expect: { poll: { timeout: 30_000 } },
     projects: [
       {
-        // Its files run one after the other in the same processes: loading the modules anew takes longer than most tests.
+        // These files share worker processes, because loading the modules takes longer than most tests.
         extends: true,
         test: {
           name: 'sharing',
-          include: selection === 'long' ? [] : [ofPackages, ofAll],
-          exclude: [...notOurs, ofMutants, long],
+          include: selection === 'long' ? [] : [packageTests, systemTests],
+          exclude: [...generated, mutantTests, long],
           isolate: false,
-          // What the last run has compiled is kept in node_modules, by content.
+          // Caches compiled modules in node_modules, keyed by their content.
           experimental: { fsModuleCache: true },
         },
       },
@@ -52,8 +53,8 @@ export default defineConfig({
         extends: true,
         test: {
           name: 'alone',
-          include: selection === 'long' ? [long] : [ofMutants, long],
-          exclude: selection === 'quick' ? [...notOurs, long] : notOurs,
+          include: selection === 'long' ? [long] : [mutantTests, long],
+          exclude: selection === 'quick' ? [...generated, long] : generated,
         },
       },
     ],

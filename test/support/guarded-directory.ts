@@ -1,6 +1,7 @@
 /**
- * A temporary directory that cannot outlive the test: a small shell removes it when the test process ends, however that
- * happens. It waits a moment first, so that what is being killed at the same time has stopped writing.
+ * A temporary directory that cannot outlive the test: a small shell removes it when the test process
+ * exits, even after SIGKILL. The shell first copies the end of each log file to `TEST_LOGS` (see
+ * runner/setup.ts), and repeats the removal while dying processes are still writing.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,6 +16,11 @@ export interface GuardedDirectory {
 
 const guardScript = `
   cat >/dev/null
+  if [ -n "$TEST_LOGS" ]; then
+    find "$1" -maxdepth 4 -type f -name '*.log' -exec sh -c \\
+      'mkdir -p "$0" && for log; do tail -c 4000000 "$log" >>"$0/\${log##*/}"; done' \\
+      "$TEST_LOGS/\${1##*/}" {} +
+  fi
   for attempt in 1 2 3 4 5; do
     [ -n "$2" ] && pkill -KILL -f "$1/"
     rm -rf "$1" && [ ! -e "$1" ] && exit
