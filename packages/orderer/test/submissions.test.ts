@@ -59,6 +59,30 @@ describe('the way of a submission', () => {
     expect(desk.submit([['a', 'x']]).lines, 'a duplicate needs no room').toBeNull();
   });
 
+  test('a full queue admits only a prefix of a request, even if a later transaction fits', () => {
+    const desk = new Desk({ transactionsMax: 100, bytesMax: 1024 });
+    const large = 'x'.repeat(600);
+    desk.submit([
+      ['a', large],
+      ['b', large],
+      ['c', 'x'],
+    ]);
+    desk.submit([['of-another-request', 'x']]);
+    expect(idsIn(desk.submissions.queue.take(100))).toEqual(['a', 'of-another-request']);
+  });
+
+  test('a transaction does not overtake a duplicate that has no room to wait', () => {
+    const desk = new Desk({ transactionsMax: 2, bytesMax: 1024 });
+    for (let attempt = 0; attempt < 9; attempt++) desk.submit([['a', 'x']], 100);
+    desk.submit([
+      ['a', 'x'],
+      ['b', 'x'],
+    ]);
+    // Nobody waits for "a" after its deadline, so it leaves the queue.
+    desk.submissions.sweep(100);
+    expect(idsIn(desk.submissions.queue.take(2))).toEqual([]);
+  });
+
   test('a limit that became smaller since does not take back a receipt', () => {
     const desk = new Desk();
     desk.submit([['a', 'x'.repeat(100)]]);

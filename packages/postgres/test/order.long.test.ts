@@ -79,6 +79,22 @@ describe.skipIf(findPostgres() === null)('commit order', () => {
     );
   });
 
+  test('holds when the queue has room for a small row but not for the large row before it', async () => {
+    const { cluster } = setting;
+    const restart = async (limits: Record<string, string>): Promise<void> => {
+      await Promise.all(cluster.names.map((name) => cluster.stop(name)));
+      await Promise.all(cluster.names.map((name) => cluster.start(name, limits)));
+      await cluster.waitForLeader('mychannel');
+    };
+    await restart({ CAIRN_LIMITS_QUEUE_BYTES_MAX: '100000' });
+    onTestFinished(() => restart(smallQueue));
+    await setting.working({ schema: 'mixed' });
+    sql(`INSERT INTO mixed.outbox (id, payload)
+      SELECT 'mixed-' || n, repeat('x', CASE WHEN n % 2 = 1 THEN 60000 ELSE 9 END) FROM generate_series(1, 6) AS n`);
+    await setting.ordered('mixed');
+    expect(idsIn('mixed', '^mixed-')).toEqual([1, 2, 3, 4, 5, 6].map((n) => `mixed-${n}`));
+  });
+
   test('keeps 10 accounts solvent with 16 writers, while the connector and the leader are killed', {
     timeout: 120_000 + kills * 30_000,
   }, async () => {

@@ -104,7 +104,7 @@ export class SubmissionQueue {
   /**
    * Rejects a whole frame if it does not fit and its user already has transactions queued. This
    * check is cheap, whereas looking up every id would let a flood of requests exhaust the CPU.
-   * Returns null if the transactions that fit should be admitted.
+   * Returns null if the prefix that fits should be admitted.
    */
   refusalOfFrame(
     user: string,

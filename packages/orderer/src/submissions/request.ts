@@ -83,6 +83,11 @@ export class SubmitRequest {
    */
   number = 0;
   queued = 0;
+  /**
+   * Set when a transaction is rejected for lack of room. Later new transactions are then rejected
+   * too, even if they would fit, so that they cannot overtake it.
+   */
+  hasOverflowed = false;
   readonly #states: Uint8Array;
   readonly #parts: Part[] = [];
   readonly #reply: ReplyToRequest;

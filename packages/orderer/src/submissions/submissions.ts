@@ -155,7 +155,7 @@ export class Submissions {
     });
   }
 
-  /** Admits or rejects each transaction of the request independently. */
+  /** Admits or rejects each transaction of the request. Under overload, it admits a prefix. */
   admit(request: SubmitRequest): void {
     this.#open.add(request);
     const rules = this.#channel.log.config;
@@ -199,8 +199,8 @@ export class Submissions {
     if (broken?.isClosed === true) return broken;
     if (this.#leadership.isGroupOutOfSpace) return { code: 'DISK_FULL' };
     if (broken !== null) return broken;
-    if (this.queue.hasRoomFor(user, request.sizeOf(position))) return null;
-    return { code: this.queue.refusalFor(user) };
+    request.hasOverflowed ||= !this.queue.hasRoomFor(user, request.sizeOf(position));
+    return request.hasOverflowed ? { code: this.queue.refusalFor(user) } : null;
   }
 
   #findIdOf(request: SubmitRequest, position: number): Known | null {
@@ -237,7 +237,10 @@ export class Submissions {
     const waiter: Waiter = { ...transaction, leafMark, isDuplicate: true, at };
     if (found.kind === 'committed') this.outcomes.endWithPlace(waiter, found, found.leafMark);
     else if (this.#waiters.tryReserve(request.user)) this.#waiters.add(waiter);
-    else this.outcomes.refuse(waiter, 'OUTCOME_UNKNOWN', tooManyWaiters);
+    else {
+      request.hasOverflowed = true;
+      this.outcomes.refuse(waiter, 'OUTCOME_UNKNOWN', tooManyWaiters);
+    }
     return true;
   }
 
