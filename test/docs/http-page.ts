@@ -64,6 +64,8 @@ of all responses. If the gateway requires tokens, send the header \`Authorizatio
 An error response has an HTTP status and a JSON body, as described in [Error codes](errors.md). Any route can return 400,
 401, 403, 421 or 429.
 
+Blocks and tiles have an \`ETag\`. A read returns 304 if \`If-None-Match\` lists that tag, and 412 if \`If-Match\` does not.
+
 ## Examples
 
 These commands submit a transaction, fetch the latest block, and stream events:
@@ -100,8 +102,16 @@ curl 'http://127.0.0.1:8080/v1/channels/mychannel/transactions/payment-17?payloa
 curl 'http://127.0.0.1:8080/v1/channels/mychannel/blocks?since=2026-12-22T00:00:00Z&until=2026-12-23T00:00:00Z'
 \`\`\`
 
-If \`next\` is not null, repeat the request with \`from\` set to that number. A filter that a route does not support,
-such as \`kind\`, is rejected with 400.
+If \`next\` is not null, repeat the request with \`from\` set to that number.
+
+## Unsupported parameters
+
+A route never drops a condition or filter. It returns 400 for one that it does not apply, such as \`until\` on the history
+of a key, \`order=desc\` on a list, or \`after\` on a plain submission. The same applies to other spellings (\`since_ms\`,
+\`filter[key]\`), to headers (\`Expected-Version\`, \`Cairn-After\`), and to filters in the body of a read.
+
+Other unknown query parameters, such as cache busters, have no effect. A successful response lists their names in the
+\`Cairn-Ignored-Parameters\` header.
 
 ## Generate a client
 

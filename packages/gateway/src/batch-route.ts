@@ -6,14 +6,7 @@ import { type ChannelClient, isReceipt, type Outcome, type Submission } from '@c
 import { CairnError, cairnError, contentTypes, unknownBecauseOf } from '@cairn/transport';
 import { z } from 'zod';
 import { throttled } from './callers.ts';
-import {
-  channelIdHeader,
-  channelParameter,
-  conditionNames,
-  parseChannel,
-  parseTimeoutMs,
-  timeoutParameter,
-} from './parameters.ts';
+import { channelParameters, parseChannel, parseTimeoutMs, timeoutParameter } from './parameters.ts';
 import { json, withHttpAdvice } from './replies.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 import { batchReplySchema } from './schemas.ts';
@@ -170,10 +163,9 @@ export const batchRoute: Route = {
   path: '/v1/channels/{channel}/batches',
   operationId: 'submitBatch',
   summary: `Submit up to ${COUNT_MAX} transactions, each with its own outcome.`,
-  parameters: [channelParameter, channelIdHeader, timeoutParameter],
+  parameters: [...channelParameters, timeoutParameter],
   body: '`{"transactions":[{"id":"payment-17","text":"pay 5 to alice"}]}`, at most 1 MiB. For binary data, send `payload` in base64 instead of `text`. Each transaction needs an id, which makes the request safe to retry.',
   bodyContent: { [contentTypes.json]: batchSchema },
-  unsupported: conditionNames,
   answer:
     'One outcome per transaction, in request order: a receipt, or the error that a single submission would return. If the whole request is rejected, an earlier request with the same ids may still have been ordered.',
   content: { [contentTypes.json]: batchReplySchema },

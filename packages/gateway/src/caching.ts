@@ -3,7 +3,7 @@
  * them on each use: `cairn recover` can replace the last blocks of a channel, and a channel can be
  * re-created with the same name.
  */
-import type { HeaderFields } from './replies.ts';
+import { type HeaderFields, refuseWith } from './replies.ts';
 import type { RouteRequest } from './route.ts';
 
 /** Returns true if a shared cache must not serve the response to other users (RFC 9111, 3.5). */
@@ -24,14 +24,23 @@ export function unchanged({ header }: Pick<RouteRequest, 'header'>, tag: string)
   return new Response(null, { status: 304, headers: revalidationHeaders(tag) });
 }
 
-/**
- * Uses weak comparison (RFC 9110, 13.1.2) and ignores the suffix that Apache adds when it
- * compresses a response.
- */
+/** Ignores the suffix that Apache adds when it compresses a response. */
+const parseTags = (header: string): string[] =>
+  header.split(',').map((each) => each.trim().replace(/-(gzip|br)(?="$)/, ''));
+
+/** Uses weak comparison (RFC 9110, 13.1.2). */
 export function hasTag(ifNoneMatch: string | undefined, tag: string): boolean {
-  if (ifNoneMatch === undefined) return false;
-  const tags = ifNoneMatch
-    .split(',')
-    .map((each) => each.trim().replace(/^W\/|-(gzip|br)(?="$)/g, ''));
-  return tags.includes(tag) || tags.includes('*');
+  return parseTags(ifNoneMatch ?? '').some((each) => [tag, `W/${tag}`, '*'].includes(each));
+}
+
+/**
+ * Replaces the response to a read with 412 unless `ifMatch` lists its ETag. Uses strong comparison,
+ * and takes precedence over a 304 but not over an error (RFC 9110, 13.1.1 and 13.2).
+ */
+export async function applyIfMatch(ifMatch: string, response: Response): Promise<Response> {
+  const tag = response.headers.get('ETag');
+  const isMatch = parseTags(ifMatch).some((each) => each === '*' || each === tag);
+  if (isMatch || !(response.ok || response.status === 304)) return response;
+  await response.body?.cancel();
+  return refuseWith('PRECONDITION_FAILED');
 }

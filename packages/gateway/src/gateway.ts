@@ -25,6 +25,7 @@ import { readBody } from './body.ts';
 import { Channels, type LocalOrderer, READ_TIMEOUT_MS } from './channels.ts';
 import { consolePaths, serveConsole } from './console.ts';
 import { HttpUsers, refusalFor } from './http-users.ts';
+import { checkIgnoredInput, IGNORED_HEADER } from './ignored-input.ts';
 import { infoRoutes } from './info-routes.ts';
 import { appendRoute, historyRoute } from './key-routes.ts';
 import { LiveStates } from './live-states.ts';
@@ -32,7 +33,7 @@ import { type LocalControls, localRoutes } from './local-routes.ts';
 import { logRoutes, proofRoutes } from './log-routes.ts';
 import { allowMethods } from './methods.ts';
 import { openapiOf } from './openapi.ts';
-import { rejectIgnoredQuery, soleValueOf } from './parameters.ts';
+import { soleValueOf } from './parameters.ts';
 import { healthResponse, json, refuse, refuseWith } from './replies.ts';
 import type { Log, Route, RouteContext, RouteRequest } from './route.ts';
 import type { ServerEnvironment } from './server.ts';
@@ -228,10 +229,12 @@ async function handleRoute(
   request: RouteRequest,
 ): Promise<Response> {
   try {
-    rejectIgnoredQuery(route, request);
+    const ignored = checkIgnoredInput(route, request);
     // Fail fast. Nothing has been sent, so the caller can try another gateway.
     if (!context.client.connected) return refuse(disconnected(route, request));
-    return await route.handle(context, request);
+    const response = await route.handle(context, request);
+    if (ignored !== '') response.headers.set(IGNORED_HEADER, ignored);
+    return response;
   } catch (error) {
     if (request.signal.aborted) return new Response(null, { status: CALLER_GONE });
     if (!(error instanceof CairnError)) throw error;
@@ -260,6 +263,7 @@ function routeRequest(
     query: (name) => soleValueOf(name, req.queries(name)),
     queryNames: () => Object.keys(req.query()),
     header: (name) => req.header(name),
+    headerNames: () => [...req.raw.headers.keys()],
     body: (bytesMax) => readBody(req.raw, bytesMax),
     caller,
     access,

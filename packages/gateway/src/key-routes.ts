@@ -7,7 +7,6 @@ import { throttled } from './callers.ts';
 import {
   badHeader,
   channelParameters,
-  filterNames,
   limitParameter,
   malformed,
   PAGE_BYTES_MAX,
@@ -91,7 +90,7 @@ export const historyRoute: Route = {
     ),
     limitParameter,
   ],
-  unsupported: filterNames,
+  isList: true,
   answer: 'The entries, and the value of `after` for the next page. An unused key has no entries.',
   content: { [contentTypes.json]: historySchema },
   refusals: [400, 404, 409, 429, 503],

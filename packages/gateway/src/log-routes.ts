@@ -107,6 +107,7 @@ export const logRoutes: readonly Route[] = [
     ],
     answer: 'Up to 256 hashes.',
     content: { [contentTypes.bytes]: null },
+    hasEtag: true,
     refusals: [400, 404, 503],
     async handle(context, request) {
       const bytes = await readLog(context, request, `tile/${request.path('tile')}`);

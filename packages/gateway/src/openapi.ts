@@ -72,15 +72,16 @@ function contentOf(schemas: Route['content']): Json {
 }
 
 /** The statuses that `server.ts` and `http-users.ts` can return for any route. */
-const guardStatuses = { GET: [400, 401, 403, 421, 429], POST: [400, 401, 403, 415, 421, 429] };
+const guardStatuses = { GET: [400, 401, 403, 412, 421, 429], POST: [400, 401, 403, 415, 421, 429] };
 
-function responsesOf({ method, answer, content, refusals }: Route): Json {
+function responsesOf({ method, answer, content, hasEtag, refusals }: Route): Json {
   const refusal = {
     description: 'The request was rejected. The error code identifies the cause and the remedy.',
     content: contentOf({ [contentTypes.json]: refusalSchema }),
   };
   return {
     200: { description: answer, content: contentOf(content) },
+    ...(hasEtag && { 304: { description: 'The If-None-Match header lists the current ETag.' } }),
     ...Object.fromEntries(
       [...guardStatuses[method], ...refusals].map((status) => [status, refusal]),
     ),

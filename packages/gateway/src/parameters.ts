@@ -1,5 +1,5 @@
 /** Parameters shared by several routes, and their parsers, which throw `CairnError`. */
-import { type ChannelClient, nearestOf } from '@cairn/client';
+import type { ChannelClient } from '@cairn/client';
 import { checkTxId, numberIn } from '@cairn/ledger';
 import {
   CairnError,
@@ -13,7 +13,7 @@ import {
 import { z } from 'zod';
 import type { ChannelSelector } from './channels.ts';
 import { resolveQuotedId } from './quoted-ids.ts';
-import type { Route, RouteParameter, RouteRequest } from './route.ts';
+import type { RouteParameter, RouteRequest } from './route.ts';
 import { nameSchema } from './settings.ts';
 
 export const badHeader = (message: string): CairnError => cairnError('BAD_HEADER', { message });
@@ -51,40 +51,6 @@ export const timeoutParameter = parameter(
 
 export const parseTimeoutMs = (request: RouteRequest): number =>
   wholeNumber(timeoutMsOf(request), headerNames.timeoutMs);
-
-/** Parameter names that a caller might use to filter a list or a stream. */
-export const filterNames = [
-  ...['from', 'to', 'since', 'until', 'after', 'before', 'start', 'end', 'date', 'offset'],
-  ...['limit', 'count', 'kind', 'key', 'id', 'prefix', 'author', 'version', 'filter', 'newest'],
-];
-
-/** Parameter names that a caller might use to make a submission conditional. */
-export const conditionNames = ['after', 'expectedVersion'];
-
-/**
- * Rejects a query parameter whose omission would change the result: one that the route lists as
- * unsupported, or a misspelling of one that it has. Other parameters are ignored, because clients
- * and proxies add their own, for example to bypass caches.
- */
-export function rejectIgnoredQuery(route: Route, request: RouteRequest): void {
-  const { parameters = [], unsupported } = route;
-  if (unsupported === undefined) return;
-  const known = parameters.filter((each) => each.in === 'query').map(({ name }) => name);
-  const supported = known.filter((name) => unsupported.includes(name));
-  for (const name of request.queryNames()) {
-    // Very short names, such as the cache buster `t`, are one edit away from `to`.
-    const isMisspelled = name.length > 2 && nearestOf(name, supported) !== null;
-    const isListed = unsupported.some((each) => each.toLowerCase() === name.toLowerCase());
-    if (known.includes(name) || !(isListed || isMisspelled)) continue;
-    const advice =
-      route.method === 'GET'
-        ? `Its parameters are ${known.join(', ')}.`
-        : 'To append conditionally, post to /v1/channels/{channel}/keys/{key}?after=VERSION.';
-    throw malformed(
-      `This route does not support the query parameter ${JSON.stringify(name)}. ${advice}`,
-    );
-  }
-}
 
 /** Returns a query parameter's value. Throws if it is ambiguous, as in `?id=a&id=b`. */
 export function soleValueOf(name: string, values: readonly string[] = []): string | undefined {
@@ -175,9 +141,14 @@ export const channelIdQuery = parameter('query', 'channelId', asHeaderText, chan
 export const channelParameters = [channelParameter, channelIdQuery, channelIdHeader] as const;
 
 export function parseChannel(request: RouteRequest): ChannelSelector {
-  const inPath = request.path('channelId');
-  const elsewhere = request.query('channelId') ?? request.header(headerNames.channelId) ?? null;
-  const channelId = inPath === '' ? elsewhere : inPath;
+  const [channelId = null, ...others] = [
+    request.path('channelId') || undefined,
+    request.query('channelId'),
+    request.header(headerNames.channelId),
+  ].filter((given) => given !== undefined);
+  if (others.some((other) => other !== channelId)) {
+    throw malformed('The request has conflicting channel ids. Pass the channel id only once.');
+  }
   if (channelId !== null && !channelIdPattern.test(channelId)) {
     const message =
       'A channel id must be the hash of the genesis block: 64 lowercase hexadecimal characters.';

@@ -92,11 +92,11 @@ const ignoredInWrites = [
 ];
 
 /**
- * Reads support If-None-Match. Responses have no modification date, so reads can safely ignore date
- * preconditions.
+ * Reads support If-Match and If-None-Match. Responses have no modification date, so reads can safely
+ * ignore date preconditions.
  */
 function conditionRefusal(request: RequestHead): Refusal | null {
-  const ignored = isReading(request) ? ['if-match'] : ignoredInWrites;
+  const ignored = isReading(request) ? [] : ignoredInWrites;
   const found = ignored.find((name) => request.headers[name] !== undefined);
   return found === undefined
     ? null

@@ -19,6 +19,8 @@ export interface RouteRequest {
   query(name: string): string | undefined;
   queryNames(): readonly string[];
   header(name: string): string | undefined;
+  /** The names are in lowercase. */
+  headerNames(): readonly string[];
   /** Returns null if the body exceeds `bytesMax` or the connection is lost before the body ends. */
   body(bytesMax: number): Promise<Uint8Array | null>;
   readonly caller: Caller;
@@ -56,8 +58,10 @@ export interface Route {
   readonly operationId: string;
   readonly summary: string;
   readonly parameters?: readonly RouteParameter[];
-  /** Query parameters that callers might expect this route to apply. See `rejectIgnoredQuery`. */
-  readonly unsupported?: readonly string[];
+  /** True for a list or stream, which callers may try to filter or sort. */
+  readonly isList?: true;
+  /** Rejects every unknown query parameter. Required for routes added after release 0.6. */
+  readonly isStrict?: true;
   /** Describes the request body. Omitted if the route takes no body. */
   readonly body?: string;
   /** The body's schema for each content type, or null for binary data. */
@@ -65,6 +69,8 @@ export interface Route {
   readonly answer: string;
   /** The response schema for each content type, or null for binary data and streams. */
   readonly content: Readonly<Record<string, z.ZodType | null>>;
+  /** True if responses have an ETag, so that the route can return 304. */
+  readonly hasEtag?: true;
   readonly refusals: readonly number[];
   /** Returns the id that the request submits, if the caller chose it. */
   readonly transactionIdOf?: (request: RouteRequest) => string | undefined;

@@ -17,6 +17,7 @@ import { realClock } from '@cairn/platform';
 import { contentTypes, exitCodes, type Refusal } from '@cairn/transport';
 import { getRequestListener } from '@hono/node-server';
 import type { Hono } from 'hono';
+import { applyIfMatch } from './caching.ts';
 import { type Caller, type CallerLimits, limitsDefault } from './callers.ts';
 import { Connections } from './connections.ts';
 import { forwardedPrefix, stripPrefix } from './forwarded.ts';
@@ -91,8 +92,11 @@ type ServedApp = Pick<Hono<ServerEnvironment>, 'fetch'>;
 
 function guarded(app: ServedApp, hosts: AllowedHosts, connections: Connections): RequestListener {
   const callerOf = new WeakMap<object, Caller>();
-  const fetch: Parameters<typeof getRequestListener>[0] = (request, { outgoing }) =>
-    app.fetch(request, { caller: callerOf.get(outgoing)! });
+  const fetch: Parameters<typeof getRequestListener>[0] = async (request, env) => {
+    const response = await app.fetch(request, { caller: callerOf.get(env.outgoing)! });
+    const ifMatch = env.incoming.headers['if-match'];
+    return ifMatch === undefined ? response : applyIfMatch(ifMatch, response);
+  };
   const handle = getRequestListener(fetch, {
     // The default host for HTTP/1.0 requests without a Host header.
     hostname: 'localhost',

@@ -12,16 +12,10 @@ import {
   eventsResponse,
   parseEventId,
 } from './event-stream.ts';
-import {
-  badHeader,
-  channelParameters,
-  filterNames,
-  parameter,
-  parseChannel,
-} from './parameters.ts';
+import { badHeader, channelParameters, parameter, parseChannel } from './parameters.ts';
 import type { Route, RouteContext, RouteRequest } from './route.ts';
 
-const lastEventId = parameter(
+const lastEventIdHeader = parameter(
   'header',
   'Last-Event-ID',
   'The id of the last event received, which is a block number. The stream resumes after that block without gaps. If the block does not exist, the response is 404.',
@@ -30,6 +24,15 @@ const lastEventId = parameter(
     .regex(/^\d{1,16}(@[0-9a-f]{64})?$/)
     .optional(),
 );
+
+/** EventSource polyfills that cannot set headers resume a stream with this query parameter. */
+const lastEventIdQuery = parameter(
+  'query',
+  'lastEventId',
+  'An alternative to the Last-Event-ID header. The header takes precedence.',
+);
+
+const streamParameters = [...channelParameters, lastEventIdHeader, lastEventIdQuery];
 
 const RECENT_BLOCKS_MAX = 50;
 const RECENT_TIMEOUT_MS = 1_500;
@@ -47,8 +50,8 @@ export const streamRoutes: readonly Route[] = [
     path: '/v1/channels/{channel}/events',
     operationId: 'followEvents',
     summary: 'Stream new blocks, without their transactions, as Server-Sent Events.',
-    parameters: [...channelParameters, lastEventId],
-    unsupported: filterNames,
+    parameters: streamParameters,
+    isList: true,
     answer:
       'One `block` event per block, with the block number as its id and the block JSON as its data. If the channel is removed or re-created with the same name, the last event is `ended`, with the error as its data.',
     content: { 'text/event-stream': null },
@@ -62,8 +65,8 @@ export const streamRoutes: readonly Route[] = [
     operationId: 'watchChannel',
     summary:
       'Stream new blocks, elections and the progress of the next block as Server-Sent Events.',
-    parameters: [...channelParameters, once, lastEventId],
-    unsupported: filterNames,
+    parameters: [...streamParameters, once],
+    isList: true,
     answer:
       'The `block` and `ended` events of `/events`, plus three events per orderer: `role` (role, term, leader and height), `vote` (election steps) and `fill` (transactions waiting for the next block).',
     content: { 'text/event-stream': null },
@@ -164,7 +167,7 @@ function parseResumePoint(request: RouteRequest): {
 }
 
 function parseLastEventId(request: RouteRequest): EventPosition | null {
-  const text = request.header('Last-Event-ID') ?? '';
+  const text = request.header('Last-Event-ID') ?? request.query('lastEventId') ?? '';
   const place = text === '' ? null : parseEventId(text);
   if (text === '' || place !== null) return place;
   throw badHeader('Last-Event-ID must be a block number.');

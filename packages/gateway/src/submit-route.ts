@@ -20,9 +20,7 @@ import { z } from 'zod';
 import { throttled } from './callers.ts';
 import {
   badHeader,
-  channelIdHeader,
-  channelParameter,
-  conditionNames,
+  channelParameters,
   parameter,
   parseChannel,
   parseTimeoutMs,
@@ -58,8 +56,7 @@ export const submitRoute: Route = {
   operationId: 'submitTransaction',
   summary: 'Submit one transaction and wait until it is committed.',
   parameters: [
-    channelParameter,
-    channelIdHeader,
+    ...channelParameters,
     parameter(
       'header',
       'Idempotency-Key',
@@ -72,7 +69,6 @@ export const submitRoute: Route = {
     ),
     ...submissionHeaders,
   ],
-  unsupported: conditionNames,
   body: 'The payload: arbitrary bytes, not empty. It is stored exactly as sent, whatever its Content-Type.',
   bodyContent: { [contentTypes.bytes]: null, [contentTypes.json]: z.looseObject({}) },
   answer: 'The receipt: a majority of voters has the transaction on disk.',

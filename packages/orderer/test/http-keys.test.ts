@@ -136,8 +136,10 @@ describe('a page of blocks', () => {
     expect(await get(path)).toMatchObject(rejected(400, 'MALFORMED_REQUEST'));
   });
 
-  test('ignores cache busters', async () => {
-    expect((await get('/blocks?to=0&t=1&_=2&nonce=3')).status).toBe(200);
+  test('ignores cache busters, and lists them in a header', async () => {
+    const { status, headers } = await fetch(url('/blocks?to=0&t=1&_=2&nonce=3&a%0Ab&order=asc'));
+    expect(status).toBe(200);
+    expect(headers.get('Cairn-Ignored-Parameters')).toBe('t, _, nonce, a%0Ab, order');
   });
 
   test.each(['/blocks?from=9000', '/blocks/9000'])(
@@ -173,4 +175,41 @@ test('/openapi.json names its schemas, and describes every body', async () => {
   expect(text).not.toMatch(/"(application|text)\/[\w-]+":\{\}/);
   const { content } = json.paths['/v1/channels/{channel}/blocks/{block}'].get.responses[200];
   expect(content['application/octet-stream'].schema).toEqual({ type: 'string', format: 'binary' });
+});
+
+test('a read evaluates If-Match before If-None-Match', async () => {
+  const tag = (await fetch(url('/blocks/0'))).headers.get('ETag')!;
+  const cases: [path: string, headers: Record<string, string>, status: number][] = [
+    ['/blocks/0', { 'If-Match': tag }, 200],
+    ['/blocks/0', { 'If-Match': `"other", ${tag}` }, 200],
+    ['/blocks/0', { 'If-Match': '*' }, 200],
+    ['/blocks/0', { 'If-Match': `W/${tag}` }, 412],
+    ['/blocks/0', { 'If-Match': tag, Accept: 'application/octet-stream' }, 412],
+    ['/blocks/0', { 'If-Match': tag, 'If-None-Match': tag }, 304],
+    ['/blocks/0', { 'If-Match': '"other"', 'If-None-Match': tag }, 412],
+    ['/blocks/9000', { 'If-Match': tag }, 404],
+    ['', { 'If-Match': '*' }, 200],
+    ['/events', { 'If-Match': tag }, 412],
+  ];
+  for (const [path, headers, status] of cases) {
+    const response = await fetch(url(path), { headers });
+    expect([path, headers, response.status]).toEqual([path, headers, status]);
+  }
+  const { json } = await answerOf(`${cluster.door('orderer1')}/openapi.json`);
+  const { responses } = json.paths['/v1/channels/{channel}/blocks/{block}'].get;
+  expect(Object.keys(responses)).toEqual(expect.arrayContaining(['304', '412']));
+});
+
+test('an event stream resumes at the query parameter of an EventSource polyfill', async () => {
+  await post('/transactions', 'pay 5');
+  const { height } = (await get('')).json;
+  const events = await (await fetch(url(`/live?once=true&lastEventId=${height - 2}`))).text();
+  expect(events).toContain(`"number":${height - 1}`);
+});
+
+test('conflicting channel ids are rejected', async () => {
+  const { channelId } = (await get('')).json;
+  const other = { 'Cairn-Channel-Id': 'ab'.repeat(32) };
+  const answer = await post(`/transactions?channelId=${channelId}`, 'pay 5', other);
+  expect(answer).toMatchObject(rejected(400, 'MALFORMED_REQUEST'));
 });

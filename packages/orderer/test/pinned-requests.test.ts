@@ -51,3 +51,44 @@ test('a request for this ledger is answered', () => {
   const { json } = cluster.ask(subjects.submit(CHANNEL), 'hello', { [header]: channelId() });
   expect(json).toMatchObject({ status: 200, block: 1 });
 });
+
+describe('a header that an orderer does not apply', () => {
+  const conditions = [
+    ['submit', 'hello', 'Cairn-After'],
+    ['submit', 'hello', 'after'],
+    ['submit', 'hello', 'Cairn-Key'],
+    ['submit', 'hello', 'X-Expected-Version'],
+    ['submit', 'hello', 'Nats-Expected-Last-Subject-Sequence'],
+    ['submit', 'hello', 'cairn-channel-id'],
+    ['submit', 'hello', 'Nats-Msg-ID'],
+    ['submit', 'hello', 'Idempotency-Key'],
+    ['submit', 'hello', 'If-Match'],
+    ['batch', frame, 'Cairn-Expected-Version'],
+    ['configure', '{}', 'Cairn-Dry-Run'],
+    ['fetch', 'newest', 'Cairn-Until'],
+    ['deliver', '{"start":0}', 'Since'],
+  ] as const;
+
+  test('is rejected if it is a condition or filter', () => {
+    for (const [verb, payload, name] of conditions) {
+      const { json } = cluster.ask(subjects[verb](CHANNEL), payload, { [name]: '0' });
+      const message = expect.stringContaining(name);
+      expect(json.error).toMatchObject({ code: 'BAD_HEADER', message });
+    }
+    cluster.world.runFor(1_000);
+    expect(cluster.channelOf('orderer1').height).toBe(1);
+  });
+
+  test('is ignored otherwise', () => {
+    const names = [
+      'Nats-Msg-Id',
+      'Idempotency-Key',
+      'From',
+      'X-Request-Id',
+      'Version',
+      'Cairn-New',
+    ];
+    const headers = Object.fromEntries(names.map((name) => [name, 'a']));
+    expect(cluster.ask(subjects.submit(CHANNEL), 'hello', headers).json.block).toBe(1);
+  });
+});

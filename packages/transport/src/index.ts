@@ -14,6 +14,7 @@ export * from './nats/nats-bus.ts';
 export * from './nats/tls.ts';
 export * from './pieces.ts';
 export * from './protocol/batch-frame.ts';
+export * from './protocol/conditions.ts';
 export * from './protocol/disk-outlook.ts';
 export * from './protocol/error-table.ts';
 export * from './protocol/live-state.ts';

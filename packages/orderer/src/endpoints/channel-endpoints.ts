@@ -17,6 +17,7 @@ import { CONFIG_BYTES_MAX } from '@cairn/ledger';
 import {
   channelMismatch,
   EVERY_USER,
+  findIgnoredHeader,
   headerNames,
   type ServiceEndpoint,
   type ServiceRequest,
@@ -76,7 +77,10 @@ export class ChannelEndpoints {
     const { channel, slices } = this.#context;
     const work = (): void =>
       answerOrFetch(this.#context, request, null, () => {
-        if (this.#isForThisLedger(request)) handle(request);
+        const ignored = findIgnoredHeader(request);
+        if (ignored !== null) {
+          respondRefusal(request, channel.identity, ignored.code, { message: ignored.message });
+        } else if (this.#isForThisLedger(request)) handle(request);
       });
     if (slices.run(senderOf(request), request.payload, work)) return;
     countReason(channel.counters.refused, 'THROTTLED');

@@ -56,10 +56,20 @@ export class ReceivedMessage implements BusMessage {
 
   header(name: string): string | undefined {
     if (this.#headerBlock === null) return undefined;
+    const text = this.#decodeHeaders();
+    const value = valueIn(text, name);
+    return value === undefined && name === headerNames.status ? statusIn(text) : value;
+  }
+
+  listHeaders(): readonly string[] {
+    return this.#decodeHeaders().match(/(?<=\r\n)[^\s:]+(?=:)/g) ?? [];
+  }
+
+  #decodeHeaders(): string {
+    if (this.#headerBlock === null) return '';
     const { buffer, byteOffset, length } = this.#headerBlock;
     this.#text ??= Buffer.from(buffer, byteOffset, length).toString('latin1');
-    const value = valueIn(this.#text, name);
-    return value === undefined && name === headerNames.status ? statusIn(this.#text) : value;
+    return this.#text;
   }
 }
 

@@ -202,6 +202,10 @@ class Request implements ServiceRequest {
     return this.#received.header(name);
   }
 
+  listHeaders(): readonly string[] {
+    return this.#received.listHeaders?.() ?? [];
+  }
+
   release(): void {
     this.#message = null;
   }

@@ -213,6 +213,11 @@ const errorTable = {
     whatToDo:
       'Read the history of the key. If it does not contain the event and the event still applies, append after the newest version.',
   },
+  PRECONDITION_FAILED: {
+    status: 412,
+    meaning: 'The If-Match header does not list the current ETag of the resource.',
+    whatToDo: 'Read the resource without If-Match to get its current content and ETag.',
+  },
   TRANSACTION_TOO_LARGE: {
     status: 413,
     trueOfId: 'confirmed leader',

@@ -7,6 +7,8 @@ import {
   LedgerError,
   SIGNATURE_BYTES,
 } from '@cairn/ledger';
+import type { BusMessage } from '../bus.ts';
+import { isConditionHeader, isIdHeader } from './conditions.ts';
 import type { SubmissionCode } from './error-table.ts';
 import { headerNames } from './subjects.ts';
 
@@ -64,6 +66,21 @@ export function authorshipOf(source: HeaderSource): Authorship | null | RequestP
     return badHeader('Cairn-Signature must be 64 bytes in hexadecimal.');
   }
   return { author: key, signature: signatureBytes };
+}
+
+const knownHeaders: ReadonlySet<string> = new Set(Object.values(headerNames));
+
+/** Returns a problem if a NATS request has a condition, filter or id that no orderer would apply. */
+export function findIgnoredHeader(request: BusMessage): RequestProblem | null {
+  const isIgnored = (name: string): boolean =>
+    isConditionHeader(name) ||
+    /^if-(none-)?match$/i.test(name) ||
+    (isIdHeader(name) && !request.header(headerNames.transactionId));
+  const found = request.listHeaders?.().find((name) => !knownHeaders.has(name) && isIgnored(name));
+  if (found === undefined) return null;
+  return badHeader(
+    `The header ${JSON.stringify(found.slice(0, 64))} is not supported, and ignoring it could change the result. Requests can specify Nats-Msg-Id and Cairn-Channel-Id, which are case-sensitive. For conditional appends and filters, use the client library or the REST API.`,
+  );
 }
 
 function badHeader(message: string): RequestProblem {

@@ -1,0 +1,67 @@
+/** Ensures that a route never silently drops a condition or filter of a request. */
+import { nearestOf } from '@cairn/client';
+import {
+  headerNames,
+  isConditionHeader,
+  isConditionName,
+  isIdHeader,
+  isListOptionName,
+  isVersionName,
+} from '@cairn/transport';
+import { badHeader, malformed } from './parameters.ts';
+import type { Route, RouteRequest } from './route.ts';
+
+/** The response header that lists the query parameters that had no effect. */
+export const IGNORED_HEADER = 'Cairn-Ignored-Parameters';
+/** Proxies limit the size of response headers. */
+const IGNORED_CHARACTERS_MAX = 500;
+/** Some clients send `{}` or `null` as the body of every read. */
+const EMPTY_BODY_BYTES_MAX = 4;
+
+const APPEND_ADVICE =
+  'To append conditionally, post to /v1/channels/{channel}/keys/{key}?after=VERSION.';
+
+/**
+ * Throws if the request has a condition or filter that the route does not apply. Otherwise, returns
+ * the value of `IGNORED_HEADER`, which is empty if the route knows all query parameters.
+ */
+export function checkIgnoredInput(route: Route, request: RouteRequest): string {
+  const { parameters = [], method, isList, isStrict } = route;
+  const known = parameters.filter((each) => each.in === 'query').map(({ name }) => name);
+  const listed = `Its query parameters are: ${known.join(', ') || 'none'}.`;
+  const advice = method === 'GET' ? listed : `${listed} ${APPEND_ADVICE}`;
+  const header = request.headerNames().find((name) => isDroppedHeader(route, request, name));
+  if (header !== undefined) {
+    throw badHeader(`This route does not support the header ${quote(header)}. ${advice}`);
+  }
+  if (isList && Number(request.header('Content-Length')) > EMPTY_BODY_BYTES_MAX) {
+    throw malformed(`This route does not read filters from the request body. ${advice}`);
+  }
+  const repeatsPath = (name: string): boolean =>
+    request.path(name) !== '' && request.path(name) === request.query(name);
+  const unknown = request
+    .queryNames()
+    .filter((name) => !known.includes(name) && !repeatsPath(name));
+  // Cache busters such as `t` and `nonce` are one edit away from `to` and `once`.
+  const filters = known.filter((name) => name.length > 3 && isConditionName(name));
+  const isDropped = (name: string): boolean =>
+    isConditionName(name) ||
+    nearestOf(name, filters) !== null ||
+    (method === 'POST' && isVersionName(name)) ||
+    // Lists are already in ascending order.
+    (isList === true && isListOptionName(name) && !/^asc/i.test(request.query(name) ?? ''));
+  const dropped = unknown.find((name) => isStrict || isDropped(name));
+  if (dropped !== undefined) {
+    throw malformed(`This route does not support the query parameter ${quote(dropped)}. ${advice}`);
+  }
+  return unknown.map(encodeURIComponent).join(', ').slice(0, IGNORED_CHARACTERS_MAX);
+}
+
+function isDroppedHeader(route: Route, request: RouteRequest, name: string): boolean {
+  if (!isIdHeader(name)) return isConditionHeader(name) && name !== channelIdHeader;
+  return route.transactionIdOf !== undefined && route.transactionIdOf(request) === undefined;
+}
+
+const channelIdHeader = headerNames.channelId.toLowerCase();
+
+const quote = (name: string): string => JSON.stringify(name.slice(0, 64));
