@@ -54,3 +54,16 @@ test('follow --until prints a time range and exits', async () => {
   );
   expect((await run('follow', '--since', '1h', '--until', '2h')).exitCode).toBe(2);
 });
+
+test('follow --until reports a range that can still grow', async () => {
+  expect((await run('follow', '--until', '2999-01-01')).stderr).toContain('incomplete');
+  expect((await run('follow', '--until', '2020-01-01')).stderr).toBe('');
+});
+
+test.each([
+  ['--from', '0', '--after', `0:${'0'.repeat(64)}`],
+  ['--from', 'next', '--since', '1h'],
+  ['--from', 'next', '--until', '1h'],
+])('follow rejects %s %s %s instead of ignoring one option', async (...words) => {
+  expect((await run('follow', ...words)).exitCode).toBe(2);
+});

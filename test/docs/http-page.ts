@@ -113,6 +113,21 @@ of a key, \`order=desc\` on a list, or \`after\` on a plain submission. The same
 Other unknown query parameters, such as cache busters, have no effect. A successful response lists their names in the
 \`Cairn-Ignored-Parameters\` header.
 
+## Export without gaps
+
+The last page of a range has \`complete: true\` if the range is final. Otherwise, blocks can still be added to the
+range, even if \`until\` is in the past on your clock. A time range becomes complete when a block at or after \`until\`
+is committed, so it stays incomplete while the channel is idle.
+
+A recurring export must therefore resume by block number, not by time. Store the number of the last exported block
+together with the exported data. Start the next run with \`from\` set to that number plus one, and without \`since\`:
+
+\`\`\`sh
+curl 'http://127.0.0.1:8080/v1/channels/mychannel/blocks?from=1'
+\`\`\`
+
+A 404 with the code \`BLOCK_NOT_FOUND\` means that there is no new block yet.
+
 ## Generate a client
 
 \`/openapi.json\` has named schemas, such as \`Receipt\`, \`Block\` and \`KeyEntry\`. This example uses \`openapi-fetch\`, with

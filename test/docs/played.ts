@@ -49,6 +49,7 @@ curl --data 'pay 5 to alice' -H 'Idempotency-Key: payment-17' http://127.0.0.1:8
 curl http://127.0.0.1:8080/v1/channels/mychannel/blocks/newest
 curl 'http://127.0.0.1:8080/v1/channels/mychannel/transactions/payment-17?payload'
 curl 'http://127.0.0.1:8080/v1/channels/mychannel/blocks?since=2026-12-22T00:00:00Z&until=2026-12-23T00:00:00Z'
+curl 'http://127.0.0.1:8080/v1/channels/mychannel/blocks?from=1'
 ~ curl -N http://127.0.0.1:8080/v1/channels/mychannel/events
 cairn status
 cairn status -c mychannel

@@ -1,20 +1,29 @@
 /** Parses a time such as `1h` or `2026-12-24T18:00`. */
+import { parseTime } from '@cairn/ledger';
 import { z } from 'zod';
 
 const unitsMs = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 
-/** Converts a duration ago or a date or timestamp (local time by default) to Unix milliseconds. */
+/** Returns null for a time that a change of the clocks skips or repeats. */
+function resolveLocal(date: string, time: string | undefined): number | null {
+  if (time === undefined) return Date.parse(`${date}T00:00`);
+  const asUtcMs = Date.parse(`${date}T${time}Z`);
+  const offsetMsAt = (atMs: number) => new Date(atMs).getTimezoneOffset() * unitsMs.m;
+  const offsetsMs = new Set([offsetMsAt(asUtcMs - unitsMs.d), offsetMsAt(asUtcMs + unitsMs.d)]);
+  const valid = [...offsetsMs].filter((offsetMs) => offsetMsAt(asUtcMs + offsetMs) === offsetMs);
+  return valid.length === 1 ? asUtcMs + valid[0]! : null;
+}
+
+/** Converts a duration ago or a date or timestamp (local time by default) to a `Date`. */
 export const timeSchema = z
   .string()
   .transform((text) => {
     const [, count, unit] = /^(\d{1,6})([smhd])$/.exec(text) ?? [];
-    if (unit !== undefined)
-      return Date.now() - Number(count) * unitsMs[unit as keyof typeof unitsMs];
-    // Date.parse reads February 30 as March 2, and a date without a time as UTC.
-    if (!z.iso.date().safeParse(text.slice(0, 10)).success) return Number.NaN;
-    return Date.parse(text.length === 10 ? `${text}T00:00` : text);
+    if (unit === undefined) return parseTime(text, resolveLocal) ?? Number.NaN;
+    return Date.now() - Number(count) * unitsMs[unit as keyof typeof unitsMs];
   })
   .refine(
     Number.isFinite,
-    'must be a duration such as 30m, 1h or 2d, or a valid date or time such as 2026-12-24T18:00',
-  );
+    'must be a duration such as 30m or 2d, or a valid date or time such as 2026-12-24T18:00. Use an offset such as +08:00 instead of a zone name, and for a local time that daylight saving skips or repeats',
+  )
+  .transform((timeMs) => new Date(timeMs));

@@ -1,34 +1,52 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { timeSchema } from '../src/since.ts';
 
-describe('a moment', () => {
+const parseMs = (text: string) => timeSchema.parse(text).getTime();
+
+describe('a time', () => {
   test.each([
     ['90s', 90_000],
     ['30m', 1_800_000],
     ['1h', 3_600_000],
     ['2d', 172_800_000],
   ])('%s is so long ago', (text, agoMs) => {
-    const ms = timeSchema.parse(text);
+    const ms = parseMs(text);
     expect(Math.abs(Date.now() - agoMs - ms)).toBeLessThan(60_000);
   });
 
   test('may be a time', () => {
-    expect(timeSchema.parse('2026-12-24T18:00:00Z')).toBe(Date.UTC(2026, 11, 24, 18));
+    expect(parseMs('2026-12-24T18:00:00Z')).toBe(Date.UTC(2026, 11, 24, 18));
   });
 
   test.each(['Asia/Tokyo', 'America/Los_Angeles'])('without a zone is local time in %s', (zone) => {
     vi.stubEnv('TZ', zone);
     onTestFinished(() => void vi.unstubAllEnvs());
     for (const text of ['2026-12-24', '2026-12-24T00:00', '2026-12-24 00:00:00']) {
-      expect(timeSchema.parse(text)).toBe(new Date(2026, 11, 24).getTime());
+      expect(parseMs(text)).toBe(new Date(2026, 11, 24).getTime());
     }
-    expect(timeSchema.parse('2026-12-24')).not.toBe(Date.UTC(2026, 11, 24));
+    expect(parseMs('2026-12-24')).not.toBe(Date.UTC(2026, 11, 24));
   });
 
-  test.each(['', '1', '1w', 'yesterday', '24.12.2026', '2026-13-40', '2026-02-30'])(
-    'is refused as %j',
-    (text) => {
-      expect(timeSchema.safeParse(text).success).toBe(false);
-    },
-  );
+  test('is rejected if daylight saving skips or repeats it', () => {
+    vi.stubEnv('TZ', 'Europe/Berlin');
+    onTestFinished(() => void vi.unstubAllEnvs());
+    expect(timeSchema.safeParse('2026-03-29T02:30').success).toBe(false);
+    expect(timeSchema.safeParse('2026-10-25T02:30').success).toBe(false);
+    expect(parseMs('2026-10-25T02:30+01:00')).toBe(Date.UTC(2026, 9, 25, 1, 30));
+    expect(parseMs('2026-10-25T01:59')).toBe(Date.UTC(2026, 9, 24, 23, 59));
+    expect(parseMs('2026-10-25T03:00')).toBe(Date.UTC(2026, 9, 25, 2));
+  });
+
+  test.each([
+    '2026-12-24 18:00:00 +0800 CST',
+    '',
+    '1',
+    '1w',
+    'yesterday',
+    '24.12.2026',
+    '2026-13-40',
+    '2026-02-30',
+  ])('is refused as %j', (text) => {
+    expect(timeSchema.safeParse(text).success).toBe(false);
+  });
 });

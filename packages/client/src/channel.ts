@@ -36,6 +36,7 @@ import {
   followChecks,
   malformed,
   readChecks,
+  searchChecks,
   submitChecks,
   submitManyChecks,
   time,
@@ -50,6 +51,7 @@ import type {
   FollowOptions,
   ProveOptions,
   ReadOptions,
+  SearchOptions,
   SubmitManyOptions,
   SubmitOptions,
   Time,
@@ -66,7 +68,7 @@ import {
   type ReaderOptions,
   type StreamRange,
 } from './read/reader.ts';
-import { findFirstSince, streamTimeRange } from './read/time-range.ts';
+import { findFirstSince, streamTimeRange, type TimeRange } from './read/time-range.ts';
 import type { VerifiedBlock } from './read/verified-block.ts';
 import { endingWith, isSignal, throwIfAborted, withManyListeners } from './signals.ts';
 import { AwaitableSubmissions, type SubmittedList, warnIfUnread } from './submit/awaited.ts';
@@ -101,6 +103,14 @@ export interface ChannelOptions extends ReaderOptions {
   readonly author: Signer | null;
   readonly administrator: Author | null;
   readonly ids: TransactionIds;
+}
+
+export interface BlockRange extends AsyncIterableIterator<VerifiedBlock> {
+  /**
+   * True once the iteration has reached block `to`, or a block at or after `until`. If it is false
+   * after the iteration, blocks can still be added to the range, even if `until` is in the past.
+   */
+  readonly complete: boolean;
 }
 
 /** Per-ledger state, which is replaced if the channel is re-created (`pin.ts`). */
@@ -352,29 +362,32 @@ export class ChannelClient {
   /**
    * Iterates over a range of blocks, in order and without gaps. Select the range by number (`from`,
    * `to`), by time (`since`, `until`) or both. The default range is from the oldest block to the
-   * newest. Blocks are fetched only as the iteration advances.
+   * newest. Blocks are fetched only as the iteration advances. Afterward, `complete` reports whether
+   * the range is final.
    *
    * @example
    * for await (const { number } of payments.blocks({ from: 5, to: 9 })) console.log(number);
    */
-  blocks(options: BlocksOptions = {}): AsyncIterableIterator<VerifiedBlock> {
+  blocks(options: BlocksOptions = {}): BlockRange {
     checkOptions('blocks', options, blocksChecks);
     const reader = this.#reader;
     const { from = 'oldest', to = 'newest', stallTimeoutMs = STALL_TIMEOUT_MS_DEFAULT } = options;
-    const range = { from, to, stallTimeoutMs, kind: options.kind };
-    return openStream(reader, range, options, (each) => reader.stream(each));
+    const onComplete = () => void Object.assign(blocks, { complete: true });
+    const range = { from, to, stallTimeoutMs, kind: options.kind, onComplete };
+    const blocks = openStream(reader, range, options, (each) => reader.stream(each));
+    return Object.assign(blocks, { complete: false });
   }
 
   /**
    * Returns the number of the first block with a timestamp at or after this time, or null if there
    * is no such block yet. Reads a logarithmic number of blocks; `timeoutMs` applies to each read.
    */
-  async firstBlockSince(since: Time, options: ReadOptions = {}): Promise<number | null> {
-    checkOptions('firstBlockSince', options, readChecks);
+  async firstBlockSince(since: Time, options: SearchOptions = {}): Promise<number | null> {
+    checkOptions('firstBlockSince', options, searchChecks);
     const expected = time(since);
     if (expected !== null) throw malformed(`The argument of firstBlockSince must be ${expected}.`);
-    const { first, height } = await findFirstSince(this.#reader, since, options);
-    return first < height ? first : null;
+    const { first, end } = await findFirstSince(this.#reader, since, options);
+    return first < end ? first : null;
   }
 
   /**
@@ -559,14 +572,14 @@ function followRange({ from, since, kind, onConnectionChange }: FollowOptions): 
 /** Opens a range of blocks, narrowed by the application's times and ended by its signals. */
 function openStream<T extends HeaderJson>(
   reader: ChannelReader,
-  range: StreamRange,
-  { since, until, signal }: Pick<BlocksOptions, 'since' | 'until' | 'signal'>,
+  range: StreamRange & Pick<TimeRange, 'onComplete'>,
+  { since, until, signal, stallTimeoutMs: timeoutMs }: Omit<BlocksOptions, 'from'>,
   open: (range: StreamRange) => AsyncGenerator<T, void, undefined>,
 ): AsyncGenerator<T, void, undefined> {
   const start = (end: Time | undefined, signal: AbortSignal | undefined) =>
-    since === undefined && end === undefined
+    since === undefined && end === undefined && typeof range.to !== 'number'
       ? open({ ...range, signal })
-      : streamTimeRange(reader, { ...range, since, until: end, signal }, open);
+      : streamTimeRange(reader, { ...range, since, until: end, timeoutMs, signal }, open);
   if (!isSignal(until)) return start(until, signal);
   return endingWith(until, signal, (either) => start(undefined, either));
 }

@@ -4,7 +4,7 @@
  *
  * Each table has an entry for every option, so a new option does not compile without its check.
  */
-import { asBytes, PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '@cairn/ledger';
+import { asBytes, isUnixMs, PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '@cairn/ledger';
 import { type CairnError, cairnError, isCount } from '@cairn/transport';
 import { VERSION_MAX } from './limits.ts';
 import { nearestOf } from './nearest.ts';
@@ -19,6 +19,7 @@ import type {
   Place,
   ProveOptions,
   ReadOptions,
+  SearchOptions,
   SubmitManyOptions,
   SubmitOptions,
 } from './options.ts';
@@ -143,10 +144,24 @@ const kind = must((value) => value === 'data' || value === 'config', 'data or co
 /** Also recognizes a `Date` from another realm, such as Jest's, unlike `instanceof`. */
 const isDate = (value: unknown) => Object.prototype.toString.call(value) === '[object Date]';
 
+/** Applications use these numbers to mean "no end". The first is the latest valid `Date`. */
+const endsOfTime: readonly unknown[] = [8.64e15, Number.MAX_SAFE_INTEGER, Number.MAX_VALUE];
+
 export const time = must(
-  (value) => Number.isFinite(isDate(value) ? Number(value) : value),
-  'a valid Date, or a Unix time in milliseconds',
+  (value) =>
+    typeof value === 'number'
+      ? isUnixMs(value) || endsOfTime.includes(value)
+      : isDate(value) && !Number.isNaN(Number(value)),
+  'a valid Date, or a Unix time in milliseconds such as 1766599200000 (not in seconds or microseconds)',
 );
+
+const blockNumber = must(isCount, 'a block number');
+
+export const searchChecks: Checks<SearchOptions> = {
+  ...readChecks,
+  from: blockNumber,
+  to: blockNumber,
+};
 
 export const blocksChecks: Checks<BlocksOptions> = {
   from: startOf('oldest', 'newest'),

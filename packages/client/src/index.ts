@@ -15,7 +15,7 @@ export {
 export type { Configuration } from './administer/settings.ts';
 // The administration API is also available from the main entry point.
 export * from './administration.ts';
-export { ChannelClient } from './channel.ts';
+export { type BlockRange, ChannelClient } from './channel.ts';
 export {
   Client,
   type ClientPorts,
@@ -49,6 +49,7 @@ export type {
   Place,
   ProveOptions,
   ReadOptions,
+  SearchOptions,
   SubmitManyOptions,
   SubmitOptions,
   Time,

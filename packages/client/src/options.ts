@@ -130,7 +130,7 @@ export interface Place {
   readonly channelId?: string | undefined;
 }
 
-/** A `Date`, or a Unix time in milliseconds. */
+/** A `Date`, or a Unix time in milliseconds. A number that looks like another unit is rejected. */
 export type Time = Date | number;
 
 export interface BlocksOptions {
@@ -179,6 +179,14 @@ export interface ReadOptions {
   readonly timeoutMs?: number | undefined;
   /** Stops waiting and rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
+}
+
+/** `timeoutMs` applies to each read, not to the entire search. */
+export interface SearchOptions extends ReadOptions {
+  /** The first block to consider. Defaults to 0. */
+  readonly from?: number | undefined;
+  /** The last block to consider. Defaults to the latest block. */
+  readonly to?: number | undefined;
 }
 
 export interface ProveOptions extends ReadOptions {

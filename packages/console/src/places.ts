@@ -1,5 +1,5 @@
 /** The URLs of the console's pages. */
-import { TRANSACTIONS_MAX } from '@cairn/ledger';
+import { parseUrlTime, TRANSACTIONS_MAX } from '@cairn/ledger';
 
 /**
  * The gateway's base path as the browser sees it, with a trailing slash. A proxy can add a prefix,
@@ -14,6 +14,7 @@ export const root: string = import.meta.url.startsWith('http')
 export type ListStart =
   | { readonly kind: 'live' }
   | { readonly kind: 'time'; readonly atMs: number }
+  | { readonly kind: 'invalid-time' }
   /** `from` lists this transaction and older ones. `after` lists the next newer transactions. */
   | { readonly kind: 'from' | 'after'; readonly block: number; readonly index: number };
 
@@ -96,8 +97,8 @@ export function placeOf(address: string): Place {
 /** Returns null for a malformed query, because showing other transactions would be misleading. */
 function listStartOf(query: URLSearchParams): ListStart | null {
   if (query.has('until')) {
-    const atMs = Date.parse(query.get('until')!);
-    return Number.isNaN(atMs) ? null : { kind: 'time', atMs };
+    const atMs = parseUrlTime(query.get('until')!);
+    return atMs === null ? { kind: 'invalid-time' } : { kind: 'time', atMs };
   }
   const kind = query.has('after') ? 'after' : 'from';
   if (!query.has(kind)) return { kind: 'live' };

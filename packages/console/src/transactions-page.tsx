@@ -2,6 +2,7 @@
  * Lists a channel's transactions, newest first. The page updates live unless its URL specifies a
  * position or a time. Pausing therefore only navigates to the URL of the rows on display.
  */
+import { URL_TIME_RULE } from '@cairn/ledger';
 import { firstBlockSince } from './api.ts';
 import { useLoaded, WhenLoaded } from './loading.tsx';
 import { go } from './navigation.ts';
@@ -14,19 +15,27 @@ import type { ChannelWatch, WatchProps } from './watch.ts';
 const LIVE_INTERVAL_MS = 500;
 const END = Number.POSITIVE_INFINITY;
 
-async function loadPage(watch: ChannelWatch, start: ListStart): Promise<readonly Row[]> {
+interface Page {
+  readonly rows: readonly Row[];
+  /** Set if the page ends at a time that no block has passed yet. */
+  readonly canGrow?: boolean;
+}
+
+async function loadPage(watch: ChannelWatch, start: ListStart): Promise<Page> {
+  if (start.kind === 'invalid-time') return { rows: [] };
   const source = {
     height: watch.height,
     check: (block: number) => watch.verification.check(block),
   };
-  if (start.kind === 'from') return await readRows(source, start, -1);
+  if (start.kind === 'from') return { rows: await readRows(source, start, -1) };
   if (start.kind === 'after') {
     const rows = await readRows(source, { ...start, index: start.index + 1 }, 1);
-    if (rows.length === PAGE_ROWS) return rows.reverse();
+    if (rows.length === PAGE_ROWS) return { rows: rows.reverse() };
   }
   // Times are displayed in whole seconds, so include the entire second.
   const next = start.kind === 'time' ? await firstBlockSince(watch.info, start.atMs + 1_000) : null;
-  return await readRows(source, { block: (next ?? END) - 1, index: END }, -1);
+  const rows = await readRows(source, { block: (next ?? END) - 1, index: END }, -1);
+  return { rows, canGrow: start.kind === 'time' && next === null };
 }
 
 export function TransactionsPage({ watch, start }: WatchProps & { readonly start: ListStart }) {
@@ -34,7 +43,7 @@ export function TransactionsPage({ watch, start }: WatchProps & { readonly start
   const isLive = start.kind === 'live';
   const load = () => loadPage(watch, start);
   const loaded = useLoaded(JSON.stringify(start), load, () => isLive, LIVE_INTERVAL_MS);
-  const rows = loaded.state === 'loaded' ? loaded.value : [];
+  const { rows, canGrow }: Page = loaded.state === 'loaded' ? loaded.value : { rows: [] };
   const [first, last] = [rows[0], rows.at(-1)];
   const toggle = () =>
     go(isLive && first ? listHref(channel, 'from', first) : channelHref(channel));
@@ -55,12 +64,19 @@ export function TransactionsPage({ watch, start }: WatchProps & { readonly start
         <Filters channel={channel} atMs={start.kind === 'time' ? start.atMs : null} />
       </div>
       {start.kind === 'time' && (
-        <p class="quiet">Showing transactions up to {timeText(start.atMs)}.</p>
+        <p class="quiet">
+          Showing transactions up to {timeText(start.atMs)}.
+          {canGrow && ' No block is later than this time yet, so more transactions can be added.'}
+        </p>
       )}
       <WhenLoaded loaded={loaded}>
         {() =>
           first === undefined || last === undefined ? (
-            <p>The channel did not exist yet at that time.</p>
+            <p>
+              {start.kind === 'invalid-time'
+                ? `The time in this link must be ${URL_TIME_RULE}. Enter a date and time above.`
+                : 'The channel did not exist yet at that time.'}
+            </p>
           ) : (
             <>
               <TransactionTable watch={watch} rows={rows} />

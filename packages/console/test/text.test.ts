@@ -75,7 +75,14 @@ describe('an address', () => {
       { page: 'channel', channel: 'a', start: { kind: 'after', block: 7, index: 0 } },
     ],
     ['/channels/a?from=seven', { page: 'nowhere' }],
-    ['/channels/a?until=Tuesday', { page: 'nowhere' }],
+    ...['Tuesday', '1766530800', '2026-03-01', '2026-03-01T12:00'].map((time): [string, object] => [
+      `/channels/a?until=${time}`,
+      { page: 'channel', channel: 'a', start: { kind: 'invalid-time' } },
+    ]),
+    [
+      '/channels/a?until=2026-03-01T12:00:00+09:00',
+      { page: 'channel', channel: 'a', start: { kind: 'time', atMs: Date.UTC(2026, 2, 1, 3) } },
+    ],
     [keyHref('a', 'b:c', 3), { page: 'key', channel: 'a', name: 'b:c', from: 3 }],
     [searchHref('a', 'x+y?&'), { page: 'search', channel: 'a', query: 'x+y?&' }],
     ['/elsewhere', { page: 'nowhere' }],

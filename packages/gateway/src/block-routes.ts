@@ -89,7 +89,7 @@ export const blockRoutes: readonly Route[] = [
     ],
     isList: true,
     answer:
-      'The blocks, and the value of `from` for the next page. The page is empty if no block is in the time range. If block `from` does not exist yet, the response is a retryable 404.',
+      'The blocks, the value of `from` for the next page, and whether the range is complete. The page is empty if no block is in the time range. If block `from` does not exist yet, the response is a retryable 404.',
     content: { [contentTypes.json]: pageSchema },
     refusals: [400, 404, 409, 429, 503],
     handle: getBlocks,
@@ -157,13 +157,19 @@ async function getBlocks({ channels }: RouteContext, request: RouteRequest): Pro
   }
   const limit = parseLimit(request);
   if (!request.caller.reserve(IN_FLIGHT_BYTES)) throw new CairnError(throttled());
-  const { texts, next } = await channels.use(parseChannel(request), async (channel) => {
-    const first =
-      sinceMs === undefined ? 0 : await channel.firstBlockSince(sinceMs, request.reading);
-    if (first === null || first > (to ?? first)) return { texts: [], next: null };
-    return readPage(channel, request, { from: Math.max(from, first), to, untilMs, limit });
-  });
-  return jsonText(200, `{"status":200,"blocks":[${texts.join(',')}],"next":${next}}`);
+  const { texts, next, complete } = await channels.use(parseChannel(request), (channel) =>
+    readPageSince(channel, request, sinceMs, { from, to, untilMs, limit }),
+  );
+  const blocks = texts.join(',');
+  return jsonText(200, `{"status":200,"blocks":[${blocks}],"next":${next},"complete":${complete}}`);
+}
+
+interface Page {
+  /** The JSON of each block. */
+  readonly texts: readonly string[];
+  readonly next: number | null;
+  /** True if the range ends on this page, and no block can be added to it. */
+  readonly complete: boolean;
 }
 
 interface PageRange {
@@ -174,10 +180,26 @@ interface PageRange {
   readonly limit: number;
 }
 
+/** Reads a page that starts at the first block of the range at or after `sinceMs`. */
+async function readPageSince(
+  channel: ChannelClient,
+  request: RouteRequest,
+  sinceMs: number | undefined,
+  range: PageRange,
+): Promise<Page> {
+  if (sinceMs === undefined) return readPage(channel, request, range);
+  const { from, to } = range;
+  const { height } = await channel.info(request.reading);
+  // The search includes the latest block, so that `readPage` reports a `from` that does not exist.
+  const bounds = { from: Math.min(from, height - 1), to: to ?? undefined };
+  const first = await channel.firstBlockSince(new Date(sinceMs), { ...request.reading, ...bounds });
+  if (first === null) return { texts: [], next: null, complete: to !== null && to < height };
+  return readPage(channel, request, { ...range, from: Math.max(from, first) });
+}
+
 /**
- * Returns the JSON of each block on a page, and the number at which the next page starts. The page
- * ends early if the caller's memory quota runs out. Throws `BLOCK_NOT_FOUND` if the first block
- * does not exist.
+ * Reads a page, which ends early if the caller's memory quota runs out. Throws `BLOCK_NOT_FOUND` if
+ * the first block does not exist.
  *
  * Each block is serialized separately, because serializing megabytes in one call would block the
  * event loop of the orderer in the same process.
@@ -186,9 +208,9 @@ async function readPage(
   channel: ChannelClient,
   { caller, reading }: RouteRequest,
   { from, to, untilMs, limit }: PageRange,
-): Promise<{ readonly texts: readonly string[]; readonly next: number | null }> {
+): Promise<Page> {
   const first = await channel.block(from, reading).catch(retryIfMissing);
-  if (first.timestampMs >= untilMs) return { texts: [], next: null };
+  if (first.timestampMs >= untilMs) return { texts: [], next: null, complete: true };
   const texts = [JSON.stringify(first)];
   let bytes = texts[0]!.length;
   caller.reserve(bytes);
@@ -199,14 +221,14 @@ async function readPage(
     const range = { from: next(), to: Math.min(last, from + limit - 1) };
     const options = { ...range, stallTimeoutMs: reading.timeoutMs, signal: reading.signal };
     for await (const block of channel.blocks(options)) {
-      if (block.timestampMs >= untilMs) return { texts, next: null };
+      if (block.timestampMs >= untilMs) return { texts, next: null, complete: true };
       const text = JSON.stringify(block);
       if (bytes + text.length > PAGE_BYTES_MAX || !caller.reserve(text.length)) break;
       texts.push(text);
       bytes += text.length;
     }
   }
-  return { texts, next: next() <= last ? next() : null };
+  return { texts, next: next() <= last ? next() : null, complete: to !== null && next() > to };
 }
 
 function parseNumber(text: string, message: string): number {

@@ -1,6 +1,6 @@
 /** Parameters shared by several routes, and their parsers, which throw `CairnError`. */
 import type { ChannelClient } from '@cairn/client';
-import { checkTxId, numberIn } from '@cairn/ledger';
+import { checkTxId, numberIn, parseUrlTime, URL_TIME_RULE } from '@cairn/ledger';
 import {
   CairnError,
   cairnError,
@@ -81,20 +81,12 @@ export function parseLimit({ query }: RouteRequest): number {
   throw malformed('The query parameter limit must be a positive integer.');
 }
 
-const timestampSchema = z.iso.datetime({ offset: true });
-
-/** Requires a time zone, because the caller's zone is unknown and the gateway's is irrelevant. */
 export function parseTimeMs({ query }: RouteRequest, name: string): number | undefined {
-  // An unescaped plus sign arrives as a space.
-  const text = query(name)?.replace(/ (?=\d\d:\d\d$)/, '+');
+  const text = query(name);
   if (text === undefined) return undefined;
-  // Except for 0, require at least 12 digits. A shorter number is a year, a date without hyphens or
-  // a time in Unix seconds, and reading it as milliseconds would give a date in 1970.
-  if (/^(0|[1-9]\d{11,14})$/.test(text)) return Number(text);
-  if (timestampSchema.safeParse(text).success) return Date.parse(text);
-  throw malformed(
-    `${name} is ${JSON.stringify(text.slice(0, 64))}, but must be an RFC 3339 time with a zone, such as 2026-12-24T18:00:00Z, or a Unix time in milliseconds.`,
-  );
+  const timeMs = parseUrlTime(text);
+  if (timeMs !== null) return timeMs;
+  throw malformed(`${name} is ${JSON.stringify(text.slice(0, 64))}, but must be ${URL_TIME_RULE}.`);
 }
 
 const idDescriptions = {

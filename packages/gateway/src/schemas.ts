@@ -109,6 +109,11 @@ export const pageSchema = reply({
   next: count
     .nullable()
     .describe('The first block number of the next page, or null on the last page.'),
+  complete: z
+    .boolean()
+    .describe(
+      'True if this is the last page and the range is final, because block `to` or a block at or after `until` exists. Otherwise, blocks can still be added to the range, even if `until` is in the past.',
+    ),
 });
 
 const memberSchema = z.strictObject({

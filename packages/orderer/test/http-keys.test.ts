@@ -117,8 +117,26 @@ describe('a page of blocks', () => {
       from = page.next;
     }
     expect(found).toEqual(expected);
-    for (const query of ['since=2999-01-01T00:00:00Z', 'until=0']) {
-      expect(await read(query)).toEqual({ status: 200, blocks: [], next: null });
+    const empty = { status: 200, blocks: [], next: null };
+    expect(await read('since=2999-01-01T00:00:00Z')).toEqual({ ...empty, complete: false });
+    expect(await read('until=0')).toEqual({ ...empty, complete: true });
+  });
+
+  test('is complete only if no block can be added to the range', async () => {
+    for (let at = 0; at < 2; at++) await post('/transactions', `payment ${at}`);
+    const { number, timestampMs } = (await read('')).blocks.at(-1)!;
+    const expected = {
+      '': false,
+      [`until=${timestampMs}`]: true,
+      [`since=0&until=${timestampMs + 1}`]: false,
+      [`until=${timestampMs}&limit=1`]: false,
+      [`to=${number}`]: true,
+      [`to=${number + 1}`]: false,
+      [`since=${timestampMs + 1}&to=${number}`]: true,
+      [`since=${timestampMs + 1}&to=${number + 1}`]: false,
+    };
+    for (const [query, complete] of Object.entries(expected)) {
+      expect((await read(query)).complete, query).toBe(complete);
     }
   });
 
@@ -142,7 +160,7 @@ describe('a page of blocks', () => {
     expect(headers.get('Cairn-Ignored-Parameters')).toBe('t, _, nonce, a%0Ab, order');
   });
 
-  test.each(['/blocks?from=9000', '/blocks/9000'])(
+  test.each(['/blocks?from=9000', '/blocks?since=0&from=9000', '/blocks/9000'])(
     'beyond the end is retryable: %s',
     async (path) => {
       const error = { code: 'BLOCK_NOT_FOUND', retryable: true, retryAfterMs: 1_000 };

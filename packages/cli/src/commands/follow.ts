@@ -22,6 +22,9 @@ const afterSchema = z
     return { number: Number(number), hash };
   });
 
+const INCOMPLETE_NOTE =
+  'This range is incomplete: no block is at or after --until yet, so blocks can still be added to it. To miss none, continue with --after and the last block that you have read.';
+
 /** Shorter outages, such as a NATS server restart, are not reported. */
 const DISCONNECT_NOTICE_MS = 2_000;
 
@@ -75,8 +78,8 @@ export const followCommand = defineCommand({
   schema: z.object({
     channel: channelOption,
     from: option(
-      blockName('next', 'newest', 'oldest').default('next'),
-      'Start at this block: next, newest, oldest or a number',
+      blockName('next', 'newest', 'oldest').optional(),
+      'Start at this block: next (the default), newest, oldest or a number',
     ),
     after: option(
       afterSchema.optional(),
@@ -98,11 +101,14 @@ export const followCommand = defineCommand({
     withConnection(input, session, async ({ client, bus }) => {
       const { signal, terminal } = session;
       const { json, kind, after, since, until, count = Number.POSITIVE_INFINITY } = input;
-      if (since !== undefined && (after !== undefined || input.from !== 'next')) {
+      if ([since, after, input.from].filter((start) => start !== undefined).length > 1) {
         throw usageError('Specify only one of --since, --after and --from.');
       }
       if (since !== undefined && until !== undefined && until < since) {
         throw usageError('--until must not be earlier than --since.');
+      }
+      if (input.from === 'next' && until !== undefined) {
+        throw usageError('--until reads existing blocks, so it cannot start at --from next.');
       }
       terminal.endWithReader(exitCodes.done);
       if (!json && until === undefined)
@@ -111,14 +117,14 @@ export const followCommand = defineCommand({
       const channel = client.channel(input.channel);
       const from = after ?? (input.from === 'next' ? undefined : input.from);
       const range = { from, since, kind, signal };
-      const blocks =
-        until === undefined ? channel.follow(range) : channel.blocks({ ...range, until });
+      const bounded = until === undefined ? null : channel.blocks({ ...range, until });
       let printed = 0;
       try {
-        for await (const block of blocks) {
+        for await (const block of bounded ?? channel.follow(range)) {
           terminal.print(json ? JSON.stringify(block) : blockLine(block));
-          if (++printed === count) break;
+          if (++printed === count) return {};
         }
+        if (bounded?.complete === false) terminal.note(INCOMPLETE_NOTE);
         return {};
       } catch (error) {
         if (signal.aborted) return { exitCode: exitCodes.interrupted };

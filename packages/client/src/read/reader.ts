@@ -298,7 +298,7 @@ export class ChannelReader {
   async #resolve({ from, to, signal }: StreamRange): Promise<{ from: number; to: number | null }> {
     if (typeof from === 'number') checkBlockName(from);
     if (typeof to === 'number') checkBlockName(to);
-    const height = await this.#height(signal);
+    const { height } = await this.extent({ signal });
     const names = { oldest: 0, newest: height - 1, next: height } as const;
     const end = to === 'newest' ? names.newest : to;
     if (typeof from === 'string') return { from: names[from], to: end };
@@ -311,11 +311,13 @@ export class ChannelReader {
   }
 
   /**
-   * Returns the leader's height, because the orderer that replies first may still be catching up.
+   * Returns the first block that is not pruned, and the leader's height, because the orderer that
+   * replies first may still be catching up.
    */
-  async #height(signal: AbortSignal | undefined): Promise<number> {
+  async extent(options: ReadOptions): Promise<{ readonly kept: number; readonly height: number }> {
+    const { signal } = options;
     const { pin } = this.#options;
-    const { leader, state, height } = await this.info({ signal });
+    const { leader, state, height, kept = 0 } = await this.info(options);
     let newest = height;
     if (leader !== null && state !== 'leader') {
       const ofLeader = await this.info({ signal, timeoutMs: READ_PROMPT_MS }, leader).catch(() =>
@@ -324,7 +326,7 @@ export class ChannelReader {
       newest = Math.max(height, ofLeader?.height ?? 0);
     }
     if (leader !== null && newest < pin.height) await this.certified.followRecovery();
-    return pin.height;
+    return { kept, height: pin.height };
   }
 
   /**

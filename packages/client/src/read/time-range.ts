@@ -1,49 +1,77 @@
 /**
  * Selects blocks by time. Block timestamps never decrease, so a time range is a range of block
  * numbers, and its start can be found by searching. `since` is inclusive and `until` is exclusive.
+ *
+ * A time range is complete only once a block at or after `until` is committed. No clock can tell,
+ * because a block gets its timestamp before it is committed, and the next leader may be behind.
  */
 import type { HeaderJson } from '@cairn/ledger';
-import type { ReadOptions, Time } from '../options.ts';
+import { isCount } from '@cairn/transport';
+import type { SearchOptions, Time } from '../options.ts';
 import { findLast } from '../search.ts';
+import { hasCode } from './fork-error.ts';
 import type { ChannelReader, StreamRange } from './reader.ts';
 
 /**
- * Finds the first block with a timestamp at or after `since`. If there is none yet, `first` equals
- * `height`. The search starts at the newest block, so recent times do not depend on an archive.
+ * Finds the first block from `from` to `to` with a timestamp at or after `since`. If there is none,
+ * `first` equals `end`, the number after the last block searched.
+ *
+ * The search runs backward, and reads pruned blocks only if the range may start among them. An
+ * unreadable block fails the search only if the result depends on its timestamp.
  */
 export async function findFirstSince(
-  reader: Pick<ChannelReader, 'block' | 'knownBlock'>,
+  reader: Pick<ChannelReader, 'extent' | 'knownBlock'>,
   since: Time,
-  options: ReadOptions,
-): Promise<{ readonly first: number; readonly height: number }> {
-  const newest = await reader.block('newest', options);
-  const height = newest.number + 1;
-  const count = await findLast(height, async (back) => {
-    const block = back === 1 ? newest : await reader.knownBlock(height - back, options);
-    return block.timestampMs >= Number(since);
-  });
-  return { first: height - count, height };
+  { from = 0, to = Number.POSITIVE_INFINITY, timeoutMs, signal }: SearchOptions,
+): Promise<{ readonly first: number; readonly end: number }> {
+  const { kept, height } = await reader.extent({ timeoutMs, signal });
+  const end = Math.max(from, Math.min(height, to + 1));
+  const unreadable = new Map<number, unknown>();
+  const isInRange = async (number: number): Promise<boolean> => {
+    try {
+      return (await reader.knownBlock(number, { timeoutMs, signal })).timestampMs >= Number(since);
+    } catch (error) {
+      if (!hasCode(error, 'ARCHIVE_UNREACHABLE', 'ARCHIVE_DAMAGED')) throw error;
+      unreadable.set(number, error);
+      return false;
+    }
+  };
+  const search = async (low: number, high: number) =>
+    high - (await findLast(high - low, (back) => isInRange(high - back)));
+  const firstOnDisk = Math.min(end, Math.max(from, kept));
+  let first = await search(firstOnDisk, end);
+  if (first === firstOnDisk) first = await search(from, firstOnDisk);
+  if (unreadable.has(first - 1)) throw unreadable.get(first - 1);
+  return { first, end };
 }
 
 export interface TimeRange extends StreamRange {
   readonly since: Time | undefined;
   readonly until: Time | undefined;
+  /** The timeout for each read of the search. */
+  readonly timeoutMs: number | undefined;
+  /** Called if the range ends at `until` or at a numbered block, so that it cannot grow. */
+  readonly onComplete?: (() => void) | undefined;
 }
 
 /** Yields the blocks that are in both the range of numbers and the range of times. */
 export async function* streamTimeRange<T extends Pick<HeaderJson, 'kind' | 'timestampMs'>>(
   reader: ChannelReader,
-  { since, until, kind, ...range }: TimeRange,
+  { since, until, kind, timeoutMs, onComplete, ...range }: TimeRange,
   open: (range: StreamRange) => AsyncIterable<T>,
 ): AsyncGenerator<T, void, undefined> {
   let from = range.from === 'oldest' ? 0 : range.from;
-  if (since !== undefined && typeof from === 'number') {
-    from = Math.max(from, (await findFirstSince(reader, since, { signal: range.signal })).first);
+  // The stream rejects invalid block numbers.
+  const to = isCount(range.to) ? range.to : undefined;
+  if (since !== undefined && isCount(from)) {
+    const { signal } = range;
+    from = (await findFirstSince(reader, since, { from, to, timeoutMs, signal })).first;
   }
   // Blocks are filtered by kind here, so that a block of either kind can end the range.
   for await (const block of open({ ...range, from })) {
-    if (until !== undefined && block.timestampMs >= Number(until)) return;
+    if (until !== undefined && block.timestampMs >= Number(until)) return onComplete?.();
     const isEarly = since !== undefined && block.timestampMs < Number(since);
     if (!isEarly && (kind === undefined || block.kind === kind)) yield block;
   }
+  if (to !== undefined) onComplete?.();
 }

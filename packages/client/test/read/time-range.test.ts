@@ -1,6 +1,8 @@
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { cairnError } from '@cairn/transport';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startTestLedger, type TestLedger } from '../../../../test/support/test-ledger.ts';
 import type { BlocksOptions, VerifiedBlock } from '../../src/index.ts';
+import { findFirstSince } from '../../src/read/time-range.ts';
 
 let ledger: TestLedger;
 let all: VerifiedBlock[];
@@ -50,7 +52,65 @@ test('a signal as until ends blocks normally', async () => {
   expect(await read({ until: AbortSignal.abort() })).toEqual([]);
 });
 
-test.each(['2026-12-24', new Date('no date'), Number.NaN, null])(
+test('a range is complete only if no block can be added to it', async () => {
+  const { number, timestampMs } = all.at(-1)!;
+  const cases: [BlocksOptions, boolean][] = [
+    [{}, false],
+    [{ until: timestampMs }, true],
+    [{ until: timestampMs, kind: 'config' }, true],
+    [{ until: timestampMs + 1 }, false],
+    [{ since: 0, until: Number.MAX_SAFE_INTEGER }, false],
+    [{ to: number }, true],
+    [{ to: number, until: AbortSignal.abort() }, false],
+  ];
+  for (const [options, complete] of cases) {
+    const range = ledger.channel.blocks(options);
+    for await (const _ of range) expect(range.complete).toBe(false);
+    expect(range.complete, JSON.stringify(options)).toBe(complete);
+  }
+});
+
+describe('a search in 900 blocks, of which 512 are pruned,', () => {
+  /** The timestamp of each block is its number. */
+  async function search(since: number, isLost: (number: number) => boolean, bounds = {}) {
+    const reads: number[] = [];
+    const reader = {
+      extent: async () => ({ kept: 512, height: 900 }),
+      knownBlock: async (number: number) => {
+        reads.push(number);
+        if (isLost(number)) throw cairnError('ARCHIVE_DAMAGED');
+        return { timestampMs: number } as VerifiedBlock;
+      },
+    };
+    return { ...(await findFirstSince(reader, new Date(since), bounds)), reads };
+  }
+
+  test('reads no pruned block if the range starts on disk', async () => {
+    for (let since = 513; since <= 900; since++) {
+      const { first, reads } = await search(since, () => false);
+      expect(first).toBe(since);
+      expect(Math.min(...reads)).toBeGreaterThanOrEqual(512);
+    }
+  });
+
+  test('reads no block outside from and to', async () => {
+    for (const since of [0, 300, 350, 400, 401, 800]) {
+      const { first, reads } = await search(since, () => false, { from: 300, to: 400 });
+      expect(first).toBe(Math.min(401, Math.max(300, since)));
+      expect(reads.filter((number) => number < 300 || number > 400)).toEqual([]);
+    }
+  });
+
+  test('fails only if the range may start in a lost archive file', async () => {
+    const isLost = (number: number) => number < 300;
+    for (let since = 301; since < 520; since++) {
+      expect((await search(since, isLost)).first).toBe(since);
+    }
+    await expect(search(300, isLost)).rejects.toMatchObject({ code: 'ARCHIVE_DAMAGED' });
+  });
+});
+
+test.each(['2026-12-24', new Date('no date'), Number.NaN, null, -1, 1766530800, 1766530800e6])(
   'the time %j is rejected',
   (since) => {
     expect(() => ledger.channel.blocks({ since: since as never })).toThrow('must be a valid Date');
