@@ -2,12 +2,12 @@
  * Manages `DIRECTORY/place`, a random id that reveals whether two addresses refer to the same
  * archive.
  */
+
 import { randomUUID } from 'node:crypto';
-import { open, readdir, readFile } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { giveTo } from '@cairn/store/whole-file';
-import { makeDirectory, unavailable } from '@cairn/toolkit';
-import { ArchiveWriter } from './files.ts';
+import { createFile, writeFile } from '@cairn/platform/files';
+import { isBlankFile, unavailable } from '@cairn/toolkit';
 
 const readArchiveId = (directory: string): Promise<string | null> =>
   readFile(join(directory, 'place'), 'utf8').catch(() => null);
@@ -24,7 +24,7 @@ export interface PinnedArchive {
  * the archiver would otherwise start a new archive.
  */
 export async function pinArchiveDirectory(directory: string): Promise<PinnedArchive> {
-  await ensureArchiveId(directory);
+  ensureArchiveId(directory);
   const before = await readArchiveId(directory);
   const requireSame = async (): Promise<void> => {
     if ((await readArchiveId(directory)) === before) return;
@@ -34,22 +34,11 @@ export async function pinArchiveDirectory(directory: string): Promise<PinnedArch
   return { isNew: (await readdir(directory)).length === 1, requireSame };
 }
 
-async function ensureArchiveId(directory: string): Promise<void> {
-  makeDirectory(directory);
+function ensureArchiveId(directory: string): void {
   const path = join(directory, 'place');
   const name = `${randomUUID()}\n`;
   // If two archivers start at the same time, only one creates the file.
-  const file = await open(path, 'wx').catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'EEXIST') return null;
-    throw error;
-  });
-  if (file !== null) {
-    await file.writeFile(name);
-    await file.sync();
-    await file.close();
-    return giveTo(directory, path);
-  }
-  // A power failure can leave the file empty.
-  if ((await readFile(path, 'utf8')) !== '') return;
-  await new ArchiveWriter().write(path, async () => [Buffer.from(name)]);
+  createFile(path, name);
+  // A full disk or a power failure can leave the file empty or zero-filled.
+  if (isBlankFile(path)) writeFile(path, name);
 }

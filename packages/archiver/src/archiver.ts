@@ -5,8 +5,9 @@
  * archivers write identical files. The checkpoint is written last, so everything it covers exists,
  * except for blocks whose file is not yet complete.
  */
+
 import { existsSync } from 'node:fs';
-import { readdir, rm } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ChannelClient, VerifiedBlock } from '@cairn/client';
@@ -40,10 +41,10 @@ import {
   walkConfigs,
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
+import { removeTree, writeLargeFile } from '@cairn/platform/files';
 import { until } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { ChainVerifier } from './chain-verifier.ts';
-import { ArchiveWriter } from './files.ts';
 import { checkHandover, parseHandover, votersBefore } from './handover.ts';
 import { type ArchiveSource, directorySource, fetchFromArchive, readSmallFile } from './source.ts';
 
@@ -90,7 +91,6 @@ const STALLS_AFTER_MS = 5_000;
 export class Archiver {
   readonly #options: ArchiverOptions;
   readonly #files: ArchiveSource;
-  readonly #writer = new ArchiveWriter();
   readonly #tree: TreeSource;
   /** The trust anchor from which readers of the archive start. */
   readonly #root: Root;
@@ -349,7 +349,8 @@ export class Archiver {
   }
 
   async #put(path: string, gather: () => Promise<readonly Uint8Array[]>): Promise<void> {
-    await this.#writer.write(join(this.#options.directory, path), gather);
+    let content: ReturnType<typeof gather> | undefined;
+    await writeLargeFile(join(this.#options.directory, path), () => (content ??= gather()));
     if (this.#isRepairing) this.#repaired.push(this.#files.nameOf(path));
   }
 
@@ -457,7 +458,7 @@ export class Archiver {
       if (isOlder && Number(width) !== older % TILE_WIDTH) paths.push(`${newest}/${width}`);
     }
     for (const path of paths) {
-      await rm(join(directory, path), { recursive: true, force: true }).catch(() => {});
+      await removeTree(join(directory, path)).catch(() => {});
     }
   }
 

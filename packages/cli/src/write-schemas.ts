@@ -4,8 +4,10 @@
  *
  * A test checks that the committed file matches the zod schema.
  */
-import { writeFileSync } from 'node:fs';
+
+import { fileURLToPath } from 'node:url';
 import { channelJsonSchema } from '@cairn/cluster';
+import { writeFile } from '@cairn/platform/files';
 
 const path = new URL('../../../channels/channel.schema.json', import.meta.url);
-writeFileSync(path, `${JSON.stringify(channelJsonSchema(), null, 2)}\n`);
+writeFile(fileURLToPath(path), `${JSON.stringify(channelJsonSchema(), null, 2)}\n`);

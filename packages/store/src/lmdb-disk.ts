@@ -16,18 +16,18 @@
  * path, and the event loop never waits for a write.
  */
 
+import { closeSync, fstatSync, ftruncateSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import {
-  closeSync,
-  fstatSync,
-  ftruncateSync,
-  mkdirSync,
-  openSync,
-  renameSync,
-  statSync,
-} from 'node:fs';
-import { rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { prepareDirectory, syncDirectories, syncPath } from './data-directory.ts';
+  makeDirectory,
+  movePath,
+  openFile,
+  PARTIAL_SUFFIX,
+  removeTree,
+  syncPath,
+  syncWhileCopying,
+} from '@cairn/platform/files';
+import { prepareDirectory } from './data-directory.ts';
 import type { ByteProgress } from './data-pages.ts';
 import { lockDirectory } from './directory-lock.ts';
 import {
@@ -40,7 +40,6 @@ import {
 import { assert, StoreError } from './errors.ts';
 import type { FolderLock } from './folder-lock.ts';
 import { freeBytesAt } from './free-space.ts';
-import { syncWhileCopying } from './large-copy.ts';
 import {
   copyDatabase,
   DATA_FILE,
@@ -57,8 +56,7 @@ import {
   type OpenMarker,
   type StartupCheckOptions,
 } from './startup-check.ts';
-import { removeUnfinished, UNFINISHED } from './unfinished.ts';
-import { giveToOwner } from './whole-file.ts';
+import { removeUnfinished } from './unfinished.ts';
 import { causeOf, startWriteTimeout, writeFailedError, writeStalledError } from './write-errors.ts';
 
 const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024;
@@ -100,7 +98,7 @@ interface PendingCommit {
 /** Rejects with `DATA_DIRECTORY_IN_USE`, `DATA_FILE_UNUSABLE` or `DATA_FILE_DAMAGED`. */
 export async function openLmdbDisk(options: LmdbDiskOptions): Promise<FileDisk> {
   const { directory, readOnly = false } = options;
-  const created = prepareDirectory(directory, readOnly);
+  prepareDirectory(directory, readOnly);
   const lock = await lockDirectory(directory, readOnly);
   let marker: OpenMarker | null = null;
   try {
@@ -110,8 +108,7 @@ export async function openLmdbDisk(options: LmdbDiskOptions): Promise<FileDisk> 
     const limit = sizeLimitAt(directory, fileBytesIn(directory), options.mapBytes);
     if (!readOnly) marker = createOpenMarker(directory);
     const database = await openLmdbFile(directory, limit.mapBytes, readOnly);
-    giveToOwner(directory);
-    if (!readOnly) syncDirectories(directory, created);
+    if (!readOnly) syncPath(directory);
     return new LmdbDisk({ ...options, limit, marker }, database, lock);
   } catch (error) {
     marker?.close(false);
@@ -163,7 +160,7 @@ class LmdbDisk implements FileDisk {
     this.#options = options;
     this.#database = database;
     this.#lock = lock;
-    this.#file = openSync(join(options.directory, DATA_FILE), this.#options.readOnly ? 'r' : 'r+');
+    this.#file = openFile(join(options.directory, DATA_FILE), this.#options.readOnly ? 'r' : 'r+');
     this.#fileBytes = fstatSync(this.#file).size;
     this.#pageBytes = pageBytesOf(database);
   }
@@ -244,22 +241,21 @@ class LmdbDisk implements FileDisk {
   /** The copy has a temporary name until it is complete. */
   async copyTo(directory: string, onProgress?: ByteProgress): Promise<void> {
     this.#checkOpen();
-    const unfinished = `${directory}${UNFINISHED}`;
+    const unfinished = `${directory}${PARTIAL_SUFFIX}`;
     const totalBytes = this.#usedBytes() - this.reusableBytes();
-    await rm(unfinished, { recursive: true, force: true });
+    await removeTree(unfinished);
     this.#checkOpen();
-    const created = mkdirSync(unfinished, { recursive: true, mode: 0o700 });
+    makeDirectory(unfinished, 0o700);
     try {
       const path = join(unfinished, DATA_FILE);
       const copying = copyDatabase(this.#database, unfinished);
       await syncWhileCopying(path, copying, (bytes) => onProgress?.(bytes, totalBytes));
       await this.#writeOnce(unfinished);
-      syncPath(path, 'r+');
-      syncDirectories(unfinished, created);
-      renameSync(unfinished, directory);
-      syncDirectories(dirname(directory), undefined);
+      syncPath(path);
+      syncPath(unfinished);
+      movePath(unfinished, directory);
     } catch (error) {
-      await rm(unfinished, { recursive: true, force: true });
+      await removeTree(unfinished);
       throw error;
     }
   }

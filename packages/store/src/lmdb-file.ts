@@ -11,10 +11,12 @@
  */
 
 import { join } from 'node:path';
+import { FileError, withSafeFiles } from '@cairn/platform/files';
 import type { Database, RootDatabaseOptions } from 'lmdb';
 import { StoreError } from './errors.ts';
 
 export const DATA_FILE = 'data.mdb';
+export const LMDB_FILES = [DATA_FILE, 'lock.mdb'];
 
 /**
  * Loads LMDB on demand. npm installs its native code for one platform only, and commands that open
@@ -68,8 +70,11 @@ function openOrExplain(
   options: RootDatabaseOptions,
 ): LmdbDatabase {
   try {
-    return open<Uint8Array, Uint8Array>(directory, options);
+    return withSafeFiles(directory, { names: LMDB_FILES, mode: 0o664 }, (safe) =>
+      open<Uint8Array, Uint8Array>(safe, options),
+    );
   } catch (error) {
+    if (error instanceof FileError) throw error;
     const path = join(directory, DATA_FILE);
     const message = `The data file ${path} cannot be opened: ${(error as Error).message}.`;
     throw new StoreError('DATA_FILE_UNUSABLE', message, { path }, error);

@@ -6,18 +6,17 @@
  * appears in no channel configuration. The orderer keeps its blocks, but votes only after the other
  * members have added it again as a new Raft node.
  */
-import { chmodSync, constants, existsSync, renameSync, rmSync, statSync } from 'node:fs';
-import { copyFile } from 'node:fs/promises';
+
+import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { prepareDirectory, syncDirectories, syncPath } from './data-directory.ts';
+import { cloneFile, movePath, PARTIAL_SUFFIX, removeTree, syncPath } from '@cairn/platform/files';
+import { prepareDirectory } from './data-directory.ts';
 import { lockDirectory } from './directory-lock.ts';
 import { StoreError } from './errors.ts';
-import { syncWhileCopying } from './large-copy.ts';
 import { changeData, openLmdbDisk } from './lmdb-disk.ts';
 import { DATA_FILE } from './lmdb-file.ts';
 import { readStoreRecord, renumberedStore, todaysView } from './store.ts';
-import { removeUnfinished, UNFINISHED } from './unfinished.ts';
-import { giveToOwner } from './whole-file.ts';
+import { removeUnfinished } from './unfinished.ts';
 
 export interface RestoreOptions {
   /** The backup directory. It is not modified. */
@@ -39,9 +38,9 @@ export async function restoreData({
   onProgress = () => {},
 }: RestoreOptions): Promise<void> {
   prepareDirectory(from, true);
-  const created = prepareDirectory(to, false);
+  prepareDirectory(to, false);
   const lock = await lockDirectory(to);
-  const unfinished = join(to, `restored${UNFINISHED}`);
+  const unfinished = join(to, `restored${PARTIAL_SUFFIX}`);
   try {
     await removeUnfinished(to);
     const target = join(to, DATA_FILE);
@@ -52,13 +51,10 @@ export async function restoreData({
     prepareDirectory(unfinished, false);
     await copyChecked(from, join(unfinished, DATA_FILE), onProgress);
     await renumber(unfinished, number);
-    if (replacedName !== null && existsSync(target)) renameSync(target, join(to, replacedName));
-    renameSync(join(unfinished, DATA_FILE), target);
-    syncDirectories(to, created);
+    if (replacedName !== null && existsSync(target)) movePath(target, join(to, replacedName));
+    movePath(join(unfinished, DATA_FILE), target);
   } finally {
-    rmSync(unfinished, { recursive: true, force: true });
-    await lock.release();
-    giveToOwner(to);
+    await removeTree(unfinished).finally(lock.release);
   }
 }
 
@@ -83,10 +79,7 @@ async function copyChecked(
     }
     const source = join(directory, DATA_FILE);
     const { size } = statSync(source);
-    const copying = copyFile(source, target, constants.COPYFILE_FICLONE);
-    await syncWhileCopying(target, copying, (bytes) => onProgress((1 + bytes / size) / 2));
-    // The copy inherits the backup's permissions, which may be read-only.
-    chmodSync(target, 0o600);
+    await cloneFile(source, target, (bytes) => onProgress((1 + bytes / size) / 2));
   } finally {
     await disk.close();
   }
@@ -94,5 +87,5 @@ async function copyChecked(
 
 async function renumber(directory: string, number: number): Promise<void> {
   await changeData(directory, (disk) => renumberedStore(disk, number));
-  syncPath(join(directory, DATA_FILE), 'r+');
+  syncPath(join(directory, DATA_FILE));
 }

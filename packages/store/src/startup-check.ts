@@ -13,8 +13,10 @@
  *
  * Checks that are cheap because the file is small run on every start.
  */
-import { existsSync, rmSync, statSync, writeFileSync } from 'node:fs';
+
+import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { removeFile, writeFile } from '@cairn/platform/files';
 import { checkDataFile, damagedFile } from './data-file.ts';
 import { type ByteProgress, findDamagedPage } from './data-pages.ts';
 import { DATA_FILE } from './lmdb-file.ts';
@@ -65,10 +67,10 @@ export interface OpenMarker {
 export function createOpenMarker(directory: string): OpenMarker {
   const path = join(directory, MARKER_FILE);
   const isRecovering = existsSync(path);
-  writeFileSync(path, isRecovering ? RECOVERING : '', { mode: 0o600 });
+  writeFile(path, isRecovering ? RECOVERING : '', { mode: 0o600 });
   const endRecovery = (): void => {
     try {
-      writeFileSync(path, '', { mode: 0o600 });
+      writeFile(path, '', { mode: 0o600 });
     } catch {
       // If the marker cannot be reset, the check after the next crash is merely more thorough.
     }
@@ -77,7 +79,7 @@ export function createOpenMarker(directory: string): OpenMarker {
   return {
     close: (isClean) => {
       clearTimeout(timer);
-      if (isClean) rmSync(path, { force: true });
+      if (isClean) removeFile(path, { unsyncedBecause: 'a leftover marker only causes a check' });
     },
   };
 }

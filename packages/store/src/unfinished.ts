@@ -2,19 +2,20 @@
  * Deletes partial backups and restores that a killed process left in a data directory. Only the
  * holder of the directory lock creates them, so any that exist when the lock is acquired are stale.
  */
-import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
-import { namesIn } from './whole-file.ts';
 
-/** The suffix of a copy's name until the copy is complete. */
-export const UNFINISHED = '.part';
+import { join } from 'node:path';
+import { errnoOf, namesIn, PARTIAL_SUFFIX, removeTree } from '@cairn/platform/files';
+
 /** The subdirectory in which a running orderer writes its backups. */
 export const BACKUPS = 'backups';
 
 export async function removeUnfinished(directory: string): Promise<void> {
   for (const folder of [directory, join(directory, BACKUPS)]) {
-    for (const name of namesIn(folder).filter((each) => each.endsWith(UNFINISHED))) {
-      await rm(join(folder, name), { recursive: true, force: true });
+    for (const name of namesIn(folder).filter((each) => each.endsWith(PARTIAL_SUFFIX))) {
+      await removeTree(join(folder, name)).catch((error: unknown) => {
+        // Root does not follow a `backups` link of another user, whose orderer cleans up instead.
+        if (errnoOf(error) !== '') throw error;
+      });
     }
   }
 }

@@ -2,6 +2,8 @@
  * Describes why a command failed: a message, a stable error code and an exit code. An error without
  * a code is a bug, and is reported as an internal error without a stack trace.
  */
+
+import { systemReason } from '@cairn/platform/files';
 import type { StoreErrorCode } from '@cairn/store';
 import { adviceFor, CairnError, exitCodeOfError, exitCodes } from '@cairn/transport';
 
@@ -91,21 +93,7 @@ function withFullStop(text: string): string {
 /** Capitalizes a leading article, because ledger messages are sentence fragments. */
 const capitalised = (text: string): string => text.replace(/^an? /, (word) => `A${word.slice(1)}`);
 
-const systemReasons: Readonly<Record<string, string>> = {
-  EACCES: 'permission denied',
-  EPERM: 'permission denied',
-  EROFS: 'the file system is read-only',
-  ENOENT: 'no such file or directory',
-  ENOTDIR: 'a part of the path is not a directory',
-  EISDIR: 'it is a directory',
-  ENOSPC: 'the disk is full',
-  EMFILE: 'too many files are open',
-};
-
-export function systemReason(error: unknown): string {
-  const { code = '', message } = error as NodeJS.ErrnoException;
-  return systemReasons[code] ?? message;
-}
+export { systemReason };
 
 function sentenceOf({ refusal: { error } }: CairnError): string {
   const known = error.height === undefined ? '' : ` Its height is ${error.height}.`;

@@ -1,30 +1,19 @@
-/**
- * Reads and writes files with user-friendly errors. Writes are atomic, and secrets are readable
- * only by their owner.
- */
-import {
-  accessSync,
-  closeSync,
-  constants,
-  existsSync,
-  fsyncSync,
-  ftruncateSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-  writeSync,
-} from 'node:fs';
+/** Reads files with user-friendly errors, and defines how the tools write secrets and lists. */
+
+import { randomBytes } from 'node:crypto';
+import { accessSync, constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { decodeText, shownPath, TextError } from '@cairn/platform';
-import { giveTo, writeWhole } from '@cairn/store/whole-file';
+import {
+  makeDirectory,
+  overwriteFile,
+  removeFile,
+  systemReason,
+  writeFile,
+} from '@cairn/platform/files';
 import { exitCodes } from '@cairn/transport';
-import { CommandError, systemReason } from './errors.ts';
+import { CommandError } from './errors.ts';
 
 /** Creates an error with exit code 3 (missing file), 1 (unreadable file) or 2 (invalid text). */
 export function readError(path: string, error: unknown): CommandError {
@@ -68,82 +57,6 @@ export function listFileStems(folder: string, ending: string): string[] {
 }
 
 /**
- * Creates a directory and its parents. Avoids the `recursive` option, with which Node.js hangs
- * where directories cannot be created, as in /proc.
- */
-export function makeDirectory(path: string, mode = 0o777): void {
-  if (existsSync(path)) return;
-  makeDirectory(dirname(path));
-  try {
-    mkdirSync(path, mode);
-    giveTo(dirname(path), path);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EEXIST') return;
-    const sentence = `Cannot create ${path}: ${systemReason(error)}.`;
-    throw new CommandError('FILE_UNWRITABLE', exitCodes.refused, sentence);
-  }
-}
-
-/** Replaces the file atomically: readers see either the old content or the new. */
-export function writeFileAtomically(
-  path: string,
-  content: string | Uint8Array,
-  mode = 0o644,
-): void {
-  withWriteErrors(path, () => {
-    makeDirectory(dirname(path));
-    writeWhole(path, content, { mode });
-  });
-}
-
-/** The error codes of file systems that do not support or do not allow renaming. */
-const CANNOT_RENAME: readonly (string | undefined)[] = ['ENOSYS', 'ENOTSUP', 'EPERM', 'EINVAL'];
-
-/**
- * Detects mounted object storage, which cannot rename. A file appears there only once it is closed,
- * so it is safe to write under its final name.
- */
-export function isRenameUnsupported(error: unknown): boolean {
-  const { code, syscall } = error as NodeJS.ErrnoException;
-  return syscall === 'rename' && CANNOT_RENAME.includes(code);
-}
-
-/**
- * Replaces a regular file atomically, following symbolic links. Writes directly to a pipe or
- * device.
- */
-export function writeOutputFile(path: string, content: Uint8Array): void {
-  withWriteErrors(path, () => {
-    const present = statSync(path, { throwIfNoEntry: false });
-    if (present !== undefined && !present.isFile()) return writeFileSync(path, content);
-    try {
-      writeWhole(path, content, { mode: present === undefined ? 0o644 : present.mode & 0o777 });
-    } catch (error) {
-      if (!isRenameUnsupported(error)) throw error;
-      writeFileSync(path, content);
-    }
-  });
-}
-
-/**
- * Like `writeFileAtomically`, but also syncs to disk, so that the file survives a power failure.
- */
-export function writeDurably(path: string, content: string | Uint8Array, mode = 0o644): void {
-  withWriteErrors(path, () => {
-    makeDirectory(dirname(path));
-    writeWhole(path, content, { mode, flush: true });
-    syncFile(dirname(path));
-  });
-}
-
-/** Syncs a file, or the entries of a directory. */
-export function syncFile(path: string): void {
-  const file = openSync(path, 'r');
-  fsyncSync(file);
-  closeSync(file);
-}
-
-/**
  * Overwrites the file without replacing its inode, because a container that mounts only this file
  * would keep seeing the old one. Readers see either the old text or the new, because a single write
  * makes the change and pads shorter text with spaces.
@@ -155,23 +68,17 @@ export function writeInPlace(path: string, text: string): void {
   const next = nextOf(path);
   // The file is missing, or another user created it in this user's directory.
   if (!isAccessible(path, constants.W_OK)) {
-    rmSync(next, { force: true });
-    return writeFileAtomically(path, text);
+    writeFile(path, text);
+    return removeFile(next);
   }
-  writeDurably(next, text);
-  withWriteErrors(path, () => {
-    const file = openSync(path, 'r+');
-    try {
-      const bytes = Buffer.from(text);
-      const spaces = Math.max(0, statSync(path).size - bytes.length);
-      writeSync(file, Buffer.concat([bytes, Buffer.alloc(spaces, ' ')]), 0, undefined, 0);
-      ftruncateSync(file, bytes.length);
-      fsyncSync(file);
-    } finally {
-      closeSync(file);
-    }
-  });
-  rmSync(next);
+  const bytes = Buffer.from(text);
+  // Allocate the space first, so that a full disk leaves the old text intact.
+  const present = readFileOrFail(path);
+  const padding = Buffer.alloc(Math.max(0, bytes.length - present.length), ' ');
+  if (padding.length > 0) overwriteFile(path, Buffer.concat([present, padding]));
+  writeFile(next, bytes, { like: path });
+  overwriteFile(path, bytes);
+  removeFile(next);
 }
 
 export function isAccessible(path: string, mode: number): boolean {
@@ -185,43 +92,42 @@ export function isAccessible(path: string, mode: number): boolean {
 
 const nextOf = (path: string): string => `${path}.next`;
 
+/** Returns whether the file is empty or zero-filled, as a power failure can leave it. */
+export const isBlankFile = (path: string): boolean =>
+  readFileOrFail(path).every((byte) => byte === 0 || byte === 0x0a || byte === 0x20);
+
+/** A blank copy is ignored, because the file is overwritten only after its copy was synced. */
+const hasPendingCopy = (path: string): boolean =>
+  existsSync(nextOf(path)) && !isBlankFile(nextOf(path));
+
 /** Completes a `writeInPlace` call whose process was killed. */
 export function finishInPlaceWrite(path: string): void {
-  if (existsSync(nextOf(path))) writeInPlace(path, readTextOrFail(nextOf(path)));
+  if (hasPendingCopy(path)) writeInPlace(path, readTextOrFail(nextOf(path)));
+  else removeFile(nextOf(path));
 }
 
 /** Reads a file written by `writeInPlace`. Returns null if it does not exist. */
 export function readInPlaceFile(path: string): string | null {
-  const present = [nextOf(path), path].find((each) => existsSync(each));
-  return present === undefined ? null : readTextOrFail(present);
-}
-
-function withWriteErrors(path: string, write: () => void): void {
-  try {
-    write();
-  } catch (error) {
-    if (error instanceof CommandError) throw error;
-    const sentence = `Cannot write ${path}: ${systemReason(error)}.`;
-    throw new CommandError('FILE_UNWRITABLE', exitCodes.refused, sentence);
-  }
+  if (hasPendingCopy(path)) return readTextOrFail(nextOf(path));
+  return existsSync(path) ? readTextOrFail(path) : null;
 }
 
 /** Saves content that would otherwise be lost to a temporary file, and returns the path. */
 export function saveToTempFile(name: string, content: string | Uint8Array): string {
-  const path = join(mkdtempSync(join(tmpdir(), 'cairn-typed-')), name);
-  writeFileSync(path, content, { mode: 0o600 });
+  const path = join(tmpdir(), `cairn-typed-${randomBytes(8).toString('hex')}`, name);
+  writeSecret(path, content);
   return path;
 }
 
 export function writeIfDifferent(
   path: string,
   content: string,
-  write: (path: string, content: string) => void = writeFileAtomically,
+  write: (path: string, content: string) => void = writeFile,
 ): void {
   if (!existsSync(path) || readFileSync(path, 'utf8') !== content) write(path, content);
 }
 
-export function writeSecret(path: string, content: string): void {
+export function writeSecret(path: string, content: string | Uint8Array, like?: string): void {
   makeDirectory(dirname(path), 0o700);
-  writeFileAtomically(path, content, 0o600);
+  writeFile(path, content, { mode: 0o600, like });
 }

@@ -1,5 +1,5 @@
 /**
- * Code shared by the tools: errors with exit codes, atomic file writes, polling and number
+ * Code shared by the tools: errors with exit codes, file readers, polling and number
  * formats.
  */
 export * from './errors.ts';
@@ -8,5 +8,4 @@ export * from './interrupt.ts';
 export * from './json-file.ts';
 export * from './lines.ts';
 export * from './numbers.ts';
-export * from './partial-files.ts';
 export * from './until.ts';

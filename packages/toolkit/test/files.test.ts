@@ -1,49 +1,8 @@
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, existsSync, openSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { temporaryFolder } from '../../../test/support/folder.ts';
-import {
-  listFileStems,
-  readInPlaceFile,
-  writeFileAtomically,
-  writeInPlace,
-  writeOutputFile,
-} from '../src/files.ts';
-
-const BYTES = Buffer.from('new');
-
-test('an output file is replaced, keeps its mode, and a link to it stays a link', () => {
-  const folder = temporaryFolder();
-  const file = join(folder, 'file');
-  writeFileSync(file, 'old', { mode: 0o600 });
-  symlinkSync(file, join(folder, 'link'));
-  writeOutputFile(join(folder, 'link'), BYTES);
-  expect(readFileSync(file, 'utf8')).toBe('new');
-  expect(statSync(file).mode & 0o777).toBe(0o600);
-});
-
-test('an output that is no file stays what it is', () => {
-  writeOutputFile('/dev/null', BYTES);
-  expect(statSync('/dev/null').isCharacterDevice()).toBe(true);
-  const folder = join(temporaryFolder(), 'folder');
-  mkdirSync(folder);
-  expect(() => writeOutputFile(folder, BYTES)).toThrow(/it is a directory/);
-});
-
-test('directories on the way to an output file are not made', () => {
-  const folder = join(temporaryFolder(), 'missing');
-  expect(() => writeOutputFile(join(folder, 'file'), BYTES)).toThrow(/no such file or directory/);
-  expect(existsSync(folder)).toBe(false);
-});
+import { finishInPlaceWrite, listFileStems, readInPlaceFile, writeInPlace } from '../src/files.ts';
 
 test.each(['shorter', 'a text that is longer'])(
   'a file changes in place, for programs that have it open or mounted: %s',
@@ -66,12 +25,13 @@ test('a write in place that was interrupted is not lost', () => {
   expect(readInPlaceFile(path)).toBe('half of the text');
 });
 
-test('a link to a file that is replaced stays a link', () => {
-  const folder = temporaryFolder();
-  writeFileSync(join(folder, 'file'), 'old');
-  symlinkSync(join(folder, 'file'), join(folder, 'link'));
-  writeFileAtomically(join(folder, 'link'), 'new');
-  expect(readFileSync(join(folder, 'file'), 'utf8')).toBe('new');
+test.each(['', '\0\0\0'])('a blank pending copy %j never replaces the file', (blank) => {
+  const path = join(temporaryFolder(), 'file');
+  writeFileSync(path, 'users');
+  writeFileSync(`${path}.next`, blank);
+  expect(readInPlaceFile(path)).toBe('users');
+  finishInPlaceWrite(path);
+  expect([readFileSync(path, 'utf8'), existsSync(`${path}.next`)]).toEqual(['users', false]);
 });
 
 test('files that editors and systems leave in a folder are not read', () => {

@@ -2,6 +2,7 @@
  * Manages a witness's key, which is generated on first start. The key's name never changes, because
  * the key id in every signature is derived from it.
  */
+
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -19,7 +20,8 @@ import {
 } from '@cairn/ledger';
 import { readSeedFile } from '@cairn/orderer/settings';
 import { nodeCrypto, withoutSpaces } from '@cairn/platform';
-import { makeDirectory, readTextOrFail, usageError, writeDurably } from '@cairn/toolkit';
+import { writeFile } from '@cairn/platform/files';
+import { readTextOrFail, usageError, writeSecret } from '@cairn/toolkit';
 
 export interface WitnessKey {
   readonly name: string;
@@ -49,12 +51,11 @@ export function openWitnessKey(directory: string, requested: string | undefined)
   const isNew = !existsSync(seedFile);
   if (isNew) {
     requireName(name);
-    makeDirectory(directory, 0o700);
-    writeDurably(seedFile, `${encodeSeed(randomBytes(SEED_BYTES))}\n`, 0o600);
+    writeSecret(seedFile, `${encodeSeed(randomBytes(SEED_BYTES))}\n`);
   }
   const signer = nodeCrypto.createSigner(orThrow(decodeSeed(readSeedFile(seedFile))));
   const vkey = vkeyOf(name, signer);
-  if (known === null) writeDurably(publicFile, `${vkey}\n`);
+  if (known === null) writeFile(publicFile, `${vkey}\n`);
   else if (known !== vkey) {
     throw usageError(`${publicFile} does not match the key in ${seedFile}.`);
   }

@@ -7,6 +7,7 @@
  * Invariants: a signature is served only after it is on disk. A later signature never has a smaller
  * size, an earlier time or a different history.
  */
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type CertifiedHead, ForkError, type LightClient } from '@cairn/client/verification';
@@ -31,13 +32,13 @@ import {
   utf8,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
+import { writeFile } from '@cairn/platform/files';
 import {
   type CommandError,
   parseJsonFile,
   readTextOrFail,
   refused,
   verificationFailed,
-  writeDurably,
 } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import { z } from 'zod';
@@ -131,7 +132,7 @@ export class WitnessedChannel {
     }
     const head = await this.#light.update().catch((error: unknown) => {
       if (!(error instanceof ForkError)) throw error;
-      writeDurably(this.#evidenceFile, error.evidence);
+      writeFile(this.#evidenceFile, error.evidence);
       throw cairnError('FORKED', { channel, message: this.#forkMessage() }, error);
     });
     if (this.#firstKeys !== null) this.#requireGenesisVoters(this.#firstKeys);
@@ -173,7 +174,7 @@ export class WitnessedChannel {
     ]);
     const text = `${JSON.stringify({ version: 1, light: this.#light.state, checkpoint: note })}\n`;
     this.#requireSoleWriter();
-    writeDurably(this.#stateFile, text);
+    writeFile(this.#stateFile, text);
     this.#stateText = text;
     this.#signed = { checkpoint: orThrow(parseCheckpoint(note)), own };
   }

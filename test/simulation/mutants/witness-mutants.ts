@@ -9,11 +9,11 @@ export const witnessMutants: readonly Mutant[] = [
     bug: 'certificates',
     does: 'a witness serves a signature that a power cut makes it forget',
     file: 'packages/witness/src/witnessed-channel.ts',
-    find: `writeDurably(this.#stateFile, text);
+    find: `writeFile(this.#stateFile, text);
     this.#stateText = text;
     this.#signed = { checkpoint: orThrow(parseCheckpoint(note)), own };`,
     replace: `this.#signed = { checkpoint: orThrow(parseCheckpoint(note)), own };
-    writeDurably(this.#stateFile, text);
+    writeFile(this.#stateFile, text);
     this.#stateText = text;`,
     expects: ['test'],
   },

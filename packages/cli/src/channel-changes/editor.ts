@@ -2,9 +2,10 @@
  * Edits a file until it is accepted. A validation error reopens the editor with the reason at the
  * top of the file. After any other failure, the edited file is kept.
  */
+
 import { spawnSync } from 'node:child_process';
-import { rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { removeTree, writeFile } from '@cairn/platform/files';
 import {
   CommandError,
   describeFailure,
@@ -51,7 +52,7 @@ export async function editUntilAccepted<Result>(
       if (failure !== null) throw failure;
       const text = readTextOrFail(path);
       if (text.trim() === '') {
-        writeFileSync(path, shown);
+        writeFile(path, shown);
         throw usageError('The file is empty, so nothing was changed.');
       }
       try {
@@ -63,13 +64,13 @@ export async function editUntilAccepted<Result>(
         if (!isMistake(error) || text === shown || attempt === ATTEMPTS_MAX) throw error;
         const reason = describeFailure(error).message.replace(/\s+/g, ' ');
         shown = `${MARK}${reason}\n${text.startsWith(MARK) ? text.replace(/^.*\n/, '') : text}`;
-        writeFileSync(path, shown);
+        writeFile(path, shown);
       }
     }
   } finally {
     signal.removeEventListener('abort', keep);
     if (isEdited) keep();
-    else rmSync(dirname(path), { recursive: true, force: true });
+    else await removeTree(dirname(path));
   }
 }
 

@@ -11,7 +11,7 @@ import { Archiver, type CopyResult, pinArchiveDirectory, serveArchive } from '@c
 import type { ChannelClient } from '@cairn/client';
 import { hostNamesSchema } from '@cairn/gateway/settings';
 import {
-  CommandError,
+  type CommandError,
   describeFailure,
   formatCount,
   formatRange,
@@ -177,8 +177,8 @@ function unsigned(first: number, last: number): CommandError {
 /** Returns true for unavailable orderers, missing certified blocks and file system errors. */
 function isTransient(error: unknown): boolean {
   if (error instanceof CairnError) return error.retryable || error.code === 'BLOCK_NOT_FOUND';
-  if (error instanceof CommandError) return error.code === 'FILE_UNWRITABLE';
-  return (error as NodeJS.ErrnoException).syscall !== undefined;
+  const { code, syscall } = error as NodeJS.ErrnoException;
+  return code === 'FILE_UNWRITABLE' || syscall !== undefined;
 }
 
 export const archiveCommand = defineCommand({

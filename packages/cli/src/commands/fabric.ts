@@ -4,6 +4,7 @@
  * The adapter uses a Fabric orderer's certificates. It stores only blocks, which it can derive
  * again if they are lost.
  */
+
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,6 +19,7 @@ import type { BlockSigner, Cairn } from '@cairn/fabric';
 import type { Policies } from '@cairn/ledger';
 import { logLevels, nameSchema } from '@cairn/orderer/settings';
 import { classifyError, keepFreedMemory } from '@cairn/platform';
+import { writeFile } from '@cairn/platform/files';
 import type { FolderLock } from '@cairn/store';
 import {
   formatCount,
@@ -25,7 +27,6 @@ import {
   unavailable,
   untilInterrupted,
   usageError,
-  writeFileAtomically,
 } from '@cairn/toolkit';
 import { CairnError, cairnError, certificatesExpireMs, warnOfEndings } from '@cairn/transport';
 import { stringify } from 'yaml';
@@ -214,7 +215,7 @@ async function createMissing(name: string, input: Input, session: Session): Prom
     if (knownChannels(clusterDir).includes(name)) return;
     const file = clusterDir.definition(name);
     const batch = { maxTransactionBytes: TRANSACTION_BYTES_MAX };
-    if (!existsSync(file)) writeFileAtomically(file, stringify({ channel: name, batch }));
+    if (!existsSync(file)) writeFile(file, stringify({ channel: name, batch }));
     await createChannels({ ...input, file, json: false }, session);
   };
   // Take the lock, or two adapters that start together would each create a channel.

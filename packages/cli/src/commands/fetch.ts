@@ -1,4 +1,5 @@
 /** `cairn fetch`: fetches and verifies a block or a transaction, as text, JSON or raw bytes. */
+
 import {
   CairnError,
   type ChannelClient,
@@ -7,7 +8,8 @@ import {
   type VerifiedBlock,
 } from '@cairn/client';
 import { nameSchema } from '@cairn/orderer/settings';
-import { formatCount, notFound, usageError, writeOutputFile } from '@cairn/toolkit';
+import { writeFile } from '@cairn/platform/files';
+import { formatCount, notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, type Result } from '../command.ts';
 import { withConnection } from '../connection.ts';
@@ -146,7 +148,7 @@ export const fetchCommand = defineCommand({
       return { notes };
     }
     if (out === undefined) return { json, text: shown.text(terminal.columns), notes };
-    writeOutputFile(out, bytes);
+    writeFile(out, bytes, { createParents: false });
     const written = `${name} (${formatCount(bytes.length, 'byte')}, verified) written to ${out}.`;
     return { json, notes: [...notes, written] };
   },

@@ -6,7 +6,7 @@
 import type { ChannelClient } from '@cairn/client';
 import { addHandovers } from '@cairn/client/verification';
 import { nodeCrypto } from '@cairn/platform';
-import { writeOutputFile } from '@cairn/toolkit';
+import { writeFile } from '@cairn/platform/files';
 import { proveWithWitness } from '@cairn/witness';
 import { z } from 'zod';
 import { defineCommand } from '../command.ts';
@@ -71,7 +71,7 @@ export const proveCommand = defineCommand({
     });
     const json = { status: 200, channel, id, proof };
     if (out === undefined) return { json, text: proof.trimEnd() };
-    writeOutputFile(out, new TextEncoder().encode(proof));
+    writeFile(out, proof, { createParents: false });
     return { json, notes: howToVerify({ ...input, out }, session.terminal) };
   },
 });

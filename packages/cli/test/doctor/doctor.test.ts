@@ -12,8 +12,8 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { type ClusterDirectory, clusterDirectoryAt, publicKeyOf } from '@cairn/cluster';
 import { genesisBlock, initialConfig, parseChannelName, parseOrdererName } from '@cairn/ledger';
+import { writeFile } from '@cairn/platform/files';
 import { openLmdbDisk, Store } from '@cairn/store';
-import { writeFileAtomically } from '@cairn/toolkit';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { startNatsServer, type TestNatsServer } from '../../../../test/support/nats-server.ts';
@@ -84,7 +84,7 @@ function pinGenesis(): void {
   const { bytes } = genesisBlock(
     initialConfig({ channel, createdMs: 1, members }, firstDirectoryOf),
   );
-  writeFileAtomically(clusterDir.genesis('mychannel'), bytes);
+  writeFile(clusterDir.genesis('mychannel'), bytes);
   const pin = `channels: [{ name: mychannel, genesis: ${clusterDir.genesis('mychannel')} }]\n`;
   appendFileSync(clusterDir.ordererFile('orderer1'), pin);
 }

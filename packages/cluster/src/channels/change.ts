@@ -26,11 +26,11 @@ import {
   type Signer,
   sameSettings,
   settingsOf,
-  utf8,
 } from '@cairn/ledger';
 import { readSeedFile } from '@cairn/orderer/settings';
 import { nodeCrypto } from '@cairn/platform';
-import { until, writeOutputFile } from '@cairn/toolkit';
+import { writeFile } from '@cairn/platform/files';
+import { until } from '@cairn/toolkit';
 import { CairnError, cairnError, type Receipt } from '@cairn/transport';
 import { administratorName, type ClusterDirectory } from '../directory/paths.ts';
 import type { Observer } from '../observer.ts';
@@ -129,7 +129,7 @@ export async function sendChange(
       settings,
     );
     if (typeof out === 'string' && !sameSettings(before.config, settings)) {
-      writeOutputFile(out, utf8(formatChangeFile({ ...place, approvals, settings })));
+      writeFile(out, formatChangeFile({ ...place, approvals, settings }), { createParents: false });
       return { before, settings, receipt: null, isUnchanged: false, keptIn: out };
     }
     try {

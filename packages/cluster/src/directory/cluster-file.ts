@@ -2,16 +2,17 @@
  * Reads and writes `cluster.json`, which lists the processes and addresses of a local cluster. The
  * file is complete, including every `pid`, once `cairn up` reports that the cluster is ready.
  */
+
 import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { foreignOwnerOf } from '@cairn/client';
+import { writeFile } from '@cairn/platform/files';
 import {
   clusterMismatch,
   notFound,
   parseJsonFile,
   readTextOrFail,
   unavailable,
-  writeFileAtomically,
 } from '@cairn/toolkit';
 import { z } from 'zod';
 import { withFileLock } from './lock.ts';
@@ -80,7 +81,7 @@ export function requireOrderer(clusterDir: ClusterDirectory, name: string): Orde
 }
 
 export function writeClusterFile(clusterDir: ClusterDirectory, cluster: ClusterFile): void {
-  writeFileAtomically(clusterDir.clusterFile, `${JSON.stringify(cluster, null, 2)}\n`);
+  writeFile(clusterDir.clusterFile, `${JSON.stringify(cluster, null, 2)}\n`);
 }
 
 export async function changeClusterFile(

@@ -3,7 +3,8 @@
  * regenerated. Editing the definition afterwards has no effect, other than a warning about the
  * difference.
  */
-import { existsSync, renameSync } from 'node:fs';
+
+import { existsSync } from 'node:fs';
 import type { ChannelWish } from '@cairn/client';
 import {
   type ChannelConfig,
@@ -17,6 +18,7 @@ import {
   sameSettings,
   toHex,
 } from '@cairn/ledger';
+import { movePath } from '@cairn/platform/files';
 import {
   type CommandError,
   listFileStems,
@@ -96,7 +98,7 @@ export function removedId(clusterDir: ClusterDirectory, channel: string): string
 /** Renames the genesis file, so that commands treat the channel as removed. */
 export function markChannelRemoved(clusterDir: ClusterDirectory, channel: string): void {
   if (existsSync(clusterDir.genesis(channel))) {
-    renameSync(clusterDir.genesis(channel), clusterDir.removedGenesis(channel));
+    movePath(clusterDir.genesis(channel), clusterDir.removedGenesis(channel));
   }
 }
 

@@ -3,6 +3,7 @@
  * the NATS server can make a login key sign a nonce of the server's choosing. An existing seed is
  * never overwritten.
  */
+
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import {
@@ -19,13 +20,8 @@ import {
 } from '@cairn/ledger';
 import { readSeedFile } from '@cairn/orderer/settings';
 import { seedIn, withoutSpaces } from '@cairn/platform';
-import {
-  readTextOrFail,
-  usageError,
-  writeFileAtomically,
-  writeIfDifferent,
-  writeSecret,
-} from '@cairn/toolkit';
+import { writeFile } from '@cairn/platform/files';
+import { readTextOrFail, usageError, writeIfDifferent, writeSecret } from '@cairn/toolkit';
 import { administratorName, type ClusterDirectory, spareAdministratorName } from './paths.ts';
 
 export const publicKeyOf = (seedFile: string): string => publicKeyOfSeed(readSeedFile(seedFile));
@@ -40,10 +36,13 @@ export function signingKeyOf(clusterDir: ClusterDirectory, name: string): string
   return existsSync(known) ? withoutSpaces(readTextOrFail(known)) : null;
 }
 
-/** Generates a seed file. Returns false if the file already exists. */
-export function generateSeed(path: string): boolean {
+/**
+ * Generates a seed file, with the owner and mode of the seed that it will replace, if any. Returns
+ * false if the file already exists.
+ */
+export function generateSeed(path: string, replaces?: string): boolean {
   if (existsSync(path)) return false;
-  writeSecret(path, `${encodeSeed(randomBytes(SEED_BYTES))}\n`);
+  writeSecret(path, `${encodeSeed(randomBytes(SEED_BYTES))}\n`, replaces);
   return true;
 }
 
@@ -96,7 +95,7 @@ export function generateSpareAdministrator(clusterDir: ClusterDirectory): string
   const seed = clusterDir.signingSeed(spareAdministratorName);
   if (existsSync(clusterDir.spareAdministrator)) return seed;
   generateSeed(seed);
-  writeFileAtomically(clusterDir.spareAdministrator, `${publicKeyOf(seed)}\n`);
+  writeFile(clusterDir.spareAdministrator, `${publicKeyOf(seed)}\n`);
   return seed;
 }
 

@@ -2,9 +2,11 @@
  * Locks that let only one command at a time modify a cluster directory. Starting processes can take
  * a minute, so it uses a separate lock.
  */
+
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { finishInPlaceWrite, makeDirectory, unavailable } from '@cairn/toolkit';
+import { makeDirectory } from '@cairn/platform/files';
+import { finishInPlaceWrite, unavailable } from '@cairn/toolkit';
 import { requireAccess } from './access.ts';
 import type { ClusterDirectory } from './paths.ts';
 

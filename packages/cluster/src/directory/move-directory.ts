@@ -2,38 +2,54 @@
  * Moves a directory of files, even across file systems. The target appears complete or not at all,
  * and the source is removed only afterwards.
  */
-import { mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
-import { cp } from 'node:fs/promises';
+
+import { createReadStream, readdirSync, statSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
-import { isRenameUnsupported, PARTIAL_SUFFIX, removeStalePartials, syncFile } from '@cairn/toolkit';
+import {
+  errnoOf,
+  isRenameUnsupported,
+  makeDirectory,
+  movePath,
+  openFile,
+  PARTIAL_SUFFIX,
+  removeStalePartials,
+  removeTree,
+  writeLargeFile,
+} from '@cairn/platform/files';
+
+const CHUNK_BYTES = 4 * 1024 * 1024;
 
 /** Moves `from` into `folder` and returns the new path. */
 export async function moveDirectory(from: string, folder: string): Promise<string> {
-  mkdirSync(folder, { recursive: true });
+  makeDirectory(folder);
   await removeStalePartials(folder);
   const target = resolve(folder, basename(from));
   try {
-    renameSync(from, target);
+    movePath(from, target);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EXDEV') throw error;
+    if (errnoOf(error) !== 'EXDEV') throw error;
     const unfinished = `${target}${PARTIAL_SUFFIX}`;
-    rmSync(unfinished, { recursive: true, force: true });
+    await removeTree(unfinished);
     await copyDurably(from, unfinished);
     try {
-      renameSync(unfinished, target);
+      movePath(unfinished, target);
     } catch (refusal) {
       if (!isRenameUnsupported(refusal)) throw refusal;
       await copyDurably(from, target);
-      rmSync(unfinished, { recursive: true });
+      await removeTree(unfinished);
     }
-    syncFile(folder);
-    rmSync(from, { recursive: true });
+    await removeTree(from);
   }
   return target;
 }
 
 async function copyDurably(from: string, to: string): Promise<void> {
-  await cp(from, to, { recursive: true });
-  for (const name of readdirSync(to)) syncFile(join(to, name));
-  syncFile(to);
+  makeDirectory(to, 0o700);
+  for (const entry of readdirSync(from, { withFileTypes: true })) {
+    const [source, target] = [join(from, entry.name), join(to, entry.name)];
+    const read = async () =>
+      createReadStream('', { fd: openFile(source, 'r'), highWaterMark: CHUNK_BYTES });
+    if (entry.isDirectory()) await copyDurably(source, target);
+    else await writeLargeFile(target, read, statSync(source).mode & 0o777);
+  }
 }

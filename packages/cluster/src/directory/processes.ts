@@ -3,10 +3,12 @@
  * pid and start time, because pids are reused. A new process also records itself, in case the
  * command that starts it is killed.
  */
+
 import { execFileSync, spawn } from 'node:child_process';
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync } from 'node:fs';
+import { closeSync, existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { listFileStems, until, writeFileAtomically } from '@cairn/toolkit';
+import { makeDirectory, openFile, removeFile, writeFile } from '@cairn/platform/files';
+import { listFileStems, until } from '@cairn/toolkit';
 import type { ClusterDirectory } from './paths.ts';
 
 export interface ProcessIdentity {
@@ -23,6 +25,8 @@ interface Status {
 
 /** Stands in for the start time of a running process when it cannot be read. */
 const UNKNOWN = 'unknown';
+
+const UNSYNCED = { unsyncedBecause: 'no process outlives a power failure' };
 
 function exists(pid: number): boolean {
   try {
@@ -93,7 +97,7 @@ function readIdentity(path: string): ProcessIdentity | null {
 export function runningProcess(clusterDir: ClusterDirectory, name: string): ProcessIdentity | null {
   const identity = readIdentity(clusterDir.run(name));
   if (identity !== null && isRunning(identity)) return identity;
-  rmSync(clusterDir.run(name), { force: true });
+  removeFile(clusterDir.run(name), UNSYNCED);
   return null;
 }
 
@@ -129,9 +133,9 @@ export function launch(
   clusterDir: ClusterDirectory,
   { name, command, parameters, environment }: Launch,
 ): StartedProcess {
-  mkdirSync(dirname(clusterDir.log(name)), { recursive: true });
-  const log = openSync(clusterDir.log(name), 'a');
-  mkdirSync(clusterDir.runDirectory, { recursive: true });
+  makeDirectory(dirname(clusterDir.log(name)));
+  const log = openFile(clusterDir.log(name), 'a');
+  makeDirectory(clusterDir.runDirectory);
   const words = ['-c', RECORD_AND_START, clusterDir.run(name), command, ...parameters];
   const child = spawn('/bin/sh', words, {
     detached: true,
@@ -146,7 +150,7 @@ export function launch(
   child.unref();
   const pid = child.pid ?? 0;
   const identity = { pid, startTime: statusOf(pid)?.startTime ?? '' };
-  writeFileAtomically(clusterDir.run(name), `${JSON.stringify(identity)}\n`);
+  writeFile(clusterDir.run(name), `${JSON.stringify(identity)}\n`, UNSYNCED);
   return { ...identity, ended };
 }
 
@@ -179,7 +183,7 @@ export async function stopProcess(
   const isOver = await until(timeoutMs, hasEnded, { everyMs: 20 });
   if (!isOver && !isKilled)
     return await stopProcess(clusterDir, name, { isKilled: true, identity });
-  rmSync(clusterDir.run(name), { force: true });
+  removeFile(clusterDir.run(name), UNSYNCED);
   return isKilled ? 'killed' : 'stopped';
 }
 

@@ -6,14 +6,15 @@
  * nats-server does not apply `deny` to overlapping wildcards. NATS monitoring is disabled because
  * it has no authentication.
  */
+
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { everyNameSchema, type HttpUsersFile, httpUsersSchema } from '@cairn/gateway/settings';
+import { writeFile } from '@cairn/platform/files';
 import {
   clusterMismatch,
   parseJsonFile,
   readInPlaceFile,
-  writeFileAtomically,
   writeIfDifferent,
   writeInPlace,
   writeSecret,
@@ -66,7 +67,7 @@ export function readUsers(clusterDir: ClusterDirectory): readonly ClientUser[] {
 }
 
 export function writeUsers(clusterDir: ClusterDirectory, users: readonly ClientUser[]): void {
-  writeFileAtomically(clusterDir.users, jsonOf(sorted(users)));
+  writeFile(clusterDir.users, jsonOf(sorted(users)));
 }
 
 /** Callers need no token until the first user is added. */

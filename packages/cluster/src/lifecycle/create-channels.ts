@@ -2,6 +2,7 @@
  * Creates the channels of a local cluster. The orderers are the source of truth: a channel that
  * exists on any orderer is never recreated, regardless of the local files.
  */
+
 import { existsSync } from 'node:fs';
 import {
   type ChannelWish,
@@ -12,7 +13,8 @@ import {
 } from '@cairn/client';
 import { LedgerError } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { readFileOrFail, writeDurably } from '@cairn/toolkit';
+import { writeFile } from '@cairn/platform/files';
+import { readFileOrFail } from '@cairn/toolkit';
 import { type Connection, withClusterUser } from '../connection.ts';
 import { readChannelFiles } from '../directory/channel-file.ts';
 import { type ClusterFile, setChannelListed } from '../directory/cluster-file.ts';
@@ -45,7 +47,7 @@ export async function createChannel(
         ...connection.patient,
         crypto: nodeCrypto,
         kept: existsSync(path) ? new Uint8Array(readFileOrFail(path)) : null,
-        keep: (genesis) => writeDurably(path, genesis),
+        keep: (genesis) => writeFile(path, genesis),
       },
     );
   } catch (error) {

@@ -3,15 +3,11 @@
  * operator's edits to orderer files are preserved. Only settings that the options control are
  * updated.
  */
+
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import {
-  CommandError,
-  clusterMismatch,
-  readTextOrFail,
-  writeFileAtomically,
-  writeIfDifferent,
-} from '@cairn/toolkit';
+import { writeFile } from '@cairn/platform/files';
+import { CommandError, clusterMismatch, readTextOrFail, writeIfDifferent } from '@cairn/toolkit';
 import { defaultSubjectPrefix, exitCodes } from '@cairn/transport';
 import { requireAccess } from '../directory/access.ts';
 import {
@@ -162,7 +158,7 @@ function requireKeysOfMembers(clusterDir: ClusterDirectory, names: readonly stri
   for (const channel of keyless.length === 0 ? [] : knownChannels(clusterDir)) {
     const { members } = readGenesisConfig(clusterDir.genesis(channel));
     for (const { name, key } of members.filter((member) => keyless.includes(member.name))) {
-      writeFileAtomically(clusterDir.signingKey(name), `${key}\n`);
+      writeFile(clusterDir.signingKey(name), `${key}\n`);
     }
   }
 }
@@ -185,8 +181,8 @@ function defineFirstChannel(clusterDir: ClusterDirectory): void {
   const known = knownChannels(clusterDir);
   for (const channel of known) {
     const text = definitionText(readGenesisConfig(clusterDir.genesis(channel)));
-    writeFileAtomically(clusterDir.definition(channel), text);
+    writeFile(clusterDir.definition(channel), text);
   }
   if (known.length > 0) return;
-  writeFileAtomically(clusterDir.definition(firstChannel), `channel: ${firstChannel}\n`);
+  writeFile(clusterDir.definition(firstChannel), `channel: ${firstChannel}\n`);
 }

@@ -3,12 +3,13 @@
  * and decompression. It is not opened until its SHA-256 matches, and only the executable is
  * extracted.
  */
+
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { rmSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { classifyError, classifyStatus, clauseOf } from '@cairn/platform';
-import { CommandError, unavailable, writeFileAtomically } from '@cairn/toolkit';
+import { FileError, removeFile, writeFile } from '@cairn/platform/files';
+import { CommandError, unavailable } from '@cairn/toolkit';
 
 /** Overrides the pinned release, for a mirror, another version or another platform. */
 export interface NatsDownload {
@@ -130,12 +131,14 @@ export async function downloadNatsServer(
     }
     const program = programIn(gunzipSync(archive, { maxOutputLength: UNPACKED_BYTES_MAX }));
     if (program === null) throw new Error('the archive does not contain nats-server');
-    writeFileAtomically(path, program, 0o755);
+    // A replaced file would keep its mode, which may not allow execution.
+    removeFile(path);
+    writeFile(path, program, { mode: 0o755 });
     if (spawnSync(path, ['--version'], { stdio: 'ignore' }).status === 0) return;
-    rmSync(path, { force: true });
+    removeFile(path);
     throw new Error('the executable does not run on this machine');
   } catch (error) {
-    if (error instanceof CommandError) throw error;
+    if (error instanceof CommandError || error instanceof FileError) throw error;
     const message = `Cannot download nats-server from ${url}: ${reasonOf(error)}.`;
     throw unavailable('NATS_SERVER_MISSING', message);
   }

@@ -2,33 +2,21 @@
  * Destroys old signing seeds, because anyone who obtains one could sign as a former voter. A seed
  * is kept as long as it is needed to certify a membership change that no member can prove yet.
  */
+
 import { randomBytes } from 'node:crypto';
-import {
-  closeSync,
-  fsyncSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeSync,
-} from 'node:fs';
-import { dirname, join } from 'node:path';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import { orThrow, parseConfig } from '@cairn/ledger';
 import { seedIn } from '@cairn/platform';
-import { syncFile } from '@cairn/toolkit';
+import { overwriteFile, removeFile } from '@cairn/platform/files';
 import { describeAllChannels } from '../channels/administration.ts';
 import type { Connection } from '../connection.ts';
 import { publicKeyOfSeed } from '../directory/keys.ts';
 import type { Observer } from '../observer.ts';
 
 export function destroyFile(path: string): void {
-  const file = openSync(path, 'r+');
-  writeSync(file, randomBytes(statSync(path).size), 0, null, 0);
-  fsyncSync(file);
-  closeSync(file);
-  rmSync(path);
-  syncFile(dirname(path));
+  overwriteFile(path, randomBytes(statSync(path).size));
+  removeFile(path);
 }
 
 /**

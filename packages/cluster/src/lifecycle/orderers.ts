@@ -1,17 +1,10 @@
 /** Adds an orderer to the local cluster or removes one. Both operations are idempotent. */
 
-import {
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-} from 'node:fs';
+import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { discoverOrderers } from '@cairn/client';
 import { isName } from '@cairn/ledger';
+import { errnoOf, linkFile, makeDirectory, movePath, removeFile } from '@cairn/platform/files';
 import { refused, usageError } from '@cairn/toolkit';
 import { describeAllChannels } from '../channels/administration.ts';
 import type { Connection } from '../connection.ts';
@@ -103,7 +96,7 @@ export async function removeOrderer(name: string, connection: Connection, observ
   const kept = await withFileLock(clusterDir, () => {
     const present = requireClusterFile(clusterDir);
     const kept = moveToRemoved(clusterDir, name);
-    rmSync(clusterDir.signingKey(name), { force: true });
+    removeFile(clusterDir.signingKey(name));
     const orderers = present.orderers.filter((each) => each.name !== name);
     writeNatsConfiguration(clusterDir, { ...present, orderers }, subjects.prefix);
     signalNatsReload(clusterDir);
@@ -119,7 +112,7 @@ function findFreeDirectory(directory: string, files: readonly string[]): string 
   for (let count = 1; ; count++) {
     const place = count === 1 ? directory : `${directory}-${count}`;
     if (files.some((file) => existsSync(join(place, file)))) continue;
-    mkdirSync(place, { recursive: true, mode: 0o700 });
+    makeDirectory(place, 0o700);
     return place;
   }
 }
@@ -136,7 +129,7 @@ function moveToRemoved(clusterDir: ClusterDirectory, name: string): string {
   const names = [...files.map((path) => basename(path)), ...(hasData ? ['data'] : [])];
   const directory = findFreeDirectory(clusterDir.removedOrderer(name), names);
   if (hasData) moveData(data, join(directory, 'data'));
-  for (const path of files) renameSync(path, join(directory, basename(path)));
+  for (const path of files) movePath(path, join(directory, basename(path)));
   return directory;
 }
 
@@ -155,8 +148,8 @@ function moveData(data: string, place: string): void {
   if (lstatSync(data).isDirectory() && tryRename(data, place)) return;
   const files = readdirSync(data).filter((file) => !UNMOVED_ENTRIES.test(file));
   const inside = findFreeDirectory(join(data, 'removed'), files);
-  for (const file of files) renameSync(join(data, file), join(inside, file));
-  symlinkSync(inside, place);
+  for (const file of files) movePath(join(data, file), join(inside, file));
+  linkFile(inside, place, 'symbolic');
 }
 
 /**
@@ -164,10 +157,10 @@ function moveData(data: string, place: string): void {
  */
 function tryRename(data: string, place: string): boolean {
   try {
-    renameSync(data, place);
+    movePath(data, place);
     return true;
   } catch (error) {
-    const { code = '' } = error as NodeJS.ErrnoException;
+    const code = errnoOf(error);
     if (code === 'EBUSY' || code === 'EXDEV') return false;
     throw error;
   }

@@ -2,14 +2,15 @@
  * Replaces the signing key of a stopped orderer that has left its channels. The orderer becomes a
  * new Raft node but keeps its blocks. Every step is idempotent and leaves a seed in place.
  */
+
 import { randomBytes } from 'node:crypto';
-import { chownSync, existsSync, linkSync, renameSync, rmSync, statSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { existsSync, statSync } from 'node:fs';
 import { asHash, configOf, decodeBlock, orThrow } from '@cairn/ledger';
 import type { OrdererConfig } from '@cairn/orderer/settings';
 import { nodeCrypto } from '@cairn/platform';
+import { linkFile, movePath, removeFile } from '@cairn/platform/files';
 import { drawDirectory, renumberData } from '@cairn/store';
-import { refused, syncFile } from '@cairn/toolkit';
+import { readTextOrFail, refused, writeSecret } from '@cairn/toolkit';
 import { generateSeed, publicKeyOf } from '../directory/keys.ts';
 import { readStore } from '../directory/stored-data.ts';
 import { destroyFile } from './old-keys.ts';
@@ -22,15 +23,15 @@ export interface SeedFiles {
 }
 
 export async function replaceSeed(directory: string, { seed, next, old }: SeedFiles) {
+  // Reject a damaged seed before anything changes.
+  publicKeyOf(next);
   await renumberData(directory, drawDirectory(randomBytes(8)));
-  const { uid, gid } = statSync(seed);
-  chownSync(next, uid, gid);
-  syncFile(next);
+  // Release 0.6 generated the next seed without the owner of the current one.
+  if (statSync(next).uid !== statSync(seed).uid) writeSecret(next, readTextOrFail(next), seed);
   // An interrupted attempt may have left this link behind.
-  rmSync(old, { force: true });
-  linkSync(seed, old);
-  renameSync(next, seed);
-  syncFile(dirname(seed));
+  removeFile(old);
+  linkFile(seed, old, 'hard');
+  movePath(next, seed);
 }
 
 type Orderer = Pick<OrdererConfig, 'name' | 'directory'>;
@@ -47,7 +48,7 @@ export async function replaceKeyHere(
   const isReplaced = existsSync(files.old) && !existsSync(files.next);
   if (!isReplaced) {
     await requireNoMember(orderer);
-    generateSeed(files.next);
+    generateSeed(files.next, seed);
     await replaceSeed(orderer.directory, files);
   }
   destroyFile(files.old);

@@ -5,9 +5,11 @@
  * `keys/rotations.json` lists the remaining orderers. It is honored for only a day, because a later
  * run of the same command is probably a response to a new theft.
  */
-import { existsSync, rmSync } from 'node:fs';
+
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseEditedJson } from '@cairn/ledger';
+import { removeFile } from '@cairn/platform/files';
 import { readTextOrFail, writeSecret } from '@cairn/toolkit';
 import { z } from 'zod';
 import { readClusterFile, requireClusterFile } from '../directory/cluster-file.ts';
@@ -110,5 +112,5 @@ export async function rotateAll(
     writeSecret(pathOf(clusterDir), `${JSON.stringify(round)}\n`);
     if (!(await rotate(name, left.length - at))) return;
   }
-  rmSync(pathOf(clusterDir), { force: true });
+  removeFile(pathOf(clusterDir));
 }

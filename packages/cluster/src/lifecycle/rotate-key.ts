@@ -17,16 +17,17 @@
  * orderer on another machine generates its new key there (`replace-key.ts`). In that case the
  * command exits after step 2 and continues when it is run again.
  */
-import { existsSync, rmSync } from 'node:fs';
+
+import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { askOrderer, channelStatus, hasVote, surveyChannel } from '@cairn/client';
 import type { ChannelSettings } from '@cairn/ledger';
+import { removeFile, writeFile } from '@cairn/platform/files';
 import {
   type CommandError,
   parseJsonFile,
   readTextOrFail,
   refused,
-  writeFileAtomically,
   writeSecret,
 } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
@@ -89,11 +90,11 @@ export async function rotateKey(context: RotationContext) {
   throwFirst(await forEachConcurrently(channels, (place) => join(context, key, place)));
   // Without this record, `cairn init` would generate a seed for an orderer that already has one on
   // its own machine.
-  if (!isHere) writeFileAtomically(clusterDir.signingKey(name), `${key}\n`);
+  if (!isHere) writeFile(clusterDir.signingKey(name), `${key}\n`);
   const why = await destroyOldKey(oldKey, connection);
   const kept = isHere ? clusterDir.removedSigningSeed(oldKey) : clusterDir.signingSeed(name);
   if (why !== null) warnKeyKept(observer, kept, why);
-  rmSync(clusterDir.rotation(name));
+  removeFile(clusterDir.rotation(name));
   return { name, key, channels: names };
 }
 
@@ -132,8 +133,8 @@ async function leaveAll(
   }
   // Another orderer has stopped since the check. Nothing has changed yet, so cancel the rotation.
   if (!isPartly && failures.some(isRefused)) {
-    rmSync(clusterDir.rotation(name), { force: true });
-    rmSync(clusterDir.nextSigningSeed(name), { force: true });
+    removeFile(clusterDir.rotation(name));
+    removeFile(clusterDir.nextSigningSeed(name));
   }
   throwFirst(failures);
 }
@@ -195,7 +196,9 @@ async function beginRotation(context: RotationContext): Promise<ActiveRotation> 
   const { name, connection } = context;
   const { clusterDir } = connection;
   const rotation = await checkRotation(context);
-  if (hasData(clusterDir, name)) generateSeed(clusterDir.nextSigningSeed(name));
+  if (hasData(clusterDir, name)) {
+    generateSeed(clusterDir.nextSigningSeed(name), clusterDir.signingSeed(name));
+  }
   writeSecret(clusterDir.rotation(name), `${JSON.stringify(rotation)}\n`);
   return { ...rotation, ended: [] };
 }

@@ -1,8 +1,10 @@
 /** Adds and removes users. Their seeds and tokens are stored in the keys directory. */
+
 import { createHash, randomBytes } from 'node:crypto';
-import { existsSync, renameSync, rmSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { isName } from '@cairn/ledger';
 import { readSeedFile } from '@cairn/orderer/settings';
+import { movePath, removeFile } from '@cairn/platform/files';
 import { notFound, refused, unavailable, until, usageError, writeSecret } from '@cairn/toolkit';
 import { CairnError, connectNatsBus, type UserAccess } from '@cairn/transport';
 import {
@@ -105,7 +107,7 @@ export async function removeUser(
     const { tokensRequired, users } = readHttpUsers(clusterDir);
     const others = users.filter((user) => user.name !== name);
     if (others.length === users.length) return removeNatsUser(clusterDir, name, prefix);
-    rmSync(clusterDir.token(name), { force: true });
+    removeFile(clusterDir.token(name));
     writeHttpUsers(clusterDir, { tokensRequired, users: others });
     return { kind: 'http' as const, seed: null, signingKey: undefined };
   });
@@ -126,8 +128,8 @@ function removeNatsUser(clusterDir: ClusterDirectory, name: string, prefix: stri
   const seed = existsSync(seedFile) ? readSeedFile(seedFile) : null;
   const signingSeed = clusterDir.signingSeed(name);
   const signingKey = existsSync(signingSeed) ? publicKeyOf(signingSeed) : undefined;
-  if (signingKey !== undefined) renameSync(signingSeed, clusterDir.removedSigningSeed(signingKey));
-  rmSync(seedFile, { force: true });
+  if (signingKey !== undefined) movePath(signingSeed, clusterDir.removedSigningSeed(signingKey));
+  removeFile(seedFile);
   writeUsers(clusterDir, others);
   return { kind: 'nats' as const, seed, signingKey };
 }

@@ -2,7 +2,6 @@
 import fs, { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
-import { writeOutputFile } from '@cairn/toolkit';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { moveDirectory } from '../../src/directory/move-directory.ts';
@@ -21,20 +20,6 @@ function folderThatAnswers(inside: string): string {
   });
   return folder;
 }
-
-test('the file of --out is written under its name', () => {
-  const bucket = folderThatAnswers('ENOSYS');
-  writeOutputFile(join(bucket, 'proof'), Buffer.from('new'));
-  expect(readdirSync(bucket)).toEqual(['proof']);
-  expect(readFileSync(join(bucket, 'proof'), 'utf8')).toBe('new');
-});
-
-test('the file of --out stays as it was if a disk that can rename has failed', () => {
-  const path = join(folderThatAnswers('ENOSPC'), 'proof');
-  writeFileSync(path, 'old');
-  expect(() => writeOutputFile(path, Buffer.from('new'))).toThrow(/the disk is full/);
-  expect(readFileSync(path, 'utf8')).toBe('old');
-});
 
 test('a backup is copied under its name', async () => {
   const data = temporaryFolder();

@@ -12,7 +12,7 @@ import {
 import { join } from 'node:path';
 import { genesisBlock, initialConfig, parseChannelName, parseOrdererName } from '@cairn/ledger';
 import { loadOrdererConfig } from '@cairn/orderer/settings';
-import { writeFileAtomically } from '@cairn/toolkit';
+import { writeFile } from '@cairn/platform/files';
 import { describe, expect, test } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { cairn } from '../../../../test/support/session.ts';
@@ -50,7 +50,7 @@ function foundHere(clusterDir: ClusterDirectory): Buffer {
   const channel = parseChannelName('mychannel');
   const definition = { channel, createdMs: 1_795_000_000_000, members };
   const { bytes } = genesisBlock(initialConfig(definition, (name) => Number(name.at(-1))));
-  writeFileAtomically(clusterDir.genesis('mychannel'), bytes);
+  writeFile(clusterDir.genesis('mychannel'), bytes);
   return Buffer.from(bytes);
 }
 
@@ -180,7 +180,7 @@ describe('init', () => {
     foundHere(clusterDir);
     const key = publicKeyOf(clusterDir.signingSeed('orderer3'));
     rmSync(clusterDir.signingSeed('orderer2'));
-    writeFileAtomically(clusterDir.signingKey('orderer2'), `${key}\n`);
+    writeFile(clusterDir.signingKey('orderer2'), `${key}\n`);
     expect(initialise(clusterDir, options)).toMatchObject({ keysMade: 0, channelsEdited: [] });
     expect(signingKeyOf(clusterDir, 'orderer2')).toBe(key);
   });

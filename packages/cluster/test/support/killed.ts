@@ -32,7 +32,7 @@ export async function killedAt(at: number, command: () => Promise<unknown>): Pro
         change(...([path, content.slice(0, content.length / 2), options] as never[]));
       }
       // The end of a process also ends its locks, which are released behind this.
-      if (name === 'rmSync') return undefined;
+      if (name === 'rmSync' || name === 'unlinkSync') return undefined;
       throw new Killed(`killed at ${name}`);
     };
   }

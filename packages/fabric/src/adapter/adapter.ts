@@ -2,18 +2,12 @@
  * The Fabric adapter. It maps each Fabric channel that it has joined to the Cairn channel of the
  * same name.
  */
+
 import { createPrivateKey, randomBytes } from 'node:crypto';
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Client } from '@cairn/client';
+import { makeDirectory, removeFile, writeFile } from '@cairn/platform/files';
 import type { BlockSigner } from '../blocks.ts';
 import { serializedIdentity } from '../configuration/values.ts';
 import { configurationIn, readStartRecord } from '../derivation.ts';
@@ -72,7 +66,7 @@ export class Adapter {
 
   constructor(options: AdapterOptions) {
     this.#options = options;
-    mkdirSync(options.directory, { recursive: true });
+    makeDirectory(options.directory);
   }
 
   /**
@@ -87,7 +81,7 @@ export class Adapter {
         continue;
       }
       store.close();
-      rmSync(this.#markerPath(name));
+      removeFile(this.#markerPath(name));
       this.#options.logOf(name).error({}, 'The stored blocks are missing: join the channel again');
     }
   }
@@ -116,9 +110,7 @@ export class Adapter {
       );
     }
     store.sync();
-    // Write atomically, so that a crash cannot leave an empty marker file.
-    writeFileSync(`${this.#markerPath(name)}.part`, channelId, { flush: true });
-    renameSync(`${this.#markerPath(name)}.part`, this.#markerPath(name));
+    writeFile(this.#markerPath(name), channelId);
     this.#follow(name, channelId, store);
     return name;
   }
@@ -146,7 +138,10 @@ export class Adapter {
     if (channel === undefined) return false;
     channel.close();
     this.channels.delete(name);
-    rmSync(join(this.#options.directory, name), { recursive: true });
+    const directory = join(this.#options.directory, name);
+    // The marker goes first, so that an interrupted removal is not mistaken for damage.
+    for (const file of [MARKER_FILE, ...readdirSync(directory)]) removeFile(join(directory, file));
+    removeFile(directory);
     return true;
   }
 

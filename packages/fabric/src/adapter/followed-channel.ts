@@ -4,6 +4,7 @@
  *
  * It can resume from any point, because blocks that are missing on disk are derived again.
  */
+
 import {
   CairnError,
   type ChannelClient,
@@ -11,6 +12,7 @@ import {
   jsonOf,
   type VerifiedBlock,
 } from '@cairn/client';
+import { errnoOf } from '@cairn/platform/files';
 import { type BlockSigner, type DerivedBlock, hashOf, signedBlock } from '../blocks.ts';
 import type { ChannelConfiguration } from '../configuration/channel.ts';
 import {
@@ -210,7 +212,7 @@ export class FollowedChannel {
       try {
         await this.#followCairn();
       } catch (error) {
-        const isFull = (error as NodeJS.ErrnoException).code === 'ENOSPC';
+        const isFull = errnoOf(error) === 'ENOSPC';
         if (!isFull && !(error instanceof CairnError && error.retryable)) throw error;
         const what = isFull ? 'No disk space for the next block' : 'Cannot reach Cairn';
         this.#options.log.warn({ reason: (error as Error).message }, what);

@@ -5,8 +5,10 @@
  * Writes do not block the event loop. No line is lost or split during a switch, because each file
  * descriptor is closed only after its pending lines have been written.
  */
-import { fstatSync, mkdirSync, openSync, renameSync } from 'node:fs';
+
+import { fstatSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { makeDirectory, movePath, openFile } from '@cairn/platform/files';
 import pino from 'pino';
 
 /** The buffer limit for lines that the file or pipe has not accepted. Further lines are dropped. */
@@ -40,8 +42,8 @@ export function destinationOn(descriptor: number): Destination {
 
 /** Opens the file synchronously, unlike pino, because the process may exit after its first line. */
 function open(file: string): number {
-  mkdirSync(dirname(file), { recursive: true });
-  return openSync(file, 'a');
+  makeDirectory(dirname(file));
+  return openFile(file, 'a');
 }
 
 function flushUnlessClosed(destination: Destination): void {
@@ -75,7 +77,7 @@ export function openLogFile(file: string, bytesMax: number): LogFile {
   };
   const rotate = (): void => {
     try {
-      renameSync(file, `${file}.1`);
+      movePath(file, `${file}.1`, { unsyncedBecause: 'logging must not wait for the disk' });
       reopen();
     } catch {
       // Keep logging to the same file, and try again after another `bytesMax` bytes.

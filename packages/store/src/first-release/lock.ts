@@ -6,10 +6,12 @@
  * A 0.1 orderer ignores the current lock, so this lock is acquired whenever such an orderer might
  * be using the directory. A 0.1 orderer writes `orderer.pid` when it starts.
  */
-import { existsSync, readFileSync, rmSync, statSync } from 'node:fs';
+
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { removeFile } from '@cairn/platform/files';
 import { StoreError } from '../errors.ts';
 import { acceptsConnections, listen } from '../folder-lock.ts';
 
@@ -27,7 +29,7 @@ export const mayHaveFirstLock = (directory: string): boolean =>
 
 /** Deletes the pid file. Release 0.1 rejects a migrated directory, so its lock is unnecessary. */
 export function forgetFirstLock(directory: string): void {
-  rmSync(join(directory, PID_FILE), { force: true });
+  removeFile(join(directory, PID_FILE));
 }
 
 /** Resolves to a function that releases the lock. Rejects with `DATA_DIRECTORY_IN_USE`. */
@@ -42,7 +44,7 @@ async function claim(endpoint: string, directory: string): Promise<Server> {
   // Of the three kinds of endpoint, only a socket file can outlive its process.
   const isFile = !['linux', 'win32'].includes(process.platform);
   if (isFile && !(await acceptsConnections(endpoint))) {
-    rmSync(endpoint, { force: true });
+    removeFile(endpoint);
     const second = await listenAt(endpoint);
     if (second !== null) return second;
   }

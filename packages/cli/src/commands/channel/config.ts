@@ -21,7 +21,8 @@ import {
   waitForMembership,
 } from '@cairn/cluster';
 import { type Approval, approversOf, type ChannelSettings } from '@cairn/ledger';
-import { formatCount, refused, usageError, writeFileAtomically } from '@cairn/toolkit';
+import { writeFile } from '@cairn/platform/files';
+import { formatCount, refused, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { savedChangeResult } from '../../channel-changes/change-command.ts';
 import { differencesOf } from '../../channel-changes/differences.ts';
@@ -194,7 +195,7 @@ export async function signConfig(input: ChannelInput, session: CommandSession): 
   const outdated = findOutdatedApprovals(change.approvals, change, change.settings);
   const given = change.approvals.filter((approval) => !outdated.includes(approval));
   const approvals = merged(given, signApprovals(signers, change, change.settings));
-  writeFileAtomically(file, formatChangeFile({ ...change, approvals }));
+  writeFile(file, formatChangeFile({ ...change, approvals }));
   const dropped = outdated.filter((old) => !approvals.some(({ key }) => key === old.key));
   const unknown = `No orderer responded, so the differences cannot be shown. Review ${file} yourself.`;
   const keys = signers.map(keyOf).join(', ');
@@ -231,7 +232,7 @@ export async function editConfig(input: ChannelInput, session: CommandSession): 
         if (!isNotApproved(error)) throw error;
         const kept = `${name}.change.yaml`;
         const approvals = allApprovals(change, before, input, session);
-        writeFileAtomically(kept, formatChangeFile({ ...change, approvals }));
+        writeFile(kept, formatChangeFile({ ...change, approvals }));
         const message = `${error.message} The change is saved in ${kept}. Have the others sign it with "cairn channel config sign", then apply it.`;
         // Return the error instead of throwing it, because there is nothing to fix in the editor.
         return { failure: refused(message) };

@@ -3,16 +3,13 @@
  * witnesses start from. Each new state extends the one saved next to the genesis block, and
  * replaces that file only if the new state is proved.
  */
+
 import { existsSync } from 'node:fs';
 import type { FoundState } from '@cairn/client';
 import { type ClusterDirectory, publicKeyOf } from '@cairn/cluster';
 import { parseEditedJson } from '@cairn/ledger';
-import {
-  formatRange,
-  readTextOrFail,
-  verificationFailed,
-  writeFileAtomically,
-} from '@cairn/toolkit';
+import { writeFile } from '@cairn/platform/files';
+import { formatRange, readTextOrFail, verificationFailed } from '@cairn/toolkit';
 import type { Result, Session } from '../../command.ts';
 import { withConnection } from '../../connection.ts';
 import { columns } from '../../present.ts';
@@ -32,7 +29,7 @@ export async function showState(input: ChannelInput, session: Session): Promise<
     const before = isOwn ? stateBefore(clusterDir, name, known.channelId) : null;
     const found = await channel.findState(before);
     const isProved = found.isProved || areOwnKeys(clusterDir, found);
-    if (isOwn && isProved) writeFileAtomically(clusterDir.state(name), `${found.state}\n`);
+    if (isOwn && isProved) writeFile(clusterDir.state(name), `${found.state}\n`);
     const notes = found.lost === null ? [] : [lossText(found.lost)];
     if (!isProved) notes.push(...comparison(found, isOwn ? clusterDir.state(name) : null));
     // The state is already JSON, so the output is the same with --json.

@@ -1,52 +1,20 @@
-import { spawnSync } from 'node:child_process';
 import {
   chownSync,
   existsSync,
   mkdirSync,
   readdirSync,
-  readFileSync,
   rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { openLmdbDisk, writeWhole } from '../src/index.ts';
+import { openLmdbDisk } from '../src/index.ts';
 import { temporaryDirectory } from './support/children.ts';
 
 const directory = temporaryDirectory(afterAll);
 const isSuperuser = process.getuid?.() === 0;
 const NOBODY = 65_534;
-const { pid: ended } = spawnSync(process.execPath, ['--version']);
-
-test('the partial file of a killed process is removed by the next complete write', () => {
-  const folder = join(directory, 'files');
-  mkdirSync(folder);
-  const others = [`key.${process.ppid}.tmp`, `other.${ended}.tmp`, 'key.old.tmp'];
-  for (const name of [`key.${ended}.tmp`, ...others]) writeFileSync(join(folder, name), 'ha');
-  writeWhole(join(folder, 'key'), 'whole', { mode: 0o600 });
-  expect(readdirSync(folder).sort()).toEqual(['key', ...others].sort());
-  expect(readFileSync(join(folder, 'key'), 'utf8')).toBe('whole');
-  expect(statSync(join(folder, 'key')).mode & 0o777).toBe(0o600);
-});
-
-test('a file that cannot be written leaves nothing', () => {
-  const folder = join(directory, 'taken');
-  mkdirSync(join(folder, 'file'), { recursive: true });
-  expect(() => writeWhole(join(folder, 'file'), 'x')).toThrow(/EISDIR/);
-  expect(readdirSync(folder)).toEqual(['file']);
-});
-
-test.skipIf(!isSuperuser)('a file of the superuser belongs to the owner of its place', () => {
-  const folder = join(directory, 'of-nobody');
-  mkdirSync(folder);
-  chownSync(folder, NOBODY, NOBODY);
-  writeWhole(join(folder, 'new'), 'x');
-  expect(statSync(join(folder, 'new')).uid).toBe(NOBODY);
-  chownSync(join(folder, 'new'), 1, 1);
-  writeWhole(join(folder, 'new'), 'y');
-  expect(statSync(join(folder, 'new')).uid).toBe(1);
-});
 
 const fatal = (error: Error): void => {
   throw error;

@@ -1,0 +1,56 @@
+/** Describes file system errors, and recognizes those that mean "not supported". */
+
+/** A failed change to a file. The system's error, if any, is the `cause`. */
+export class FileError extends Error {
+  override readonly name = 'FileError';
+  readonly code = 'FILE_UNWRITABLE';
+  readonly exitCode = 1;
+}
+
+const systemErrorOf = (error: unknown) =>
+  Object(error instanceof FileError ? error.cause : error) as NodeJS.ErrnoException;
+
+/** Returns the system's error code, such as `ENOSPC`, or an empty string. */
+export const errnoOf = (error: unknown): string => systemErrorOf(error).code ?? '';
+
+const systemReasons: Readonly<Record<string, string>> = {
+  EACCES: 'permission denied',
+  EPERM: 'permission denied',
+  EROFS: 'the file system is read-only',
+  ENOENT: 'no such file or directory',
+  ENOTDIR: 'a part of the path is not a directory',
+  EISDIR: 'it is a directory',
+  ENOSPC: 'the disk is full',
+  EMFILE: 'too many files are open',
+};
+
+export const systemReason = (error: unknown): string =>
+  systemReasons[errnoOf(error)] ?? (error as Error).message;
+
+/** Adds the path to a system error, because errors from a file descriptor do not include it. */
+export function explain(verb: string, path: string, error: unknown): unknown {
+  if (!(error instanceof Error && 'syscall' in error)) return error;
+  return new FileError(`Cannot ${verb} ${path}: ${systemReason(error)}.`, { cause: error });
+}
+
+export function attempt<Result>(verb: string, path: string, work: () => Result): Result {
+  try {
+    return work();
+  } catch (error) {
+    throw explain(verb, path, error);
+  }
+}
+
+const UNSUPPORTED = ['ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EINVAL'];
+
+/** Mounted object storage cannot sync directories. Any other sync error may mean lost data. */
+export function ignoreUnsupported(error: unknown): void {
+  if (!UNSUPPORTED.includes(errnoOf(error))) throw error;
+}
+
+/**
+ * Detects mounted object storage, which cannot rename. A file appears there only once it is closed,
+ * so it is safe to write under its final name.
+ */
+export const isRenameUnsupported = (error: unknown): boolean =>
+  systemErrorOf(error).syscall === 'rename' && [...UNSUPPORTED, 'EPERM'].includes(errnoOf(error));

@@ -1,0 +1,26 @@
+/**
+ * Writes every file outside LMDB. `test/tidy/file-writers.ts` rejects other code that does.
+ *
+ * By default, a change is complete, atomic and synced when the function returns, including any
+ * directories that it created. A replaced file keeps its mode and owner. Failures are thrown as a
+ * `FileError`, which names the file.
+ *
+ * This module has its own entry point, `@cairn/platform/files`, so that the client library does not
+ * load it.
+ */
+export * from './append-only-file.ts';
+export { errnoOf, FileError, isRenameUnsupported, systemReason } from './errors.ts';
+export * from './large-files.ts';
+export { resolveLinks } from './links.ts';
+export { openFile, withSafeFiles } from './open.ts';
+export {
+  createFile,
+  linkFile,
+  makeDirectory,
+  movePath,
+  namesIn,
+  overwriteFile,
+  removeFile,
+  syncPath,
+  writeFile,
+} from './write.ts';

@@ -1,0 +1,86 @@
+/**
+ * Keeps root from following links that another user controls, who could otherwise make root
+ * overwrite, delete or give away any file.
+ *
+ * A check alone is not enough, because the user can swap a directory for a link after the check. On
+ * Linux, root therefore opens the directory, and accesses its entries through `/proc/self/fd`.
+ */
+import { closeSync, constants, lstatSync, openSync, readlinkSync, statSync } from 'node:fs';
+import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
+import { FileError } from './errors.ts';
+
+const WRITABLE_BY_OTHERS = 0o022;
+const STICKY = 0o1000;
+
+export const isRoot = (): boolean => process.geteuid?.() === 0;
+
+/** Returns whether a user other than root can replace root's entries in the directory. */
+function isShared(directory: string): boolean {
+  const { uid, mode } = statSync(directory);
+  return uid !== 0 || ((mode & WRITABLE_BY_OTHERS) !== 0 && (mode & STICKY) === 0);
+}
+
+const hasSharedPart = (directory: string): boolean =>
+  isShared(directory) || (dirname(directory) !== directory && hasSharedPart(dirname(directory)));
+
+/** Returns whether root must access this resolved directory through a file descriptor. */
+export const needsPinning = (directory: string): boolean =>
+  isRoot() && process.platform === 'linux' && hasSharedPart(directory);
+
+export const pathOfDescriptor = (descriptor: number): string => `/proc/self/fd/${descriptor}`;
+
+export const untrustedLink = (path: string): FileError =>
+  new FileError(
+    `${path} is a link in a directory that another user can write to, so root does not follow it. Remove the link, or run the command as that user.`,
+  );
+
+/**
+ * Returns the absolute path without symbolic links. The path does not have to exist. For root,
+ * throws at a link that another user controls, unless it leads to a directory of the same user.
+ */
+export function resolveLinks(path: string): string {
+  if (dirname(path) === path) return resolve(path);
+  const directory = resolveLinks(dirname(path));
+  const entry = join(directory, basename(path));
+  const own = lstatSync(entry, { throwIfNoEntry: false });
+  if (own?.isSymbolicLink() !== true) return entry;
+  // This also throws if the links form a loop.
+  const target = statSync(entry, { throwIfNoEntry: false });
+  const { uid, mode } = statSync(directory);
+  const controller = uid || ((mode & WRITABLE_BY_OTHERS) === 0 ? 0 : own.uid);
+  const isHarmless = target?.isDirectory() === true && [0, target.uid].includes(controller);
+  if (isRoot() && (controller !== 0 || isShared(directory)) && !isHarmless) {
+    throw untrustedLink(entry);
+  }
+  const text = readlinkSync(entry);
+  // Links in /proc describe a pipe or socket with a text that is not a path.
+  if (/^(pipe|socket):\[\d+\]$/.test(text)) return entry;
+  return resolveLinks(isAbsolute(text) ? text : `${directory}/${text}`);
+}
+
+export interface PinnedEntry {
+  /** A path to the entry whose directories no other user can swap. */
+  readonly path: string;
+  release(): void;
+}
+
+/** Pins the directory that contains `path`. The entry itself is not resolved. */
+export function pinEntry(path: string): PinnedEntry {
+  const directory = resolveLinks(dirname(path));
+  if (!needsPinning(directory)) return { path: join(directory, basename(path)), release: () => {} };
+  const descriptor = openSync(directory, constants.O_RDONLY | constants.O_DIRECTORY);
+  const release = (): void => closeSync(descriptor);
+  const pinned = pathOfDescriptor(descriptor);
+  if (readlinkSync(pinned) === directory) return { path: join(pinned, basename(path)), release };
+  release();
+  throw untrustedLink(directory);
+}
+
+export function withEntry<Result>(path: string, work: (pinned: string) => Result): Result {
+  const entry = pinEntry(path);
+  try {
+    return work(entry.path);
+  } finally {
+    entry.release();
+  }
+}

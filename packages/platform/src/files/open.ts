@@ -1,0 +1,135 @@
+/** Opens and creates files. The owner or mode of a file changes only when the file is created. */
+import {
+  closeSync,
+  constants,
+  fchmodSync,
+  fchownSync,
+  fstatSync,
+  lstatSync,
+  mkdtempSync,
+  openSync,
+  rmSync,
+  type Stats,
+  statSync,
+  symlinkSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { attempt, errnoOf, ignoreUnsupported } from './errors.ts';
+import {
+  isRoot,
+  needsPinning,
+  pathOfDescriptor,
+  resolveLinks,
+  untrustedLink,
+  withEntry,
+} from './links.ts';
+
+const { O_APPEND, O_CREAT, O_EXCL, O_NOFOLLOW, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY } = constants;
+
+/** These flags mean the same as in `fs.open`. */
+const FLAGS = {
+  r: O_RDONLY,
+  'r+': O_RDWR,
+  w: O_WRONLY | O_CREAT | O_TRUNC,
+  wx: O_WRONLY | O_CREAT | O_EXCL,
+  a: O_WRONLY | O_CREAT | O_APPEND,
+  'a+': O_RDWR | O_CREAT | O_APPEND,
+};
+
+/** Returns false if this user or this file system cannot change the attribute. */
+function trySet(set: () => void): boolean {
+  try {
+    set();
+    return true;
+  } catch (error) {
+    if (!['EPERM', 'EACCES'].includes(errnoOf(error))) ignoreUnsupported(error);
+    return false;
+  }
+}
+
+/** Gives a file that this process created the owner and mode of `model`. */
+export function copyAttributes(descriptor: number, { uid, gid, mode }: Stats): void {
+  trySet(() => fchmodSync(descriptor, mode & 0o777));
+  if (!trySet(() => fchownSync(descriptor, uid, gid))) {
+    trySet(() => fchownSync(descriptor, -1, gid));
+  }
+}
+
+/** Gives an entry that root created to the owner of its directory, who will need to use it. */
+export function inheritOwner(descriptor: number, path: string): void {
+  const { uid, gid } = statSync(dirname(path));
+  if (isRoot() && uid !== 0) trySet(() => fchownSync(descriptor, uid, gid));
+}
+
+/** Creates a file at a pinned path. If `model` is given, the file gets its owner and mode. */
+export function createEntry(path: string, mode: number, model?: Stats, flags = FLAGS.wx): number {
+  const descriptor = openSync(path, flags | O_EXCL, model === undefined ? mode : 0o600);
+  try {
+    if (model === undefined) inheritOwner(descriptor, path);
+    else copyAttributes(descriptor, model);
+    return descriptor;
+  } catch (error) {
+    closeSync(descriptor);
+    throw error;
+  }
+}
+
+/** Returns a file descriptor. The caller is responsible for syncing the file and its directory. */
+export function openFile(path: string, flags: keyof typeof FLAGS, mode = 0o666): number {
+  const verb = flags === 'r' ? 'read' : 'write';
+  return attempt(verb, path, () => openWithFlags(path, FLAGS[flags], mode));
+}
+
+function openWithFlags(path: string, flags: number, mode: number): number {
+  if (!isRoot()) return openSync(path, flags, mode);
+  const target = resolveLinks(path);
+  return withEntry(target, (pinned) => {
+    const present = lstatSync(pinned, { throwIfNoEntry: false });
+    if (present === undefined && (flags & O_CREAT) !== 0) {
+      return createEntry(pinned, mode, undefined, flags);
+    }
+    const { uid } = statSync(dirname(pinned));
+    const isHardLink = present?.isFile() === true && present.nlink > 1 && present.uid !== uid;
+    if (isHardLink && uid !== 0 && flags !== O_RDONLY) throw untrustedLink(path);
+    return openSync(pinned, target.startsWith('/proc/') ? flags : flags | O_NOFOLLOW, mode);
+  });
+}
+
+/** Linux's flag for a descriptor that only names a file. Closing it releases no file locks. */
+const O_PATH = 0o10_000_000;
+
+/**
+ * Lets a library such as LMDB open files by name without following another user's links. `open`
+ * receives a directory that contains the named files, and must open them before it returns.
+ */
+export function withSafeFiles<Result>(
+  directory: string,
+  { names, mode }: { readonly names: readonly string[]; readonly mode: number },
+  open: (directory: string) => Result,
+): Result {
+  if (!isRoot()) return open(directory);
+  const paths = names.map((name) => resolveLinks(join(directory, name)));
+  if (!needsPinning(resolveLinks(directory))) return open(directory);
+  const standIn = mkdtempSync(join(tmpdir(), 'cairn-'));
+  const descriptors: number[] = [];
+  try {
+    for (const [at, path] of paths.entries()) {
+      try {
+        closeSync(openFile(path, 'wx', mode));
+      } catch (error) {
+        // On read-only media, a missing lock file is created in the stand-in directory instead.
+        if (errnoOf(error) === 'EROFS') continue;
+        if (errnoOf(error) !== 'EEXIST') throw error;
+      }
+      const descriptor = openWithFlags(path, O_PATH, mode);
+      descriptors.push(descriptor);
+      if (!fstatSync(descriptor).isFile()) throw untrustedLink(path);
+      symlinkSync(pathOfDescriptor(descriptor), join(standIn, names[at]!));
+    }
+    return open(standIn);
+  } finally {
+    for (const descriptor of descriptors) closeSync(descriptor);
+    rmSync(standIn, { recursive: true });
+  }
+}

@@ -1,0 +1,222 @@
+/** Creates, replaces, moves and deletes small files and directories, synchronously and durably. */
+import { randomBytes } from 'node:crypto';
+import {
+  closeSync,
+  constants,
+  existsSync,
+  fsyncSync,
+  ftruncateSync,
+  linkSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  unlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { attempt, errnoOf, ignoreUnsupported, isRenameUnsupported } from './errors.ts';
+import { isRoot, resolveLinks, withEntry } from './links.ts';
+import { createEntry, inheritOwner, openFile } from './open.ts';
+
+type Content = string | Uint8Array;
+
+export interface SyncOptions {
+  /** Skips syncing, and states why the change may be lost in a power failure. */
+  readonly unsyncedBecause?: string;
+}
+
+export interface WriteOptions extends SyncOptions {
+  /** The mode of a new file. Defaults to 0644. */
+  readonly mode?: number;
+  /** A file whose mode and owner to copy. Defaults to the file that is replaced. */
+  readonly like?: string | undefined;
+  /** Whether to create missing directories. Defaults to true. */
+  readonly createParents?: boolean;
+}
+
+function withDescriptor(descriptor: number, work: (descriptor: number) => void): void {
+  try {
+    work(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+function syncDescriptor(descriptor: number): void {
+  try {
+    fsyncSync(descriptor);
+  } catch (error) {
+    ignoreUnsupported(error);
+  }
+}
+
+/** Syncs a file, or the entries of a directory. */
+export function syncPath(path: string): void {
+  const isWindows = process.platform === 'win32';
+  // Windows syncs only files, and only if they are open for writing.
+  if (isWindows && statSync(path).isDirectory()) return;
+  const open = () => openSync(path, isWindows ? 'r+' : 'r');
+  attempt('sync', path, () => withDescriptor(open(), syncDescriptor));
+}
+
+/** Writes all the content and closes the file. Unlike `writeSync`, resumes after a short write. */
+function fill(descriptor: number, content: Content, isSynced = true): void {
+  withDescriptor(descriptor, () => {
+    writeFileSync(descriptor, content);
+    if (isSynced) syncDescriptor(descriptor);
+  });
+}
+
+/**
+ * Creates a directory and its parents. Avoids the `recursive` option, with which Node.js hangs
+ * where directories cannot be created, as in /proc.
+ */
+export function makeDirectory(path: string, mode = 0o777): void {
+  attempt('create', path, () => {
+    if (existsSync(resolveLinks(path))) return;
+    makeDirectory(dirname(path), mode);
+    try {
+      withEntry(path, (pinned) => {
+        mkdirSync(pinned, mode);
+        if (!isRoot()) return;
+        const descriptor = openSync(pinned, constants.O_DIRECTORY | constants.O_NOFOLLOW);
+        withDescriptor(descriptor, () => inheritOwner(descriptor, pinned));
+      });
+    } catch (error) {
+      // Another process has created the directory, but may not have synced it yet.
+      if (errnoOf(error) !== 'EEXIST') throw error;
+    }
+    syncPath(dirname(path));
+  });
+}
+
+/**
+ * Replaces a file atomically. If `path` is a symbolic link, the link's target is replaced. A pipe
+ * or device is written directly.
+ */
+export function writeFile(path: string, content: Content, options: WriteOptions = {}): void {
+  const { mode = 0o644, like = path, createParents = true, unsyncedBecause } = options;
+  const isSynced = unsyncedBecause === undefined;
+  if (createParents) makeDirectory(dirname(path));
+  attempt('write', path, () => {
+    const target = resolveLinks(path);
+    if (statSync(target, { throwIfNoEntry: false })?.isFile() === false) {
+      return fill(openFile(path, 'w'), content, false);
+    }
+    const model = statSync(resolveLinks(like), { throwIfNoEntry: false });
+    const replace = (pinned: string): void => {
+      const temporary = `${pinned}.${process.pid}-${randomBytes(4).toString('hex')}.tmp`;
+      removeStaleTemporaries(pinned);
+      try {
+        fill(createEntry(temporary, mode, model), content, isSynced);
+        renameSync(temporary, pinned);
+      } catch (error) {
+        rmSync(temporary, { force: true });
+        throw error;
+      }
+    };
+    try {
+      withEntry(target, replace);
+    } catch (error) {
+      if (isRenameUnsupported(error)) fill(openFile(path, 'w', mode), content, isSynced);
+      // A process in another container cannot see this pid, and may have deleted the file as stale.
+      else if (errnoOf(error) === 'ENOENT') withEntry(target, replace);
+      else throw error;
+    }
+    if (isSynced) syncPath(dirname(target));
+  });
+}
+
+/** Deletes the temporary files that killed processes left next to `target`. */
+function removeStaleTemporaries(target: string): void {
+  const start = `${basename(target)}.`;
+  for (const name of namesIn(dirname(target)).filter((each) => each.startsWith(start))) {
+    const pid = /^(\d+)(-[0-9a-f]+)?\.tmp$/.exec(name.slice(start.length))?.[1];
+    if (pid === undefined || isOtherLiveProcess(Number(pid))) continue;
+    rmSync(join(dirname(target), name), { force: true });
+  }
+}
+
+function isOtherLiveProcess(pid: number): boolean {
+  try {
+    return pid !== process.pid && process.kill(pid, 0);
+  } catch (error) {
+    return errnoOf(error) !== 'ESRCH';
+  }
+}
+
+/** Lists a directory. Returns an empty list if the directory cannot be read. */
+export function namesIn(directory: string): readonly string[] {
+  try {
+    return readdirSync(directory);
+  } catch {
+    return [];
+  }
+}
+
+/**
+ * Creates a file unless it exists, so that only one of several processes succeeds. This is not
+ * atomic: an interrupted call can leave an empty file.
+ */
+export function createFile(path: string, content: Content): void {
+  makeDirectory(dirname(path));
+  try {
+    attempt('write', path, () => fill(openFile(path, 'wx'), content));
+  } catch (error) {
+    if (errnoOf(error) !== 'EEXIST') throw error;
+  }
+  syncPath(dirname(path));
+}
+
+/**
+ * Overwrites an existing file without replacing its inode. This is not atomic. Until the file is
+ * truncated, shorter content is padded with spaces, so that readers never see old bytes after it.
+ */
+export function overwriteFile(path: string, content: Uint8Array): void {
+  attempt('write', path, () =>
+    withDescriptor(openFile(path, 'r+'), (descriptor) => {
+      const padding = Buffer.alloc(Math.max(0, statSync(path).size - content.length), ' ');
+      writeFileSync(descriptor, Buffer.concat([content, padding]));
+      ftruncateSync(descriptor, content.length);
+      syncDescriptor(descriptor);
+    }),
+  );
+}
+
+/** Renames a file or directory within a file system. */
+export function movePath(from: string, to: string, { unsyncedBecause }: SyncOptions = {}): void {
+  attempt('move', `${from} to ${to}`, () =>
+    withEntry(from, (source) => withEntry(to, (target) => renameSync(source, target))),
+  );
+  if (unsyncedBecause !== undefined) return;
+  for (const directory of new Set([dirname(to), dirname(from)])) syncPath(directory);
+}
+
+/** Creates `path` as a link to `target`. */
+export function linkFile(target: string, path: string, kind: 'hard' | 'symbolic'): void {
+  attempt('create', path, () =>
+    withEntry(path, (link) => {
+      if (kind === 'symbolic') symlinkSync(target, link);
+      else withEntry(target, (source) => linkSync(source, link));
+    }),
+  );
+  syncPath(dirname(path));
+}
+
+/** Deletes a file, a link or an empty directory, if it exists. */
+export function removeFile(path: string, { unsyncedBecause }: SyncOptions = {}): void {
+  const remove = (pinned: string): void =>
+    lstatSync(pinned).isDirectory() ? rmdirSync(pinned) : unlinkSync(pinned);
+  try {
+    attempt('delete', path, () => withEntry(path, remove));
+    if (unsyncedBecause === undefined) syncPath(dirname(path));
+  } catch (error) {
+    if (errnoOf(error) !== 'ENOENT') throw error;
+  }
+}

@@ -1,0 +1,216 @@
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { temporaryFolder } from '../../../test/support/folder.ts';
+import {
+  cloneFile,
+  createFile,
+  makeDirectory,
+  movePath,
+  openFile,
+  overwriteFile,
+  removeFile,
+  removeTree,
+  withSafeFiles,
+  writeFile,
+  writeLargeFile,
+} from '../src/files/index.ts';
+
+const NOBODY = 65_534;
+const isRoot = process.getuid?.() === 0;
+
+let folder: string;
+beforeEach(() => {
+  folder = temporaryFolder();
+});
+const at = (...names: string[]): string => join(folder, ...names);
+const read = (...names: string[]): string => fs.readFileSync(at(...names), 'utf8');
+const modeOf = (name: string): number => fs.statSync(at(name)).mode & 0o777;
+
+function applyMocks(): void {
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    vi.restoreAllMocks();
+    syncBuiltinESMExports();
+  });
+}
+
+/** Makes a system call fail, in both its synchronous and asynchronous forms. */
+function failWith(syscall: 'rename' | 'fsync', code: string): void {
+  const error = Object.assign(new Error(code), { code, syscall });
+  vi.spyOn(fs, `${syscall}Sync`).mockImplementation(() => {
+    throw error;
+  });
+  if (syscall === 'rename') vi.spyOn(fs.promises, 'rename').mockRejectedValue(error);
+  else vi.spyOn(fs, 'fsync').mockImplementation((_, done) => done(error));
+  applyMocks();
+}
+
+const writers = {
+  writeFile: async (path: string, content: string) => writeFile(path, content),
+  writeLargeFile: (path: string, content: string) =>
+    writeLargeFile(path, async () => [...content].map((each) => Buffer.from(each))),
+};
+
+describe.each(Object.entries(writers))('%s', (_, write) => {
+  test('keeps the mode of the file that it replaces, and a link to the file', async () => {
+    await write(at('new/file'), 'old');
+    fs.chmodSync(at('new/file'), 0o640);
+    fs.symlinkSync('new/file', at('link'));
+    await write(at('link'), 'new');
+    expect([read('new/file'), modeOf('new/file')]).toEqual(['new', 0o640]);
+    expect(fs.readdirSync(at('new'))).toEqual(['file']);
+  });
+
+  test('writes under the final name on a file system that cannot rename', async () => {
+    failWith('rename', 'ENOSYS');
+    await write(at('file'), 'a longer first text');
+    await write(at('file'), 'second');
+    expect([fs.readdirSync(folder), read('file')]).toEqual([['file'], 'second']);
+  });
+
+  test.each([
+    ['rename', 'ENOSPC'],
+    ['fsync', 'EIO'],
+  ] as const)('keeps the old file and names it if %s fails with %s', async (syscall, code) => {
+    fs.writeFileSync(at('file'), 'old');
+    failWith(syscall, code);
+    await expect(write(at('file'), 'new')).rejects.toThrow(/^Cannot write .*\/file: /);
+    expect([fs.readdirSync(folder), read('file')]).toEqual([['file'], 'old']);
+  });
+
+  test('accepts a file system that does not support syncing', async () => {
+    failWith('fsync', 'ENOTSUP');
+    await write(at('new/file'), 'new');
+    expect(read('new/file')).toBe('new');
+  });
+
+  test.runIf(isRoot)('as root, keeps the owner of a file or directory', async () => {
+    fs.chownSync(folder, NOBODY, NOBODY);
+    await write(at('new/file'), 'x');
+    expect(['new', 'new/file'].map((name) => fs.statSync(at(name)).uid)).toEqual([NOBODY, NOBODY]);
+    for (const id of [1, 0]) {
+      fs.chownSync(at('new/file'), id, 2);
+      await write(at('new/file'), 'y');
+      expect(fs.statSync(at('new/file'))).toMatchObject({ uid: id, gid: 2 });
+    }
+  });
+});
+
+test('a write deletes the temporary files of killed processes, and no others', () => {
+  const { pid: ended } = spawnSync('true');
+  const others = [`key.${process.ppid}-ab.tmp`, `other.${ended}.tmp`, 'key.old.tmp'];
+  for (const name of [`key.${ended}.tmp`, `key.${ended}-ab.tmp`, ...others]) {
+    fs.writeFileSync(at(name), 'ha');
+  }
+  writeFile(at('key'), 'secret', { mode: 0o600 });
+  expect(fs.readdirSync(folder).sort()).toEqual(['key', ...others].sort());
+  expect([read('key'), modeOf('key')]).toEqual(['secret', 0o600]);
+});
+
+test('a pipe or device is written directly, and a directory is rejected', async () => {
+  execFileSync('mkfifo', [at('pipe')]);
+  const reader = spawn('cat', [at('pipe')]);
+  writeFile(at('pipe'), 'piped');
+  expect(await text(reader.stdout)).toBe('piped');
+  writeFile('/dev/null', 'x');
+  expect(fs.statSync('/dev/null').isCharacterDevice()).toBe(true);
+  expect(() => writeFile(folder, 'x')).toThrow(/it is a directory/);
+});
+
+test('missing directories are not created if the caller forbids it', () => {
+  const write = () => writeFile(at('missing/file'), 'x', { createParents: false });
+  expect(write).toThrow(/no such file or directory/);
+  expect(fs.readdirSync(folder)).toEqual([]);
+});
+
+test('createFile keeps an existing file', () => {
+  createFile(at('file'), 'first');
+  createFile(at('file'), 'second');
+  expect(read('file')).toBe('first');
+});
+
+test('a clone is private and writable even if the original is read-only', async () => {
+  fs.writeFileSync(at('backup'), 'blocks', { mode: 0o444 });
+  await cloneFile(at('backup'), at('clone'), () => {});
+  expect([read('clone'), modeOf('clone')]).toEqual(['blocks', 0o600]);
+});
+
+describe.runIf(isRoot).each([
+  ['belongs to another user', () => fs.chownSync(at('shared'), NOBODY, NOBODY)],
+  ['a group can write to', () => fs.chmodSync(at('shared'), 0o770)],
+])('root, in a directory that %s,', (_, share) => {
+  beforeEach(() => {
+    for (const name of ['shared', 'private']) fs.mkdirSync(at(name));
+    fs.writeFileSync(at('private/file'), 'private');
+    for (const [target, name] of [
+      ['private/file', 'file'],
+      ['private/missing', 'dangling'],
+      ['private', 'directory'],
+    ] as const) {
+      fs.symlinkSync(at(target), at('shared', name));
+      fs.lchownSync(at('shared', name), NOBODY, NOBODY);
+    }
+    share();
+    return () => {
+      expect([fs.readdirSync(at('private')), read('private/file')]).toEqual([['file'], 'private']);
+      expect(fs.statSync(at('private/file')).uid).toBe(0);
+    };
+  });
+
+  const changes: Record<string, (path: string) => unknown> = {
+    writeFile: (path) => writeFile(path, 'x'),
+    writeLargeFile: (path) => writers.writeLargeFile(path, 'x'),
+    createFile: (path) => createFile(path, 'x'),
+    overwriteFile: (path) => overwriteFile(path, Buffer.from('x')),
+    openFile: (path) => openFile(path, 'a'),
+    makeDirectory: (path) => makeDirectory(path),
+    cloneFile: (path) => cloneFile(path, at('shared/clone'), () => {}),
+  };
+
+  test.each(Object.entries(changes))('follows no link in %s', async (_, change) => {
+    for (const name of ['file', 'dangling', 'directory/file', 'directory/new']) {
+      await expect(async () => change(at('shared', name))).rejects.toThrow(/is a link/);
+    }
+  });
+
+  test('moves and deletes nothing behind a link', async () => {
+    const behind = at('shared/directory/file');
+    expect(() => removeFile(behind)).toThrow(/is a link/);
+    expect(() => movePath(behind, at('shared/moved'))).toThrow(/is a link/);
+    await expect(removeTree(behind)).rejects.toThrow(/is a link/);
+    await removeTree(at('shared'));
+    expect(fs.readdirSync(folder)).toEqual(['private']);
+  });
+
+  test.runIf(process.platform === 'linux')(
+    'is not misled by a link that appears late',
+    async () => {
+      const replaceWithLink = (name: string, target: string): void => {
+        fs.renameSync(at('shared', name), at('shared', `${name}.old`));
+        fs.symlinkSync(at(target), at('shared', name));
+      };
+      await writeLargeFile(at('shared/inner/file'), async () => {
+        replaceWithLink('inner', 'private');
+        return [Buffer.from('x')];
+      }).catch(() => {});
+      expect(read('shared/inner.old/file')).toBe('x');
+      withSafeFiles(at('shared'), { names: ['lock'], mode: 0o600 }, (safe) => {
+        replaceWithLink('lock', 'private/file');
+        fs.writeFileSync(join(safe, 'lock'), 'y');
+      });
+      expect(read('shared/lock.old')).toBe('y');
+    },
+  );
+});
+
+test.runIf(isRoot)("root follows a user's link to a directory of the same user", () => {
+  fs.mkdirSync(at('disk'));
+  fs.symlinkSync('disk', at('data'));
+  for (const name of ['', 'disk', 'data']) fs.lchownSync(at(name), NOBODY, NOBODY);
+  writeFile(at('data/file'), 'x');
+  expect(read('disk/file')).toBe('x');
+});
