@@ -6,7 +6,15 @@
  * simulator can run any number of orderers in one thread. A fault in one channel stops only that
  * channel. A disk fault stops the process.
  */
-import { type Crypto, encodeKey, type Genesis, type KeyPair } from '@cairn/ledger';
+import {
+  type Crypto,
+  decodeGenesis,
+  encodeKey,
+  equalBytes,
+  type Genesis,
+  type KeyPair,
+  orThrow,
+} from '@cairn/ledger';
 import { type ChannelPlace, type ChannelStore, drawDirectory, Store } from '@cairn/store';
 import {
   Allowance,
@@ -320,7 +328,8 @@ export class Orderer {
       channel: (name) => this.channel(name),
       problemOf: (channel) => this.#problemOf(channel),
       begin: (genesis, done) => this.begin(genesis, done),
-      open: (store) => this.#start(store),
+      open: (id) =>
+        this.#tryOpen(this.store.channels().find((it) => equalBytes(it.channelId, id))!),
       end: (channel, done) => this.#end(channel, done),
       fetchBlock: (from, done) => this.#peers.fetchBlock(from, done),
     });
@@ -379,12 +388,17 @@ export class Orderer {
    * Opens the channels in the data directory. `pins` are the channels listed in the configuration.
    */
   open(pins: readonly Pin[] = []): void {
-    const warnings = checkPins(pins, { ...this, crypto: this.#options.crypto });
+    const { crypto } = this.#options;
+    for (const { message } of this.store.unreadable) this.#logOf(null).error({}, message);
+    this.store.repairChannelRecords((genesis) => {
+      const { name, channelId } = toCreate(orThrow(decodeGenesis(crypto, genesis)));
+      return { name, channelId };
+    });
+    const warnings = checkPins(pins, { ...this, crypto });
     for (const warning of warnings) this.#logOf(null).warn({}, warning);
     this.#peers.begin();
     this.store.clearLeft();
     for (const place of this.store.channels()) this.#tryOpen(place);
-    for (const { message } of this.store.unreadable) this.#logOf(null).error({}, message);
     this.#endpoints = serveOrderer({
       ...this.#record,
       version: this.#options.version,

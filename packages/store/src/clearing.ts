@@ -3,7 +3,7 @@
  */
 import { readU64, writeU64 } from '@cairn/ledger';
 import type { Disk, DiskOperation } from './disk.ts';
-import { REST_AT, slotRange, TABLES, tableRange } from './keys.ts';
+import { REST_AT, slotRange, TABLES } from './keys.ts';
 
 const NUMBERS = 256;
 /**
@@ -15,16 +15,21 @@ const RECORDS = 64;
 
 /** Returns the next batch of deletions, which is empty once the channel has no records left. */
 export function removalsIn(disk: Disk, slot: number): DiskOperation[] {
-  const [first] = disk.range({ ...slotRange(slot), limit: 1 });
+  const { from: start, to } = slotRange(slot);
+  const [first] = disk.range({ from: start, to, limit: 1 });
   if (first === undefined) return [];
   const { key: from, value } = first;
   const count = Math.min(NUMBERS, Math.ceil(BATCH_BYTES / Math.max(1, value.length)));
   const table = from[REST_AT - 1]!;
-  const isNumbered = table !== TABLES.legacyIndex && from.length > REST_AT;
+  // A damaged key can have any length and number.
+  const isNumbered =
+    table !== TABLES.legacyIndex &&
+    from.length === REST_AT + 8 &&
+    Number.isSafeInteger(readU64(from, REST_AT) + count);
   // Numbered keys are computed, because listing them would also read the blocks.
   const keys = isNumbered
     ? Array.from({ length: count }, (_, at) => keyBehind(from, at))
-    : disk.range({ from, to: tableRange(slot, table).to, limit: RECORDS }).map(({ key }) => key);
+    : disk.range({ from, to, limit: Math.min(count, RECORDS) }).map(({ key }) => key);
   return keys.map((key) => ({ type: 'remove', key }));
 }
 

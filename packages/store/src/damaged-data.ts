@@ -1,22 +1,30 @@
 /**
- * Opens an orderer's data directory, whichever release wrote it. A damaged data file is renamed,
- * and the orderer then replicates its channels from the other members. The damaged file is kept
- * because it may hold the only copy of some blocks.
+ * Opens an orderer's data directory, whichever release wrote it.
+ *
+ * A data file that fails its check is replaced by a new file with its intact records, or by an empty
+ * one if the records cannot be located. The damaged file is kept because it may hold the only copy
+ * of some blocks. Crashes alone never replace a file, because a bug can crash every member at once.
  */
-import { readdirSync, renameSync } from 'node:fs';
+import { readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { syncDirectories } from './data-directory.ts';
+import { lockDirectory } from './directory-lock.ts';
 import type { Disk } from './disk.ts';
-import { StoreError } from './errors.ts';
+import { isDamage, type StoreError } from './errors.ts';
 import { type DirectoryNumbers, isFirstFormat, migrationOf } from './first-release/format.ts';
 import { forgetFirstLock, mayHaveFirstLock, takeFirstLock } from './first-release/lock.ts';
 import { type FileDisk, type LmdbDiskOptions, openLmdbDisk } from './lmdb-disk.ts';
 import { DATA_FILE } from './lmdb-file.ts';
 import { FORMAT_VERSION } from './records.ts';
+import { salvageRecords } from './salvage.ts';
 import { readStoreRecord } from './store.ts';
+import { UNFINISHED } from './unfinished.ts';
 
 export interface DataSetAside {
   readonly error: StoreError;
   readonly path: string;
+  /** Whether the new data file has the intact records of the damaged one. If not, it is empty. */
+  readonly isSalvaged: boolean;
 }
 
 const NAME = /^damaged-(\d+)\.mdb$/;
@@ -34,15 +42,31 @@ export async function openDataDirectory(
   options: LmdbDiskOptions,
   ports: DataDirectoryPorts,
 ): Promise<FileDisk> {
-  const { wallMs, setAside } = ports;
   try {
     return await openAndValidate(options, ports);
   } catch (error) {
     if (!isDamage(error)) throw error;
-    const path = join(options.directory, `damaged-${wallMs()}.mdb`);
-    renameSync(join(options.directory, DATA_FILE), path);
-    setAside({ error, path });
-    return await openLmdbDisk(options);
+    const path = join(options.directory, `damaged-${ports.wallMs()}.mdb`);
+    ports.setAside({ error, path, isSalvaged: await replaceDataFile(options, path) });
+    return await openAndValidate(options, ports);
+  }
+}
+
+/** Returns whether records were salvaged. An interruption while they are copied changes nothing. */
+async function replaceDataFile(options: LmdbDiskOptions, keptPath: string): Promise<boolean> {
+  const { directory } = options;
+  const path = join(directory, DATA_FILE);
+  const unfinished = join(directory, `salvaged${UNFINISHED}`);
+  const lock = await lockDirectory(directory);
+  try {
+    const isSalvaged = await salvageRecords(path, { ...options, directory: unfinished });
+    renameSync(path, keptPath);
+    if (isSalvaged) renameSync(join(unfinished, DATA_FILE), path);
+    syncDirectories(directory, undefined);
+    return isSalvaged;
+  } finally {
+    rmSync(unfinished, { recursive: true, force: true });
+    await lock.release();
   }
 }
 
@@ -93,7 +117,3 @@ async function migrate(
   }
   ports.migrated();
 }
-
-const isDamage = (error: unknown): error is StoreError =>
-  error instanceof StoreError &&
-  (error.code === 'DATA_FILE_DAMAGED' || error.code === 'RECORD_DAMAGED');

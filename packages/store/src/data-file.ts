@@ -5,7 +5,7 @@
  * a damaged meta page makes LMDB silently return an older state. This module therefore reads both
  * meta pages with ordinary file reads and checks these invariants:
  *
- * I1  Both meta pages have the expected magic number, format version and page size.
+ * I1  Both meta pages have the expected magic number, format version, flags and page size.
  * I2  Meta page n mod 2 describes transaction n, and the other one describes transaction n - 1. A
  *     corrupted transaction id, which would roll the store back, violates one of these conditions.
  * I3  The file extends to its last allocated page. LMDB does not guarantee this, because it never
@@ -24,10 +24,12 @@ import { StoreError } from './errors.ts';
 const MAGIC = 0xbeefc0de;
 const DATA_VERSION = 2;
 export const PAGE_HEADER_BYTES = 24;
-const META_BYTES = 144;
+const META_PAGE_BYTES = PAGE_HEADER_BYTES + 144;
 const META_FLAG = 0x08;
-/** The maximum u64 value, rounded the way `u64` rounds it. */
-const NO_PAGE = 2 ** 64;
+const PAGE_SIZES = [512, 1_024, 2_048, 4_096, 8_192, 16_384, 32_768, 65_536];
+/** The free list's flags also record options of the file's creator, which LMDB never reads back. */
+const IGNORED_FLAGS = 0xce80;
+const INTEGER_KEYS = 0x08;
 export const LITTLE_ENDIAN = endianness() === 'LE';
 
 export interface Meta {
@@ -62,8 +64,7 @@ export function checkDataFile(path: string): DataSizes {
   const file = openIfExists(path);
   if (file === null) return NO_DATA;
   try {
-    const fileBytes = fstatSync(file).size;
-    return fileBytes > 0 ? checkContent(path, file, fileBytes) : NO_DATA;
+    return fstatSync(file).size > 0 ? checkContent(path, file) : NO_DATA;
   } finally {
     closeSync(file);
   }
@@ -78,10 +79,16 @@ function openIfExists(path: string): number | null {
   }
 }
 
-function checkContent(path: string, file: number, fileBytes: number): DataSizes {
+function checkContent(path: string, file: number): DataSizes {
+  const pageBytes = pageSizeOf(path, file);
+  const pages = [0, pageBytes].map((offset) => readMetaPage(path, file, offset));
+  if (!pages.every((page) => isMetaPage(page, pageBytes) && hasExpectedFlags(page))) {
+    throw damagedFile(path, 'one of its two headers is invalid');
+  }
   const newest = newestMeta(path, file);
-  checkLength(path, fileBytes, newest);
-  for (const { root } of newest.trees) if (root !== null) checkRoot(path, file, newest, root);
+  if (pages.some((page) => u64(page, 144) > newest.lastPage)) {
+    throw damagedFile(path, 'its newer header specifies fewer pages than its older one');
+  }
   const bytesOf = (pagesOf: (tree: TreeMeta) => number): number =>
     newest.trees.reduce((sum, tree) => sum + pagesOf(tree), 0) * newest.pageBytes;
   return {
@@ -90,44 +97,55 @@ function checkContent(path: string, file: number, fileBytes: number): DataSizes 
   };
 }
 
-/** Checks I1 and I2, and returns the newer meta page. */
+/** Checks I2 to I4, without which the data cannot be found, and returns the newer meta page. */
 export function newestMeta(path: string, file: number): Meta {
-  const first = readMeta(path, file, 0);
-  const second = readMeta(path, file, first.pageBytes);
-  if (second.pageBytes !== first.pageBytes) {
-    throw damagedFile(path, 'its two headers specify different page sizes');
-  }
-  return newestOf(path, first, second);
+  const pageBytes = pageSizeOf(path, file);
+  const [first, second] = [0, pageBytes].map((offset): Meta => {
+    const page = readMetaPage(path, file, offset);
+    const trees = [48, 96].map((at, tree) => readTree(page, at, tree === 0));
+    return { pageBytes, trees, lastPage: u64(page, 144), transactionId: u64(page, 152) };
+  });
+  const newest = newestOf(path, first!, second!);
+  checkLength(path, fstatSync(file).size, newest);
+  for (const tree of newest.trees) checkRoot(path, file, newest, tree);
+  return newest;
 }
 
-/** Reads the meta page at `offset` and checks I1. */
-function readMeta(path: string, file: number, offset: number): Meta {
-  const page = readAt(file, offset, PAGE_HEADER_BYTES + META_BYTES);
-  if (page === null) throw damagedFile(path, 'it ends inside its header');
-  const isMeta = (u16(page, 18) & META_FLAG) !== 0;
-  if (!isMeta || u32(page, 24) !== MAGIC) {
-    const what = 'it does not begin like a data file of Cairn';
-    throw offset === 0 ? unusable(path, what) : damagedFile(path, 'its second header is invalid');
-  }
-  const version = u32(page, 28) & 0xffff;
+/** One valid meta page identifies the file as ours. If the other one is invalid, that is damage. */
+function pageSizeOf(path: string, file: number): number {
+  const first = readMetaPage(path, file, 0);
+  const pageBytes =
+    PAGE_SIZES.find((size) => isMetaPage(readAt(file, size, META_PAGE_BYTES), size)) ??
+    PAGE_SIZES.find((size) => isMetaPage(first, size));
+  if (pageBytes !== undefined) return pageBytes;
+  if (u32(first, 24) !== MAGIC) throw unusable(path, 'it does not begin like a data file of Cairn');
+  const version = u32(first, 28) & 0xffff;
   if (version !== DATA_VERSION) throw unusable(path, `its LMDB format is ${version}, not 2`);
-  const pageBytes = u32(page, 48);
-  if (pageBytes < 512 || pageBytes > 65_536 || (pageBytes & (pageBytes - 1)) !== 0) {
-    throw damagedFile(path, `its header specifies a page size of ${pageBytes} bytes`);
-  }
-  return {
-    pageBytes,
-    trees: [48, 96].map((at, tree) => readTree(page, at, tree === 0)),
-    lastPage: u64(page, 144),
-    transactionId: u64(page, 152),
-  };
+  throw damagedFile(path, 'both of its headers are invalid');
 }
+
+function readMetaPage(path: string, file: number, offset: number): Buffer {
+  const page = readAt(file, offset, META_PAGE_BYTES);
+  if (page === null) throw damagedFile(path, 'it ends inside its header');
+  return page;
+}
+
+const isMetaPage = (page: Buffer | null, pageBytes: number): boolean =>
+  page !== null &&
+  (u16(page, 18) & META_FLAG) !== 0 &&
+  u32(page, 24) === MAGIC &&
+  (u32(page, 28) & 0xffff) === DATA_VERSION &&
+  u32(page, 48) === pageBytes;
+
+/** The flags of a tree determine how LMDB compares its keys and lays out its pages. */
+const hasExpectedFlags = (page: Buffer): boolean =>
+  (u16(page, 52) & ~IGNORED_FLAGS) === INTEGER_KEYS && u16(page, 100) === 0;
 
 function readTree(page: Buffer, at: number, isFreeList: boolean): TreeMeta {
   const [branchPages, leafPages, overflowPages, entries] = [8, 16, 24, 32].map((offset) =>
     u64(page, at + offset),
   ) as [number, number, number, number];
-  const root = u64(page, at + 40);
+  const isEmpty = page.subarray(at + 40, at + 48).every((byte) => byte === 0xff);
   const depth = u16(page, at + 6);
   return {
     isFreeList,
@@ -136,7 +154,7 @@ function readTree(page: Buffer, at: number, isFreeList: boolean): TreeMeta {
     leafPages,
     overflowPages,
     entries,
-    root: root === NO_PAGE ? null : root,
+    root: isEmpty ? null : u64(page, at + 40),
   };
 }
 
@@ -150,9 +168,6 @@ function newestOf(path: string, first: Meta, second: Meta): Meta {
     (newest === first) === (newest.transactionId % 2 === 0);
   if (!fresh && !consecutive)
     throw damagedFile(path, 'its two headers are not from consecutive transactions');
-  if (newest.lastPage < older.lastPage) {
-    throw damagedFile(path, 'its newer header specifies fewer pages than its older one');
-  }
   return newest;
 }
 
@@ -165,7 +180,8 @@ function checkLength(path: string, fileBytes: number, newest: Meta): void {
 }
 
 /** Checks I4. */
-function checkRoot(path: string, file: number, newest: Meta, root: number): void {
+function checkRoot(path: string, file: number, newest: Meta, { root }: TreeMeta): void {
+  if (root === null) return;
   const offset = root * newest.pageBytes;
   const header = root > newest.lastPage ? null : readAt(file, offset, PAGE_HEADER_BYTES);
   const isRoot =

@@ -5,10 +5,12 @@
  * or let the next write reuse a live page. Records have checksums but pages do not, so this module
  * detects damage by checking these invariants:
  *
- * I1  Every page contains its own page number and is not newer than the meta page.
+ * I1  Every page contains its own page number and exactly the flag of its type, and is not newer
+ *     than the meta page.
  * I2  Keys ascend, both within a page and from one page to the next.
  * I3  Every page is referenced at most once, by either a tree or the free list.
  * I4  The depth, page counts and entry count of each tree match the meta page.
+ * I5  The records of a page fill the end of the page, without gaps or overlaps.
  *
  * The check is optimized for a cold page cache. Pages are read in batches, in file order, with
  * several reads in flight, and nearby pages share one read. The event loop only parses the result
@@ -25,15 +27,18 @@ import {
   u32,
   u64,
 } from './data-file.ts';
+import { KEY_BYTES_MAX } from './disk.ts';
 
 const NODE_BYTES = 8;
 const BRANCH = 0x01;
 const LEAF = 0x02;
 const OVERFLOW = 0x04;
 /** The flag of a node whose value is stored in overflow pages. */
-const BIG = 0x01;
+export const BIG = 0x01;
 const OVERFLOW_REFERENCE_BYTES = 24;
 const FIRST_PAGE = 2;
+/** Every level at least doubles the number of pages. LMDB's cursors have the same limit. */
+const DEPTH_MAX = 32;
 
 /** The batch sizes bound memory use, because a batch keeps a reference to each of its children. */
 const BRANCHES_PER_BATCH = 128;
@@ -54,11 +59,16 @@ export interface PageCheckOptions {
   readonly includeValues: boolean;
   readonly onProgress?: ByteProgress | undefined;
   readonly signal?: AbortSignal | undefined;
+  /**
+   * Receives the leaves of the data tree, a batch at a time. That tree is then checked only for I3,
+   * which proves that no leaf is an outdated copy: those are in the free list.
+   */
+  readonly salvageLeaves?: (leaves: readonly Buffer[]) => Promise<void>;
 }
 
 /**
- * Returns a description of the first damaged page, or null if there is none. The file must have
- * passed `checkDataFile`.
+ * Returns a description of the first damaged page, or null if there is none. Rejects with
+ * `DATA_FILE_DAMAGED` if the meta pages do not lead to the trees.
  */
 export async function findDamagedPage(
   path: string,
@@ -125,12 +135,15 @@ class PageChecker {
   );
   readonly #totalPages: number;
   #checkedPages = 0;
+  /** The end of each record in the current page, by the offset at which the record starts. */
+  readonly #recordEnds: Uint32Array;
 
   constructor(file: FileHandle, meta: Meta, options: PageCheckOptions) {
     this.#file = file;
     this.#meta = meta;
     this.#options = options;
     this.#referenced = new Uint8Array(Math.floor(meta.lastPage / 8) + 1);
+    this.#recordEnds = new Uint32Array(meta.pageBytes);
     this.#totalPages = meta.trees.reduce((sum, tree) => {
       const valuePages = this.#readsValuesOf(tree) ? tree.overflowPages : 0;
       return sum + tree.branchPages + tree.leafPages + valuePages;
@@ -141,9 +154,11 @@ class PageChecker {
   async run(): Promise<void> {
     for (const meta of this.#meta.trees) {
       const tree: Tree = { meta, branches: 0, leaves: 0, overflow: 0, entries: 0 };
-      if (meta.root !== null) {
-        await this.#checkLevel(tree, [{ number: meta.root, from: null, to: null }], meta.depth);
-      }
+      const roots = meta.root === null ? [] : [{ number: meta.root, from: null, to: null }];
+      const hasValidDepth = meta.depth <= DEPTH_MAX && meta.depth > 0 === roots.length > 0;
+      check(hasValidDepth, meta.root ?? 0, 'is the root of a tree with an invalid depth');
+      await this.#checkLevel(tree, roots, meta.depth);
+      if (this.#isSalvaging(tree)) continue;
       const countsMatch =
         tree.branches === meta.branchPages &&
         tree.leaves === meta.leafPages &&
@@ -152,6 +167,10 @@ class PageChecker {
       const problem = 'is the root of a tree whose page or record count differs from the header';
       check(countsMatch, meta.root ?? 0, problem);
     }
+  }
+
+  #isSalvaging({ meta }: Tree): boolean {
+    return !meta.isFreeList && this.#options.salvageLeaves !== undefined;
   }
 
   #readsValuesOf({ isFreeList }: TreeMeta): boolean {
@@ -166,61 +185,81 @@ class PageChecker {
     for (let at = 0; at < pages.length; at += batchSize) {
       const children: PageReference[] = [];
       const values: ValueReference[] = [];
+      const leaves: Buffer[] = [];
+      const isSalvaging = this.#isSalvaging(tree);
       await this.#readEach(pages.slice(at, at + batchSize), (reference, page) => {
-        const { number } = reference;
-        const type = this.#checkHeader(page, number);
-        check(type === (depth > 1 ? BRANCH : LEAF), number, 'has the wrong page type');
-        const count = this.#checkNodes(tree, page, reference, values);
+        if (!isSalvaging) this.#checkPage(tree, page, reference, depth > 1 ? BRANCH : LEAF, values);
         this.#checkedPages += 1;
-        if (type === BRANCH) {
-          tree.branches += 1;
-          // The children's key bounds outlive the read buffer, so the page is copied.
-          children.push(...childrenOf(Buffer.from(page), count, reference));
-        } else {
-          tree.leaves += 1;
-          tree.entries += count;
-        }
+        // Key bounds and salvaged leaves outlive the read buffer, so the page is copied.
+        if (depth > 1) children.push(...childrenOf(Buffer.from(page), reference));
+        else if (isSalvaging) leaves.push(Buffer.from(page));
       });
       if (depth > 1) await this.#checkLevel(tree, children, depth - 1);
+      else if (isSalvaging) await this.#options.salvageLeaves?.(leaves);
       else await this.#checkLargeValues(tree, values);
     }
   }
 
-  /** Checks I2 and that every record lies within the page. Returns the number of records. */
-  #checkNodes(
+  /** Checks I1, I2 and I5 for a tree page, and counts it for I4. */
+  #checkPage(
     tree: Tree,
     page: Buffer,
     { number, from, to }: PageReference,
+    type: typeof BRANCH | typeof LEAF,
     values: ValueReference[],
-  ): number {
-    const isLeaf = (u16(page, 18) & LEAF) !== 0;
+  ): void {
+    check(this.#checkHeader(page, number) === type, number, 'has the wrong page type');
+    const isLeaf = type === LEAF;
     const lower = u16(page, 20);
     const upper = u16(page, 22);
     const hasValidBounds =
       lower > 0 && lower % 2 === 0 && lower <= upper && HEADER_BYTES + upper <= page.length;
     check(hasValidBounds, number, 'has invalid free-space bounds');
+    const count = lower / 2;
+    const ends = this.#recordEnds.fill(0);
     let previous = from;
-    for (let at = 0; at < lower / 2; at += 1) {
+    for (let at = 0; at < count; at += 1) {
       const node = nodeAt(page, at);
-      const isWithin = node >= HEADER_BYTES + upper && node + NODE_BYTES <= page.length;
-      check(isWithin, number, 'has an invalid record offset');
+      check(node + NODE_BYTES <= page.length, number, 'has an invalid record offset');
       const key = keyOf(page, node);
       check(key.end <= page.length, number, 'has a key that extends past its end');
       // LMDB ignores the first key of a branch: that child holds all keys below the second key.
       if (isLeaf || at > 0) {
+        check(this.#isValidKey(tree.meta, key), number, 'has an invalid key');
         const order = previous === null ? 1 : compareKeys(tree.meta, key, previous);
         check(order > 0 || (order === 0 && at === 0), number, 'has keys out of order');
         previous = key;
       }
-      if (isLeaf) this.#checkValue(tree, key, number, node, values);
+      const end = isLeaf ? this.#checkValue(tree, key, number, node, values) : key.end;
+      ends[node] = end + (end % 2);
     }
     const isBelow = to === null || previous === from || compareKeys(tree.meta, previous!, to) < 0;
     check(isBelow, number, 'has keys that belong to another page');
-    return lower / 2;
+    let position = HEADER_BYTES + upper;
+    for (let at = 0; at < count; at += 1) position = ends[position] || Number.NaN;
+    check(position === page.length, number, 'has records that overlap or leave a gap');
+    tree[isLeaf ? 'leaves' : 'branches'] += 1;
+    if (isLeaf) tree.entries += count;
   }
 
-  /** Checks the value after `key`. A large value that needs to be read is added to `values`. */
-  #checkValue(tree: Tree, key: Key, number: number, node: number, values: ValueReference[]): void {
+  /** A key of the free list is the id of a committed transaction. */
+  #isValidKey({ isFreeList }: TreeMeta, { page, start, end }: Key): boolean {
+    if (!isFreeList) return end > start && end - start <= KEY_BYTES_MAX;
+    const id = end - start === 8 ? u64(page, start) : 0;
+    return id > 0 && id <= this.#meta.transactionId;
+  }
+
+  /**
+   * Checks the value after `key`, and returns the end of the record. A large value that needs to be
+   * read is added to `values`.
+   */
+  #checkValue(
+    tree: Tree,
+    key: Key,
+    number: number,
+    node: number,
+    values: ValueReference[],
+  ): number {
     const { page, end: start } = key;
     const flags = u16(page, node + 4);
     const valueBytes = u32(page, node);
@@ -229,7 +268,7 @@ class PageChecker {
     check(end <= page.length, number, 'has a record that extends past its end');
     if (flags === 0) {
       if (tree.meta.isFreeList) this.#checkFreeList(page.subarray(start, end), number);
-      return;
+      return end;
     }
     const first = u64(page, start);
     const pages = u64(page, start + 16);
@@ -238,6 +277,7 @@ class PageChecker {
     this.#markReferenced(first, pages);
     tree.overflow += pages;
     if (this.#readsValuesOf(tree.meta)) values.push({ number: first, pages, valueBytes });
+    return end;
   }
 
   async #checkLargeValues(tree: Tree, values: ValueReference[]): Promise<void> {
@@ -270,11 +310,11 @@ class PageChecker {
     }
   }
 
-  /** Checks I1 and returns the page type. */
+  /** Checks the page's number and age, and returns its flags. */
   #checkHeader(page: Buffer, number: number): number {
     check(u64(page, 0) === number, number, 'has the wrong page number');
     check(u64(page, 8) <= this.#meta.transactionId, number, 'is newer than the header');
-    return u16(page, 18) & (BRANCH | LEAF | OVERFLOW);
+    return u16(page, 18);
   }
 
   /**
@@ -287,6 +327,7 @@ class PageChecker {
     let pages = 1;
     for (let at = 1; at <= count; at += 1) {
       const entry = i64(list, at * 8);
+      check(-entry <= this.#meta.lastPage, number, 'has a damaged free list');
       if (entry > 0) this.#markReferenced(entry, pages);
       pages = entry < 0 ? -entry : 1;
     }
@@ -346,24 +387,26 @@ function* groupNearby<Reference extends { readonly number: number }>(
   if (group.length > 0) yield group;
 }
 
-function childrenOf(branch: Buffer, count: number, { from, to }: PageReference): PageReference[] {
-  return Array.from({ length: count }, (_, at) => {
-    const node = nodeAt(branch, at);
-    return {
-      number: u32(branch, node) + u16(branch, node + 4) * 2 ** 32,
-      from: at === 0 ? from : keyOf(branch, node),
-      to: at + 1 === count ? to : keyOf(branch, nodeAt(branch, at + 1)),
-    };
-  });
+function childrenOf(branch: Buffer, { from, to }: PageReference): PageReference[] {
+  return nodesOf(branch).map((node, at, nodes) => ({
+    number: u32(branch, node) + u16(branch, node + 4) * 2 ** 32,
+    from: at === 0 ? from : keyOf(branch, node),
+    to: at + 1 === nodes.length ? to : keyOf(branch, nodes[at + 1]!),
+  }));
+}
+
+/** Returns the offsets of a page's records, leaving out any that lie outside the page. */
+export function nodesOf(page: Buffer): number[] {
+  const length = Math.min(u16(page, 20), page.length - HEADER_BYTES) >> 1;
+  const nodes = Array.from({ length }, (_, at) => nodeAt(page, at));
+  return nodes.filter((node) => node + NODE_BYTES <= page.length);
 }
 
 /** The free list's keys are compared as transaction ids, and all other keys bytewise. */
 function compareKeys({ isFreeList }: TreeMeta, a: Key, b: Key): number {
   const aBytes = a.end - a.start;
   const bBytes = b.end - b.start;
-  if (isFreeList) {
-    return aBytes === 8 && bBytes === 8 ? u64(a.page, a.start) - u64(b.page, b.start) : -1;
-  }
+  if (isFreeList) return u64(a.page, a.start) - u64(b.page, b.start);
   // Keys are short, so this loop avoids the overhead of a native `Buffer.compare` call.
   for (let at = 0; at < aBytes && at < bBytes; at += 1) {
     const difference = a.page[a.start + at]! - b.page[b.start + at]!;
@@ -375,7 +418,7 @@ function compareKeys({ isFreeList }: TreeMeta, a: Key, b: Key): number {
 const nodeAt = (page: Buffer, at: number): number =>
   HEADER_BYTES + u16(page, HEADER_BYTES + 2 * at);
 
-function keyOf(page: Buffer, node: number): Key {
+export function keyOf(page: Buffer, node: number): Key {
   const start = node + NODE_BYTES;
   return { page, start, end: start + u16(page, node + 6) };
 }

@@ -12,7 +12,7 @@
  * sufficient on its own: a process that closes the environment can destroy the mutex while another
  * process is opening it, after which two processes can own the directory.
  */
-import { statSync } from 'node:fs';
+import { rmSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { Database } from 'lmdb';
@@ -20,6 +20,7 @@ import { StoreError } from './errors.ts';
 import { mayHaveFirstLock, takeFirstLock } from './first-release/lock.ts';
 import { type FolderLock, type Holder, lockFolder } from './folder-lock.ts';
 import { DATA_FILE, loadLmdb } from './lmdb-file.ts';
+import { checkBeforeOpening } from './startup-check.ts';
 import { giveToOwner } from './whole-file.ts';
 
 const LOCK_DIRECTORY = 'lock';
@@ -84,6 +85,11 @@ async function acquireFolderLock(directory: string): Promise<() => Promise<void>
 async function acquireLmdbLock(directory: string): Promise<() => Promise<void>> {
   const path = join(directory, LOCK_DIRECTORY);
   const { open } = await loadLmdb();
+  // A damaged lock would crash LMDB at every start, and it holds nothing that must be kept.
+  await checkBeforeOpening({ directory: path, fullCheck: true }).catch((error: unknown) => {
+    if (!(error instanceof StoreError)) throw error;
+    rmSync(join(path, DATA_FILE), { force: true });
+  });
   // The lock's content is irrelevant after a power failure, so writes are not synced.
   const options = { encoding: 'string', noSubdir: false, mapSize: 2 ** 20, noSync: true } as const;
   const file: LockFile = open(path, { ...options, permissionsMode: 0o600 } as typeof options);

@@ -47,7 +47,7 @@ export interface Disk {
 }
 
 /** LMDB's key size limit for pages of up to 4 KiB. */
-const KEY_BYTES_MAX = 511;
+export const KEY_BYTES_MAX = 511;
 
 /**
  * Validates operations and returns their total size. Without this check, LMDB would apply part of

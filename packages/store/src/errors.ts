@@ -54,6 +54,14 @@ export class StoreError extends Error {
   }
 }
 
+/** The remedy depends on the number of voters, which the store does not know. */
+export const DAMAGE_REMEDY =
+  'It was not used. If the damage persists, read CairnDataDamaged in docs/operations/alerts.md.';
+
+export const isDamage = (error: unknown): error is StoreError =>
+  error instanceof StoreError &&
+  (error.code === 'DATA_FILE_DAMAGED' || error.code === 'RECORD_DAMAGED');
+
 export function damagedRecord(
   place: ChannelPlace,
   record: string,
@@ -69,8 +77,7 @@ export function damagedRecord(
   const which = number === null ? record : `${record} ${number}`;
   return new StoreError(
     'RECORD_DAMAGED',
-    `Stored data of channel ${place.name} is damaged: ${which} ${reasons[why]}. ` +
-      'It was not used; restore this orderer from its peers.',
+    `Stored data of channel ${place.name} is damaged: ${which} ${reasons[why]}. ${DAMAGE_REMEDY}`,
     { channel: place.name, record, ...(number === null ? {} : { number }) },
   );
 }

@@ -73,6 +73,10 @@ export const preparedRange = () => startingWith(Uint8Array.of(PREPARED));
 export const tableRange = (slot: number, table: number) =>
   startingWith(keyIn(slot, table, REST_AT));
 
+/** Blocks and pre-migration copies are the only records that do not end with their own checksum. */
+export const hasOwnChecksum = (key: Uint8Array): boolean =>
+  key[0] !== FORMER && !(key[0] === RECORDS && key[REST_AT - 1] === TABLES.block);
+
 export const preparedNameOf = (key: Uint8Array): string =>
   Buffer.from(key.subarray(1)).toString('latin1');
 

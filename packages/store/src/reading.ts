@@ -12,6 +12,7 @@ import {
   blockChecksum,
   FORMS,
   type Form,
+  isSound,
   type LogRecord,
   type NumberRecord,
   open,
@@ -98,6 +99,15 @@ function readConfigBlocks(disk: Disk, place: ChannelPlace): ConfigBlockPlace[] {
 
 export const allIn = (disk: Disk, range: Pick<DiskRange, 'from' | 'to'>): DiskRecord[] =>
   disk.range({ ...range, limit: Number.MAX_SAFE_INTEGER });
+
+/** Returns the last key in a table whose record passes its checksum, which also covers the key. */
+export function lastIntactKey(disk: Disk, slot: number, table: Table): Uint8Array | null {
+  for (let limit = 1; ; limit *= 2) {
+    const records = disk.range({ ...tableRange(slot, table), reverse: true, limit });
+    const last = records.find(({ key, value }) => isSound(key, value));
+    if (last !== undefined || records.length < limit) return last?.key ?? null;
+  }
+}
 
 /** Iterates over a table, reading `chunk` records at a time. The table may change between reads. */
 export function* recordsIn(

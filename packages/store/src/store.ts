@@ -10,7 +10,7 @@
  *     directory gets a new number.
  * I4  A channel is either prepared or created, never both. One transaction changes its state.
  * I5  A channel that the orderer leaves and rejoins gets a new directory number, because its votes
- *     are lost.
+ *     are lost. So does a channel whose record was damaged, because its number is lost.
  */
 
 import { equalBytes, HASH_BYTES, readU32, toHex } from '@cairn/ledger';
@@ -18,7 +18,7 @@ import type { HardState, Index, MemberId, Term } from '@cairn/raft';
 import { type ChannelStore, StoredChannel } from './channel-store.ts';
 import { removalsIn } from './clearing.ts';
 import type { Disk, DiskOperation } from './disk.ts';
-import { assert, StoreError } from './errors.ts';
+import { assert, DAMAGE_REMEDY, isDamage, StoreError } from './errors.ts';
 import { isFirstFormat, migratedView, migrationOf } from './first-release/format.ts';
 import { FILTER_CACHE_BYTES } from './id-index/filters.ts';
 import { HASH_KEY_BYTES } from './id-index/hash.ts';
@@ -30,10 +30,11 @@ import {
   preparedKey,
   preparedNameOf,
   preparedRange,
+  slotRange,
   storeKey,
 } from './keys.ts';
 import { operationsFor } from './operations.ts';
-import { allIn, readChannelState } from './reading.ts';
+import { allIn, neededBlock, readChannelState } from './reading.ts';
 import {
   FORMAT_VERSION,
   FORMAT_VERSION_RUNS,
@@ -66,6 +67,11 @@ const ROLLBACK_BYTES_MAX = 1024 ** 3;
 const PEER_DIRECTORIES = 4;
 /** Keys remembered per orderer name. Beyond this limit, only the latest key is replaced. */
 const PEER_KEYS = 16;
+
+/** Stands for the id of a left channel whose record was damaged. It could have been any channel. */
+const UNKNOWN_ID = new Uint8Array(HASH_BYTES);
+
+type ChannelName = Pick<ChannelPlace, 'name' | 'channelId'>;
 
 export interface StoreOptions {
   /**
@@ -106,8 +112,8 @@ export class Store {
   /** True if the disk was empty when opened. The new store is durable before any later write. */
   readonly created: boolean;
 
-  /** One error for each channel whose name and id cannot be read. */
-  readonly unreadable: readonly StoreError[];
+  /** One error for each channel whose name and id cannot be read. Its number is the slot. */
+  #unreadable: readonly StoreError[];
 
   private constructor(
     disk: Disk,
@@ -124,7 +130,7 @@ export class Store {
     this.#record = record;
     this.#places = found.places;
     this.#left = found.left;
-    this.unreadable = found.unreadable;
+    this.#unreadable = found.unreadable;
     this.#prepared = readAllPrepared(disk);
     this.created = found.created;
   }
@@ -145,6 +151,35 @@ export class Store {
 
   get directory(): number {
     return this.#record.directory;
+  }
+
+  get unreadable(): readonly StoreError[] {
+    return this.#unreadable;
+  }
+
+  /**
+   * Rewrites damaged channel records. `identify` returns the name and id in a genesis block. A
+   * channel whose genesis block is damaged too stays unreadable, and its records are kept.
+   */
+  repairChannelRecords(identify: (genesis: Uint8Array) => ChannelName): void {
+    this.#unreadable = this.#unreadable.filter(({ details }) => {
+      const slot = details.number!;
+      const unknown = { slot, directory: this.#draw(), name: '', channelId: UNKNOWN_ID };
+      try {
+        const isEmpty = this.#disk.range({ ...slotRange(slot), limit: 1 }).length === 0;
+        const place = {
+          ...unknown,
+          ...(!isEmpty && identify(neededBlock(this.#disk, unknown, 0))),
+        };
+        const isLeft = isEmpty || this.#places.some(({ name }) => name === place.name);
+        (isLeft ? this.#left : this.#places).push(place);
+        this.#disk.commit([put(channelKey(slot), FORMS.channel, { ...place, isLeft })], () => {});
+        return false;
+      } catch (error) {
+        if (isDamage(error)) return true;
+        throw error;
+      }
+    });
   }
 
   /** Increases the start counter, and passes the new value to `done` once it is durable. */
@@ -235,11 +270,19 @@ export class Store {
 
   /**
    * Deletes in a series of small transactions, so that other channels' writes are barely delayed.
+   * Damaged pages can make a record impossible to read or delete. The deletion then stops until the
+   * next start: nothing reads these records, so they only occupy space.
    */
-  #clear(slot: number): void {
+  #clear(slot: number, deletedKey: Uint8Array = new Uint8Array(0)): void {
     if (this.#isClosed) return;
-    const operations = removalsIn(this.#disk, slot);
-    if (operations.length > 0) this.#disk.commit(operations, () => this.#clear(slot));
+    try {
+      const operations = removalsIn(this.#disk, slot);
+      const key = operations[0]?.key;
+      if (key === undefined || equalBytes(key, deletedKey)) return;
+      this.#disk.commit(operations, () => this.#clear(slot, key));
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+    }
   }
 
   /** Stops background deletion, so that the disk can be closed. */
@@ -256,6 +299,9 @@ export class Store {
    * channel of the same name.
    */
   prepareChannel(channel: ChannelToCreate, done: () => void): void {
+    // The unreadable channel may be this one, and creating it again would start a second history.
+    const [unreadable] = this.unreadable;
+    if (unreadable !== undefined) throw unreadable;
     this.#checkNew(channel);
     const { name } = channel;
     this.#preparing.add(name);
@@ -288,7 +334,7 @@ export class Store {
       name,
       channelId: Uint8Array.from(channelId),
       slot: this.#record.channelCount,
-      directory: this.#directoryFor(channelId),
+      directory: this.#mayHaveHeld(name) ? this.#draw() : this.#directoryFor(channelId),
     };
     const record = { ...this.#record, channelCount: place.slot + 1 };
     const state = stateAfterGenesis();
@@ -308,6 +354,12 @@ export class Store {
         done(this.#open(place, state));
       },
     );
+  }
+
+  /** Returns whether a damaged record could hide that this directory has held a channel before. */
+  #mayHaveHeld(name: string): boolean {
+    if (this.#prepared.has(name)) return false;
+    return this.#unreadable.length > 0 || this.hasLeft(UNKNOWN_ID);
   }
 
   /** Implements I5. Rejoined channels share one new directory number if possible. */
@@ -437,9 +489,6 @@ export class Store {
 
   #checkNew({ name, channelId }: ChannelToCreate): void {
     assert(!this.#preparing.has(name), 'a channel is prepared and created one after the other');
-    // The unreadable channel may be this one, and creating it again would start a second history.
-    const [unreadable] = this.unreadable;
-    if (unreadable !== undefined) throw unreadable;
     assert(channelId.length === HASH_BYTES, 'a channel id has 32 bytes');
     assert(/^[\x21-\x7e]{1,255}$/.test(name), 'a channel name is 1 to 255 printable characters');
     const existing = this.#places.find(
@@ -538,7 +587,7 @@ export function readPlaces(disk: Disk, { channelCount }: StoreRecord): FoundPlac
     const key = channelKey(slot);
     const record = open(key, disk.get(key), FORMS.channel);
     if (record === null) {
-      found.unreadable.push(damagedStore(`the record of channel number ${slot} is damaged`));
+      found.unreadable.push(damagedStore(`the record of channel number ${slot} is damaged`, slot));
       continue;
     }
     const { isLeft, ...place } = record;
@@ -547,24 +596,22 @@ export function readPlaces(disk: Disk, { channelCount }: StoreRecord): FoundPlac
   return found;
 }
 
+/** Skips damaged records. That is safe, because a prepared channel has neither votes nor a log. */
 function readAllPrepared(disk: Disk): Map<string, ChannelToCreate> {
-  return new Map(
-    allIn(disk, preparedRange()).map(({ key, value }) => {
-      const name = preparedNameOf(key);
-      const channel = open(key, value, FORMS.prepared);
-      if (channel === null)
-        throw damagedStore(`block 0 of the prepared channel ${name} is damaged`);
-      return [name, { name, ...channel }];
-    }),
-  );
+  const prepared = new Map<string, ChannelToCreate>();
+  for (const { key, value } of allIn(disk, preparedRange())) {
+    const name = preparedNameOf(key);
+    const channel = open(key, value, FORMS.prepared);
+    if (channel !== null) prepared.set(name, { name, ...channel });
+  }
+  return prepared;
 }
 
-function damagedStore(why: string): StoreError {
-  return new StoreError(
-    'RECORD_DAMAGED',
-    `The store is damaged: ${why}. It was not used; restore this orderer from its peers.`,
-    { record: 'store' },
-  );
+function damagedStore(why: string, slot?: number): StoreError {
+  return new StoreError('RECORD_DAMAGED', `The store is damaged: ${why}. ${DAMAGE_REMEDY}`, {
+    record: 'store',
+    ...(slot !== undefined && { number: slot }),
+  });
 }
 
 function drawnFrom({ directory }: StoreOptions): number {

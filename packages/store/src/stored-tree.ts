@@ -16,7 +16,7 @@ import {
   TABLES,
   tableRange,
 } from './keys.ts';
-import { allIn } from './reading.ts';
+import { allIn, lastIntactKey } from './reading.ts';
 import { FORMS, type Form, isSound, open, put } from './records.ts';
 import type { ChannelPlace, SubtreeRoot, TreePart } from './types.ts';
 
@@ -45,9 +45,8 @@ export class TreeStore {
 
   /** The number of blocks for which the roots of all complete subtrees have been written. */
   get covered(): number {
-    const range = tableRange(this.#channel.slot, TABLES.subtree);
-    const [last] = this.#disk.range({ ...range, reverse: true, limit: 1 });
-    return last === undefined ? 0 : blocksUpTo(last.key);
+    const last = lastIntactKey(this.#disk, this.#channel.slot, TABLES.subtree);
+    return last === null ? 0 : blocksUpTo(last);
   }
 
   /**
@@ -174,9 +173,8 @@ class OldHashes {
 
   /** The first block whose hash is not in this table. */
   get end(): number {
-    const range = tableRange(this.#slot, TABLES.hashes);
-    const [last] = this.#disk.range({ ...range, reverse: true, limit: 1 });
-    return last === undefined ? 0 : (Math.floor(readU64(last.key, REST_AT) / 2) + 1) * CUT_BLOCKS;
+    const last = lastIntactKey(this.#disk, this.#slot, TABLES.hashes);
+    return last === null ? 0 : (Math.floor(readU64(last, REST_AT) / 2) + 1) * CUT_BLOCKS;
   }
 
   /**

@@ -129,6 +129,6 @@ function header(magic: number): Buffer {
 
 function otherFormat(): Buffer {
   const bytes = header(0xbeefc0de);
-  bytes.writeUInt32LE(1, 28);
+  for (const page of [0, PAGE_BYTES]) bytes.writeUInt32LE(1, page + 28);
   return bytes;
 }

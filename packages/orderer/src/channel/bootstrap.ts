@@ -35,6 +35,7 @@ import {
 } from '@cairn/ledger';
 import type { ChannelStore, ChannelToCreate, ChannelUpdate } from '@cairn/store';
 import type { ErrorCode, JoinReply } from '@cairn/transport';
+import { damageIn } from '../blocks/damage.ts';
 import { refusedWith } from '../errors.ts';
 import { type Identity, ownNodeIn } from '../record/record.ts';
 import { sentenceOf } from '../submissions/reply-writer.ts';
@@ -52,7 +53,8 @@ export interface ChannelBootstrapNeeds extends InvitedNeeds {
   readonly problemOf: (channel: string) => string | undefined;
   /** Creates the channel on disk and opens it. Calls `done` once the channel is running. */
   readonly begin: (genesis: Genesis, done: () => void) => void;
-  readonly open: (store: ChannelStore) => void;
+  /** Opens a stored channel, or records that it is damaged. */
+  readonly open: (channelId: Uint8Array) => void;
   /** Stops the channel on this orderer. Calls `done` once all reads and writes have finished. */
   readonly end: (channel: string, done: () => void) => void;
 }
@@ -112,7 +114,7 @@ export class ChannelBootstrap {
     };
     const active = store.channels().find(({ name }) => name === channel);
     if (active !== undefined) {
-      const genesis = store.channel(active.channelId).block(0);
+      const genesis = this.#storedGenesis(active.channelId);
       const height = open?.height ?? null;
       return { ...known, state: 'active', height, ...identityOf(active.channelId, genesis) };
     }
@@ -122,6 +124,16 @@ export class ChannelBootstrap {
     }
     const { channelId, genesis } = prepared;
     return { ...known, state: 'prepared', height: null, ...identityOf(channelId, genesis) };
+  }
+
+  /** Returns null if the block or its channel is damaged. */
+  #storedGenesis(channelId: Uint8Array): Uint8Array | null {
+    try {
+      return this.#needs.store.channel(channelId).block(0);
+    } catch (error) {
+      if (damageIn(error) === null) throw error;
+      return null;
+    }
   }
 
   /** Reports the channel's state once no step is in progress for it. */
@@ -149,7 +161,9 @@ export class ChannelBootstrap {
     }
     this.step(name, done, (end) => {
       const standing = this.#statusOf(name);
+      const [unreadable] = store.unreadable;
       if (standing.channelId === toHex(genesis.block.hash)) end(standing);
+      else if (unreadable !== undefined) end({ code: 'DATA_DAMAGED', message: unreadable.message });
       else if (store.hasLeft(genesis.block.hash)) end(hasLeft(standing));
       else if (standing.state === 'active' || standing.channelId !== instead) end(exists(standing));
       else store.prepareChannel(toCreate(genesis), () => end(this.#statusOf(name)));
@@ -205,7 +219,7 @@ export class ChannelBootstrap {
       if (held === undefined) return finish();
       const { channelId } = held;
       if (problemOf(name) === 'DATA_OLDER_THAN_ACKNOWLEDGED') {
-        return this.renumber(name, channelId, () => null, finish);
+        return this.renumber(name, channelId, null, () => finish());
       }
       this.#needs.fetchBlock({ orderer: leader, channel: name, number: OLD_BLOCK }, (answer) => {
         if (answer === null || !this.#canServeAllBlocks(answer)) return finish();
@@ -237,20 +251,25 @@ export class ChannelBootstrap {
   renumber(
     name: string,
     channelId: Uint8Array,
-    updateFor: (renumbered: ChannelStore) => ChannelUpdate | null,
-    done: () => void,
+    updateFor: ((renumbered: ChannelStore) => ChannelUpdate) | null,
+    done: (damage: StepRefusal | null) => void,
   ): void {
     const { store, end, open } = this.#needs;
+    const reopen = (damage: StepRefusal | null): void => {
+      open(channelId);
+      done(damage);
+    };
     end(name, () =>
       store.renumberChannel(channelId, () => {
-        const channel = store.channel(channelId);
-        const reopen = (): void => {
-          open(channel);
-          done();
-        };
-        const update = updateFor(channel);
-        if (update === null) reopen();
-        else store.commit([{ channel, ...update }], reopen);
+        if (updateFor === null) return reopen(null);
+        try {
+          const channel = store.channel(channelId);
+          store.commit([{ channel, ...updateFor(channel) }], () => reopen(null));
+        } catch (error) {
+          const damage = damageIn(error);
+          if (damage === null) throw error;
+          reopen({ code: 'DATA_DAMAGED', message: damage.message });
+        }
       }),
     );
   }
@@ -330,7 +349,7 @@ export class ChannelBootstrap {
 const OLD_BLOCK = 128;
 
 const UNOPENED =
-  'The channel cannot be opened on this orderer, so it is not known whether the other members still need its data. Remove the orderer from the channel, then start it on an empty data directory.';
+  'The channel cannot be opened on this orderer, so it is not known whether the other members still need its data. Keep its data directory, and read CairnDataDamaged in docs/operations/alerts.md.';
 
 export function toCreate({ block, config }: Genesis): ChannelToCreate {
   return { name: config.channel, channelId: block.hash, genesis: block.bytes };

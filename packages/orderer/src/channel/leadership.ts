@@ -80,6 +80,19 @@ export class Leadership {
     return this.leaderName !== null || hasMajorities(raft.status, (id) => peers.isActive(id));
   }
 
+  /**
+   * Whether a quorum of responsive voters holds every committed block, so that the silent members
+   * hold no last copy. Only the leader knows this.
+   */
+  get isSafeWithoutSilentMembers(): boolean {
+    const { raft, peers, damage, log } = this.#channel;
+    if (damage.numbersOf('block').some((number) => number < log.height)) return false;
+    const { status } = raft;
+    const holdsAll = (voter: MemberId): boolean =>
+      status.progress.some(({ id, match }) => id === voter && match >= status.commit);
+    return hasMajorities(status, (id) => peers.isActive(id) && holdsAll(id));
+  }
+
   get isOutOfSpace(): boolean {
     return this.#channel.host.diskReserve.isLow;
   }

@@ -106,7 +106,7 @@ function recoverOpen(
     channel.name,
     channel.channelId,
     ({ directory }) => recoveryUpdate(survivor, continuation, directory, approvals),
-    () => done({ ...standing, recovered: true }),
+    (damage) => done(damage ?? { ...standing, recovered: true }),
   );
 }
 

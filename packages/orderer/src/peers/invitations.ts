@@ -8,10 +8,9 @@
  * reply. Until it knows a leader, it then leaves shared reads to the members, which may have more
  * blocks. A non-voting orderer requests no votes, so it sends a commit query instead.
  *
- * An orderer whose data for a channel is unusable discards the data and rejoins, but only while the
- * channel is running without it. A leader stays in power only with a majority, which cannot include
- * the stopped member, so a leader that keeps sending invitations must have every committed block.
- * If the quorum is lost, no invitations are sent and the damaged data is kept.
+ * An orderer whose data for a channel is unusable discards the data and rejoins, but only if the
+ * leader keeps inviting it. The leader does so only while a quorum without any of the silent members
+ * holds every committed block. Otherwise the damaged data may be the last copy, and is kept.
  */
 import { nodeOf, nodeSigningBytes } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';
@@ -77,7 +76,7 @@ export class Invitations {
   #inviteTo(channel: Channel): void {
     const { ordererName } = this.#orderer;
     // In a removed channel, silent members have already left.
-    if (channel.config.removed) return;
+    if (channel.config.removed || !channel.leadership.isSafeWithoutSilentMembers) return;
     for (const { name } of channel.config.members) {
       const replaced = nodeOf(channel.config, name)?.id ?? 0;
       const isHeard = replaced !== 0 && channel.peers.isActive(replaced as MemberId);

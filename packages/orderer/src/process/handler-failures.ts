@@ -4,10 +4,11 @@
  * A violated data invariant or a disk failure stops the process, because nothing may be
  * acknowledged afterwards. Any other exception is a bug in the handling of one message. It is
  * logged with its stack trace and the process continues, so that a single bad message cannot crash
- * every orderer.
+ * every orderer. Damaged data is not fatal either: it was not used, and it concerns one channel.
  */
 import { RaftInvariantError } from '@cairn/raft';
 import { StoreError } from '@cairn/store';
+import { damageIn } from '../blocks/damage.ts';
 import { InvariantError } from '../errors.ts';
 import type { Clock } from '../ports.ts';
 import type { Logger } from '../telemetry.ts';
@@ -19,7 +20,7 @@ function endangersData(error: unknown): error is Error {
   return (
     error instanceof InvariantError ||
     error instanceof RaftInvariantError ||
-    error instanceof StoreError
+    (error instanceof StoreError && damageIn(error) === null)
   );
 }
 

@@ -196,10 +196,10 @@ async function openDisk(
     const disk = await openDataDirectory(
       { ...options, directory, onCheckProgress },
       {
-        setAside: ({ error, path }) =>
+        setAside: ({ error, path, isSalvaged }) =>
           log.error(
             { code: 'DATA_DAMAGED' },
-            `${error.message} It was kept as ${path}. ${SET_ASIDE}`,
+            `${error.message} It was kept as ${path}. ${isSalvaged ? SALVAGED : EMPTIED} ${KEEP_FILE}`,
           ),
         migrated: () => log.info({}, MIGRATED),
         wallMs: () => realClock.wallMs(),
@@ -223,8 +223,11 @@ async function openDisk(
 
 const MIGRATED =
   'The data directory was written by an earlier release of Cairn and was migrated. All blocks are kept.';
-const SET_ASIDE =
-  'This orderer starts with an empty data file and replicates its channels from the other members. Delete the damaged file once "cairn status" shows that the orderer has caught up.';
+const SALVAGED = 'Its intact records were copied to a new data file.';
+const EMPTIED =
+  'This orderer starts with an empty data file and replicates its channels from the other members, if there are any.';
+const KEEP_FILE =
+  'Keep the damaged file until "cairn status" reports no problems: it may hold the only copy of some blocks.';
 
 function connect(
   { config, metrics, log, nats }: ProcessContext,
