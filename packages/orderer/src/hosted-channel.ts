@@ -11,6 +11,7 @@ import type { Index, MemberId, Message, RaftEvent } from '@cairn/raft';
 import type { ChannelStore, ChannelWrite } from '@cairn/store';
 import type { Archives } from './archive/reading/archives.ts';
 import type { BlockCache } from './archive/reading/block-cache.ts';
+import type { BackgroundWork } from './background-work.ts';
 import type { Channel } from './channel/channel.ts';
 import { openChannel } from './channel/open.ts';
 import type { DiskGrowth } from './disk-growth.ts';
@@ -47,6 +48,7 @@ export interface HostNeeds {
   readonly telemetry: OrdererTelemetry;
   readonly turns: Turns;
   readonly ticker: Ticker;
+  readonly background: BackgroundWork;
   readonly peers: Peers;
   readonly liveStates: LiveStates;
   readonly signatures: Signatures;
@@ -121,6 +123,12 @@ export class HostedChannel implements ChannelHost {
     this.channel.leave();
     this.endpoints.delete();
     this.#hasEnded = true;
+  }
+
+  runInBackground(step: () => void): void {
+    this.#needs.background.add(() => {
+      if (!this.#hasEnded) this.#needs.turns.guard(this.channel, step);
+    });
   }
 
   // Time.

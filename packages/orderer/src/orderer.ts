@@ -30,6 +30,7 @@ import type { ChannelPruner } from './archive/pruning/channel-pruner.ts';
 import { Pruner } from './archive/pruning/pruner.ts';
 import { Archives } from './archive/reading/archives.ts';
 import { BlockCache } from './archive/reading/block-cache.ts';
+import { BackgroundWork } from './background-work.ts';
 import { signaturesHere } from './blocks/author-signatures.ts';
 import { SignaturesOnce } from './blocks/signatures-once.ts';
 import { Certifier } from './certify/certifier.ts';
@@ -253,6 +254,7 @@ export class Orderer {
       telemetry,
       turns: this.#turns,
       ticker: this.#ticker,
+      background: new BackgroundWork(clock),
       peers: this.#peers,
       liveStates: this.#liveStates,
       signatures: this.#signatures,
@@ -275,7 +277,7 @@ export class Orderer {
     this.store.maintainIndexes(this.#reportIndexError);
   }
 
-  /** Damage only raises an alert, because lookups stay exact. Any other error stops the channel. */
+  /** Damage starts a repair, during which lookups stay exact. Any other error stops the channel. */
   readonly #reportIndexError = ({ name }: ChannelStore, error: unknown): void => {
     const channel = this.channel(name);
     if (channel?.damage.note(error) === null) channel.fail(problemOf(error));
@@ -514,6 +516,7 @@ export class Orderer {
     if (this.#stopping) return;
     this.#stopping = true;
     this.store.close();
+    this.#hosting.background.close();
     waitUntil(
       this.#ports.clock,
       () => this.#leaderTransfers.leaveAll(),

@@ -140,8 +140,11 @@ test('leadership reaches the only member whose id index is intact', () => {
   cluster.awaitLeader();
   const submit = () => cluster.ask(subjects.submit('mychannel'), 'x', { 'Nats-Msg-Id': 'a' }).json;
   const { block } = submit();
+  cluster.ask(subjects.submit('mychannel'), 'x');
   cluster.world.runFor(3_000);
   const [first, second, intact] = cluster.nodes;
+  // Without this block, no member can rebuild its index.
+  for (const { name } of cluster.nodes) damageBlock(cluster, name, block);
   for (const { content } of [first!, second!]) {
     const [key, page] = [...content].find(([each]) => each[0] === '\x10' && each[5] === 'p')!;
     content.set(key, page.with(9, page[9]! ^ 1));

@@ -94,10 +94,11 @@ describe('a flipped bit', () => {
   }, 120_000);
 
   test.each(['e', 'f', 'p'])(
-    'in table %s of the id index is reported, and stops nothing',
+    'in table %s of the id index is repaired, and stops nothing',
     (table) => {
       const key = [...sound.keys()].find((each) => each[0] === '\x10' && each[5] === table)!;
       expect(startWith(key, 9)).toBe(true);
+      const flipped = sound.get(key)!.with(9, sound.get(key)![9]! ^ 2);
       for (let number = 1; number < 12; number++) {
         for (const channel of [CHANNEL, OTHER]) {
           const id = { 'Nats-Msg-Id': `id-${number}` };
@@ -113,7 +114,8 @@ describe('a flipped bit', () => {
         cluster.world.runFor(1_200);
       }
       const damaged = [CHANNEL, OTHER].map((each) => cluster.channelOf(name, each).damage.summary);
-      expect(damaged.filter((summary) => summary !== null)).toEqual(['id index']);
+      expect(damaged).toEqual([null, null]);
+      expect(cluster.node(name).content.get(key)).not.toEqual(flipped);
       expect(cluster.problemsOf(name)).toEqual([]);
     },
   );

@@ -22,11 +22,11 @@ import type { Disk, DiskOperation } from './disk.ts';
 import { assert, blockElsewhere, damagedRecord, StoreError } from './errors.ts';
 import { HASH_KEY_BYTES } from './id-index/hash.ts';
 import { IdIndex, type IndexResources } from './id-index/id-index.ts';
-import { damagedIndex } from './id-index/pages.ts';
+import { NO_LEGACY_INDEX } from './id-index/manifest.ts';
 import type { IndexUpdate } from './id-index/update.ts';
 import { numberedKey, soleKey, TABLES } from './keys.ts';
 import { entryFrom, indexOfNumber, numberOfIndex } from './log-places.ts';
-import { operationsFor, putsForBlock, removedFrom } from './operations.ts';
+import { operationsFor, putState, putsForBlock, removedFrom } from './operations.ts';
 import { neededBlock, neededLogRecord, neededNumber, readRecord } from './reading.ts';
 import {
   FORMAT_VERSION_CUT,
@@ -44,6 +44,7 @@ import type {
   ChannelUpdate,
   ChannelView,
   EntryPlace,
+  IndexBatch,
   IndexedTransaction,
   StoredBlock,
   StoredEntry,
@@ -58,6 +59,7 @@ export const NO_WRITES: ChannelPorts = {
   newHashKey: () => new Uint8Array(HASH_KEY_BYTES),
   requireFormat: () => [],
   isCurrent: () => false,
+  maintainIndex: () => {},
 };
 
 /** A channel's storage. All reads are synchronous and verified. Only the store writes updates. */
@@ -81,6 +83,8 @@ export interface ScrubStep {
   readonly damage: StoreError | null;
 }
 
+const NO_UPDATE: ChannelUpdate = { hard: null, truncateFrom: 0 as Index, entries: [], index: null };
+
 /** Approximate size of a record that is not a block. */
 const RECORD_BYTES = 64;
 
@@ -89,6 +93,8 @@ export interface ChannelPorts extends IndexResources {
   requireFormat(version: number): readonly DiskOperation[];
   /** Returns false once the store is closed or has replaced this object for the channel. */
   isCurrent(channel: StoredChannel): boolean;
+  /** Schedules the background work that a write to the id index may have caused. */
+  maintainIndex(channel: StoredChannel): void;
 }
 
 export class StoredChannel implements ChannelPlace {
@@ -126,8 +132,7 @@ export class StoredChannel implements ChannelPlace {
     // that case, records that were still awaiting deletion stay on disk.
     this.#issuedKept = openRecord(key, disk.get(key), FORMS.kept) ?? { kept: end, removed: end };
     this.#keep(this.#issuedKept.kept);
-    this.index = new IdIndex(disk, place, durable.legacyIndex, ports);
-    if (this.index.manifest.mark + 1 < this.kept) throw damagedIndex(place, 'missing');
+    this.index = new IdIndex(disk, this, durable.legacyIndex, ports);
   }
 
   #keep(kept: number): void {
@@ -287,6 +292,25 @@ export class StoredChannel implements ChannelPlace {
   lookup(id: string): IndexedTransaction | null {
     const bytes = utf8(id);
     return this.index.find(bytes, 0, bytes.length);
+  }
+
+  /**
+   * Takes one step in rebuilding the id index, and calls `done` when it is durable. `batch` holds
+   * the blocks from `index.manifest.rebuild.nextBlock` on, or is null if no blocks are needed. The
+   * rebuilt index replaces the legacy table too, so releases up to 0.5 must reject the store.
+   */
+  rebuildIndex(batch: IndexBatch | null, done: () => void): void {
+    const index = this.index.prepareRebuild(batch);
+    const after = { ...this.#issued, legacyIndex: NO_LEGACY_INDEX };
+    const format = this.#ports.requireFormat(FORMAT_VERSION_RUNS);
+    const operations = [...format, putState(this.slot, after), ...index.operations];
+    const readable = { readableLast: after.last, readableNumber: after.newestNumber };
+    this.issue({ after, operations, ...readable, update: NO_UPDATE, index });
+    this.#disk.commit(operations, () => {
+      this.persisted();
+      this.#ports.maintainIndex(this);
+      done();
+    });
   }
 
   /**

@@ -14,7 +14,14 @@ import type { Disk, DiskOperation } from './disk.ts';
 import { StoreError } from './errors.ts';
 import { isFirstFormat } from './first-release/format.ts';
 import { type LegacyPage, legacyPageOf } from './id-index/legacy-table.ts';
-import { blockOfRecord, idOfRecord, putChecked, readChecked, recordEnd } from './id-index/pages.ts';
+import {
+  blockOfRecord,
+  damagedIndex,
+  idOfRecord,
+  putChecked,
+  readChecked,
+  recordEnd,
+} from './id-index/pages.ts';
 import { legacyIndexKey, storeKey, TABLES } from './keys.ts';
 import { openLmdbDisk } from './lmdb-disk.ts';
 import { putState } from './operations.ts';
@@ -76,6 +83,7 @@ export function* downgradeSteps(
   });
   let total = 0;
   for (const { state, channel } of channels) {
+    if (channel.index.needsRebuild) throw damagedIndex(channel, 'incomplete');
     total += channel.index.manifest.count - state.legacyIndex.count;
   }
   const putFormat = (formatVersion: number) =>

@@ -62,22 +62,28 @@ export const isDamage = (error: unknown): error is StoreError =>
   error instanceof StoreError &&
   (error.code === 'DATA_FILE_DAMAGED' || error.code === 'RECORD_DAMAGED');
 
+/** The name of the id index in the details of a `RECORD_DAMAGED` error. */
+export const ID_INDEX = 'id index';
+
 export function damagedRecord(
   place: ChannelPlace,
   record: string,
   number: number | null,
-  why: 'missing' | 'checksum' | 'contradiction' | 'malformed',
+  why: 'missing' | 'checksum' | 'contradiction' | 'malformed' | 'incomplete',
 ): StoreError {
   const reasons = {
     missing: 'is missing',
     checksum: 'does not match its checksum',
     contradiction: 'contradicts another record',
     malformed: 'cannot be decoded',
+    incomplete: 'is incomplete',
   };
   const which = number === null ? record : `${record} ${number}`;
+  const remedy =
+    record === ID_INDEX ? 'The orderer rebuilds it from the blocks while it runs.' : DAMAGE_REMEDY;
   return new StoreError(
     'RECORD_DAMAGED',
-    `Stored data of channel ${place.name} is damaged: ${which} ${reasons[why]}. ${DAMAGE_REMEDY}`,
+    `Stored data of channel ${place.name} is damaged: ${which} ${reasons[why]}. ${remedy}`,
     { channel: place.name, record, ...(number === null ? {} : { number }) },
   );
 }

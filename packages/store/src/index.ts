@@ -12,6 +12,7 @@ export { downgradeData, downgradeSteps } from './downgrade.ts';
 export {
   assert,
   damagedRecord,
+  ID_INDEX,
   StoreError,
   type StoreErrorCode,
   type StoreErrorDetails,

@@ -159,6 +159,11 @@ export const list = <Item>(item: Form<Item>): Form<readonly Item[]> => ({
   read: (payload) => Array.from({ length: payload.u32() }, () => item.read(payload)),
 });
 
+export const nullable = <T>(form: Form<T>): Form<T | null> => ({
+  write: (record, value) => list(form).write(record, value === null ? [] : [value]),
+  read: (payload) => list(form).read(payload)[0] ?? null,
+});
+
 /** Encodes the fields of an object in sequence. */
 export function fields<T extends object>(
   forms: {

@@ -23,6 +23,7 @@ import { isFirstFormat, migratedView, migrationOf } from './first-release/format
 import { FILTER_CACHE_BYTES } from './id-index/filters.ts';
 import { HASH_KEY_BYTES } from './id-index/hash.ts';
 import type { IndexResources } from './id-index/id-index.ts';
+import { NO_LEGACY_INDEX } from './id-index/manifest.ts';
 import {
   channelKey,
   growthKey,
@@ -463,6 +464,7 @@ export class Store {
       ...this.#indexResources,
       requireFormat: (version) => this.#requireFormat(version),
       isCurrent: (own) => !this.#isClosed && this.#channels[place.slot] === own,
+      maintainIndex: (own) => void this.#maintained.add(own),
     });
     this.#channels[place.slot] = channel;
     this.#maintained.add(channel);
@@ -643,7 +645,7 @@ function stateAfterGenesis(): ChannelState {
     last: GENESIS_INDEX,
     newestNumber: 0,
     configBlocks: [{ number: 0, index: GENESIS_INDEX }],
-    legacyIndex: { mark: -1, count: 0, greatestId: null },
+    legacyIndex: NO_LEGACY_INDEX,
   };
 }
 

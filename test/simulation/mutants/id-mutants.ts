@@ -116,7 +116,8 @@ export const idMutants: readonly Mutant[] = [
     does: 'after a restart, the id index is searched with a new hash key',
     file: 'packages/store/src/id-index/manifest.ts',
     find: 'stored.mark > legacy.mark) return stored;',
-    replace: 'stored.mark > legacy.mark) return { ...stored, hashKey: newHashKey() };',
+    replace:
+      'stored.mark > legacy.mark) return { ...stored, hashKey: stored.hashKey.toReversed() };',
     expects: ['promise 2', 'I-16'],
     profile: 'crashes',
   },

@@ -5,7 +5,13 @@
  * needs the record. Each record is logged once until it is repaired.
  */
 import { type Block, type Crypto, decodeBlock, LedgerError } from '@cairn/ledger';
-import { type ChannelPlace, damagedRecord, StoreError, type StoreErrorDetails } from '@cairn/store';
+import {
+  type ChannelPlace,
+  damagedRecord,
+  ID_INDEX,
+  StoreError,
+  type StoreErrorDetails,
+} from '@cairn/store';
 
 /** At most this many damaged records are remembered and counted. */
 const NAMED_MAX = 100;
@@ -33,9 +39,11 @@ export class Damage {
   /** Keyed by the record's description, such as "block 17". */
   readonly #records = new Map<string, StoreErrorDetails>();
   readonly #log: (message: string) => void;
+  readonly #repairIndex: () => void;
 
-  constructor(log: (message: string) => void) {
+  constructor(log: (message: string) => void, repairIndex: () => void) {
     this.#log = log;
+    this.#repairIndex = repairIndex;
   }
 
   /** The number of damaged records that have been found and not yet repaired, up to 100. */
@@ -55,6 +63,7 @@ export class Damage {
       this.#records.set(name, damage.details);
       this.#log(damage.message);
     }
+    if (record === ID_INDEX) this.#repairIndex();
     return name;
   }
 
@@ -66,6 +75,15 @@ export class Damage {
 
   repaired(record: 'block' | 'entry', number: number): void {
     this.#records.delete(nameOf(record, number));
+  }
+
+  indexRepaired(): void {
+    this.#records.delete(ID_INDEX);
+  }
+
+  /** Whether anything other than the id index, which is derived from the blocks, is damaged. */
+  get affectsChain(): boolean {
+    return this.#records.size > (this.#records.has(ID_INDEX) ? 1 : 0);
   }
 
   /** A human-readable list of the damaged records, or null if there are none. */

@@ -44,6 +44,7 @@ import type { OldBlocks } from '../archive/reading/old-blocks.ts';
 import type { LogView } from '../blocks/chain-log.ts';
 import type { ChannelBlocks } from '../blocks/channel-blocks.ts';
 import type { Damage } from '../blocks/damage.ts';
+import { IndexRebuild } from '../blocks/index-rebuild.ts';
 import type { KnownNodes } from '../blocks/known-nodes.ts';
 import { BlockRepair } from '../blocks/repair.ts';
 import type { VisibleBlocks } from '../blocks/visible.ts';
@@ -94,6 +95,7 @@ export class Channel {
   readonly counters: ChannelCounters;
   readonly quiescence: Quiescence;
   readonly repair: BlockRepair;
+  readonly indexRebuild: IndexRebuild;
   readonly visible: VisibleBlocks;
   readonly peers: PeerActivity;
   readonly time: ChannelTime;
@@ -127,6 +129,7 @@ export class Channel {
     this.counters = record.counters;
     this.quiescence = record.quiescence;
     this.repair = new BlockRepair(record);
+    this.indexRebuild = new IndexRebuild(record);
     this.visible = record.visible;
     this.peers = record.peers;
     this.time = record.time;

@@ -18,7 +18,7 @@ import {
   resumeChain,
 } from '@cairn/ledger';
 import { type Index, type MemberId, RaftCore, type RaftOptions, toIndex } from '@cairn/raft';
-import type { ChannelStore } from '@cairn/store';
+import { type ChannelStore, damagedRecord, ID_INDEX } from '@cairn/store';
 import { OldBlocks } from '../archive/reading/old-blocks.ts';
 import { AuthorSignatures } from '../blocks/author-signatures.ts';
 import { ChainLog, logReader } from '../blocks/chain-log.ts';
@@ -58,7 +58,10 @@ export function openChannel({ store, identity: orderer, host }: OpenOptions): Ch
   const authors = new AuthorSignatures(crypto, channelId, host.verifySignatures);
   const recovered = recover(store, crypto, authors, idSeed, host.monotonicMs());
   const { log, ids, backlog, configs, raftInit } = recovered;
-  const damage = new Damage((message) => host.logger.error({ code: 'DATA_DAMAGED' }, message));
+  const damage = new Damage(
+    (message) => host.logger.error({ code: 'DATA_DAMAGED' }, message),
+    () => channel.indexRebuild.start(),
+  );
   const old = new OldBlocks({
     ...host.prunedBlocks,
     store,
@@ -104,6 +107,7 @@ export function openChannel({ store, identity: orderer, host }: OpenOptions): Ch
   });
   // The Merkle tree is usually complete. Any missing hashes are computed while the channel runs.
   channel.certification.complete((blocksRead) => blocksRead > 0);
+  if (store.index.needsRebuild) damage.note(damagedRecord(store, ID_INDEX, null, 'incomplete'));
   return channel;
 }
 

@@ -78,11 +78,12 @@ function headersOf({ channel, clock, diskOutlook }: EndpointContext): HeaderReco
  * Returns why the channel has stopped here or what is wrong with its data or disk, or null if it is
  * healthy.
  */
-function problemIn({ problem, damage, leadership }: Channel): InfoProblem | null {
+function problemIn({ problem, damage, indexRebuild, leadership }: Channel): InfoProblem | null {
   if (problem !== null) return problem;
   const { summary } = damage;
   if (summary !== null) {
-    return { code: 'DATA_DAMAGED', message: `Damaged on this disk: ${summary}.` };
+    const sentences = [`Damaged on this disk: ${summary}`, indexRebuild.progress ?? []].flat();
+    return { code: 'DATA_DAMAGED', message: `${sentences.join('. ')}.` };
   }
   return leadership.isOutOfSpace
     ? { code: 'DISK_FULL', message: 'The disk has no space for new blocks.' }

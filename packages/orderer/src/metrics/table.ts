@@ -328,6 +328,10 @@ export const metricTable = {
     'Ids that background merges and the migration from an older release have yet to process.',
     ({ channel }) => channel.blocks.indexStatistics.backlogIds,
   ),
+  cairn_index_rebuild_backlog_blocks: perChannel(
+    'Blocks that the rebuild of a damaged id index has yet to read.',
+    ({ channel }) => channel.blocks.indexStatistics.rebuildBlocks,
+  ),
   cairn_archive_kept_block: perArchivedChannel(
     'Number of the first block that has not been pruned from this disk. Older blocks are in the archives.',
     ({ kept }) => kept,
@@ -338,7 +342,7 @@ export const metricTable = {
   ),
   cairn_archive_staying_seconds: perChannelAnd(
     'cause',
-    'How long pruning has been blocked because an archive is unreadable or lacks blocks older than `keep`, or 0 if it is not blocked. The cause label gives the reason and is empty at 0.',
+    'How long pruning has been blocked because an archive is unreadable or lacks blocks older than `keep`, or because local blocks are damaged, or 0 if it is not blocked. The cause label gives the reason and is empty at 0.',
     ({ pruner }) => (pruner ? [[pruner.stayingClause, pruner.stayingMs / 1000] as const] : []),
   ),
   cairn_archive_faulty: perChannelAnd(

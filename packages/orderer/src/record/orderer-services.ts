@@ -59,6 +59,8 @@ export interface ChannelHost {
   wallMsOf(orderer: string): number | null;
   monotonicMs(): number;
   after(delayMs: number, callback: () => void): Cancellable;
+  /** Queues a step of maintenance. It is dropped if the channel or the orderer stops first. */
+  runInBackground(step: () => void): void;
   /** Requests a turn for the channel. The turn runs after all pending input has been handled. */
   markDirty(): void;
   /** Verifies signatures, and requests a turn once the results have been delivered. */

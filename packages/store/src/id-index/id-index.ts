@@ -3,23 +3,32 @@
  *
  * Records are appended to pages in chain order (`pages.ts`). Hash tables with Bloom filters, called
  * runs, lead from an id to its page (`runs.ts`), and are merged in the background (`update.ts`).
- * Hashes only select candidates: an id is found only if a page holds its exact bytes. An id is
- * reported as absent only on the evidence of records whose checksums hold.
+ * Lookups (`lookup.ts`) use the durable manifest. Updates build on the latest one that was handed
+ * to the disk.
  *
- * Lookups use the durable manifest. Updates build on the latest one that was handed to the disk.
+ * A damaged filter is rewritten from its entries. Any other damage starts a rebuild: a new index
+ * takes the ids of new blocks, while the caller feeds it the old blocks from block 0 on. Until it
+ * has them all, only the damaged index can tell that an id is absent.
  */
-import { compareSlices, readAscii, utf8 } from '@cairn/ledger';
 import type { Disk } from '../disk.ts';
 import type { StoreError } from '../errors.ts';
 import { TABLES } from '../keys.ts';
 import { recordsIn } from '../reading.ts';
 import type { ChannelPlace, IndexBatch, IndexedTransaction, LegacyIndex } from '../types.ts';
-import { type FilterBudget, RunFilter } from './filters.ts';
-import { IdHash } from './hash.ts';
-import { legacyPageOf, parseLegacyPage } from './legacy-table.ts';
-import { isMigrating, LEGACY_PAGE, type Manifest, readManifest } from './manifest.ts';
-import { findRecord, type IndexTable, readChecked } from './pages.ts';
-import { ENTRY_BYTES, filterBytesIn, highAt, lowAt, pageAt, segmentsIn, viewOf } from './runs.ts';
+import type { FilterBudget } from './filters.ts';
+import { parseLegacyPage } from './legacy-table.ts';
+import { IndexLookup } from './lookup.ts';
+import {
+  blocksToRebuild,
+  type IndexedChannel,
+  isMigrating,
+  type Manifest,
+  readManifest,
+  type Searchable,
+  startRebuild,
+} from './manifest.ts';
+import { damagedIndex, type IndexTable, isIndexDamage, readChecked } from './pages.ts';
+import { buildSegments, ENTRY_BYTES, filterBytesIn, type Run, segmentsIn, viewOf } from './runs.ts';
 import { IndexUpdate, idsIn, type Quarantine, STEP_SEGMENTS } from './update.ts';
 
 /** Filters that are loaded in one step. Two of them share a page of the data file. */
@@ -39,29 +48,37 @@ export interface IndexStatistics {
    * The number of ids that unfinished merges and the legacy table's migration have yet to process.
    */
   readonly backlogIds: number;
+  /** The number of blocks that a rebuild has yet to read. */
+  readonly rebuildBlocks: number;
 }
 
 export class IdIndex {
   readonly #disk: Disk;
   readonly #channel: ChannelPlace;
-  readonly #legacy: LegacyIndex;
-  readonly #budget: FilterBudget;
-  readonly #hash: IdHash;
-  readonly #quarantine: Quarantine = { runs: new Set(), isLegacyTableDamaged: false, error: null };
+  readonly #lookup: IndexLookup;
+  /** Searches the damaged index during a rebuild. */
+  readonly #previous: IndexLookup;
   readonly #pending: Manifest[] = [];
+  #quarantine = emptyQuarantine();
+  #greatestLegacyId: string | null;
   #durable: Manifest;
-  #filters: RunFilter[] = [];
-  #greatestId: Uint8Array = new Uint8Array(0);
+  #isClosed = false;
 
-  /** Reads only the manifest. Throws `RECORD_DAMAGED` if it is damaged. */
-  constructor(disk: Disk, channel: ChannelPlace, legacy: LegacyIndex, resources: IndexResources) {
+  /** Reads only the manifest. If it is damaged, lookups fail until the index has been rebuilt. */
+  constructor(disk: Disk, channel: IndexedChannel, legacy: LegacyIndex, resources: IndexResources) {
     this.#disk = disk;
     this.#channel = channel;
-    this.#legacy = legacy;
-    this.#budget = resources.filterBudget;
+    this.#greatestLegacyId = legacy.greatestId;
     this.#durable = readManifest(disk, channel, legacy, resources.newHashKey);
-    this.#hash = new IdHash(this.#durable.hashKey);
+    const { hashKey } = this.#durable;
+    this.#lookup = new IndexLookup(disk, channel, hashKey, resources.filterBudget);
+    this.#previous = new IndexLookup(disk, channel, hashKey, resources.filterBudget);
     this.#use(this.#durable);
+  }
+
+  /** Whether `prepareRebuild` has work to do. */
+  get needsRebuild(): boolean {
+    return this.#quarantine.needsRebuild || this.#durable.rebuild !== null;
   }
 
   get manifest(): Manifest {
@@ -77,6 +94,7 @@ export class IdIndex {
       bytes: pageBytes + sum(runBytes),
       runs: runs.length,
       backlogIds: migration.count - migration.migrated + sum(unmerged),
+      rebuildBlocks: blocksToRebuild(this.#durable),
     };
   }
 
@@ -85,36 +103,12 @@ export class IdIndex {
    * depends on a damaged record. If a faulty leader has repeated the id, returns its first place.
    */
   find(bytes: Uint8Array, start: number, length: number): IndexedTransaction | null {
-    const greatest = this.#greatestId;
-    if (compareSlices(bytes, start, length, greatest, 0, greatest.length) > 0) return null;
-    let found: IndexedTransaction | null = null;
-    if (isMigrating(this.#durable)) {
-      const id = readAscii(bytes, start, length);
-      if (id > this.#durable.migration.cursor) found = this.#findLegacy(bytes, start, length);
-    }
-    this.#hash.compute(bytes, start, length);
-    const { high, low } = this.#hash;
-    for (const filter of this.#filters) {
-      const segment = filter.probe(high, low);
-      if (segment === null) continue;
-      const entries = viewOf(this.#read(TABLES.indexEntries, segment));
-      for (let at = 0, end = entries.byteLength; at < end; at += ENTRY_BYTES) {
-        if (highAt(entries, at) !== high || lowAt(entries, at) !== low) continue;
-        const page = pageAt(entries, at);
-        const record =
-          page === LEGACY_PAGE
-            ? this.#findLegacy(bytes, start, length)
-            : findRecord(this.#read(TABLES.indexPage, page), bytes, start, length);
-        if (record !== null && (found === null || record.block < found.block)) found = record;
-      }
-    }
-    return found;
-  }
-
-  #findLegacy(bytes: Uint8Array, start: number, length: number): IndexedTransaction | null {
-    const id = readAscii(bytes, start, length);
-    if (length === 0 || id > (this.#legacy.greatestId ?? '')) return null;
-    return findRecord(legacyPageOf(this.#disk, this.#channel, id).records, bytes, start, length);
+    const found = this.#verify(() => this.#lookup.find(bytes, start, length));
+    const { rebuild } = this.#durable;
+    if (rebuild === null || blocksToRebuild(this.#durable) === 0) return found;
+    if (found !== null && found.block < rebuild.nextBlock) return found;
+    if (rebuild.previous === null) throw damagedIndex(this.#channel, 'incomplete');
+    return this.#previous.find(bytes, start, length) ?? found;
   }
 
   #read(table: IndexTable, number: number): Uint8Array {
@@ -130,6 +124,21 @@ export class IdIndex {
     return update;
   }
 
+  /**
+   * Computes the next step of a rebuild: its start, the addition of the next blocks, or the removal
+   * of the damaged index. The previous step must be durable.
+   */
+  prepareRebuild(batch: IndexBatch | null): IndexUpdate {
+    const latest = this.#pending.at(-1) ?? this.#durable;
+    const manifest =
+      latest.rebuild === null ? startRebuild(latest, this.#searchable(latest)) : latest;
+    const update = new IndexUpdate(this.#disk, this.#channel, manifest);
+    if (manifest === this.#durable) update.maintain(idsIn(batch?.sources ?? []), this.#quarantine);
+    update.removeReplaced();
+    if (batch !== null) update.addRebuilt(batch);
+    return update;
+  }
+
   /** Called when an update has been handed to the disk. */
   issue({ manifest }: IndexUpdate): void {
     this.#pending.push(manifest);
@@ -138,17 +147,22 @@ export class IdIndex {
   /** Called when the oldest issued update is durable. */
   persisted(): void {
     this.#use(this.#pending.shift()!);
+    if (this.#isClosed) this.close();
   }
 
   #use(manifest: Manifest): void {
+    if (manifest.rebuild !== null) {
+      // The known damage and the legacy table stay behind with the previous index.
+      if (this.#durable.rebuild === null) this.#quarantine = emptyQuarantine();
+      this.#greatestLegacyId = null;
+    }
     this.#durable = manifest;
-    this.#greatestId = utf8(manifest.greatestId ?? '');
-    const before = new Map(this.#filters.map((filter) => [filter.run.first, filter]));
-    const kept = new Set(manifest.runs.map(({ first }) => first));
-    for (const [first, filter] of before) if (!kept.has(first)) filter.release();
-    this.#filters = manifest.runs.map(
-      (run) => before.get(run.first) ?? new RunFilter(this.#disk, this.#channel, run, this.#budget),
-    );
+    this.#lookup.use(this.#searchable(manifest));
+    this.#previous.use(manifest.rebuild?.previous ?? null);
+  }
+
+  #searchable({ greatestId, runs, migration }: Manifest): Searchable {
+    return { greatestId, runs, migration, greatestLegacyId: this.#greatestLegacyId };
   }
 
   /**
@@ -157,8 +171,9 @@ export class IdIndex {
    * quiet channel needs no extra disk syncs.
    */
   maintain(): boolean {
-    let segmentsLeft = PRELOAD_SEGMENTS;
-    for (const filter of this.#filters) segmentsLeft -= filter.preload(segmentsLeft);
+    if (this.#isClosed) return false;
+    const isLoading =
+      this.#lookup.preload(PRELOAD_SEGMENTS) || this.#previous.preload(PRELOAD_SEGMENTS);
     const { merges, garbage } = this.#durable;
     const hasWork =
       merges.length > 0 ||
@@ -170,7 +185,7 @@ export class IdIndex {
       this.issue(update);
       this.#disk.commit(update.operations, () => this.persisted());
     }
-    return hasWork || segmentsLeft === 0;
+    return hasWork || isLoading;
   }
 
   /** Returns the damage that background work has met since the last call, if any. */
@@ -180,31 +195,62 @@ export class IdIndex {
     return error;
   }
 
-  /** Yields a function for each record, which verifies the record and returns its size. */
+  /**
+   * Yields a function for each record, which verifies the record and returns its size. Records that
+   * a merge or a rebuild replaces in the meantime are skipped.
+   */
   *scrub(): Generator<() => number, void> {
     for (const record of recordsIn(this.#disk, this.#channel, TABLES.legacyIndex, 1)) {
-      yield () => parseLegacyPage(this.#channel, record).records.length;
+      if (this.#greatestLegacyId === null) break;
+      yield () => this.#verify(() => parseLegacyPage(this.#channel, record).records).length;
     }
-    const { firstPage, nextPage } = this.#durable;
-    for (let page = firstPage; page < nextPage; page += 1) {
-      yield () => this.#read(TABLES.indexPage, page).length;
+    const { firstPage, nextPage, runs } = this.#durable;
+    for (let page = firstPage; page < nextPage && page >= this.#durable.firstPage; page += 1) {
+      yield () => this.#verify(() => this.#read(TABLES.indexPage, page)).length;
     }
-    for (const run of this.#durable.runs) {
-      for (const table of [TABLES.indexEntries, TABLES.indexFilter]) {
-        const end = run.first + segmentsIn(run);
-        // A merge may replace the run between two reads. The remaining records can then be skipped,
-        // because the merge has verified the run's entries.
-        for (let number = run.first; number < end && this.#durable.runs.includes(run); number++) {
-          yield () => this.#read(table, number).length;
-        }
+    for (const run of runs) {
+      for (let at = 0; at < segmentsIn(run) && this.#durable.runs.includes(run); at += 1) {
+        yield () => this.#scrubSegment(run, at);
       }
     }
   }
 
-  /** Returns the memory of the filters to the store's budget. */
+  /** Runs a read of the current index, and requests a rebuild if it finds damage. */
+  #verify<Result>(read: () => Result): Result {
+    try {
+      return read();
+    } catch (error) {
+      this.#quarantine.needsRebuild ||= isIndexDamage(error);
+      throw error;
+    }
+  }
+
+  /** Rewrites a damaged filter from the segment's entries, and still reports the damage. */
+  #scrubSegment(run: Run, at: number): number {
+    const entries = this.#verify(() => this.#read(TABLES.indexEntries, run.first + at));
+    try {
+      return entries.length + this.#read(TABLES.indexFilter, run.first + at).length;
+    } catch (error) {
+      const range = { from: at, to: at + 1 };
+      const { operations } = buildSegments(this.#channel.slot, run, range, [viewOf(entries)]);
+      if (isIndexDamage(error)) this.#disk.commit(operations, () => {});
+      throw error;
+    }
+  }
+
+  /** Stops background work, and returns the memory of the filters to the store's budget. */
   close(): void {
-    for (const filter of this.#filters) filter.release();
+    this.#isClosed = true;
+    this.#lookup.release();
+    this.#previous.release();
   }
 }
+
+const emptyQuarantine = (): Quarantine => ({
+  needsRebuild: false,
+  runs: new Set(),
+  isLegacyTableDamaged: false,
+  error: null,
+});
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);

@@ -2,11 +2,28 @@
  * The manifest: the one record that says which pages and runs make up a channel's id index. Every
  * change to the index is committed together with a new manifest, so a crash at any point leaves a
  * complete index, and background work resumes where it stopped.
+ *
+ * A rebuild starts a new manifest, whose records are numbered after those of the damaged index.
+ * Release 0.6 would mistake the half-built index for a complete one and order ids twice. The
+ * checksum of such a manifest is therefore computed with a different key, so that 0.6 rejects it.
  */
-import type { Disk } from '../disk.ts';
-import { soleKey, TABLES } from '../keys.ts';
-import { readRecord } from '../reading.ts';
-import { blockMark, bytes, fields, list, optionalId, text, u32, u64 } from '../records.ts';
+import { readU64 } from '@cairn/ledger';
+import type { Disk, DiskOperation } from '../disk.ts';
+import { REST_AT, soleKey, TABLES, tableRange } from '../keys.ts';
+import {
+  blockMark,
+  bytes,
+  fields,
+  isSound,
+  list,
+  nullable,
+  open,
+  optionalId,
+  put,
+  text,
+  u32,
+  u64,
+} from '../records.ts';
 import type { ChannelPlace, LegacyIndex } from '../types.ts';
 import { HASH_KEY_BYTES } from './hash.ts';
 import { type Run, segmentsIn } from './runs.ts';
@@ -37,9 +54,25 @@ export interface Migration {
   readonly cursor: string;
 }
 
+/** The part of an index that lookups need. */
+export interface Searchable extends Pick<Manifest, 'greatestId' | 'runs' | 'migration'> {
+  readonly greatestLegacyId: string | null;
+}
+
+/** A rebuild in progress. It ends when the damaged index has been replaced and deleted. */
+export interface Rebuild {
+  /** The ids of the blocks in [nextBlock, lastBlock] are still missing from the new index. */
+  readonly nextBlock: number;
+  readonly lastBlock: number;
+  /** Segments below this number, and pages below `firstPage`, belong to the damaged index. */
+  readonly firstSegment: number;
+  /** The damaged index, which answers for the missing blocks. Null if it is lost or replaced. */
+  readonly previous: Searchable | null;
+}
+
 export interface Manifest {
   readonly hashKey: Uint8Array;
-  /** The ids of all blocks up to this number are indexed. */
+  /** The ids of all blocks up to this number are indexed, except those that `rebuild` lists. */
   readonly mark: number;
   readonly count: number;
   readonly greatestId: string | null;
@@ -55,6 +88,7 @@ export interface Manifest {
   readonly migration: Migration;
   /** An estimate of the memory that release 0.5 would need to index the newer blocks by itself. */
   readonly rollbackBytes: number;
+  readonly rebuild: Rebuild | null;
 }
 
 /** The page number in the entry of an id whose record is in the legacy table. */
@@ -62,7 +96,14 @@ export const LEGACY_PAGE = 0;
 
 const run = fields<Run>({ first: u64(), count: u64() });
 
-export const manifestForm = fields<Manifest>({
+const migration = fields<Migration>({
+  mark: blockMark,
+  count: u64(),
+  migrated: u64(),
+  cursor: text,
+});
+
+const manifestFields = {
   hashKey: bytes(HASH_KEY_BYTES),
   mark: blockMark,
   count: u64(),
@@ -74,13 +115,45 @@ export const manifestForm = fields<Manifest>({
   runs: list(run),
   merges: list(fields<Merge>({ inputs: list(run), output: run, segments: u64(), entries: u64() })),
   garbage: list(fields<Garbage>({ table: u32, from: u64(), to: u64() })),
-  migration: fields<Migration>({ mark: blockMark, count: u64(), migrated: u64(), cursor: text }),
+  migration,
   rollbackBytes: u64(),
+};
+const completeForm = fields<Omit<Manifest, 'rebuild'>>(manifestFields);
+const searchable = fields<Searchable>({
+  greatestId: optionalId,
+  runs: list(run),
+  migration,
+  greatestLegacyId: optionalId,
+});
+const rebuildingForm = fields<Manifest>({
+  ...manifestFields,
+  rebuild: nullable(
+    fields<Rebuild>({
+      nextBlock: u64(),
+      lastBlock: u64(),
+      firstSegment: u64(),
+      previous: nullable(searchable),
+    }),
+  ),
 });
 
 export const manifestKey = (slot: number): Uint8Array => soleKey(slot, TABLES.indexManifest);
 
-export const isMigrating = ({ migration }: Manifest): boolean =>
+const rebuildingKey = (slot: number): Uint8Array => Uint8Array.of(...manifestKey(slot), 1);
+
+export function putManifest(slot: number, manifest: Manifest): DiskOperation {
+  const key = manifestKey(slot);
+  if (manifest.rebuild === null) return put(key, completeForm, manifest);
+  return { ...put(rebuildingKey(slot), rebuildingForm, manifest), key };
+}
+
+export const NO_LEGACY_INDEX: LegacyIndex = { mark: -1, count: 0, greatestId: null };
+
+/** Returns how many blocks a rebuild has yet to read. */
+export const blocksToRebuild = ({ rebuild }: Manifest): number =>
+  rebuild === null ? 0 : rebuild.lastBlock + 1 - rebuild.nextBlock;
+
+export const isMigrating = ({ migration }: Pick<Manifest, 'migration'>): boolean =>
   migration.migrated < migration.count;
 
 export function garbageOf(runs: readonly Run[]): Garbage[] {
@@ -93,30 +166,85 @@ export function garbageOf(runs: readonly Run[]): Garbage[] {
  * Reads the manifest, or creates a manifest that covers the legacy table. Older releases ignore the
  * manifest and extend the legacy table. If an older release has indexed more blocks than the
  * manifest covers, the legacy table is the complete index again, and the pages and runs are
- * discarded.
+ * discarded. If the manifest is damaged or lost, returns the start of a rebuild.
  */
 export function readManifest(
   disk: Disk,
-  channel: ChannelPlace,
+  channel: IndexedChannel,
   legacy: LegacyIndex,
   newHashKey: () => Uint8Array,
 ): Manifest {
-  const stored = readRecord(disk, channel, manifestKey(channel.slot), manifestForm, 'id index');
-  if (stored !== null && stored.mark > legacy.mark) return stored;
-  if (stored?.mark === legacy.mark) return { ...stored, rollbackBytes: 0 };
-  const nextPage = stored?.nextPage ?? LEGACY_PAGE + 1;
+  const { slot, kept, committed } = channel;
+  const record = disk.get(manifestKey(slot));
+  const stored = open(manifestKey(slot), record, completeForm);
+  const found =
+    stored === null
+      ? open(rebuildingKey(slot), record, rebuildingForm)
+      : reconciled({ ...stored, rebuild: null }, legacy);
+  if (found !== null && found.mark + 1 >= kept) return found;
+  const [nextPage, nextSegment] = [
+    endOf(disk, slot, TABLES.indexPage),
+    endOf(disk, slot, TABLES.indexEntries),
+  ];
+  const start = {
+    hashKey: newHashKey(),
+    nextPage: nextPage ?? LEGACY_PAGE + 1,
+    nextSegment: nextSegment ?? 0,
+  };
+  // Pages and runs are only ever written together with a manifest.
+  const isNew = record === undefined && nextPage === null && nextSegment === null;
+  if (isNew && legacy.mark + 1 >= kept) return manifestOver(legacy, start);
+  return startRebuild({ ...start, mark: committed }, null);
+}
+
+export interface IndexedChannel extends ChannelPlace {
+  readonly kept: number;
+  readonly committed: number;
+}
+
+function reconciled(stored: Manifest, legacy: LegacyIndex): Manifest {
+  if (stored.mark > legacy.mark) return stored;
+  if (stored.mark === legacy.mark) return { ...stored, rollbackBytes: 0 };
+  return { ...manifestOver(legacy, stored), garbage: allRecordsOf(stored) };
+}
+
+/** Returns the number after the table's last intact record, or null if the table is empty. */
+function endOf(disk: Disk, slot: number, table: number): number | null {
+  const records = disk.range({ ...tableRange(slot, table), reverse: true, limit: 16 });
+  if (records.length === 0) return null;
+  const last = records.find(({ key, value }) => isSound(key, value));
+  return last === undefined ? 1 : readU64(last.key, REST_AT) + 1;
+}
+
+type ManifestStart = Pick<Manifest, 'hashKey' | 'nextPage' | 'nextSegment'>;
+
+/** Returns an empty index that is to replace `previous` for the blocks up to `mark`. */
+export function startRebuild(
+  start: ManifestStart & Pick<Manifest, 'mark'>,
+  previous: Searchable | null,
+): Manifest {
+  const { mark, nextSegment } = start;
+  const rebuild = { nextBlock: 0, lastBlock: mark, firstSegment: nextSegment, previous };
+  return { ...manifestOver(NO_LEGACY_INDEX, start), mark, rebuild };
+}
+
+function manifestOver(
+  legacy: LegacyIndex,
+  { hashKey, nextPage, nextSegment }: ManifestStart,
+): Manifest {
   return {
     ...legacy,
-    hashKey: stored?.hashKey ?? newHashKey(),
+    hashKey,
     firstPage: nextPage,
     nextPage,
     pageBytes: 0,
-    nextSegment: stored?.nextSegment ?? 0,
+    nextSegment,
     runs: [],
     merges: [],
-    garbage: stored === null ? [] : allRecordsOf(stored),
+    garbage: [],
     migration: { mark: legacy.mark, count: legacy.count, migrated: 0, cursor: '' },
     rollbackBytes: 0,
+    rebuild: null,
   };
 }
 

@@ -11,7 +11,7 @@
 import { crc32 } from 'node:zlib';
 import { compareSlices, readAscii, readU32, readU64, writeU32, writeU64 } from '@cairn/ledger';
 import type { Disk, DiskOperation } from '../disk.ts';
-import { assert, damagedRecord, type StoreError } from '../errors.ts';
+import { assert, damagedRecord, ID_INDEX, StoreError } from '../errors.ts';
 import { numberedKey, type TABLES } from '../keys.ts';
 import { CHECKSUM_BYTES, isSound, LEAF_BYTES } from '../records.ts';
 import type { ChannelPlace, IndexedTransaction, IndexSource } from '../types.ts';
@@ -28,7 +28,10 @@ const PAGE_BYTES_MAX = 4_096 - 24 - CHECKSUM_BYTES;
 export const damagedIndex = (
   channel: ChannelPlace,
   why: Parameters<typeof damagedRecord>[3],
-): StoreError => damagedRecord(channel, 'id index', null, why);
+): StoreError => damagedRecord(channel, ID_INDEX, null, why);
+
+export const isIndexDamage = (error: unknown): error is StoreError =>
+  error instanceof StoreError && error.details.record === ID_INDEX;
 
 /** The tables of the index whose records are numbered byte strings with a checksum. */
 export type IndexTable = (typeof TABLES)['indexPage' | 'indexEntries' | 'indexFilter'];

@@ -7,33 +7,34 @@
  * a number of filters that is logarithmic in the number of ids.
  *
  * I1  Every indexed id has exactly one entry in the manifest's runs, except for the legacy ids
- *     beyond the migration cursor.
+ *     beyond the migration cursor and the blocks that a rebuild has yet to read.
  * I2  Records are removed only after a manifest that no longer uses them is durable, because reads
  *     may see a transaction before it is durable.
  */
 import { compareSlices, readAscii, utf8 } from '@cairn/ledger';
 import type { Disk, DiskOperation } from '../disk.ts';
 import { assert, StoreError } from '../errors.ts';
-import { numberedKey, TABLES } from '../keys.ts';
-import { CHECKSUM_BYTES, put } from '../records.ts';
+import { numberedKey, TABLES, tableRange } from '../keys.ts';
+import { CHECKSUM_BYTES } from '../records.ts';
 import type { ChannelPlace, IndexBatch, IndexSource } from '../types.ts';
 import { IdHash } from './hash.ts';
 import { legacyPagesAfter } from './legacy-table.ts';
 import {
+  blocksToRebuild,
   type Garbage,
   garbageOf,
   isMigrating,
   LEGACY_PAGE,
   type Manifest,
   type Merge,
-  manifestForm,
-  manifestKey,
+  putManifest,
 } from './manifest.ts';
 import {
   buildPages,
   damagedIndex,
   type IndexTable,
   idOfRecord,
+  isIndexDamage,
   putChecked,
   readChecked,
   recordEnd,
@@ -54,14 +55,16 @@ const FAN_IN = 8;
 /** The size of a step. With a cold cache, each segment and each legacy page costs a disk read. */
 export const STEP_SEGMENTS = 32;
 const STEP_LEGACY_PAGES = 128;
+const STEP_REPLACED_RECORDS = 128;
 /** The memory that release 0.5 needs for a decoded block, in addition to the block's bytes. */
 const DECODED_BLOCK_BYTES = 4_096;
 
 /**
- * Damage that background work has found. Work on the damaged records is skipped, and the rest of
- * the index is still maintained.
+ * Damage that has been found in an index. Until a rebuild starts, work on the damaged records is
+ * skipped, and the rest of the index is still maintained.
  */
 export interface Quarantine {
+  needsRebuild: boolean;
   /** Runs that cannot be merged, by their first segment. */
   readonly runs: Set<number>;
   isLegacyTableDamaged: boolean;
@@ -82,7 +85,7 @@ export class IndexUpdate {
   }
 
   get operations(): DiskOperation[] {
-    return [...this.#operations, put(manifestKey(this.#channel.slot), manifestForm, this.manifest)];
+    return [...this.#operations, putManifest(this.#channel.slot, this.manifest)];
   }
 
   /** Appends the batch's pages, and a run with their entries. */
@@ -91,6 +94,51 @@ export class IndexUpdate {
     assert(mark >= before.mark, 'the index mark never falls');
     const areNew = sources.every(({ block }) => block > before.mark && block <= mark);
     assert(areNew, 'an index record belongs to a block between the old mark and the new');
+    this.#addIds(sources, mark);
+    this.#change({ mark });
+  }
+
+  /** Adds the next blocks of a rebuild. After the last block, the damaged index is not needed. */
+  addRebuilt({ mark, sources }: IndexBatch): void {
+    const { rebuild } = this.manifest;
+    assert(rebuild !== null, 'old blocks are indexed only during a rebuild');
+    const { nextBlock, lastBlock } = rebuild;
+    const areNext = sources.every(({ block }) => block >= nextBlock && block <= mark);
+    assert(areNext && mark >= nextBlock && mark <= lastBlock, 'a rebuild reads each block once');
+    this.#addIds(sources, mark);
+    const previous = mark < lastBlock ? rebuild.previous : null;
+    this.#change({ rebuild: { ...rebuild, nextBlock: mark + 1, previous } });
+  }
+
+  /**
+   * Removes some records of the index that a rebuild has replaced, and ends the rebuild when none
+   * are left. The manifest must be durable (I2). The records are listed, because the manifest that
+   * described them may be lost.
+   */
+  removeReplaced(): void {
+    const { rebuild, firstPage } = this.manifest;
+    if (rebuild === null || rebuild.previous !== null) return;
+    const { slot } = this.#channel;
+    const below = (table: IndexTable, number: number) => ({
+      from: tableRange(slot, table).from,
+      to: numberedKey(slot, table, number),
+    });
+    const ranges = [
+      tableRange(slot, TABLES.legacyIndex),
+      below(TABLES.indexPage, firstPage),
+      below(TABLES.indexEntries, rebuild.firstSegment),
+      below(TABLES.indexFilter, rebuild.firstSegment),
+    ];
+    for (const range of ranges) {
+      const records = this.#disk.range({ ...range, limit: STEP_REPLACED_RECORDS });
+      for (const { key } of records) this.#operations.push({ type: 'remove', key });
+      if (records.length === STEP_REPLACED_RECORDS) return;
+    }
+    if (blocksToRebuild(this.manifest) === 0) this.#change({ rebuild: null });
+  }
+
+  #addIds(sources: readonly IndexSource[], mark: number): void {
+    const before = this.manifest;
     const pages = buildPages(sources).map((page, at) => {
       const number = before.nextPage + at;
       this.#operations.push(
@@ -101,7 +149,6 @@ export class IndexUpdate {
     const count = this.#addRun(entriesOf(pages, new IdHash(before.hashKey), mark));
     assert(count === idsIn(sources), 'every id of a batch has an entry');
     this.#change({
-      mark,
       count: before.count + count,
       greatestId: greatestIdOf(sources, before.greatestId),
       nextPage: before.nextPage + pages.length,
@@ -220,7 +267,7 @@ export class IndexUpdate {
           read.push(viewOf(readChecked(this.#disk, this.#channel, TABLES.indexEntries, number)));
         }
       } catch (error) {
-        quarantine.error = asDamage(error);
+        noteDamage(quarantine, error);
         quarantine.runs.add(input.first);
         return null;
       }
@@ -246,7 +293,7 @@ export class IndexUpdate {
         pageBytes: pages.reduce((sum, { records }) => sum + records.length, pageBytes),
       });
     } catch (error) {
-      quarantine.error = asDamage(error);
+      noteDamage(quarantine, error);
       quarantine.isLegacyTableDamaged = true;
     }
   }
@@ -259,9 +306,10 @@ export const idsIn = (sources: readonly IndexSource[]): number =>
 const tierOf = ({ count }: Run): number => count.toString(FAN_IN).length;
 
 /** Rethrows every error that does not report damaged data. */
-function asDamage(error: unknown): StoreError {
-  if (error instanceof StoreError && error.code !== 'RULE_BROKEN') return error;
-  throw error;
+function noteDamage(quarantine: Quarantine, error: unknown): void {
+  if (!(error instanceof StoreError) || error.code === 'RULE_BROKEN') throw error;
+  quarantine.error = error;
+  quarantine.needsRebuild ||= isIndexDamage(error);
 }
 
 function recordsAfter(sorted: Uint8Array, id: string): Uint8Array {

@@ -46,6 +46,7 @@ export function verifyIndex(
   legacy: LegacyIndex,
   manifest: Manifest,
 ): number {
+  if (manifest.rebuild !== null) throw damagedIndex(channel, 'incomplete');
   const hash = new IdHash(manifest.hashKey);
   const { migration } = manifest;
   const expected = new EntryDigest();

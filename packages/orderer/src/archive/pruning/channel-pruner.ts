@@ -167,7 +167,7 @@ export class ChannelPruner {
     const { kept, tree } = this.#store;
     const to = kept + TILE_WIDTH;
     if (tree.committed + 1 < to + TILE_WIDTH) return false;
-    if (problem !== null || damage.count > 0) return false;
+    if (problem !== null || damage.affectsChain) return false;
     if (certification.height < to || !certification.tree.isStored) return false;
     if (this.#store.load().indexMark < to - 1) return false;
     if (this.#newestOfNext?.kept !== kept) {
@@ -179,7 +179,11 @@ export class ChannelPruner {
   }
 
   #findBlocker(): PruneBlocker | null {
-    const { name } = this.#channel;
+    const { name, damage } = this.#channel;
+    if (damage.affectsChain) {
+      const message = `damaged data on its disk must be repaired first: ${damage.summary}.`;
+      return { message, clause: 'the orderer has damaged data' };
+    }
     const isKnown = ({ doubt }: ArchivedCopy): boolean => !!doubt?.why && !isUnproved(doubt.why);
     const faulty = this.#copies.find(isKnown);
     if (faulty !== undefined) return this.#blockerOf(faulty);

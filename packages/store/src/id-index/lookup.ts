@@ -1,0 +1,93 @@
+/**
+ * Finds ids in the runs and pages of one manifest. Hashes only select candidates: an id is found
+ * only if a page holds its exact bytes. An id is reported as absent only on the evidence of records
+ * whose checksums hold.
+ */
+import { compareSlices, readAscii, utf8 } from '@cairn/ledger';
+import type { Disk } from '../disk.ts';
+import { TABLES } from '../keys.ts';
+import type { ChannelPlace, IndexedTransaction } from '../types.ts';
+import { type FilterBudget, RunFilter } from './filters.ts';
+import { IdHash } from './hash.ts';
+import { legacyPageOf } from './legacy-table.ts';
+import { isMigrating, LEGACY_PAGE, type Searchable } from './manifest.ts';
+import { findRecord, readChecked } from './pages.ts';
+import { ENTRY_BYTES, highAt, lowAt, pageAt, viewOf } from './runs.ts';
+
+export class IndexLookup {
+  readonly #disk: Disk;
+  readonly #channel: ChannelPlace;
+  readonly #budget: FilterBudget;
+  readonly #hash: IdHash;
+  #index: Searchable | null = null;
+  #filters: RunFilter[] = [];
+  #greatestId: Uint8Array = new Uint8Array(0);
+
+  constructor(disk: Disk, channel: ChannelPlace, hashKey: Uint8Array, budget: FilterBudget) {
+    this.#disk = disk;
+    this.#channel = channel;
+    this.#budget = budget;
+    this.#hash = new IdHash(hashKey);
+  }
+
+  /** Switches to another version of the index, and keeps the filters of unchanged runs. */
+  use(index: Searchable | null): void {
+    const { runs = [], greatestId = null } = index ?? {};
+    this.#index = index;
+    this.#greatestId = utf8(greatestId ?? '');
+    const before = new Map(this.#filters.map((filter) => [filter.run.first, filter]));
+    const kept = new Set(runs.map(({ first }) => first));
+    for (const [first, filter] of before) if (!kept.has(first)) filter.release();
+    this.#filters = runs.map(
+      (run) => before.get(run.first) ?? new RunFilter(this.#disk, this.#channel, run, this.#budget),
+    );
+  }
+
+  /** Returns the memory of the filters to the budget. Lookups then read them from the disk. */
+  release(): void {
+    for (const filter of this.#filters) filter.release();
+  }
+
+  /** Loads up to `segmentsMax` filters. Returns true if more may be left to load. */
+  preload(segmentsMax: number): boolean {
+    let segmentsLeft = segmentsMax;
+    for (const filter of this.#filters) segmentsLeft -= filter.preload(segmentsLeft);
+    return segmentsLeft === 0;
+  }
+
+  /** See `IdIndex.find`. */
+  find(bytes: Uint8Array, start: number, length: number): IndexedTransaction | null {
+    const greatest = this.#greatestId;
+    if (compareSlices(bytes, start, length, greatest, 0, greatest.length) > 0) return null;
+    const index = this.#index!;
+    let found: IndexedTransaction | null = null;
+    if (isMigrating(index) && readAscii(bytes, start, length) > index.migration.cursor) {
+      found = this.#findLegacy(bytes, start, length);
+    }
+    this.#hash.compute(bytes, start, length);
+    const { high, low } = this.#hash;
+    for (const filter of this.#filters) {
+      const segment = filter.probe(high, low);
+      if (segment === null) continue;
+      const entries = viewOf(readChecked(this.#disk, this.#channel, TABLES.indexEntries, segment));
+      for (let at = 0, end = entries.byteLength; at < end; at += ENTRY_BYTES) {
+        if (highAt(entries, at) !== high || lowAt(entries, at) !== low) continue;
+        const record = this.#findInPage(pageAt(entries, at), bytes, start, length);
+        if (record !== null && (found === null || record.block < found.block)) found = record;
+      }
+    }
+    return found;
+  }
+
+  #findInPage(page: number, bytes: Uint8Array, start: number, length: number) {
+    if (page === LEGACY_PAGE) return this.#findLegacy(bytes, start, length);
+    const records = readChecked(this.#disk, this.#channel, TABLES.indexPage, page);
+    return findRecord(records, bytes, start, length);
+  }
+
+  #findLegacy(bytes: Uint8Array, start: number, length: number): IndexedTransaction | null {
+    const id = readAscii(bytes, start, length);
+    if (length === 0 || id > (this.#index!.greatestLegacyId ?? '')) return null;
+    return findRecord(legacyPageOf(this.#disk, this.#channel, id).records, bytes, start, length);
+  }
+}
