@@ -5,9 +5,9 @@
  * one if the records cannot be located. The damaged file is kept because it may hold the only copy
  * of some blocks. Crashes alone never replace a file, because a bug can crash every member at once.
  */
-import { readdirSync, renameSync, rmSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { syncDirectories } from './data-directory.ts';
+import { movePath, PARTIAL_SUFFIX, removeTree } from '@cairn/platform/files';
 import { lockDirectory } from './directory-lock.ts';
 import type { Disk } from './disk.ts';
 import { isDamage, type StoreError } from './errors.ts';
@@ -18,7 +18,6 @@ import { DATA_FILE } from './lmdb-file.ts';
 import { FORMAT_VERSION } from './records.ts';
 import { salvageRecords } from './salvage.ts';
 import { readStoreRecord } from './store.ts';
-import { UNFINISHED } from './unfinished.ts';
 
 export interface DataSetAside {
   readonly error: StoreError;
@@ -56,17 +55,15 @@ export async function openDataDirectory(
 async function replaceDataFile(options: LmdbDiskOptions, keptPath: string): Promise<boolean> {
   const { directory } = options;
   const path = join(directory, DATA_FILE);
-  const unfinished = join(directory, `salvaged${UNFINISHED}`);
+  const unfinished = join(directory, `salvaged${PARTIAL_SUFFIX}`);
   const lock = await lockDirectory(directory);
   try {
     const isSalvaged = await salvageRecords(path, { ...options, directory: unfinished });
-    renameSync(path, keptPath);
-    if (isSalvaged) renameSync(join(unfinished, DATA_FILE), path);
-    syncDirectories(directory, undefined);
+    movePath(path, keptPath);
+    if (isSalvaged) movePath(join(unfinished, DATA_FILE), path);
     return isSalvaged;
   } finally {
-    rmSync(unfinished, { recursive: true, force: true });
-    await lock.release();
+    await removeTree(unfinished).finally(lock.release);
   }
 }
 
