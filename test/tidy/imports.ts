@@ -17,7 +17,7 @@ export const importLaw: Readonly<Record<string, readonly string[]>> = {
   orderer: ['client', 'gateway', 'ledger', 'platform', 'raft', 'store', 'transport'],
   console: ['client', 'ledger', 'transport'],
   gateway: ['client', 'console', 'ledger', 'platform', 'transport'],
-  fabric: ['client', 'platform'],
+  fabric: ['client', 'gateway', 'platform'],
   postgres: ['client', 'gateway', 'platform', 'toolkit'],
   toolkit: ['ledger', 'orderer', 'platform', 'store', 'transport'],
   archiver: ['client', 'gateway', 'ledger', 'platform', 'toolkit', 'transport'],

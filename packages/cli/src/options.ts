@@ -1,6 +1,7 @@
 /** Option builders, and the options that several commands share. */
 import { localClusterDirectory, targetVariables } from '@cairn/client';
 import { administratorName, defaultPortBases } from '@cairn/cluster';
+import { hostNamesSchema } from '@cairn/gateway/settings';
 import { nameSchema } from '@cairn/orderer/settings';
 import { z } from 'zod';
 import type { OptionMeta } from './command.ts';
@@ -181,3 +182,8 @@ export const ordererPositional = option(nameSchema, 'Name of the orderer', {
   words: 'orderers',
   positional: true,
 });
+
+export const hostsOption = setting(
+  list.pipe(hostNamesSchema).optional(),
+  'Comma-separated host names to accept in addition to localhost',
+);

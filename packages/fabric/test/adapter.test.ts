@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { cpSync, mkdtempSync, rmSync, truncateSync } from 'node:fs';
+import { get } from 'node:http';
 import { connect as connectHttp2 } from 'node:http2';
 import { request } from 'node:https';
 import { tmpdir } from 'node:os';
@@ -527,6 +528,18 @@ describe('an adapter', () => {
       failing: ['trial'],
       failed_checks: [{ component: 'trial', reason: 'It is broken.' }],
     });
+  });
+
+  test('rejects an unlisted host name on the operations port', async () => {
+    const operations = { host: '127.0.0.1', port: 0, hosts: ['adapter.example'] };
+    const { operationsPort } = await start('one', { operations });
+    const statusOf = async (host: string) => {
+      const url = `http://127.0.0.1:${operationsPort}/metrics`;
+      const [response] = await once(get(url, { headers: { host }, agent: false }), 'response');
+      return response.resume().statusCode;
+    };
+    expect(await statusOf('unlisted.example')).toBe(421);
+    expect(await statusOf('adapter.example:9443')).toBe(200);
   });
 
   test('counts under the names of Fabric', async () => {

@@ -16,6 +16,8 @@ import { blocksBehind, type TablesStatus, tablesStatus } from './status.ts';
 export interface OperationsOptions {
   readonly host: string;
   readonly port: number;
+  /** Host names to accept in addition to `host`, localhost and IP addresses. */
+  readonly hosts?: readonly string[];
   readonly channel: string;
   readonly database: Database;
   readonly client: Client;
@@ -121,7 +123,7 @@ export async function startOperations(
     const headers = { 'Content-Type': registry.contentType };
     return new Response(await registry.metrics(), { headers });
   };
-  const hosts = new AllowedHosts([host]);
+  const hosts = new AllowedHosts([host, ...(options.hosts ?? [])]);
   const server = await startServer({ fetch }, { host, port, setting: '--operations-', hosts });
   const stop = new AbortController();
   const reads = (async () => {

@@ -9,7 +9,6 @@ import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Archiver, type CopyResult, pinArchiveDirectory, serveArchive } from '@cairn/archiver';
 import type { ChannelClient } from '@cairn/client';
-import { hostNamesSchema } from '@cairn/gateway/settings';
 import {
   type CommandError,
   describeFailure,
@@ -27,10 +26,9 @@ import { defineCommand, type Result, type Session } from '../command.ts';
 import { withConnection } from '../connection.ts';
 import {
   connectionOptions,
-  list,
+  hostsOption,
   option,
   optionalChannelOption,
-  setting,
   stateOption,
   toggle,
 } from '../options.ts';
@@ -58,10 +56,7 @@ const schema = z.object({
       .optional(),
     'Serve the directory over HTTP at ADDRESS:PORT; with -c, also archive that channel',
   ),
-  hosts: setting(
-    list.pipe(hostNamesSchema).optional(),
-    'Comma-separated host names to accept in addition to localhost',
-  ),
+  hosts: hostsOption,
   once: toggle(
     'Archive all certified blocks, including those that do not fill a file yet, then exit',
   ),

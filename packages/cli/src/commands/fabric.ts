@@ -35,7 +35,15 @@ import { changeOptions, outOption, withPolicies } from '../channel-changes/chang
 import { defineCommand, type Result, type Session } from '../command.ts';
 import { confirm } from '../confirm.ts';
 import { withConnection } from '../connection.ts';
-import { connectionOptions, list, option, text, toggle, wholeNumber } from '../options.ts';
+import {
+  connectionOptions,
+  hostsOption,
+  list,
+  option,
+  text,
+  toggle,
+  wholeNumber,
+} from '../options.ts';
 import { tick } from '../present.ts';
 import { createChannels } from './channel/create.ts';
 
@@ -74,6 +82,7 @@ const schema = z.object({
     'CAs for osnadmin client certificates (PEM files); if omitted, the admin port is disabled',
   ),
   operationsPort: port('Port for /metrics and /healthz', 9443),
+  hosts: hostsOption,
   join: option(
     list.optional(),
     'Join the channels defined by these config block files, as osnadmin does',
@@ -295,7 +304,7 @@ async function serve(
     admin: adminCa
       ? { host, port: input.adminPort, clientAuthorities: adminCa.map(readFileOrFail) }
       : null,
-    operations: { host, port: input.operationsPort },
+    operations: { host, port: input.operationsPort, hosts: input.hosts },
     expiresMs,
   });
   const log = processLog.channelLog(null);

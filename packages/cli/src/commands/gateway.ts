@@ -7,13 +7,20 @@
 import type { Client } from '@cairn/client';
 import type { ClusterDirectory } from '@cairn/cluster';
 import type { LocalControls } from '@cairn/gateway';
-import { hostNamesSchema } from '@cairn/gateway/settings';
 import { logLevels } from '@cairn/orderer/settings';
 import { untilInterrupted, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, type Result, type Session } from '../command.ts';
 import { withConnection } from '../connection.ts';
-import { connectionOptions, list, option, setting, text, toggle, wholeNumber } from '../options.ts';
+import {
+  connectionOptions,
+  hostsOption,
+  option,
+  setting,
+  text,
+  toggle,
+  wholeNumber,
+} from '../options.ts';
 import { urlOf } from '../present.ts';
 import { cairnVersion } from './version.ts';
 
@@ -28,10 +35,7 @@ const schema = z.object({
     'Port to listen on; 0 picks a free port',
     variable('PORT'),
   ),
-  hosts: setting(
-    list.pipe(hostNamesSchema).optional(),
-    'Comma-separated host names to accept in addition to localhost',
-  ),
+  hosts: hostsOption,
   idleTimeoutMs: option(
     wholeNumber(1_000, 3_600_000).default(120_000),
     "Close idle connections after this time; must exceed the load balancer's idle timeout",

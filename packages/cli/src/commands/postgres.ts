@@ -14,6 +14,7 @@ import { withConnection } from '../connection.ts';
 import {
   channelOption,
   connectionOptions,
+  hostsOption,
   option,
   stateOption,
   text,
@@ -44,6 +45,7 @@ const schema = z.object({
     'Port for /metrics, /readyz and /livez; 0 picks a free port; default: disabled',
     { variables: ['CAIRN_OPERATIONS_PORT'] },
   ),
+  hosts: hostsOption,
   ...connectionOptions,
 });
 
@@ -110,13 +112,19 @@ async function keep(input: Input, session: CommandSession, database: Database): 
 }
 
 async function listen(
-  { channel, json, operationsHost: host, operationsPort }: Input,
+  { channel, json, operationsHost: host, operationsPort, hosts = [] }: Input,
   { terminal }: Session,
   parts: Pick<OperationsOptions, 'database' | 'client'>,
 ) {
   if (operationsPort === undefined) return null;
   const { startOperations } = await import('@cairn/postgres');
-  const operations = await startOperations({ ...parts, channel, host, port: operationsPort });
+  const operations = await startOperations({
+    ...parts,
+    channel,
+    host,
+    hosts,
+    port: operationsPort,
+  });
   const { port } = operations;
   const url = `${urlOf(host, port)}/metrics`;
   terminal.print(json ? JSON.stringify({ event: 'listening', url }) : `Metrics: ${url}`);

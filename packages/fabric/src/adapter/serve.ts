@@ -1,8 +1,9 @@
 /** Runs an adapter with its listeners for peers, administrators and Prometheus. */
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { createServer, type Server } from 'node:http';
+import type { Server } from 'node:http';
 import type { AddressInfo, Server as NetServer } from 'node:net';
+import type { RunningServer } from '@cairn/gateway';
 import { Rejected } from '../errors.ts';
 import { Adapter, type AdapterOptions, ChannelExists } from './adapter.ts';
 import { broadcast } from './broadcast.ts';
@@ -16,6 +17,11 @@ export interface Address {
   readonly port: number;
 }
 
+interface OperationsAddress extends Address {
+  /** Host names to accept in addition to those in the TLS certificate. */
+  readonly hosts?: readonly string[] | undefined;
+}
+
 export interface ServeOptions extends AdapterOptions {
   /** The config blocks of the channels to join. Channels that are already joined are skipped. */
   readonly join: readonly { readonly path: string; readonly bytes: Buffer }[];
@@ -24,7 +30,7 @@ export interface ServeOptions extends AdapterOptions {
   /** The listener for `osnadmin`, and the CAs that issue administrators' certificates. */
   readonly admin: (Address & { readonly clientAuthorities: readonly Buffer[] }) | null;
   /** The plain HTTP listener for `/metrics` and `/healthz`. */
-  readonly operations: Address | null;
+  readonly operations: OperationsAddress | null;
   /** The expiration times of the adapter's certificates, in Unix milliseconds. */
   readonly expiresMs: { readonly tls: number; readonly signing: number };
 }
@@ -69,20 +75,32 @@ function metricsOf(adapter: Adapter, metrics: Metrics): Promise<string> {
   return metrics.text();
 }
 
-function createOperationsServer(adapter: Adapter, metrics: Metrics): Server {
-  return createServer(async ({ url }, response) => {
-    const path = url?.replace(/\?.*/, '');
-    if (path === '/metrics') {
-      response.setHeader('Content-Type', 'text/plain; version=0.0.4');
-      response.end(await metricsOf(adapter, metrics));
-    } else if (path === '/healthz') {
-      const { isHealthy, text } = healthOf(adapter);
-      response.writeHead(isHealthy ? 200 : 503, { 'Content-Type': 'application/json' });
-      response.end(text);
-    } else {
-      response.writeHead(404).end();
+/**
+ * Uses the same guarded HTTP server as an orderer. Clients that know the adapter by a name in its
+ * TLS certificate need no further configuration.
+ */
+async function startOperations(
+  { host, port, hosts = [] }: OperationsAddress,
+  { cert }: TlsFiles,
+  adapter: Adapter,
+  metrics: Metrics,
+): Promise<RunningServer> {
+  const fetch = async ({ url }: Request): Promise<Response> => {
+    const { pathname } = new URL(url);
+    if (pathname === '/metrics') {
+      const headers = { 'Content-Type': 'text/plain; version=0.0.4' };
+      return new Response(await metricsOf(adapter, metrics), { headers });
     }
-  });
+    if (pathname !== '/healthz') return new Response(null, { status: 404 });
+    const { isHealthy, text } = healthOf(adapter);
+    const headers = { 'Content-Type': 'application/json' };
+    return new Response(text, { status: isHealthy ? 200 : 503, headers });
+  };
+  // Loaded on demand, because the other Fabric commands do not need an HTTP server.
+  const { AllowedHosts, startServer } = await import('@cairn/gateway');
+  const certified = new X509Certificate(cert).subjectAltName?.match(/(?<=DNS:)[^,]+/g) ?? [];
+  const allowed = new AllowedHosts([host, ...certified, ...hosts]);
+  return await startServer({ fetch }, { host, port, setting: '--operations-', hosts: allowed });
 }
 
 export async function serveAdapter(options: ServeOptions): Promise<RunningAdapter> {
@@ -129,9 +147,11 @@ export async function serveAdapter(options: ServeOptions): Promise<RunningAdapte
     });
     return (server.address() as AddressInfo).port;
   };
+  let operationsServer: RunningServer | null = null;
   const close = async (): Promise<void> => {
     adapter.close();
     stop.abort();
+    await operationsServer?.close();
   };
   try {
     const hooks = { channelAuthorities, onError, onHandshakeError, signal };
@@ -146,14 +166,9 @@ export async function serveAdapter(options: ServeOptions): Promise<RunningAdapte
     }
     const participation =
       admin && createParticipationServer({ ...tls, ...admin }, adapter, onError);
-    return {
-      adapter,
-      port,
-      close,
-      adminPort: participation && (await listen(participation, admin)),
-      operationsPort:
-        operations && (await listen(createOperationsServer(adapter, metrics), operations)),
-    };
+    const adminPort = participation && (await listen(participation, admin));
+    operationsServer = operations && (await startOperations(operations, tls, adapter, metrics));
+    return { adapter, port, close, adminPort, operationsPort: operationsServer?.port ?? null };
   } catch (error) {
     await close();
     throw error;
