@@ -1,7 +1,11 @@
 /** The examples in other languages, run as their page says, and the worked example of the block format. */
 import { createHash } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import {
   asHash,
   buildBlock,
@@ -16,11 +20,11 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { connect } from 'nats';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { startNatsServer, type TestNatsServer } from '../support/nats-server.ts';
-import { exampleAt, hasGo, hasPython, run, runGo, runPython } from './other-languages.ts';
+import { exampleAt, hasGo, hasPython, PYTHON, run, runGo, runPython } from './other-languages.ts';
 import { type LocalCluster, startLocalCluster } from './support.ts';
 
 if (!hasPython) process.stderr.write('SKIPPED: the example in Python needs python3-nacl\n');
@@ -50,6 +54,36 @@ describe('a program in another language', () => {
     writeFileSync(saved, `\ufeff${readFileSync(seed, 'utf8')}`, 'utf16le');
     expect((await runPython('cairn.py', [nats, saved, ...others])).stdout).toMatch(verified);
   });
+
+  test.skipIf(!existsSync(PYTHON))(
+    'in Python retries over REST without a duplicate',
+    async () => {
+      const url = cluster.clusterJson().console!;
+      const blocks: number[] = [];
+      // The first two attempts are committed, but their replies are lost.
+      const proxy = createServer(async (request, response) => {
+        const init = { method: 'POST', body: await text(request) };
+        const answer = await fetch(`${url}${request.url}`, init);
+        const reply = await answer.text();
+        blocks.push(JSON.parse(reply).block);
+        if (blocks.length === 1) response.destroy();
+        else if (blocks.length === 2) response.writeHead(502).end('<html>Bad Gateway</html>');
+        else response.writeHead(answer.status).end(reply);
+      }).listen(0, '127.0.0.1');
+      onTestFinished(() => void proxy.close());
+      await once(proxy, 'listening');
+      const target = [`http://127.0.0.1:${(proxy.address() as AddressInfo).port}`, 'mychannel'];
+      const { stdout } = await runPython('submit.py', [...target, 'payment+17', 'pay 5']);
+      expect(stdout).toBe(`payment+17 is transaction 0 of block ${blocks[0]}\n`);
+      expect(new Set(blocks).size).toBe(1);
+      await expect(
+        runPython('submit.py', [...target, 'payment+17', 'pay 6']),
+      ).rejects.toMatchObject({
+        stderr: expect.stringMatching(/^Rejected: ID_CONFLICT/),
+      });
+    },
+    60_000,
+  );
 
   test.skipIf(!hasGo)('in Go submits, reads and verifies', async () => {
     const { stdout } = await runGo(['run', exampleAt('cairn.go'), ...words]);

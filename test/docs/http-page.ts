@@ -151,8 +151,13 @@ const { data } = await api.GET('/v1/channels/{channel}/blocks/{block}', {
 console.log(data?.block.transactions[receipt.index]?.id);
 \`\`\`
 
-Cairn stores the body exactly as it arrives, and \`openapi-fetch\` encodes every body as JSON. To submit a string without
-added quotes, also pass \`bodySerializer: (body) => body\`.
+The document is also tested with \`swagger-typescript-api\` and with NSwag for C#. Integers such as \`timestampMs\` are
+marked as \`int64\`. In C#, pass a block number to \`GetBlockAsync\` as a string.
+
+Cairn stores the body exactly as it arrives, and generated clients encode the body of a single submission as JSON. That
+adds quotes to a string, and turns a JavaScript \`File\` into \`{}\`. **To submit text or binary data unchanged, send a
+batch** with \`text\` or a base64 \`payload\`, and check each outcome. With \`openapi-fetch\`, you can instead pass
+\`bodySerializer: (body) => body\`.
 
 `;
 

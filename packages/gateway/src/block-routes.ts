@@ -46,7 +46,8 @@ export const blockRoutes: readonly Route[] = [
         'path',
         'block',
         'A block number, `newest`, `oldest`, or `config` (the latest config block).',
-        z.union([z.enum(['newest', 'oldest', 'config']), blockNumber]),
+        // Generators for languages without unions use the first alternative.
+        z.xor([z.string().regex(/^(newest|oldest|config|\d+)$/), blockNumber]),
       ),
       {
         ...channelIdQuery,

@@ -6,6 +6,7 @@ import type { Route, RouteParameter } from './route.ts';
 import { namedSchemas, refusalSchema } from './schemas.ts';
 
 type Json = Readonly<Record<string, unknown>>;
+type JsonSchema = z.core.JSONSchema.BaseSchema;
 
 const names = z.registry<{ id: string }>();
 for (const [id, schema] of Object.entries({ ...namedSchemas, Batch: batchSchema }))
@@ -92,19 +93,39 @@ function componentSchemas(): Json {
   const { schemas } = z.toJSONSchema(names, {
     io: 'input',
     uri: referenceTo,
-    // Later releases may add fields, which generated clients must not reject.
-    override: ({ jsonSchema }) => {
-      if (jsonSchema.additionalProperties === false) delete jsonSchema.additionalProperties;
-    },
+    override: adaptForGenerators,
   });
-  return Object.fromEntries(
+  const named = Object.fromEntries(
     Object.entries(schemas).map(([id, { $schema: _, $id: __, ...schema }]) => [id, schema]),
   );
+  // In languages without unions, an outcome would be an empty class without these properties.
+  const status = { type: 'integer' };
+  const properties = { ...named.Receipt?.properties, ...named.Refusal?.properties, status };
+  const fields = { type: 'object', properties, required: ['status'] };
+  return { ...named, Outcome: { allOf: [fields, named.Outcome] } };
 }
 
 function schemaOf(schema: z.ZodType): Json {
   const named = names.get(schema);
   if (named !== undefined) return { $ref: referenceTo(named.id) };
-  const { $schema: _, ...rest } = z.toJSONSchema(schema, { io: 'input' });
+  const { $schema: _, ...rest } = z.toJSONSchema(schema, {
+    io: 'input',
+    override: adaptForGenerators,
+  });
   return rest;
+}
+
+/** Rewrites the constructs that code generators get wrong. */
+function adaptForGenerators({ jsonSchema }: { readonly jsonSchema: JsonSchema }): void {
+  // Later releases may add fields, which generated clients must not reject.
+  if (jsonSchema.additionalProperties === false) delete jsonSchema.additionalProperties;
+  // An `anyOf` with null becomes an empty class in C#, but a list of types becomes nullable.
+  const [value, other] = jsonSchema.anyOf ?? [];
+  if (other?.type === 'null' && value?.type !== undefined) {
+    delete jsonSchema.anyOf;
+    Object.assign(jsonSchema, value, { type: [value.type, 'null'] });
+  }
+  if (Number.isInteger(jsonSchema.const)) jsonSchema.type = 'integer';
+  // Without a format, integers have 32 bits, which is too few for a timestamp.
+  if ((jsonSchema.maximum ?? 0) >= 2 ** 31) jsonSchema.format = 'int64';
 }

@@ -34,6 +34,11 @@ export const receiptSchema = reply({
 
 const version = z.int().min(1);
 
+/** Lists the JSON types, so that the generated TypeScript type does not accept a `File`. */
+export const jsonPayloadSchema = z.looseObject({}).meta({
+  additionalProperties: { type: ['string', 'number', 'boolean', 'object', 'array', 'null'] },
+});
+
 export const keyEventSchema = z.looseObject({
   eventId: z.string().min(1).describe("Distinguishes a retry from another writer's event."),
 });
@@ -61,9 +66,9 @@ export const refusalSchema = z.strictObject({
   } satisfies FieldsOf<RefusalError>),
 });
 
-export const batchReplySchema = reply({
-  outcomes: z.array(z.union([receiptSchema, refusalSchema])),
-});
+const outcomeSchema = z.union([receiptSchema, refusalSchema]);
+
+export const batchReplySchema = reply({ outcomes: z.array(outcomeSchema) });
 
 const headerFields = {
   ...identity,
@@ -271,6 +276,7 @@ export const namedSchemas = {
   Receipt: receiptSchema,
   Refusal: refusalSchema,
   ErrorCode: errorCode,
+  Outcome: outcomeSchema,
   BatchReply: batchReplySchema,
   Transaction: transactionSchema,
   TransactionReply: transactionReplySchema,

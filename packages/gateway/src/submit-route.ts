@@ -16,7 +16,6 @@ import {
   tracestateOf,
   unknownBecauseOf,
 } from '@cairn/transport';
-import { z } from 'zod';
 import { throttled } from './callers.ts';
 import {
   badHeader,
@@ -29,7 +28,7 @@ import {
 import { resolveQuotedId } from './quoted-ids.ts';
 import { json, refuse } from './replies.ts';
 import type { Route, RouteContext, RouteParameter, RouteRequest } from './route.ts';
-import { receiptSchema } from './schemas.ts';
+import { jsonPayloadSchema, receiptSchema } from './schemas.ts';
 
 const codes = [...submissionCodes, 'CHANNEL_NOT_FOUND'] as const;
 export const submissionStatuses = [...new Set(codes.map((code) => errorRow(code).status))].sort();
@@ -70,7 +69,9 @@ export const submitRoute: Route = {
     ...submissionHeaders,
   ],
   body: 'The payload: arbitrary bytes, not empty. It is stored exactly as sent, whatever its Content-Type.',
-  bodyContent: { [contentTypes.bytes]: null, [contentTypes.json]: z.looseObject({}) },
+  // Some generators take the body's type from the first entry, but always encode the body as JSON.
+  // If that type were a file, they would submit `{}`.
+  bodyContent: { [contentTypes.json]: jsonPayloadSchema, [contentTypes.bytes]: null },
   answer: 'The receipt: a majority of voters has the transaction on disk.',
   content: { [contentTypes.json]: receiptSchema },
   refusals: submissionStatuses,

@@ -1,0 +1,31 @@
+/** Rules for all routes. `test/cli/generated-clients.long.test.ts` runs the generators. */
+import { expect, test } from 'vitest';
+import { routes } from '../src/gateway.ts';
+import { openapiOf } from '../src/openapi.ts';
+
+type Node = Readonly<Record<string, unknown>>;
+
+const nodesIn = (value: unknown): Node[] =>
+  typeof value === 'object' && value !== null
+    ? [value as Node, ...Object.values(value).flatMap(nodesIn)]
+    : [];
+
+const nodes = nodesIn(openapiOf(routes, '0.0.0'));
+
+test('every integer has 64 bits unless it has a small limit', () => {
+  const integers = nodes.filter(({ type }) => [type].flat().includes('integer'));
+  const narrow = integers.filter(({ format }) => format !== 'int64');
+  expect(integers.length).toBeGreaterThan(narrow.length);
+  expect(narrow.filter(({ maximum }) => Number(maximum) >= 2 ** 31)).toEqual([]);
+});
+
+test('only a batch outcome is an anyOf, which becomes an empty class in C#', () => {
+  const anyOf = ['Receipt', 'Refusal'].map((id) => ({ $ref: `#/components/schemas/${id}` }));
+  expect(nodes.filter((node) => 'anyOf' in node)).toEqual([{ anyOf }]);
+});
+
+test('every request body lists JSON first, because generators encode the first type as JSON', () => {
+  const bodies = nodes.flatMap(({ requestBody }) => requestBody ?? []);
+  const firstTypes = bodies.map((body) => Object.keys(Object(body).content)[0]);
+  expect(new Set(firstTypes)).toEqual(new Set(['application/json']));
+});
