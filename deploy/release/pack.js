@@ -29,6 +29,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build, checkout } from '../local/build.js';
 import { exitOnUsageError, printHelp } from '../local/help.js';
+import { packedPages } from './manual.js';
 
 const read = (path) => readFileSync(join(checkout, path), 'utf8');
 const manifestOf = (workspace) => JSON.parse(read(`packages/${workspace}/package.json`));
@@ -261,10 +262,11 @@ function pack({ workspace, files, written = {}, manifest, libraries }, target) {
       if (isLibrary) writeFileSync(join(folder, path), withRelativeImports(path, read(path)));
       else cpSync(join(checkout, path), join(folder, path));
     }
-    for (const [path, text] of Object.entries(written)) writeFileSync(join(folder, path), text);
-    cpSync(join(checkout, 'packages', workspace, 'README.md'), join(folder, 'README.md'));
-    for (const path of ['LICENSE', 'CHANGELOG.md'])
-      cpSync(join(checkout, path), join(folder, path));
+    for (const [path, text] of Object.entries({ ...written, ...packedPages(workspace) })) {
+      mkdirSync(join(folder, dirname(path)), { recursive: true });
+      writeFileSync(join(folder, path), text);
+    }
+    cpSync(join(checkout, 'LICENSE'), join(folder, 'LICENSE'));
     const about = { name, version, description, license, type, engines, ...repository() };
     const publishConfig = { access: 'public' };
     const keywords = ['ledger', 'blocks', 'ordering', 'raft', 'nats'];

@@ -184,6 +184,22 @@ connect(options).then(isUp, (error) => console.log(error instanceof CairnError &
     expect(output[0].code.match(/node:[a-z]+|\brequire\(/g)).toBeNull();
   });
 
+  test('every relative link leads to a file in the same package', () => {
+    for (const name of ['client', 'cli', 'testing']) {
+      const folder = join(project, 'node_modules', '@cairn', name);
+      const files = readdirSync(folder, { recursive: true, encoding: 'utf8' });
+      const targets = files
+        .filter((file) => file.endsWith('.md') && !file.startsWith('node_modules'))
+        .flatMap((file) => {
+          const links = readFileSync(join(folder, file), 'utf8').match(/(?<=\]\()[^)#]+/g) ?? [];
+          const relative = links.filter((link) => !/^https?:/.test(link));
+          return relative.map((link) => join(dirname(file), link));
+        });
+      expect(targets.length).toBeGreaterThan(0);
+      expect(targets.filter((target) => !files.includes(target))).toEqual([]);
+    }
+  });
+
   test('every source map leads to a source that is there, and every package has a licence', () => {
     for (const name of ['client', 'cli', 'testing']) {
       const folder = join(project, 'node_modules', '@cairn', name);

@@ -1,0 +1,33 @@
+/** Selects the pages of the manual that a package includes, so that its links work once installed. */
+import { readFileSync } from 'node:fs';
+import { join, posix } from 'node:path';
+import { checkout } from '../local/build.js';
+
+/** Matches a relative link or image, and captures its text, path and fragment. */
+const LINK = /!?\[([^\]]*)\]\((?![a-z]+:|#)([^)#\s]+)(#[^)\s]*)?\)/g;
+
+const read = (path) => readFileSync(join(checkout, path), 'utf8');
+const resolveLink = (page, path) => posix.join(posix.dirname(page), path);
+
+/**
+ * Returns a package's README and changelog and the pages that the README links to, keyed by their
+ * paths in the package. A link to any other file is replaced with its text.
+ */
+export function packedPages(workspace) {
+  const readme = `packages/${workspace}/README.md`;
+  const linked = [...read(readme).matchAll(LINK)].map(([, , path]) => resolveLink(readme, path));
+  const packedPaths = new Map(linked.map((path) => [path, path]))
+    .set('CHANGELOG.md', 'CHANGELOG.md')
+    .set(readme, 'README.md');
+  // The package's own README takes the place of the project's.
+  if (packedPaths.has('README.md')) packedPaths.set('README.md', 'docs/project.md');
+  const pages = [...packedPaths].map(([page, packedPath]) => {
+    const rewrite = (_, text, path, fragment = '') => {
+      const target = packedPaths.get(resolveLink(page, path));
+      if (target === undefined) return text;
+      return `[${text}](${posix.relative(posix.dirname(packedPath), target)}${fragment})`;
+    };
+    return [packedPath, read(page).replaceAll(LINK, rewrite)];
+  });
+  return Object.fromEntries(pages);
+}
