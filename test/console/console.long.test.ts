@@ -101,7 +101,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     await page.locator('.block.verified a[href$="/blocks/0"]').waitFor({ state: 'attached' });
     relay.hold();
     // Nothing is said of the orderers, which are well.
-    await page.getByText('Waiting for the gateway').first().waitFor();
+    await page.locator('.health.quiet', { hasText: 'Waiting for the gateway' }).waitFor();
     await well.waitFor({ timeout: 30_000 });
   }, 60_000);
 
@@ -310,6 +310,12 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       // In the code page of Windows.
       const text = readFileSync(await saved.path(), 'utf8').replaceAll('—', '\u0097');
       const buffer = Buffer.from(text, 'latin1');
+      const genesis = page.waitForEvent('download');
+      await page.getByRole('button', { name: 'Save block 0' }).click();
+      expect((await genesis).suggestedFilename()).toBe('mychannel.genesis');
+      expect(readFileSync(await (await genesis).path())).toEqual(
+        readFileSync(join(cluster.dir, 'channels', 'mychannel.genesis')),
+      );
       await page.getByRole('link', { name: 'Verify a proof' }).click();
       await page.getByLabel(/^Proof/).setInputFiles({ name, mimeType, buffer });
       await page.getByRole('heading', { name: '✓ payment-17 is in mychannel' }).waitFor();

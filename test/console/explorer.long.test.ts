@@ -149,6 +149,29 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
     expect(await page.locator('pre').textContent()).toBe(hostile.html[1]);
   }, 60_000);
 
+  test.each([1366, 360])(
+    'shows JSON fields without clipping at a width of %i',
+    async (width) => {
+      const payment = `{"eventId":"${'e'.repeat(40)}","memo":"${'rent '.repeat(30)}","cents":-1250,"balance":196379}`;
+      await submit(`${'k'.repeat(50)}@1`, payment);
+      const page = await open(`mychannel/keys/${'k'.repeat(50)}`);
+      await page.setViewportSize({ width, height: 800 });
+      await page.getByText('cents -1250').waitFor();
+      await page.getByText('balance 196379').waitFor();
+      const clipped = `[...document.querySelectorAll('html, td')].filter((each) => each.scrollWidth > each.clientWidth).length`;
+      expect(await page.evaluate(clipped)).toBe(0);
+    },
+    60_000,
+  );
+
+  test('does not show a page whose URL has a filter that the page would ignore', async () => {
+    const page = await open('mychannel/keys/account-7?until=2001-01-01T00:00:00Z');
+    await page.getByText('This page cannot apply until').waitFor();
+    expect(await column(page, 2)).toEqual([]);
+    await page.getByRole('link', { name: 'without filters' }).click();
+    await page.getByText('versions, newest first').waitFor();
+  }, 60_000);
+
   test('hides the content of a block that fails verification', async () => {
     const page = await open('mychannel/settings');
     await page.route(/\/blocks\/5\?/, async (route) => {

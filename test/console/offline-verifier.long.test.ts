@@ -99,6 +99,22 @@ describe.skipIf(!hasChromium)('the offline verifier', () => {
     60_000,
   );
 
+  test.each([
+    ['rent\t\t900\nfuel\t900\t\n', /^Payload, 20 B \(⇥ is a tab.*rent⇥⇥900↵fuel⇥900⇥↵$/s],
+    [`${'x'.repeat(797)}196379`, /^Only the start of the payload, which has 803 B\s+x+ …$/],
+  ])(
+    'prints a payload without changing its meaning: %#',
+    async (payload, printed) => {
+      const { channel, proof } = proofOf(payload);
+      const page = await open();
+      await chooseFile(page, 'Proof', 'payment-17.tlog-proof', proof);
+      await chooseFile(page, 'Block 0', 'mychannel.genesis', channel.genesis);
+      await page.emulateMedia({ media: 'print' });
+      expect(await page.locator('.report .print-only').innerText()).toMatch(printed);
+    },
+    60_000,
+  );
+
   test('includes the licenses of the libraries that it bundles', () => {
     expect(readFileSync(path, 'utf8')).toMatch(/@noble\/curves\s+The MIT.*\npreact\s+The MIT/s);
   });

@@ -1,6 +1,13 @@
 /** Formats blocks, payloads and tables for display. */
 import { stripVTControlCharacters } from 'node:util';
-import { encodeKey, type HeaderJson, type Transaction, utf8Decode } from '@cairn/ledger';
+import {
+  abbreviate,
+  encodeKey,
+  type HeaderJson,
+  showSeparators,
+  type Transaction,
+  utf8Decode,
+} from '@cairn/ledger';
 import { stringify } from 'yaml';
 import { paint } from './terminal.ts';
 
@@ -51,7 +58,7 @@ export function payloadPreview(payload: Uint8Array, width: number): string {
   const text = readableText(payload);
   return text === null
     ? clip(Buffer.from(payload.subarray(0, width)).toString('hex'), width)
-    : clip(text.replace(/\s+/g, ' ').trim(), width);
+    : showSeparators(abbreviate(text.replace(/\r?\n$/, ''), width - ' …'.length));
 }
 
 type ShownBlock = HeaderJson & { readonly transactions: readonly Transaction[] };
@@ -83,9 +90,7 @@ export function blockView(block: ShownBlock, shownMax: number, width: number): s
     ]);
   const rest = transactions.length - lines.length;
   const more =
-    rest > 0
-      ? `and ${paint('dim', `and ${rest} more; --json or --out has all of them`)} more; use --json or --out to get all of them`
-      : '';
+    rest > 0 ? paint('dim', `and ${rest} more; use --json or --out to get all of them`) : '';
   return `${heading}${columns(lines)}${more}`;
 }
 

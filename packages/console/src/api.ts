@@ -6,7 +6,7 @@ import { root } from './places.ts';
 import { forget, keep, kept } from './tab-storage.ts';
 import { byName } from './text.ts';
 
-/** An error from the gateway. The code is `UNREACHABLE` if the gateway did not respond. */
+/** An error from the gateway. The code is `SLOW` or `UNREACHABLE` if it did not respond. */
 export class ApiError extends Error {
   override readonly name = 'ApiError';
   readonly code: string;
@@ -20,9 +20,16 @@ export class ApiError extends Error {
 export const unreachable = (): ApiError =>
   new ApiError('UNREACHABLE', 'The gateway is not responding.');
 
+/** The gateway counts as slow until it has answered no request at all for this long. */
+const PATIENCE_MS = 30_000;
+/** When the first request after the latest response was sent. */
+let waitingSinceMs: number | null = null;
+
 /** A timeout does not distinguish a busy gateway from a dead connection. */
 export const unanswered = (): ApiError =>
-  new ApiError('UNREACHABLE', 'Waiting for the gateway, which is slow or cannot be reached.');
+  waitingSinceMs !== null && performance.now() - waitingSinceMs > PATIENCE_MS
+    ? unreachable()
+    : new ApiError('SLOW', 'Waiting for the gateway …');
 
 export type ChannelInfo = InfoReply;
 
@@ -75,11 +82,15 @@ export async function request(path: string, init: RequestInit = {}): Promise<Res
   }, timeoutMs);
   const signal = AbortSignal.any([late.signal, ...(init.signal ? [init.signal] : [])]);
   const startedMs = performance.now();
+  waitingSinceMs ??= startedMs;
   try {
     const response = await fetch(path, { ...init, headers, signal });
+    waitingSinceMs = null;
     if (performance.now() - startedMs < READ_TIMEOUT_MS) readTimeoutMs = READ_TIMEOUT_MS;
     return response;
   } catch {
+    // A page that was hidden has stopped waiting.
+    if (init.signal?.reason?.name === 'AbortError') waitingSinceMs = null;
     throw signal.aborted ? unanswered() : unreachable();
   } finally {
     clearTimeout(timer);
@@ -198,7 +209,7 @@ export async function localCluster(): Promise<LocalCluster | null> {
     return await json<LocalCluster>(`${root}v1/local`, withKey());
   } catch (error) {
     // The key is invalid or belongs to another cluster.
-    const isRefused = error instanceof ApiError && error.code !== 'UNREACHABLE';
+    const isRefused = error instanceof ApiError && !['SLOW', 'UNREACHABLE'].includes(error.code);
     if (isRefused) forget(CONTROLS);
     return null;
   }

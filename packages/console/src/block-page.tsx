@@ -5,6 +5,7 @@ import { ConfigSection } from './config-section.tsx';
 import { type Field, Fields } from './fields.tsx';
 import { useLoaded, WhenLoaded } from './loading.tsx';
 import { blockHref } from './places.ts';
+import { SaveGenesis } from './save-button.tsx';
 import { agoText, bytesText, countText, numberText } from './text.ts';
 import { Time } from './time.tsx';
 import { rowAt, rowCountOf } from './transaction-rows.ts';
@@ -21,6 +22,7 @@ export function BlockPage({ watch, number }: WatchProps & { readonly number: num
     <article class="page wide">
       <div class="title">
         <h1>Block {numberText(number)}</h1>
+        {number === 0 && <SaveGenesis watch={watch} />}
         <Pager
           newer={number + 1 < watch.height && blockHref(channel, number + 1)}
           older={number > 0 && blockHref(channel, number - 1)}

@@ -7,7 +7,7 @@ import {
   type ProcessState,
   sendLoad,
 } from './api.ts';
-import type { ChannelHealth } from './channel-health.ts';
+import type { Tone } from './channel-health.ts';
 import type { Arrow } from './election.ts';
 import { settingsHref } from './places.ts';
 import { numberText } from './text.ts';
@@ -290,10 +290,11 @@ function faultTolerance(watch: ChannelWatch): number {
   return up - (Math.floor(voters.length / 2) + 1);
 }
 
-export function healthOf(watch: ChannelWatch): ChannelHealth {
-  const { voters } = watch;
-  if (watch.outage !== null) return { tone: 'bad', text: watch.outage };
-  if (!watch.hasResponded) return { tone: 'warning', text: 'Connecting …' };
+export function healthOf(watch: ChannelWatch): { tone: Tone | 'quiet'; text: string } {
+  const { voters, outage } = watch;
+  if (outage?.code === 'SLOW') return { tone: 'quiet', text: outage.message };
+  if (outage !== null) return { tone: 'bad', text: outage.message };
+  if (!watch.hasResponded) return { tone: 'quiet', text: 'Connecting …' };
   const up = voters.filter((name) => watch.isUp(name)).length;
   const spare = faultTolerance(watch);
   const start = `${up} of ${voters.length} up`;

@@ -79,7 +79,9 @@ export function WhenLoaded<T>(props: {
   readonly children: (value: T) => ComponentChildren;
 }) {
   const { loaded, children } = props;
-  if (loaded.state === 'loading') return <p class="quiet">Loading …</p>;
+  if (loaded.state === 'loading' || (loaded.state === 'failed' && loaded.code === 'SLOW')) {
+    return <p class="quiet">Loading …</p>;
+  }
   if (loaded.state === 'failed') {
     return (
       <p class="bad" role="alert">

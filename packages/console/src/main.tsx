@@ -29,6 +29,7 @@ import {
   RecentEvents,
   Ring,
 } from './cluster.tsx';
+import { findIgnoredFilter } from './ignored-filter.ts';
 import { KeyPage } from './key-page.tsx';
 import { type Loaded, useLoaded, usePolling, WhenLoaded } from './loading.tsx';
 import { Login } from './login.tsx';
@@ -69,8 +70,22 @@ function Root() {
     }, RETRY_DELAY_MS);
   });
   if (fault !== undefined) return null;
+  const filter = findIgnoredFilter(path);
+  if (filter !== undefined) return <UnsupportedFilter name={filter} />;
   return <Console key={starts} place={placeOf(path)} />;
 }
+
+const UnsupportedFilter = ({ name }: { readonly name: string }) => (
+  <Layout>
+    <article class="page">
+      <h1>This filter is not supported</h1>
+      <p>
+        This page cannot apply <code>{name}</code> from the link that you opened.{' '}
+        <a href={location.pathname}>Show the page without filters</a>.
+      </p>
+    </article>
+  </Layout>
+);
 
 function Console({ place }: { readonly place: Place }) {
   const channels = useLoaded('channels', async () => {

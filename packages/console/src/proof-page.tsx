@@ -6,7 +6,7 @@ import { blockHref, proofHref, verifierHref } from './places.ts';
 import type { ProofVerdict } from './proof-file.ts';
 import type { OpenedFile } from './proof-inputs.ts';
 import { ProofVerifier } from './proof-verifier.tsx';
-import { saveFile } from './save-file.ts';
+import { SaveGenesis } from './save-button.tsx';
 import type { WatchProps } from './watch.ts';
 
 export function ProofPage(props: WatchProps & { readonly channels: readonly ChannelSummary[] }) {
@@ -17,7 +17,6 @@ export function ProofPage(props: WatchProps & { readonly channels: readonly Chan
     return { kind: 'genesis', name: `block 0 of ${channel} from this gateway`, bytes };
   });
   const genesis = loaded.state === 'loaded' ? loaded.value : undefined;
-  const save = () => saveFile(`${channel}.genesis`, new Blob([genesis!.bytes.slice()]));
   const noteOn = (verdict: ProofVerdict) => {
     if (verdict.kind === 'valid' && verdict.proof.channelId === channelId) {
       return <Comparison watch={watch} proof={verdict.proof} />;
@@ -34,9 +33,7 @@ export function ProofPage(props: WatchProps & { readonly channels: readonly Chan
           <a class="button" href={verifierHref} download="">
             Download the offline verifier
           </a>
-          <button type="button" disabled={genesis === undefined} onClick={save}>
-            Save block 0
-          </button>
+          <SaveGenesis watch={watch} />
         </span>
       </div>
       <ProofVerifier defaultGenesis={genesis} noteOn={noteOn} />

@@ -3,8 +3,9 @@ import { nobleCrypto, toHex, type VerifiedProof } from '@cairn/ledger';
 import type { ComponentChildren } from 'preact';
 import { type Field, Fields } from './fields.tsx';
 import { Payload } from './payload.tsx';
+import { previewOf } from './preview.ts';
 import type { ProofVerdict } from './proof-file.ts';
-import { bytesText, namesText, numberText, previewText, timeText } from './text.ts';
+import { bytesText, namesText, numberText, timeText } from './text.ts';
 
 /** Longer payloads are abbreviated in print, so that a report fits on one page. */
 const PRINTED_CHARACTERS = 800;
@@ -51,8 +52,7 @@ export function ProofReport(props: {
       <div class="screen-only">
         <Payload payload={proof.payload} />
       </div>
-      <b class="print-only">Payload, {bytesText(proof.payload.length)}</b>
-      <pre class="print-only">{previewText(proof.payload, PRINTED_CHARACTERS)}</pre>
+      <PrintedPayload payload={proof.payload} />
       <Fields fields={factsOf(proof, sources)} />
       <h3>What you still have to trust</h3>
       <ul class="assumptions">
@@ -63,6 +63,21 @@ export function ProofReport(props: {
         ))}
       </ul>
     </section>
+  );
+}
+
+function PrintedPayload({ payload }: { readonly payload: Uint8Array }) {
+  const { form, text, isCut } = previewOf(payload, PRINTED_CHARACTERS);
+  return (
+    <div class="print-only">
+      <b>
+        {isCut ? 'Only the start of the payload, which has' : 'Payload,'}{' '}
+        {bytesText(payload.length)}
+      </b>
+      {form === 'hex' && ' (in hexadecimal)'}
+      {/[⇥↵␍]/.test(text) && ' (⇥ is a tab, ↵ is a line feed, and ␍ is a carriage return)'}
+      <pre>{text}</pre>
+    </div>
   );
 }
 

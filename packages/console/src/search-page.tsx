@@ -58,7 +58,9 @@ export function NotFound({
   return (
     <>
       <p>
-        {channel} has {text}. Ids and keys must match exactly, including their case.
+        {channel} has {text}. Ids and keys must match exactly, including their case. Payload fields
+        such as <code>eventId</code> are not searched. To find an event, open the history of its
+        key.
       </p>
       <WhenLoaded loaded={loaded}>
         {(found) => found !== null && <a href={found.href}>Found in {found.channel}.</a>}

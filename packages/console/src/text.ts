@@ -66,28 +66,22 @@ const withHiddenShown = (text: string): string =>
     return `⟨U+${code}⟩`;
   });
 
+/** Returns null if the payload is binary. */
+export function textOf(payload: Uint8Array): string | null {
+  const text = utf8Decode(payload);
+  return text === null || isBinary(text) ? null : withHiddenShown(text);
+}
+
 /** Returns the available renderings, most readable first. Hex is always included. */
 export function payloadTexts(payload: Uint8Array): readonly PayloadText[] {
   const hex: PayloadText = { form: 'hex', text: toHex(payload).replaceAll(/(.{2})/g, '$1 ') };
-  const text = utf8Decode(payload);
-  if (text === null || isBinary(text)) return [hex];
-  const plain: PayloadText = { form: 'text', text: withHiddenShown(text) };
-  if (!isJson(text)) return [plain, hex];
-  return [{ form: 'JSON', text: withHiddenShown(indented(text)) }, plain, hex];
+  const text = textOf(payload);
+  if (text === null) return [hex];
+  const plain: PayloadText = { form: 'text', text };
+  return isJson(text) ? [{ form: 'JSON', text: indented(text) }, plain, hex] : [plain, hex];
 }
 
-/** Returns the start of a payload on one line: as text, or as hex if the payload is binary. */
-export function previewText(payload: Uint8Array, charactersMax: number): string {
-  let end = 4 * charactersMax;
-  // Do not cut inside a UTF-8 sequence, which would make the text look binary.
-  while (end > 4 * charactersMax - 3 && (payload[end] ?? 0) >> 6 === 0b10) end--;
-  const { text } = payloadTexts(payload.subarray(0, end)).find(({ form }) => form !== 'JSON')!;
-  const characters = [...text.replaceAll(/\s+/g, ' ')];
-  const isCut = characters.length > charactersMax || payload.length > end;
-  return characters.slice(0, charactersMax).join('') + (isCut ? ' …' : '');
-}
-
-function isJson(text: string): boolean {
+export function isJson(text: string): boolean {
   if (!/^\s*[[{]/.test(text)) return false;
   try {
     JSON.parse(text);
@@ -97,6 +91,10 @@ function isJson(text: string): boolean {
   }
 }
 
+/** Splits valid JSON into tokens. An empty object or array is one token. */
+export const jsonTokensOf = (json: string): readonly string[] =>
+  json.match(/"(?:[^"\\]|\\.)*"|[[{]\s*[\]}]|[[\]{}:,]|[^\s[\]{}:,"]+/g) ?? [];
+
 /**
  * Indents JSON without otherwise changing it. Parsing would round large numbers and drop duplicate
  * keys.
@@ -104,8 +102,7 @@ function isJson(text: string): boolean {
 function indented(json: string): string {
   let depth = 0;
   const breakLine = (): string => `\n${'  '.repeat(depth)}`;
-  const tokens = json.match(/"(?:[^"\\]|\\.)*"|[[{]\s*[\]}]|[[\]{}:,]|[^\s[\]{}:,"]+/g) ?? [];
-  return tokens
+  return jsonTokensOf(json)
     .map((token) => {
       if (token === '{' || token === '[') {
         depth += 1;

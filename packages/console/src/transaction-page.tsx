@@ -1,11 +1,10 @@
 /** The transaction page: its state, its position, and its payload from the verified block. */
-import { useState } from 'preact/hooks';
 import { type ChannelSummary, isKey, transactionPlace, transactionProof } from './api.ts';
 import { Fields } from './fields.tsx';
 import { useLoaded, WhenLoaded } from './loading.tsx';
 import { Payload } from './payload.tsx';
 import { blockHref, keyHref, verifierHref } from './places.ts';
-import { saveFile } from './save-file.ts';
+import { SaveButton, SaveGenesis } from './save-button.tsx';
 import { NotFound } from './search-page.tsx';
 import { agoText, numberText } from './text.ts';
 import { Time } from './time.tsx';
@@ -66,7 +65,7 @@ export function TransactionPage({ watch, id: requested, channels }: TransactionP
                   isKey(key) && ['Key', <a href={keyHref(channel, key)}>History of {key}</a>],
                 ]}
               />
-              <SaveProof channel={channel} id={id} />
+              <AuditorFiles watch={watch} id={id} />
             </section>
           );
         }}
@@ -75,30 +74,23 @@ export function TransactionPage({ watch, id: requested, channels }: TransactionP
   );
 }
 
-/** Downloads a proof file that others can verify without an account or a connection. */
-function SaveProof({ channel, id }: { readonly channel: string; readonly id: string }) {
-  const [fault, setFault] = useState('');
-  const save = async (): Promise<void> => {
-    setFault('');
-    try {
-      saveFile(`${id.replaceAll(/[^\w.-]/g, '_')}.tlog-proof`, await transactionProof(channel, id));
-    } catch (error) {
-      setFault((error as Error).message);
-    }
-  };
-  return (
-    <p>
-      <button type="button" onClick={save}>
-        Save the proof
-      </button>{' '}
-      An auditor can check it with block 0 and the{' '}
+/** Offers the files with which others can verify a transaction without an account or a connection. */
+const AuditorFiles = ({ watch, id }: WatchProps & { readonly id: string }) => (
+  <>
+    <p class="buttons">
+      <SaveButton
+        label="Save the proof"
+        file={`${id.replaceAll(/[^\w.-]/g, '_')}.tlog-proof`}
+        load={() => transactionProof(watch.info.channel, id)}
+      />
+      <SaveGenesis watch={watch} />
+    </p>
+    <p class="quiet">
+      An auditor can check these two files with the{' '}
       <a href={verifierHref} download="">
         offline verifier
       </a>
-      .{' '}
-      <span class="bad" role="alert">
-        {fault}
-      </span>
+      .
     </p>
-  );
-}
+  </>
+);

@@ -1,6 +1,6 @@
 /** Reads pages of transactions from blocks that this browser has verified. */
 import { transactionAt } from '@cairn/ledger';
-import { previewText } from './text.ts';
+import { fieldsOf, type JsonField, previewOf } from './preview.ts';
 import { type CheckedBlock, faultIn } from './verification.ts';
 
 export const PAGE_ROWS = 25;
@@ -17,6 +17,8 @@ export interface Row extends Position {
   readonly id: string | null;
   /** The start of the payload, or the reason why verification failed. */
   readonly text: string;
+  /** Shown instead of `text` if the payload is a JSON object. */
+  readonly fields?: readonly JsonField[];
 }
 
 export function rowAt(checked: CheckedBlock, { block, index }: Position): Row {
@@ -24,9 +26,9 @@ export function rowAt(checked: CheckedBlock, { block, index }: Position): Row {
   if (fault !== null) return { block, index, checked, id: null, text: fault };
   const { header, body } = checked.block!;
   const { id, payload } = transactionAt(body, index);
-  const isConfig = header.kind === 'config';
-  const text = isConfig ? 'Channel settings' : previewText(payload, PREVIEW_CHARACTERS);
-  return { block, index, checked, id, text };
+  if (header.kind === 'config') return { block, index, checked, id, text: 'Channel settings' };
+  const { text } = previewOf(payload, PREVIEW_CHARACTERS);
+  return { block, index, checked, id, text, fields: fieldsOf(payload) };
 }
 
 /** A block that failed verification takes one row, because its content is not trustworthy. */

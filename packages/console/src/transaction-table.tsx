@@ -1,7 +1,7 @@
 /** The table of transactions that the channel, key and block pages share. */
 import { useLoaded } from './loading.tsx';
 import { blockHref, transactionHref } from './places.ts';
-import { numberText } from './text.ts';
+import { countText, numberText, zoneText } from './text.ts';
 import { Time } from './time.tsx';
 import type { Row } from './transaction-rows.ts';
 import { faultIn } from './verification.ts';
@@ -9,11 +9,16 @@ import type { WatchProps } from './watch.ts';
 
 export function TransactionTable({ watch, rows }: WatchProps & { readonly rows: readonly Row[] }) {
   const { channel } = watch.info;
+  const times = rows.flatMap(({ checked }) => checked.header?.timestampMs ?? []);
+  // The rows have different offsets if daylight saving time started or ended between them.
+  const [zone, otherZone] = new Set(times.map((atMs) => zoneText(atMs)));
+  const hasOneZone = zone !== undefined && otherZone === undefined;
+  const time = hasOneZone ? `Time (${zone})` : 'Time';
   return (
-    <table class="transactions">
+    <table class={hasOneZone ? 'transactions one-zone' : 'transactions'}>
       <thead>
         <tr>
-          {['Time', 'Id', 'Payload', 'Block', 'Verification'].map((name) => (
+          {[time, 'Id', 'Payload preview', 'Block', 'Verification'].map((name) => (
             <th key={name} scope="col">
               {name}
             </th>
@@ -32,7 +37,7 @@ export function TransactionTable({ watch, rows }: WatchProps & { readonly rows: 
               )}
             </td>
             <td>
-              {row.id === null ? <span class="bad">{row.text}</span> : <code>{row.text}</code>}
+              <PayloadPreview row={row} />
             </td>
             <td>
               <a href={blockHref(channel, row.block)}>{numberText(row.block)}</a>
@@ -44,6 +49,24 @@ export function TransactionTable({ watch, rows }: WatchProps & { readonly rows: 
         ))}
       </tbody>
     </table>
+  );
+}
+
+const FIELDS_MAX = 8;
+
+function PayloadPreview({ row: { id, text, fields = [] } }: { readonly row: Row }) {
+  if (id === null) return <span class="bad">{text}</span>;
+  if (fields.length === 0) return <code>{text}</code>;
+  const omitted = fields.length - FIELDS_MAX;
+  return (
+    <div class="json-fields">
+      {fields.slice(0, FIELDS_MAX).map(([name, value], at) => (
+        <span key={at} translate={false}>
+          <bdi class="quiet">{name}</bdi> <code dir="ltr">{value}</code>{' '}
+        </span>
+      ))}
+      {omitted > 0 && <span class="quiet">… {countText(omitted, 'more field')}</span>}
+    </div>
   );
 }
 

@@ -6,7 +6,7 @@
  */
 import type { HeaderJson } from '@cairn/ledger';
 import type { BlockFill, LiveStep } from '@cairn/transport';
-import { type ChannelInfo, channelInfo, unanswered } from './api.ts';
+import { type ApiError, type ChannelInfo, channelInfo, unanswered } from './api.ts';
 import type { Certified } from './certification.ts';
 import { Replay, type Role, type Scene } from './election.ts';
 import { followLive } from './event-stream.ts';
@@ -96,7 +96,7 @@ export class ChannelWatch {
    * Why this page receives nothing from the orderers, which may themselves be healthy: the gateway
    * is unresponsive or disconnected from NATS. Null if there is no outage.
    */
-  outage: string | null = null;
+  outage: ApiError | null = null;
   readonly #changed: () => void;
   readonly #replay = new Replay();
   /** Vote events already seen, by orderer and time. Responses repeat them for a few seconds. */
@@ -159,7 +159,8 @@ export class ChannelWatch {
 
   isUp(name: string): boolean {
     const heardAtMs = this.orderers.get(name)?.heardAtMs ?? this.#startedAtMs;
-    return performance.now() - heardAtMs < SILENT_MS;
+    // Time that is spent waiting for the gateway says nothing about the orderer.
+    return this.#answeredAtMs - heardAtMs < SILENT_MS;
   }
 
   /** Returns `unknown` until a role has been received, and during an outage. */
@@ -235,9 +236,9 @@ export class ChannelWatch {
     const stopPolling = followLive(this.info, {
       event: (name, data) => this.#receive(name, data),
       answered: (isNew) => this.#answered(isNew),
-      interrupted: ({ message }) => {
+      interrupted: (error) => {
         this.hasResponded = true;
-        this.outage = message;
+        this.outage = error;
       },
     });
     this.#end = () => {
@@ -374,7 +375,7 @@ export class ChannelWatch {
   /** Redraws on a timer, which also advances the election replay and reveals silent orderers. */
   #refresh(): void {
     const nowMs = performance.now();
-    if (nowMs - this.#answeredAtMs > SILENT_MS) this.outage ??= unanswered().message;
+    if (nowMs - this.#answeredAtMs > SILENT_MS) this.outage ??= unanswered();
     if (nowMs >= this.#sceneUntilMs) {
       const scene = this.#replay.next(this.#nowMs - GATHER_MS);
       const hasText = scene !== null && scene.text !== '';

@@ -26,6 +26,10 @@ test('a gateway that is slow is waited for longer each time, and not called dead
   vi.stubGlobal('fetch', answerAfter(10_000));
   expect(await ask()).toMatch(/^Waiting for the gateway/);
   expect(await ask()).toBe('answer');
+  // Only a long time without any response is an error.
+  vi.stubGlobal('fetch', answerAfter(1_000_000));
+  expect(await ask()).toMatch(/^Waiting for the gateway/);
+  expect(await ask()).toBe('The gateway is not responding.');
   vi.stubGlobal('fetch', () => Promise.reject(new TypeError('fetch failed')));
   expect(await ask()).toBe('The gateway is not responding.');
 });

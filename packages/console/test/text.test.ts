@@ -9,7 +9,7 @@ import {
   searchHref,
   transactionHref,
 } from '../src/places.ts';
-import { namesText, payloadTexts, previewText, timeText, yamlText } from '../src/text.ts';
+import { namesText, payloadTexts, timeText, yamlText } from '../src/text.ts';
 
 test.each([
   ['{"a":1}', ['JSON', 'text', 'hex']],
@@ -33,11 +33,6 @@ test('JSON keeps its numbers and names, and hidden characters are seen', () => {
   );
   const [text] = payloadTexts(utf8('pay \u202eecila'));
   expect(text!.text).toBe('pay ⟨U+202E⟩ecila');
-});
-
-test('a preview that is cut inside a character is still text', () => {
-  expect(previewText(utf8('€'.repeat(100)), 5)).toBe('€€€€€ …');
-  expect(previewText(utf8('{"a":\n  1}'), 20)).toBe('{"a": 1}');
 });
 
 test.each([

@@ -30,6 +30,7 @@ export * from './membership.ts';
 export * from './merkle.ts';
 export * from './names.ts';
 export * from './nkey.ts';
+export * from './preview-text.ts';
 export * from './time-text.ts';
 export * from './transaction.ts';
 export * from './uuid.ts';

@@ -1,0 +1,18 @@
+/** Detects filters in a URL that its page does not apply, because the page would be misleading. */
+import { isConditionName, isListOptionName } from '@cairn/transport';
+import { type Place, placeOf } from './places.ts';
+
+/** A page applies only the first of its parameters that the URL contains. */
+const parameters: Partial<Record<Place['page'], readonly string[]>> = {
+  channel: ['until', 'after', 'from'],
+  key: ['from'],
+  search: ['q'],
+};
+
+/** `address` is a path with an optional query string. */
+export function findIgnoredFilter(address: string): string | undefined {
+  const names = [...new URLSearchParams(/\?.*/.exec(address)?.[0]).keys()];
+  const applied = parameters[placeOf(address).page]?.find((name) => names.includes(name));
+  const others = names.filter((name, at) => name !== applied || at !== names.indexOf(name));
+  return others.find((name) => name === 'q' || isConditionName(name) || isListOptionName(name));
+}

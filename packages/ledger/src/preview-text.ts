@@ -1,0 +1,22 @@
+/** Helpers that shorten a payload for display without changing its apparent meaning. */
+
+const symbols: Readonly<Record<string, string>> = { '\t': '⇥', '\n': '↵', '\r': '␍' };
+
+/** Puts text on one line. Spaces would not show which column of a table is empty. */
+export const showSeparators = (text: string): string =>
+  text.replaceAll(/[\t\n\r]/g, (separator) => symbols[separator]!);
+
+/** Includes the sign, the exponent, and decimal and thousands separators. */
+const NUMBER = /[-+−]?\p{Nd}(?:[.,'’_]?\p{Nd}|\s\d{3}|[eE][-+]?\d)*/gu;
+
+/** Enough characters after a cut to tell whether a number continues. */
+export const LOOKAHEAD_CHARACTERS = 4;
+
+/** Marks the omission with `…`. Never cuts a number, which would read as a different amount. */
+export function abbreviate(text: string, charactersMax: number): string {
+  const end = [...text.slice(0, 2 * charactersMax)].slice(0, charactersMax).join('').length;
+  if (end === text.length) return text;
+  const numbers = [...text.slice(0, end + LOOKAHEAD_CHARACTERS).matchAll(NUMBER)];
+  const cut = numbers.find(({ index, 0: number }) => index < end && end < index + number.length);
+  return `${text.slice(0, cut?.index ?? end)} …`;
+}
