@@ -60,3 +60,12 @@ test('a damaged block is not served', () => {
   expect(() => store.read(1)).toThrow('Block 1');
   store.close();
 });
+
+test('a zero-filled index entry costs no block', () => {
+  fill();
+  appendFileSync(join(directory, 'index'), Buffer.alloc(64));
+  const store = new BlockStore(directory);
+  store.append(blockAt(3));
+  expect([0, 1, 2, 3].map((number) => store.read(number))).toEqual([0, 1, 2, 3].map(blockAt));
+  store.close();
+});

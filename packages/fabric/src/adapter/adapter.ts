@@ -76,13 +76,17 @@ export class Adapter {
     for (const name of readdirSync(this.#options.directory)) {
       if (!existsSync(this.#markerPath(name))) continue;
       const store = this.#storeOf(name);
-      if (store.height > 0) {
-        this.#follow(name, readFileSync(this.#markerPath(name), 'utf8'), store);
+      const channelId = readFileSync(this.#markerPath(name), 'utf8');
+      const hasBase = store.height >= store.baseHeight;
+      if (hasBase && /^[0-9a-f]{64}$/.test(channelId)) {
+        this.#follow(name, channelId, store);
         continue;
       }
       store.close();
+      const reason = hasBase ? `${this.#markerPath(name)} is damaged.` : store.lossOf(store.height);
+      // Without the marker, the channel can be copied and joined again.
       removeFile(this.#markerPath(name));
-      this.#options.logOf(name).error({}, 'The stored blocks are missing: join the channel again');
+      this.#options.logOf(name).error({ reason }, 'Cannot resume: join the channel again');
     }
   }
 
@@ -101,7 +105,13 @@ export class Adapter {
     if (this.channels.has(name)) throw new ChannelExists(name);
     const store = this.#storeOf(name);
     const number = Number(header.number);
-    if (number === 0 && store.height === 0) store.append({ bytes, lastConfig: 0, place: null });
+    if (number === 0 && store.height === 0 && store.baseHeight === 1) {
+      store.append({ bytes, lastConfig: 0, place: null });
+    }
+    if (store.baseHeight > Math.max(1, store.height)) {
+      store.close();
+      throw new InvalidConfiguration(store.lossOf(store.height));
+    }
     const own = number < store.height ? block.read(store.read(number).bytes).data?.items[0] : null;
     if (own?.equals(configuration) !== true) {
       store.close();

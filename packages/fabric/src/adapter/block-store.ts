@@ -2,21 +2,19 @@
  * Stores the blocks of one Fabric channel. Each block records the position in the Cairn channel
  * from which the next block is derived.
  *
- * Derived blocks are not synced to disk, because they can be derived again after a crash. Blocks
- * that are read from disk are checked against their checksums.
+ * Derived blocks are not synced to disk, because they can be derived again after a crash. The
+ * genesis block and copied blocks, called base blocks here, cannot be derived.
+ *
+ * I1  Every block that is read from disk is checked against its checksum.
+ * I2  Opening a store changes none of its blocks. Damaged entries are dropped by the next append.
+ * I3  Bytes are cut from the file of blocks only after an intact derived block, because only
+ *     derived blocks can follow it. Otherwise they stay in the file, without an index entry.
  */
-import {
-  appendFileSync,
-  closeSync,
-  fdatasyncSync,
-  fstatSync,
-  ftruncateSync,
-  mkdirSync,
-  openSync,
-  readSync,
-} from 'node:fs';
+
+import { existsSync, readFileSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { AppendOnlyFile, writeFile } from '@cairn/platform/files';
 
 /** The position of the next Cairn transaction to process. */
 export interface CairnPlace {
@@ -46,36 +44,57 @@ export class DamagedBlock extends Error {
   override name = 'DamagedBlock';
 }
 
+/** Holds the number of base blocks. Stores of release 0.6 and earlier do not have this file. */
+const BASE_FILE = 'base-height';
+
 export class BlockStore {
+  /** Called when a damaged derived block has lowered the height, so that it is derived again. */
+  onRewind = (): void => {};
   readonly #directory: string;
-  readonly #data: number;
-  readonly #index: number;
+  readonly #data: AppendOnlyFile;
+  readonly #index: AppendOnlyFile;
   readonly #cache = new Map<number, StoredBlock>();
+  #baseHeight: number;
   #height: number;
-  #end = 0;
+  #end: number;
+  #needsTruncation = true;
 
   constructor(directory: string) {
     this.#directory = directory;
-    mkdirSync(directory, { recursive: true });
-    this.#data = openSync(join(directory, 'blocks'), 'a+');
-    this.#index = openSync(join(directory, 'index'), 'a+');
-    this.#height = Math.floor(fstatSync(this.#index).size / ENTRY_BYTES);
-    while (this.#height > 0 && !this.#isIntact(this.#height - 1)) this.#height--;
-    if (this.#height > 0) {
-      const { offset, length } = this.#entry(this.#height - 1);
-      this.#end = offset + length;
-    }
-    this.#truncate();
+    this.#data = new AppendOnlyFile(join(directory, 'blocks'));
+    this.#index = new AppendOnlyFile(join(directory, 'index'));
+    const base = join(directory, BASE_FILE);
+    this.#baseHeight = (existsSync(base) && Number(readFileSync(base, 'utf8'))) || 0;
+    this.#height = this.#intactHeight(Math.floor(this.#index.size / ENTRY_BYTES));
+    const last = this.#height === 0 ? null : this.#entry(this.#height - 1);
+    this.#end = last?.place ? last.offset + last.length : this.#data.size;
   }
 
-  /** Discards any bytes after the last intact block. */
-  #truncate(): void {
-    ftruncateSync(this.#index, this.#height * ENTRY_BYTES);
-    ftruncateSync(this.#data, this.#end);
+  /** Skips the damaged blocks below `height`, and notes the base blocks among them. */
+  #intactHeight(height: number): number {
+    let baseHeight = 0;
+    let intact = height;
+    for (; intact > 0 && this.#readIntact(intact - 1) === null; intact--) {
+      const { length, place } = this.#entry(intact - 1);
+      if (length > 0 && place === null) baseHeight ||= intact;
+    }
+    const isDerived = intact > 0 && this.#entry(intact - 1).place !== null;
+    if (!isDerived) this.#baseHeight ||= baseHeight;
+    return intact;
   }
 
   get height(): number {
     return this.#height;
+  }
+
+  /** The number of base blocks that the store is known to have had. The genesis block is one. */
+  get baseHeight(): number {
+    return Math.max(1, this.#baseHeight);
+  }
+
+  /** Describes the loss of a base block. */
+  lossOf(number: number): string {
+    return `Block ${number} in ${this.#directory} is damaged or missing, and cannot be derived again. Restore the directory from a backup, or move it aside and join the channel again. If the channel was migrated, run "cairn fabric copy" before you join.`;
   }
 
   append(block: StoredBlock): void {
@@ -90,65 +109,72 @@ export class BlockStore {
       entry.writeUInt32BE(place.index, 28);
       entry.write(place.previousHash, 32, 'hex');
     }
-    try {
-      appendFileSync(this.#data, bytes);
-      appendFileSync(this.#index, entry);
-    } catch (error) {
-      // A full disk may have accepted a partial write.
-      this.#truncate();
-      throw error;
+    if (this.#needsTruncation) {
+      this.#index.truncate(this.#height * ENTRY_BYTES);
+      this.#data.truncate(this.#end);
     }
+    // A full disk may accept a part of either write.
+    this.#needsTruncation = true;
+    this.#data.append(bytes);
+    this.#index.append(entry);
+    this.#needsTruncation = false;
     this.#cache.set(this.#height, block);
     this.#cache.delete(this.#height - CACHED_MAX);
     this.#height++;
     this.#end += bytes.length;
   }
 
-  /** Returns a block. Throws `DamagedBlock` if its checksum does not match. */
+  /** Returns a block. Throws `DamagedBlock` if it is damaged, after rewinding to a derived one. */
   read(number: number): StoredBlock {
-    const cached = this.#cache.get(number);
-    if (cached !== undefined) return cached;
-    const { offset, length, checksum, lastConfig, place } = this.#entry(number);
-    const bytes = Buffer.alloc(length);
-    readSync(this.#data, bytes, 0, length, offset);
-    if (crc32(bytes) !== checksum) {
-      throw new DamagedBlock(
-        `Block ${number} in ${this.#directory} is damaged. Delete this directory and join the channel again.`,
-      );
+    const block = this.#cache.get(number) ?? this.#readIntact(number);
+    if (block !== null) return block;
+    const intact = this.#intactHeight(number + 1);
+    if (intact < this.baseHeight) throw new DamagedBlock(this.lossOf(intact));
+    if (intact < this.#height) {
+      this.#height = intact;
+      // The later blocks may be intact, and Cairn may have lost them in a recovery.
+      this.#end = this.#data.size;
+      this.#needsTruncation = true;
+      this.#cache.clear();
+      this.onRewind();
     }
-    return { bytes, lastConfig, place };
+    throw new DamagedBlock(`Block ${number} in ${this.#directory} is damaged. Deriving it again.`);
   }
 
   placeAfter(number: number): CairnPlace | null {
-    return this.#entry(number).place;
+    const entry = this.#entry(number);
+    return entry.length > 0 ? entry.place : this.read(number).place;
   }
 
-  /** Syncs both files. This is needed for copied blocks, which cannot be derived again. */
+  /** Makes the blocks durable. Call this after appending base blocks. */
   sync(): void {
-    fdatasyncSync(this.#data);
-    fdatasyncSync(this.#index);
+    this.#data.sync();
+    this.#index.sync();
+    if (this.#height < this.baseHeight || this.placeAfter(this.#height - 1) !== null) return;
+    writeFile(join(this.#directory, BASE_FILE), `${this.#height}\n`);
+    this.#baseHeight = this.#height;
   }
 
   close(): void {
-    closeSync(this.#data);
-    closeSync(this.#index);
+    this.#data.close();
+    this.#index.close();
   }
 
-  #isIntact(number: number): boolean {
-    const { offset, length } = this.#entry(number);
-    if (offset + length > fstatSync(this.#data).size) return false;
-    try {
-      this.read(number);
-      return true;
-    } catch (error) {
-      if (error instanceof DamagedBlock) return false;
-      throw error;
-    }
+  #readIntact(number: number): StoredBlock | null {
+    const { offset, length, checksum, lastConfig, place } = this.#entry(number);
+    // A zero-filled entry describes an empty block, whose checksum is also zero.
+    if (length === 0 || offset + length > this.#data.size) return null;
+    // The checksum does not cover the position, so reject one that is zero-filled.
+    const followsDerived = number > 0 && this.#entry(number - 1).place !== null;
+    if (place === null ? followsDerived : /0{16}$/.test(place.previousHash)) return null;
+    const bytes = Buffer.alloc(length);
+    readSync(this.#data.descriptor, bytes, 0, length, offset);
+    return crc32(bytes) === checksum ? { bytes, lastConfig, place } : null;
   }
 
   #entry(number: number) {
     const entry = Buffer.alloc(ENTRY_BYTES);
-    readSync(this.#index, entry, 0, ENTRY_BYTES, number * ENTRY_BYTES);
+    readSync(this.#index.descriptor, entry, 0, ENTRY_BYTES, number * ENTRY_BYTES);
     const block = entry.readUIntBE(22, 6);
     return {
       offset: Number(entry.readBigUInt64BE(0)),

@@ -89,6 +89,8 @@ interface Order {
 export class FollowedChannel {
   readonly #options: FollowedChannelOptions;
   readonly #stop = new AbortController();
+  /** Aborted to follow Cairn again from the store's last block. */
+  #round = new AbortController();
   readonly #orders = new Map<string, Order>();
   readonly #batcher = new Batcher();
   #state: Derivation | null = null;
@@ -116,6 +118,12 @@ export class FollowedChannel {
 
   constructor(options: FollowedChannelOptions) {
     this.#options = options;
+    options.store.onRewind = () => {
+      options.log.warn({ from: this.height }, 'A stored block is damaged: deriving it again');
+      this.#round.abort();
+      this.#cairnHeight = 0;
+      this.#waitForCairn();
+    };
     this.#run().catch((error: unknown) => this.#fail(error));
   }
 
@@ -209,9 +217,11 @@ export class FollowedChannel {
 
   async #run(): Promise<void> {
     while (!this.#stop.signal.aborted) {
+      this.#round = new AbortController();
       try {
         await this.#followCairn();
       } catch (error) {
+        if (this.#round.signal.aborted) continue;
         const isFull = errnoOf(error) === 'ENOSPC';
         if (!isFull && !(error instanceof CairnError && error.retryable)) throw error;
         const what = isFull ? 'No disk space for the next block' : 'Cannot reach Cairn';
@@ -230,7 +240,7 @@ export class FollowedChannel {
 
   async #followCairn(): Promise<void> {
     const { orders, store } = this.#options;
-    const signal = this.#stop.signal;
+    const signal = AbortSignal.any([this.#stop.signal, this.#round.signal]);
     const place = store.placeAfter(store.height - 1);
     const first = place === null ? this.#buildStartRecord() : null;
     if (first !== null) await this.#submitStartRecord(first);
@@ -247,6 +257,7 @@ export class FollowedChannel {
       // later derivation rule.
       if (!hasSettings) this.#applySettings(await orders.block(next.configNumber, { signal }));
       hasSettings = true;
+      if (signal.aborted) return;
       this.#processBlock(next, next.number === number ? (place?.index ?? 0) : 0, first);
       this.#cairnHeight = next.number + 1;
       if (this.#cairnHeight === height) this.#options.log.info({}, 'Serving the channel');
