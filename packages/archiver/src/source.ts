@@ -1,4 +1,5 @@
 /** Reads the archived files of one channel from a directory or a web server. */
+
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LightFetch } from '@cairn/client/verification';
@@ -12,6 +13,7 @@ import {
   tilePath,
 } from '@cairn/ledger';
 import { classifyBody, classifyError, classifyStatus, type NetworkFailure } from '@cairn/platform';
+import { resolveLinks } from '@cairn/platform/files';
 import { readError } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 
@@ -36,7 +38,7 @@ export function directorySource(directory: string): ArchiveSource {
     whyMissing: () => MISSING,
     open: async (path) => {
       try {
-        const file = await open(nameOf(path));
+        const file = await open(resolveLinks(nameOf(path)));
         return file.createReadStream({ highWaterMark: PIECE_BYTES });
       } catch (error) {
         const { code } = error as NodeJS.ErrnoException;

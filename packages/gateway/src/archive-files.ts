@@ -5,8 +5,10 @@
  * Before an orderer prunes a block, it reads the archived file back with a nonce. Each response
  * echoes that nonce, so the orderer detects a cached response however the cache is configured.
  */
+
 import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
+import { errnoOf, FileError, resolveLinks } from '@cairn/platform/files';
 import { serveStatic } from '@hono/node-server/serve-static';
 import { Hono } from 'hono';
 import { allowMethods } from './methods.ts';
@@ -49,9 +51,15 @@ export function archiveFiles(directory: string): Hono<ServerEnvironment> {
   return app;
 }
 
-/** Returns false only if permission is denied, so that such a file is not reported as missing. */
-const isReadPermitted = (directory: string, path: string): Promise<boolean> =>
-  access(join(directory, path), constants.R_OK).then(
-    () => true,
-    ({ code }: NodeJS.ErrnoException) => code !== 'EACCES' && code !== 'EPERM',
-  );
+/**
+ * Returns false only if permission is denied, so that such a file is not reported as missing. Root
+ * is also denied a link that another user controls.
+ */
+async function isReadPermitted(directory: string, path: string): Promise<boolean> {
+  try {
+    await access(resolveLinks(join(directory, path)), constants.R_OK);
+    return true;
+  } catch (error) {
+    return !(error instanceof FileError || ['EACCES', 'EPERM'].includes(errnoOf(error)));
+  }
+}

@@ -61,7 +61,8 @@ function requireKey(key: string, { access, header }: RouteRequest): void {
     });
   }
   const digest = (text: string) => createHash('sha256').update(text).digest();
-  if (timingSafeEqual(digest(header(keyHeader) ?? ''), digest(key))) return;
+  // An empty key would match a request without the header.
+  if (key !== '' && timingSafeEqual(digest(header(keyHeader) ?? ''), digest(key))) return;
   const message =
     'To stop and start orderers from the console, open the URL that "cairn up" prints.';
   throw cairnError('NOT_ALLOWED', { message });

@@ -46,6 +46,9 @@ export function decodeText(bytes: Uint8Array, source: string): string {
       (text.endsWith(DOS_END) ? text.slice(0, -1) : text).replace(/\r\n?/g, '\n'),
     );
   }
+  if (bytes.every((byte) => byte === 0)) {
+    throw new TextError(`${source} is not text: it is zero-filled. Restore it from a backup.`);
+  }
   const line = text.slice(0, nul).split('\n').length;
   throw new TextError(`${source} is not text: line ${line} contains a zero byte.`);
 }

@@ -42,6 +42,14 @@ export function openWitnessKey(directory: string, requested: string | undefined)
   const seedFile = join(directory, 'witness.nk');
   const publicFile = join(directory, 'witness.vkey');
   const known = existsSync(publicFile) ? withoutSpaces(readTextOrFail(publicFile)) : null;
+  if (known === '') {
+    throw usageError(`${publicFile} is empty. Delete it, and pass the witness's name with --name.`);
+  }
+  if (known !== null && !existsSync(seedFile)) {
+    throw usageError(
+      `${seedFile} is missing, but clients know its key. Restore the file, or start a new witness with a different --data directory.`,
+    );
+  }
   const name = known === null ? (requested ?? hostname()) : known.split('+')[0]!;
   if (requested !== undefined && requested !== name) {
     throw usageError(
@@ -57,7 +65,9 @@ export function openWitnessKey(directory: string, requested: string | undefined)
   const vkey = vkeyOf(name, signer);
   if (known === null) writeFile(publicFile, `${vkey}\n`);
   else if (known !== vkey) {
-    throw usageError(`${publicFile} does not match the key in ${seedFile}.`);
+    throw usageError(
+      `${publicFile} does not match the key in ${seedFile}. Restore both files from a backup.`,
+    );
   }
   return { name, signer, vkey, isNew };
 }

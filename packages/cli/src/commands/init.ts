@@ -25,7 +25,7 @@ export const initCommand = defineCommand({
     ['cairn init --channels-dir ./my-channels', 'use your own channel definitions'],
   ],
   schema: z.object(clusterOptions),
-  run: async (input, { clusterDir }) => {
+  run: async (input, { clusterDir, terminal }) => {
     if (runningNames(clusterDir).length > 0) {
       throw clusterMismatch(
         `The cluster in ${clusterDir.directory} is running; stop it with "cairn down" first.`,
@@ -46,6 +46,7 @@ export const initCommand = defineCommand({
         '  This spare key can change channels if the main administrator key is lost.',
       );
     }
+    for (const warning of report.warnings) terminal.note(paint('yellow', `! ${warning}`));
     return { json: report, text, notes: editNotes(channelsEdited) };
   },
 });

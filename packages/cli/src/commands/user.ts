@@ -49,6 +49,9 @@ const factLines = (facts: Readonly<Record<string, string>>): string[] =>
 const added = (name: string, isNew: boolean): string =>
   `${tick} ${isNew ? `Added user ${name}` : `User ${name} already exists`}.`;
 
+const warningNotes = ({ warnings }: { readonly warnings: readonly string[] }): string[] =>
+  warnings.map((warning) => paint('yellow', `! ${warning}`));
+
 const externalNatsNote = ({ natsUsers }: ClusterDirectory): string =>
   `If you use external NATS servers, copy ${natsUsers} to them and reload them.`;
 
@@ -82,7 +85,7 @@ async function addNatsUser(
         `  ${quotedCommand(terminal, 'cairn up')} will load the user. ${externalNatsNote(clusterDir)}`,
       );
   }
-  return { json: { ...user, place }, text };
+  return { json: { ...user, place }, text, notes: warningNotes(user) };
 }
 
 /**
@@ -115,7 +118,7 @@ async function addTokenUser(
   if (cluster === null) {
     text.push(`  Orderers and gateways need ${user.usersFile} as CAIRN_HTTP_USERS_FILE.`);
   }
-  return { json: user, text };
+  return { json: user, text, notes: warningNotes(user) };
 }
 
 function listUsersResult({ clusterDir, terminal }: CommandSession): Result {
@@ -135,8 +138,8 @@ async function remove(
   spec: Omit<UserSpec, 'access'>,
 ): Promise<Result> {
   const { name } = spec;
-  const removed = await removeUser(clusterDir, spec);
-  const { kind, isCutOff, signingKey } = removed;
+  const { isLast, ...removed } = await removeUser(clusterDir, spec);
+  const { isCutOff, signingKey } = removed;
   const text = [`${tick} Removed user ${name}.`];
   if (signingKey !== undefined) {
     text.push(
@@ -145,13 +148,12 @@ async function remove(
     );
   }
   if (!isCutOff) text.push(`  ${externalNatsNote(clusterDir)}`);
-  const isLast = kind === 'http' && !listUsers(clusterDir).some((user) => user.kind === 'http');
   const notes = [
     '  No REST API users remain, but a token is still required.',
     '  To grant access, run "cairn user add NAME --http".',
     `  To open the API to everyone, set "tokensRequired": false in ${clusterDir.httpUsers}.`,
   ];
-  return { json: { name, ...removed }, text, notes: isLast ? notes : [] };
+  return { json: { name, ...removed }, text, notes: isLast ? notes : warningNotes(removed) };
 }
 
 async function run(input: z.output<typeof schema>, session: CommandSession): Promise<Result> {

@@ -44,15 +44,15 @@ const clusterFileSchema = z.object({
 export type ClusterFile = z.output<typeof clusterFileSchema>;
 export type OrdererEntry = z.output<typeof ordererEntrySchema>;
 
-/**
- * Returns null if there is no cluster. Rejects a directory owned by another user, who could replace
- * the keys and redirect the connection.
- */
+/** Rejects a directory of another user, who could replace the keys and redirect the connection. */
+export function requireOwnDirectory({ directory }: ClusterDirectory): void {
+  const foreign = foreignOwnerOf(directory);
+  if (foreign !== null) throw clusterMismatch(`${foreign} with --dir.`);
+}
+
+/** Returns null if there is no cluster. */
 export function readClusterFile(clusterDir: ClusterDirectory): ClusterFile | null {
-  const foreign = foreignOwnerOf(clusterDir.directory);
-  if (foreign !== null) {
-    throw clusterMismatch(`${foreign} with --dir.`);
-  }
+  requireOwnDirectory(clusterDir);
   if (!existsSync(clusterDir.clusterFile)) return null;
   return parseJsonFile(
     clusterDir.clusterFile,

@@ -21,7 +21,14 @@ import {
 import { readSeedFile } from '@cairn/orderer/settings';
 import { seedIn, withoutSpaces } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
-import { readTextOrFail, usageError, writeIfDifferent, writeSecret } from '@cairn/toolkit';
+import {
+  clusterMismatch,
+  isBlankFile,
+  readTextOrFail,
+  usageError,
+  writeIfDifferent,
+  writeSecret,
+} from '@cairn/toolkit';
 import { administratorName, type ClusterDirectory, spareAdministratorName } from './paths.ts';
 
 export const publicKeyOf = (seedFile: string): string => publicKeyOfSeed(readSeedFile(seedFile));
@@ -33,8 +40,20 @@ export const publicKeyOfSeed = (seed: string): string =>
 export function signingKeyOf(clusterDir: ClusterDirectory, name: string): string | null {
   if (existsSync(clusterDir.signingSeed(name))) return publicKeyOf(clusterDir.signingSeed(name));
   const known = clusterDir.signingKey(name);
-  return existsSync(known) ? withoutSpaces(readTextOrFail(known)) : null;
+  return existsSync(known) ? readKeyFile(known, RESTORE) : null;
 }
+
+const RESTORE = 'Restore it from a backup.';
+
+/** Reads a public key, token or password. An empty value would match a request without one. */
+export function readKeyFile(path: string, remedy: string): string {
+  const key = isBlankFile(path) ? '' : withoutSpaces(readTextOrFail(path));
+  if (key === '') throw clusterMismatch(`${path} is empty or zero-filled. ${remedy}`);
+  return key;
+}
+
+export const replacedKeyWarning = (path: string): string =>
+  `${path} was missing, so a new one was generated. Update every copy and every list that has the old one.`;
 
 /**
  * Generates a seed file, with the owner and mode of the seed that it will replace, if any. Returns
@@ -47,19 +66,19 @@ export function generateSeed(path: string, replaces?: string): boolean {
 }
 
 /**
- * Generates the missing seeds and returns how many it generated. Skips signing keys whose seed is
+ * Generates the missing seeds and returns their paths. Skips signing keys whose seed is
  * held on another machine.
  */
 export function generateMissingKeys(
   clusterDir: ClusterDirectory,
   names: readonly string[],
-): number {
+): string[] {
   return names
     .flatMap((name) => [
       clusterDir.loginSeed(name),
       ...(existsSync(clusterDir.signingKey(name)) ? [] : [clusterDir.signingSeed(name)]),
     ])
-    .filter((path) => generateSeed(path)).length;
+    .filter((path) => generateSeed(path));
 }
 
 /**
@@ -106,14 +125,17 @@ export function generateSpareAdministrator(clusterDir: ClusterDirectory): string
 export function administratorsOf(clusterDir: ClusterDirectory): AdminPolicy | undefined {
   const own = clusterDir.signingSeed(administratorName);
   const { administrators: listed, spareAdministrator: spare } = clusterDir;
-  const texts =
-    existsSync(own) && existsSync(spare)
-      ? [publicKeyOf(own), readTextOrFail(spare)]
-      : existsSync(listed)
-        ? readTextOrFail(listed).split('\n')
-        : [];
-  const keys = texts.map(withoutSpaces).filter((key) => key !== '');
-  return keys.length === 0 ? undefined : { keys: keys.sort(), required: 1 };
+  const spareKeys = existsSync(spare) ? [readKeyFile(spare, RESTORE)] : [];
+  const policyOf = (keys: string[]) => ({ keys: keys.sort(), required: 1 });
+  if (existsSync(own) && spareKeys.length > 0) return policyOf([publicKeyOf(own), ...spareKeys]);
+  const lines = existsSync(listed) ? readTextOrFail(listed).split('\n') : [];
+  const keys = lines.map(withoutSpaces).filter((key) => key !== '');
+  if (keys.length > 0 || spareKeys.length > 0) return policyOf(keys.length > 0 ? keys : spareKeys);
+  // The list is empty in a directory that was created without a spare, but that directory has a seed.
+  if (existsSync(own) || !existsSync(listed)) return undefined;
+  throw clusterMismatch(
+    `${listed} is empty. ${RESTORE} To create channels without administrators, delete it.`,
+  );
 }
 
 /** Records the administrators' public keys, for machines that have no administrator seed. */
@@ -132,7 +154,7 @@ export function readControlsKey({ controlsKey }: ClusterDirectory): string {
   if (!existsSync(controlsKey)) {
     writeSecret(controlsKey, `${randomBytes(CONTROLS_KEY_BYTES).toString('base64url')}\n`);
   }
-  return withoutSpaces(readTextOrFail(controlsKey));
+  return readKeyFile(controlsKey, 'Delete it, and run "cairn up" to generate a new key.');
 }
 
 export const consoleAddress = (clusterDir: ClusterDirectory, url: string): string =>

@@ -9,6 +9,7 @@ import { closeSync, existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { makeDirectory, openFile, removeFile, writeFile } from '@cairn/platform/files';
 import { listFileStems, until } from '@cairn/toolkit';
+import { requireOwnDirectory } from './cluster-file.ts';
 import type { ClusterDirectory } from './paths.ts';
 
 export interface ProcessIdentity {
@@ -177,6 +178,8 @@ export async function stopProcess(
   { isKilled = false, identity = runningProcess(clusterDir, name) } = {},
 ): Promise<StopResult> {
   if (identity === null) return 'notRunning';
+  // Another user could list any pid, and root would stop that process.
+  requireOwnDirectory(clusterDir);
   const hasEnded = async () => (isRunning(identity) ? null : true);
   signal(identity, isKilled ? 'SIGKILL' : 'SIGTERM');
   const timeoutMs = isKilled ? KILL_TIMEOUT_MS : STOP_TIMEOUT_MS;

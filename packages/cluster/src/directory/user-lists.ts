@@ -13,8 +13,11 @@ import { everyNameSchema, type HttpUsersFile, httpUsersSchema } from '@cairn/gat
 import { writeFile } from '@cairn/platform/files';
 import {
   clusterMismatch,
+  isBlankFile,
+  listFileStems,
   parseJsonFile,
   readInPlaceFile,
+  readTextOrFail,
   writeIfDifferent,
   writeInPlace,
   writeSecret,
@@ -29,7 +32,7 @@ import {
 import { z } from 'zod';
 import { keySchema } from './channel-file.ts';
 import type { ClusterFile } from './cluster-file.ts';
-import { publicKeyOf } from './keys.ts';
+import { publicKeyOf, readKeyFile } from './keys.ts';
 import { administratorName, type ClusterDirectory, clientName } from './paths.ts';
 import { portOf } from './ports.ts';
 
@@ -84,13 +87,20 @@ export function writeHttpUsers(
   writeInPlace(clusterDir.httpUsers, jsonOf({ tokensRequired, users: sorted(users) }));
 }
 
-/** Creates the list of REST API users. Without the file, orderers reject every caller. */
-export function ensureHttpUsers(clusterDir: ClusterDirectory): void {
-  writeIfDifferent(
-    clusterDir.httpUsers,
-    readInPlaceFile(clusterDir.httpUsers) ?? jsonOf(noHttpUsers),
-    writeInPlace,
-  );
+/**
+ * Creates the list of REST API users. Without the file, orderers reject every caller. A lost list
+ * may have required tokens, so its replacement does. Returns a warning in that case.
+ */
+export function ensureHttpUsers(clusterDir: ClusterDirectory, isExpected: boolean): string[] {
+  const path = clusterDir.httpUsers;
+  if (existsSync(path)) {
+    const remedy = 'Restore it, or delete it and add its users again.';
+    return isBlankFile(path) ? [`${path} is empty, so the REST API is closed. ${remedy}`] : [];
+  }
+  const isLost = isExpected || listFileStems(clusterDir.keysDirectory, '.token').length > 0;
+  writeHttpUsers(clusterDir, { tokensRequired: isLost, users: [] });
+  const warning = `${path} was missing, so the REST API rejects every request. Add its users again with "cairn user add NAME --http", or set "tokensRequired": false in the file.`;
+  return isLost ? [warning] : [];
 }
 
 export function listUsers(clusterDir: ClusterDirectory) {
@@ -108,7 +118,7 @@ function sorted<User extends { readonly name: string }>(users: readonly User[]):
   return [...users].sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
-/** Writes the NATS configuration, and the users and route password for external NATS servers. */
+/** Writes the NATS configuration, and the users for external NATS servers. */
 export function writeNatsConfiguration(
   clusterDir: ClusterDirectory,
   { nats, orderers }: Pick<ClusterFile, 'nats' | 'orderers'>,
@@ -128,10 +138,33 @@ export function writeNatsConfiguration(
   ];
   writeIfDifferent(clusterDir.natsConfiguration, natsConfiguration(portOf(nats), all));
   writeIfDifferent(clusterDir.natsUsers, natsUsers(all), writeInPlace);
-  if (existsSync(clusterDir.natsRoutePassword)) return;
+}
+
+/** Generates the route password for external NATS servers. Returns false if it already exists. */
+export function generateRoutePassword({ natsRoutePassword: path }: ClusterDirectory): boolean {
+  if (existsSync(path)) {
+    readKeyFile(path, 'Restore it, or delete it and run "cairn init" to generate a new password.');
+    return false;
+  }
   // The password becomes part of a URL, so it has no newline. It starts with a letter, because NATS
   // would otherwise parse it as a number.
-  writeSecret(clusterDir.natsRoutePassword, `p${randomBytes(24).toString('hex')}`);
+  writeSecret(path, `p${randomBytes(24).toString('hex')}`);
+  return true;
+}
+
+/**
+ * Deletes a user's entry from the NATS configuration, for when it cannot be generated again because
+ * other files are damaged. Returns false if the server's configuration has no such entry.
+ */
+export function deleteNatsEntry(clusterDir: ClusterDirectory, name: string): boolean {
+  const deleteFrom = (path: string, write: typeof writeInPlace): boolean => {
+    const text = existsSync(path) && !isBlankFile(path) ? readTextOrFail(path) : '';
+    const rest = text.replace(USER_BLOCK, (entry, user) => (user === name ? '' : entry));
+    if (rest !== text) write(path, rest);
+    return rest !== text;
+  };
+  deleteFrom(clusterDir.natsUsers, writeInPlace);
+  return deleteFrom(clusterDir.natsConfiguration, writeFile);
 }
 
 export const natsUserOf = (prefix: string, { name, nkey, access }: ClientUser): NatsUser => ({
@@ -148,6 +181,9 @@ export interface NatsUser {
 
 const subjectList = (subjects: readonly string[]): string =>
   `[${subjects.map((subject) => JSON.stringify(subject)).join(', ')}]`;
+
+/** Matches the result of `userBlock`, and captures the name. */
+const USER_BLOCK = /^ {4}\{ # (.+)\n[\s\S]*?^ {4}\}\n/gm;
 
 export const userBlock = ({ name, nkey, permissions }: NatsUser): string => `    { # ${name}
       nkey: ${nkey}

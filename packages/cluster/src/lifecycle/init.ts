@@ -7,7 +7,13 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { writeFile } from '@cairn/platform/files';
-import { CommandError, clusterMismatch, readTextOrFail, writeIfDifferent } from '@cairn/toolkit';
+import {
+  CommandError,
+  clusterMismatch,
+  isBlankFile,
+  readTextOrFail,
+  writeIfDifferent,
+} from '@cairn/toolkit';
 import { defaultSubjectPrefix, exitCodes } from '@cairn/transport';
 import { requireAccess } from '../directory/access.ts';
 import {
@@ -21,19 +27,31 @@ import { definitionText } from '../directory/first-release.ts';
 import { isEdited, isRemovedHere, knownChannels, readGenesisConfig } from '../directory/genesis.ts';
 import {
   generateMissingKeys,
+  generateSeed,
   generateSpareAdministrator,
+  readControlsKey,
   recordAdministrators,
+  replacedKeyWarning,
 } from '../directory/keys.ts';
 import { withFileLock } from '../directory/lock.ts';
 import { entryOf, writeOrdererFile } from '../directory/orderer-file.ts';
-import { administratorName, type ClusterDirectory, clientName } from '../directory/paths.ts';
+import {
+  administratorName,
+  type ClusterDirectory,
+  clientName,
+  consoleName,
+} from '../directory/paths.ts';
 import {
   type ClusterPorts,
   choosePorts,
   type PortBases,
   requireFreePorts,
 } from '../directory/ports.ts';
-import { ensureHttpUsers, writeNatsConfiguration } from '../directory/user-lists.ts';
+import {
+  ensureHttpUsers,
+  generateRoutePassword,
+  writeNatsConfiguration,
+} from '../directory/user-lists.ts';
 
 /** The requested cluster layout. An omitted option keeps the directory's current value. */
 export interface ClusterSpec extends PortBases {
@@ -44,6 +62,8 @@ export interface ClusterSpec extends PortBases {
 export interface InitReport {
   readonly cluster: ClusterFile;
   readonly keysMade: number;
+  /** Describes the keys and lists that were missing from an existing directory. */
+  readonly warnings: readonly string[];
   readonly channelsEdited: readonly string[];
   /**
    * The path of the spare administrator seed, to be moved to a safe place. Null if the cluster
@@ -114,7 +134,11 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
   requireKeysOfMembers(clusterDir, names);
   const isNew = present === null && knownChannels(clusterDir).length === 0;
   const spareAdministrator = isNew ? generateSpareAdministrator(clusterDir) : null;
-  const keysMade = generateMissingKeys(clusterDir, [...names, clientName, administratorName]);
+  // Release 0.1 had no console, administrator or list of REST API users.
+  const isFirstRelease = present?.console === null;
+  const { generated, warnings } = ensureKeys(clusterDir, names);
+  if (!isNew && !isFirstRelease) warnings.push(...generated.map(replacedKeyWarning));
+  const keysMade = generated.filter((path) => path !== clusterDir.natsRoutePassword).length;
   recordAdministrators(clusterDir);
   const edited = files.filter((file) => isEdited(clusterDir, file, names));
   copyDefinitions(clusterDir, channelsDirectory);
@@ -133,11 +157,36 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
         : channelsDirectory,
   };
   writeNatsConfiguration(clusterDir, cluster, defaultSubjectPrefix);
-  ensureHttpUsers(clusterDir);
+  warnings.push(...ensureHttpUsers(clusterDir, present !== null && !isFirstRelease));
   for (const orderer of cluster.orderers) writeOrdererFile(clusterDir, cluster, orderer);
   writeClusterFile(clusterDir, cluster);
   const channelsEdited = edited.map(({ channel }) => channel);
-  return { cluster, keysMade, channelsEdited, spareAdministrator };
+  return { cluster, keysMade, warnings, channelsEdited, spareAdministrator };
+}
+
+/**
+ * Generates the missing keys, except for an administrator's seed that channels may list. That seed
+ * is either lost or kept offline, and a new one could not change those channels.
+ */
+function ensureKeys(clusterDir: ClusterDirectory, orderers: readonly string[]) {
+  const { administrators, spareAdministrator, controlsKey } = clusterDir;
+  const login = clusterDir.loginSeed(administratorName);
+  const seed = clusterDir.signingSeed(administratorName);
+  const isListed = existsSync(administrators) && !isBlankFile(administrators);
+  const isInUse = existsSync(spareAdministrator) && knownChannels(clusterDir).length > 0;
+  const isAbsent = !existsSync(seed) && (isListed || isInUse);
+  const generated = [
+    ...generateMissingKeys(clusterDir, [...orderers, clientName]),
+    ...(isAbsent ? [login] : [login, seed]).filter((path) => generateSeed(path)),
+    ...(generateRoutePassword(clusterDir) ? [clusterDir.natsRoutePassword] : []),
+  ];
+  // A key that exists is validated now, so that `cairn up` fails before it starts anything.
+  if (existsSync(controlsKey) || existsSync(clusterDir.log(consoleName))) {
+    if (!existsSync(controlsKey)) generated.push(controlsKey);
+    readControlsKey(clusterDir);
+  }
+  const warning = `The administrator's key ${seed} is missing. To change a channel, restore the file, or pass that key or the spare key with --sign-with.`;
+  return { generated, warnings: isAbsent ? [warning] : [] };
 }
 
 /**

@@ -37,8 +37,10 @@ export async function addOrderer(
   await withFileLock(clusterDir, async () => {
     const before = requireClusterFile(clusterDir);
     requireOrdererName(clusterDir, name);
-    generateMissingKeys(clusterDir, [name]);
     const present = before.orderers.find((each) => each.name === name);
+    // A key that an existing orderer has lost is reported instead of being replaced.
+    if (present === undefined) generateMissingKeys(clusterDir, [name]);
+    else if (signingKeyOf(clusterDir, name) === null) publicKeyOf(clusterDir.signingSeed(name));
     const entry = present ?? entryOf(clusterDir, name, await chooseNextPorts(before));
     const orderers = [...before.orderers, ...(present === undefined ? [entry] : [])];
     const cluster = { ...before, orderers };

@@ -94,9 +94,11 @@ export async function rotateAll(
     );
     left = [...halfDone.filter((name) => name !== kept.left[0]), ...kept.left];
   } else {
-    if (kept !== null) {
+    if (existsSync(pathOf(clusterDir))) {
       note(
-        'The unfinished rotation is more than a day old or began with a different orderer. Starting a new rotation of all keys.',
+        kept === null
+          ? `Cannot resume from ${pathOf(clusterDir)}. Starting a new rotation of all keys.`
+          : 'The unfinished rotation is more than a day old or began with a different orderer. Starting a new rotation of all keys.',
       );
     }
     // Skip the up-front check if a rotation is half done, because the channels cannot spare a

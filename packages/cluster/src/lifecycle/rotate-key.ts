@@ -179,7 +179,11 @@ async function resumeRotation({
   const { clusterDir } = connection;
   const path = clusterDir.rotation(name);
   if (!existsSync(path)) return null;
-  const { key, channels } = parseJsonFile(path, readTextOrFail(path), rotationSchema, refused);
+  const { key, channels } = parseJsonFile(path, readTextOrFail(path), rotationSchema, (fault) =>
+    refused(
+      `${fault} Delete the file, and add ${name} to any channel that it has left with "cairn member add".`,
+    ),
+  );
   const infos = await describeAllChannels(connection);
   const half = infos.find(
     (info) => info.removed && channels.some((each) => each.channel === info.channel),

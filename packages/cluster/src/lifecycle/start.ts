@@ -7,7 +7,7 @@ import { lookAtNats } from '@cairn/transport';
 import { findChannelCopies } from '../channels/stale-copies.ts';
 import { withClusterUser } from '../connection.ts';
 import { requireClusterFile, requireOrderer } from '../directory/cluster-file.ts';
-import { existingLoginSeed } from '../directory/keys.ts';
+import { existingLoginSeed, readKeyFile } from '../directory/keys.ts';
 import { withFileLock } from '../directory/lock.ts';
 import {
   administratorName,
@@ -122,6 +122,11 @@ export async function startNatsServer(
   clusterDir: ClusterDirectory,
   program: string,
 ): Promise<void> {
+  // With an empty configuration, the server would accept everyone on every interface.
+  readKeyFile(
+    clusterDir.natsConfiguration,
+    'Run "cairn down" and "cairn up" to generate it again.',
+  );
   const server = {
     name: natsServerName,
     command: program,

@@ -216,10 +216,12 @@ export const bringUp = (
         'upgrading the data, NATS users and orderer files of this cluster from an earlier release; blocks, keys and your settings are preserved',
       );
     }
-    const { cluster, channelsEdited } =
+    const { cluster, channelsEdited, warnings } =
       running === null
         ? await prepareCluster(clusterDir, spec, { mustBeFree: true })
-        : { cluster: running.cluster, channelsEdited: [] };
+        : { cluster: running.cluster, channelsEdited: [], warnings: [] };
+    // Report these now, because the start can fail and the next one would not repeat them.
+    for (const warning of warnings) progress(`! ${warning}`);
     // A cluster started by another command must outlive this process.
     const releaseGuard = foreground && running === null ? guardCluster(clusterDir) : null;
     try {

@@ -4,19 +4,40 @@ import { createHash, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { isName } from '@cairn/ledger';
 import { readSeedFile } from '@cairn/orderer/settings';
-import { movePath, removeFile } from '@cairn/platform/files';
-import { notFound, refused, unavailable, until, usageError, writeSecret } from '@cairn/toolkit';
+import { FileError, movePath, removeFile } from '@cairn/platform/files';
+import {
+  describeFailure,
+  isBlankFile,
+  notFound,
+  refused,
+  unavailable,
+  until,
+  usageError,
+  writeSecret,
+} from '@cairn/toolkit';
 import { CairnError, connectNatsBus, type UserAccess } from '@cairn/transport';
 import {
   type ClusterFile,
   readClusterFile,
   requireClusterFile,
+  requireOwnDirectory,
 } from '../directory/cluster-file.ts';
-import { generateMissingKeys, publicKeyOf } from '../directory/keys.ts';
+import {
+  generateMissingKeys,
+  publicKeyOf,
+  readKeyFile,
+  replacedKeyWarning,
+} from '../directory/keys.ts';
 import { withFileLock } from '../directory/lock.ts';
-import { type ClusterDirectory, clientName, natsServerName } from '../directory/paths.ts';
+import {
+  administratorName,
+  type ClusterDirectory,
+  clientName,
+  natsServerName,
+} from '../directory/paths.ts';
 import { runningProcess } from '../directory/processes.ts';
 import {
+  deleteNatsEntry,
   listUsers,
   readHttpUsers,
   readUsers,
@@ -38,7 +59,8 @@ export function addUser(clusterDir: ClusterDirectory, { name, prefix, access }: 
     const cluster = readClusterFile(clusterDir);
     requireUser(clusterDir, cluster, { name, kind: 'nats', access });
     const before = readUsers(clusterDir);
-    generateMissingKeys(clusterDir, [name]);
+    const generated = generateMissingKeys(clusterDir, [name]);
+    const isKnown = before.some((other) => other.name === name);
     const [seedFile, signingSeedFile] = [clusterDir.loginSeed(name), clusterDir.signingSeed(name)];
     const { maySubmit, channels } = access;
     const user = {
@@ -58,6 +80,7 @@ export function addUser(clusterDir: ClusterDirectory, { name, prefix, access }: 
       usersFile: clusterDir.natsUsers,
       signingKey,
       isNew,
+      warnings: isKnown ? generated.map(replacedKeyWarning) : [],
     };
   });
 }
@@ -78,7 +101,7 @@ export function addHttpUser(
     const { tokensRequired, users } = readHttpUsers(clusterDir);
     const present = users.find((user) => user.name === name);
     const tokenFile = clusterDir.token(name);
-    const isNew = present === undefined || !existsSync(tokenFile);
+    const isNew = present === undefined || !existsSync(tokenFile) || isBlankFile(tokenFile);
     if (isNew) {
       const token = randomBytes(TOKEN_BYTES).toString('base64url');
       writeSecret(tokenFile, `${token}\n`);
@@ -90,48 +113,96 @@ export function addHttpUser(
     }
     // Before the first user was added, callers needed no token.
     const isFirst = !tokensRequired;
-    return { name, access, tokenFile, usersFile: clusterDir.httpUsers, isNew, isFirst };
+    const warnings = isNew && present !== undefined ? [replacedKeyWarning(tokenFile)] : [];
+    return { name, access, tokenFile, usersFile: clusterDir.httpUsers, isNew, isFirst, warnings };
   });
 }
 
 /**
  * Removes a user. The signing seed is kept under another name, because it may be a channel's only
  * writer. The user list is updated last, so that an interrupted removal can be rerun.
+ *
+ * A damaged file must not keep a user's access open, so it is reported in `warnings` instead.
  */
 export async function removeUser(
   clusterDir: ClusterDirectory,
   { name, prefix }: Omit<UserSpec, 'access'>,
 ) {
   if (!existsSync(clusterDir.directory)) throw noSuchUser(clusterDir, name);
-  const { seed, ...removed } = await withFileLock(clusterDir, () => {
-    const { tokensRequired, users } = readHttpUsers(clusterDir);
-    const others = users.filter((user) => user.name !== name);
-    if (others.length === users.length) return removeNatsUser(clusterDir, name, prefix);
+  const damage: unknown[] = [];
+  const { seed, nats, ...removed } = await withFileLock(clusterDir, () => {
+    const http = tolerate(damage, () => readHttpUsers(clusterDir));
+    if (!http?.users.some((user) => user.name === name)) {
+      return removeNatsUser(clusterDir, { name, prefix }, damage);
+    }
     removeFile(clusterDir.token(name));
-    writeHttpUsers(clusterDir, { tokensRequired, users: others });
-    return { kind: 'http' as const, seed: null, signingKey: undefined };
+    const users = http.users.filter((user) => user.name !== name);
+    writeHttpUsers(clusterDir, { ...http, users });
+    const isLast = users.length === 0;
+    return {
+      kind: 'http' as const,
+      isLast,
+      seed: undefined,
+      nats: undefined,
+      signingKey: undefined,
+    };
   });
-  if (removed.kind === 'http') return { ...removed, isCutOff: true };
+  const warnings = damage.map((error) => describeFailure(error).message);
+  if (removed.kind === 'http') return { ...removed, warnings, isCutOff: true };
   const isRunning = runningProcess(clusterDir, natsServerName) !== null;
-  if (isRunning && seed !== null) await waitForReload(clusterDir, { name, seed, isWanted: false });
-  return { ...removed, isCutOff: isRunning };
+  if (isRunning && seed !== undefined && nats !== undefined) {
+    await waitForReload(clusterDir, { name, seed, isWanted: false });
+  }
+  return { ...removed, warnings, isCutOff: isRunning };
 }
 
-function removeNatsUser(clusterDir: ClusterDirectory, name: string, prefix: string) {
-  const users = readUsers(clusterDir);
+/** Returns undefined if `work` fails, and adds its error to `damage`. */
+function tolerate<Result>(damage: unknown[], work: () => Result): Result | undefined {
+  try {
+    return work();
+  } catch (error) {
+    if (error instanceof FileError) throw error;
+    damage.push(error);
+    return undefined;
+  }
+}
+
+function removeNatsUser(
+  clusterDir: ClusterDirectory,
+  { name, prefix }: Omit<UserSpec, 'access'>,
+  damage: unknown[],
+) {
+  requireOwnDirectory(clusterDir);
+  const users = tolerate(damage, () => readUsers(clusterDir)) ?? [];
   const others = users.filter((user) => user.name !== name);
-  if (others.length === users.length) throw noSuchUser(clusterDir, name);
-  const cluster = readClusterFile(clusterDir);
-  if (cluster !== null) writeNatsConfiguration(clusterDir, cluster, prefix, others);
+  const isListed = others.length < users.length;
+  const cluster = tolerate(damage, () => readClusterFile(clusterDir));
+  const regenerate = (): true => {
+    writeNatsConfiguration(clusterDir, cluster!, prefix, others);
+    return true;
+  };
+  const isBuiltIn =
+    [clientName, administratorName].includes(name) || existsSync(clusterDir.ordererFile(name));
+  const isRevoked =
+    (isListed && cluster && tolerate(damage, regenerate)) ||
+    (!isBuiltIn && deleteNatsEntry(clusterDir, name));
+  if (!isListed && !isRevoked) throw damage[0] ?? noSuchUser(clusterDir, name);
+  // A server that reloads an empty configuration would accept everyone.
+  if (runningProcess(clusterDir, natsServerName) !== null) {
+    readKeyFile(clusterDir.natsConfiguration, 'Run "cairn down", and remove the user again.');
+  }
   signalNatsReload(clusterDir);
-  const seedFile = clusterDir.loginSeed(name);
-  const seed = existsSync(seedFile) ? readSeedFile(seedFile) : null;
-  const signingSeed = clusterDir.signingSeed(name);
-  const signingKey = existsSync(signingSeed) ? publicKeyOf(signingSeed) : undefined;
-  if (signingKey !== undefined) movePath(signingSeed, clusterDir.removedSigningSeed(signingKey));
+  const readIfPresent = (path: string, read: (path: string) => string) =>
+    existsSync(path) ? tolerate(damage, () => read(path)) : undefined;
+  const [seedFile, signingSeed] = [clusterDir.loginSeed(name), clusterDir.signingSeed(name)];
+  const seed = readIfPresent(seedFile, readSeedFile);
+  const signingKey = readIfPresent(signingSeed, publicKeyOf);
+  if (existsSync(signingSeed)) {
+    movePath(signingSeed, clusterDir.removedSigningSeed(signingKey ?? `${name}-${Date.now()}`));
+  }
   removeFile(seedFile);
-  writeUsers(clusterDir, others);
-  return { kind: 'nats' as const, seed, signingKey };
+  if (isListed) writeUsers(clusterDir, others);
+  return { kind: 'nats' as const, isLast: false, seed, nats: cluster?.nats, signingKey };
 }
 
 const noSuchUser = ({ directory }: ClusterDirectory, name: string) =>

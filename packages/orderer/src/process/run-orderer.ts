@@ -6,7 +6,8 @@
  * answers pending submissions, and then closes the listeners, the NATS connections and the disk. A
  * fatal error exits immediately, because nothing may be acknowledged after it.
  */
-import { mkdirSync, readFileSync } from 'node:fs';
+
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   decodeSeed,
@@ -19,13 +20,13 @@ import {
   utf8,
 } from '@cairn/ledger';
 import { genesisIn, keepFreedMemory, nodeCrypto, realClock, realRandom } from '@cairn/platform';
+import { writeFile } from '@cairn/platform/files';
 import {
   dataSetAsideMs,
   drawDirectory,
   type FileDisk,
   openDataDirectory,
   StoreError,
-  writeWhole,
 } from '@cairn/store';
 import {
   type Bus,
@@ -336,9 +337,8 @@ function keepEvidence(
   bytes: Uint8Array,
 ): void {
   const folder = join(config.directory, 'evidence');
-  mkdirSync(folder, { recursive: true });
   const name = `${about}-${toHex(nodeCrypto.sha256(bytes)).slice(0, 16)}.${extension}`;
-  writeWhole(join(folder, name), bytes);
+  writeFile(join(folder, name), bytes);
 }
 
 function codeOf(error: Error): string {
