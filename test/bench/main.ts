@@ -8,6 +8,7 @@ import { distanceBench } from './distance.ts';
 import { fabricPeerBench } from './fabric/commits.ts';
 import { fabricBench } from './fabric/fabric.ts';
 import { framesBench } from './frames.ts';
+import { freeSpaceBench } from './free-space.ts';
 import { keysBench } from './keys.ts';
 import { lightBench } from './light/light.ts';
 import { describeFlags, UsageError } from './options.ts';
@@ -34,6 +35,7 @@ const benches: readonly Bench[] = [
   profileBench,
   framesBench,
   storeBench,
+  freeSpaceBench,
   signedBench,
   certifiedBench,
   keysBench,

@@ -52,6 +52,13 @@ const REQUIRED = {
 /** Submits all puts as one batch, so that the writer thread never waits for the event loop. */
 const BATCHING = { eventTurnBatching: false, batchStartThreshold: 2 ** 31 } as const;
 
+/**
+ * Limits the part of the free list that LMDB keeps in memory, in entries. Every commit scans that
+ * part and may rewrite it. With the defaults of 50,000 and 75,000, the many small gaps left by a
+ * removed or pruned channel would slow down every commit.
+ */
+const FREE_LIST = { maxFreeSpaceToLoad: 500, maxFreeSpaceToRetain: 1_000 } as const;
+
 export async function openLmdbFile(
   directory: string,
   mapBytes: number,
@@ -59,7 +66,7 @@ export async function openLmdbFile(
 ): Promise<LmdbDatabase> {
   const { open } = await loadLmdb();
   const options = { ...REQUIRED, ...BATCHING, mapSize: mapBytes, readOnly, noSubdir: false };
-  const database = openOrExplain(open, directory, options);
+  const database = openOrExplain(open, directory, { ...options, ...FREE_LIST });
   assertOptionsApplied(database, options);
   return database;
 }

@@ -1,0 +1,122 @@
+/**
+ * `free-space`: how the gaps that one channel leaves in the data file affect the commits of another
+ * channel, and how well they are reused. It writes and deletes records as the store does.
+ */
+import { type Disk, type DiskOperation, openLmdbDisk } from '@cairn/store';
+import { type Bench, say } from './bench.ts';
+import { dataFolder, readFlags } from './options.ts';
+import { makeFolder } from './support/folder.ts';
+
+const flags = { folder: dataFolder };
+
+const BLOCKS = 100_000;
+const BLOCK_BYTES = 3_000;
+const LARGE_BLOCK_BYTES = 120_000;
+const [KEPT, DELETED] = [0, 1];
+/** The tables of blocks, log entries and block numbers. */
+const TABLES = [0x42, 0x4c, 0x4e];
+const content = new Uint8Array(LARGE_BLOCK_BYTES);
+
+export const freeSpaceBench: Bench = {
+  name: 'free-space',
+  summary: 'commits and file growth after blocks were removed or pruned',
+  flags,
+  run: async (words) => {
+    for (const mode of ['removed', 'pruned'] as const) {
+      const folder = makeFolder(readFlags(flags, words).folder);
+      const fatal = (error: Error): never => {
+        throw error;
+      };
+      const disk = await openLmdbDisk({ directory: folder.path, fatal });
+      await measure(new Workload(disk), mode);
+      await disk.close();
+      // The full check proves that the free list is still consistent.
+      await (await openLmdbDisk({ directory: folder.path, fatal, readOnly: true })).close();
+      await folder.remove();
+    }
+  },
+};
+
+async function measure(workload: Workload, mode: 'removed' | 'pruned'): Promise<void> {
+  for (let number = 0; number < BLOCKS; number += 50) {
+    await workload.append(50, [KEPT, DELETED], BLOCK_BYTES);
+  }
+  await workload.measureCommitMs();
+  const beforeMs = await workload.measureCommitMs();
+  if (mode === 'pruned') await workload.delete(0, BLOCKS, TABLES, 16);
+  else for (const table of TABLES) await workload.delete(0, BLOCKS, [table], 256);
+  const afterMs = await workload.measureCommitMs();
+  say(
+    `${mode}: ${beforeMs.toFixed(2)} ms of CPU time per commit before, ${afterMs.toFixed(2)} after`,
+  );
+  // Large blocks fit none of the gaps, but they can reuse the space of pruned large blocks.
+  const largeGrowth = await workload.measureGrowthMib(async () => {
+    for (let first = BLOCKS; first < BLOCKS + 10 * 256; first += 256) {
+      for (let at = 0; at < 256; at += 8) await workload.append(8, [DELETED], LARGE_BLOCK_BYTES);
+      await workload.delete(first, first + 256, TABLES, 16);
+    }
+  });
+  say(`  writing and pruning 29 MiB of large blocks ten times grew the file by ${largeGrowth} MiB`);
+  const smallGrowth = await workload.measureGrowthMib(async () => {
+    for (let at = 0; at < BLOCKS / 2; at += 50) await workload.append(50, [KEPT], BLOCK_BYTES);
+  });
+  say(`  writing ${BLOCKS / 2} small blocks grew the file by ${smallGrowth} MiB`);
+}
+
+function keyOf(slot: number, table: number, number: number): Uint8Array {
+  const key = Buffer.from([0x10, 0, 0, 0, slot, table, ...new Uint8Array(8)]);
+  key.writeUInt32BE(number, 10);
+  return key;
+}
+
+class Workload {
+  readonly #disk: Disk;
+  readonly #heights = [0, 0];
+
+  constructor(disk: Disk) {
+    this.#disk = disk;
+  }
+
+  /** Commits `count` blocks to each channel, interleaved, in one transaction. */
+  append(count: number, slots: readonly number[], blockBytes: number): Promise<void> {
+    const puts = Array.from({ length: count }, () => slots)
+      .flat()
+      .flatMap((slot) => {
+        const number = this.#heights[slot]!++;
+        return TABLES.map((table, at): DiskOperation => {
+          const value = content.subarray(0, at === 0 ? blockBytes : 50);
+          return { type: 'put', key: keyOf(slot, table, number), value };
+        });
+      });
+    return new Promise((done) => this.#disk.commit(puts, done));
+  }
+
+  async delete(from: number, to: number, tables: readonly number[], step: number): Promise<void> {
+    for (let first = from; first < to; first += step) {
+      const keys = tables.flatMap((table) =>
+        Array.from({ length: step }, (_, at) => keyOf(DELETED, table, first + at)),
+      );
+      const removals = keys.map((key): DiskOperation => ({ type: 'remove', key }));
+      await new Promise<void>((done) => this.#disk.commit(removals, done));
+    }
+  }
+
+  /** Returns the median of five rounds of small commits, each after blocks that fit no gap. */
+  async measureCommitMs(): Promise<number> {
+    const rounds: number[] = [];
+    for (let round = 0; round < 5; round++) {
+      for (let at = 0; at < 20; at++) await this.append(1, [KEPT], LARGE_BLOCK_BYTES);
+      const start = process.cpuUsage();
+      for (let at = 0; at < 100; at++) await this.append(1, [KEPT], 256);
+      const { user, system } = process.cpuUsage(start);
+      rounds.push((user + system) / 1_000 / 100);
+    }
+    return rounds.sort((one, other) => one - other)[2]!;
+  }
+
+  async measureGrowthMib(work: () => Promise<void>): Promise<number> {
+    const before = this.#disk.diskBytes();
+    await work();
+    return Math.round((this.#disk.diskBytes() - before) / 1024 ** 2);
+  }
+}
