@@ -385,7 +385,7 @@ class LmdbDisk implements FileDisk {
 }
 
 function removed(path: string, cause?: unknown): StoreError {
-  const message = `The data directory ${path} is gone: the directory or its data file was deleted or unmounted while the orderer was running. Mount it again, or start the orderer with an empty directory to replicate the blocks from the other members.`;
+  const message = `The data directory ${path} is gone: the directory or its data file was deleted or unmounted while the orderer was running. Mount it again. If it is lost, start the orderer with an empty directory to replicate the blocks from the other members, or restore a backup if it is the only voter.`;
   return new StoreError('DATA_FILE_UNUSABLE', message, { path }, cause);
 }
 

@@ -571,7 +571,7 @@ export function readStoreRecord(disk: Disk): StoreRecord | null {
     throw new StoreError(
       'STORE_TOO_OLD',
       `The store has format ${formatVersion}, which no release of Cairn had; this version needs ${FORMAT_VERSION}. ` +
-        'Nothing was changed: run the version that wrote it, or begin with an empty data directory.',
+        'Nothing was changed: run the version that wrote it.',
     );
   }
   return open(key, bytes, FORMS.store);

@@ -116,7 +116,7 @@ export function checkOldBlocks(
       ? `${orderer} is configured to keep all blocks, but started from data that lacks the blocks before ${kept}.`
       : `${orderer} lacks the blocks before ${kept} and has no archive configured to read them from.`;
     const remedy = canRead
-      ? 'To restore all blocks, make sure that all other members are up, then empty its data directory and start it. It will fetch the blocks from the others.'
+      ? 'To restore all blocks, follow "Start with an empty data directory" in docs/operations/recover.md. Never do that to the only voter of a channel.'
       : 'Add the same "archive" setting that the other orderers use, and restart it.';
     return finding('archive', `${orderer}, ${channel}`, 'warning', text, remedy);
   });
