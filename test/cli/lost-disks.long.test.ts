@@ -1,19 +1,11 @@
 /**
  * Disk failures as an operator meets them: a restored backup, an old copy that was put back by hand,
  * and flipped bits in a data file. The orderer becomes a voter again and never serves wrong data.
- * Only damage to the id index or the list of channels needs the operator's help.
  */
-import {
-  copyFileSync,
-  openSync,
-  readSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-  writeSync,
-} from 'node:fs';
+import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { flipBits, randomBit, readDataFile, regionsOf, seededBelow } from '../support/bit-flips.ts';
 import { cairn } from '../support/command.ts';
 import { copyData } from '../support/copy-data.ts';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
@@ -35,21 +27,12 @@ async function submit(count: number): Promise<void> {
 
 /**
  * Waits until all three orderers vote and hold the same verified blocks. A damaged block may be
- * found and replaced only when it is first read. Restarts orderers that exit, as a supervisor would.
+ * found and replaced only when it is first read.
  */
 async function expectWhole(): Promise<void> {
   const findProblem = async (): Promise<string | null> => {
     const { stdout } = await here('status', '-c', 'mychannel', '--json');
     const [channel] = JSON.parse(stdout).channels;
-    // The id index is not repaired in place, so follow the manual and empty the data directory.
-    if (/orderer3 has damaged data[^"]*id index/.test(stdout)) {
-      await done('stop', 'orderer3');
-      rmSync(data('orderer3'), { recursive: true });
-      await done('start', 'orderer3');
-    }
-    if (channel.up < 3) {
-      for (const orderer of ['orderer1', 'orderer2', 'orderer3']) await here('start', orderer);
-    }
     if (channel.up < 3 || channel.problems.length > 0) return stdout;
     const verified = await here('verify', '-c', 'mychannel');
     return verified.stdout.includes('the same on all 3') ? null : verified.stdout + verified.stderr;
@@ -103,14 +86,8 @@ describe('an orderer whose disk is lost', () => {
     'comes back after %i flipped bits',
     async (flips) => {
       await done('kill', 'orderer3');
-      flipBits(join(data('orderer3'), 'data.mdb'), flips);
-      const { exitCode, stderr } = await here('start', 'orderer3');
-      if (exitCode !== 0) {
-        // A bit in the list of channels: without it, nothing in the file can be used.
-        expect(stderr).toContain('restore this orderer from its peers');
-        rmSync(data('orderer3'), { recursive: true });
-        await done('start', 'orderer3');
-      }
+      flipRandomBits(join(data('orderer3'), 'data.mdb'), flips);
+      await done('start', 'orderer3');
       await submit(20);
       await expectWhole();
     },
@@ -154,19 +131,11 @@ test('a channel whose majority is lost goes on with the orderer that is left', a
   expect(await done(...verify, '--state', state)).toMatch(/late is transaction 0/);
 }, 180_000);
 
-/** In places that hold something, the same each time. */
-function flipBits(path: string, count: number): void {
-  const file = openSync(path, 'r+');
-  const usedBytes = statSync(path).blocks * 512;
-  const byte = Buffer.alloc(1);
-  let seed = count;
-  for (let done = 0; done < count; ) {
-    seed = (seed * 48_271) % 0x7fff_ffff;
-    const at = seed % usedBytes;
-    readSync(file, byte, 0, 1, at);
-    if (byte[0] === 0) continue;
-    byte[0]! ^= 1 << (seed & 7);
-    writeSync(file, byte, 0, 1, at);
-    done += 1;
-  }
+function flipRandomBits(path: string, count: number): void {
+  const regions = regionsOf(readDataFile(path));
+  const below = seededBelow(count);
+  flipBits(
+    path,
+    Array.from({ length: count }, () => randomBit(regions, below)),
+  );
 }

@@ -29,6 +29,13 @@ test('a broken rule that protects data still ends the process', () => {
   expect(logged).toEqual([]);
 });
 
+test('damaged data does not end the process', () => {
+  const { ended, logged, failed } = watched();
+  failed(new StoreError('RECORD_DAMAGED', 'block 0 does not match its checksum'));
+  expect(ended).toEqual([]);
+  expect(logged).toMatchObject([[{ code: 'DATA_DAMAGED' }, expect.stringContaining('block 0')]]);
+});
+
 test('a bug is logged with its stack, at most once a second, and ends nothing', () => {
   const { ended, logged, clock, failed } = watched();
   for (let count = 0; count < 1_000; count++) failed(new TypeError('x is not a function'));

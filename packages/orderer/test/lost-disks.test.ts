@@ -166,3 +166,59 @@ describe('an orderer that starts', () => {
     expect([...cluster.node(name).content.keys()].some((key) => key[TABLE_AT] === 'B')).toBe(true);
   });
 });
+
+describe('a damaged copy of a channel', () => {
+  const hasLeft = (cluster: MemoryCluster, name: string): boolean =>
+    cluster.node(name).orderer!.store.left().length > 0;
+
+  test('is kept while it holds the only intact copy of a block', () => {
+    const { cluster, name } = running(57);
+    cluster.kill(name);
+    damage(cluster, name, tables.state);
+    const blockTwo = `\x10\0\0\0\0B${'\0'.repeat(7)}\x02`;
+    for (const { content } of cluster.alive) content.set(blockTwo, new Uint8Array(1));
+    const isKnown = () => cluster.alive.every((it) => cluster.channelOf(it.name).damage.count > 0);
+    expect(cluster.world.runUntil(isKnown, 30_000)).toBe(true);
+    cluster.start(name);
+    cluster.world.runFor(15_000);
+    expect(hasLeft(cluster, name)).toBe(false);
+  });
+
+  test('is kept until a quorum without it holds all committed blocks', () => {
+    const { cluster, name } = running(58);
+    const leader = cluster.awaitLeader();
+    const lagging = cluster.nodes.find((node) => ![name, leader].includes(node.name))!.name;
+    // The lagging member keeps the leader in power by answering heartbeats, but receives no blocks.
+    cluster.between = (to, payload) =>
+      to === lagging && (frameIn(payload) as Frame).kind === 'append' ? [] : [payload];
+    submit(cluster, 1);
+    cluster.kill(name);
+    damage(cluster, name, tables.state);
+    cluster.start(name);
+    cluster.world.runFor(15_000);
+    expect(hasLeft(cluster, name)).toBe(false);
+    cluster.between = (_to, payload) => [payload];
+    expect(cluster.world.runUntil(() => isWell(cluster, name), 60_000)).toBe(true);
+  });
+
+  test('is replaced under a new directory number if neither its name nor block 0 can be read', () => {
+    const { cluster, name } = running(59);
+    const { directory } = cluster.channelOf(name).membership;
+    cluster.kill(name);
+    cluster.node(name).content.delete('\x02\0\0\0\0');
+    damage(cluster, name, tables.block);
+    cluster.start(name);
+    expect(cluster.world.runUntil(() => isWell(cluster, name), 60_000)).toBe(true);
+    expect(cluster.channelOf(name).membership.directory).not.toBe(directory);
+  });
+
+  test('is reported to an administrator who asks about the channel', () => {
+    const { cluster, name } = running(60);
+    cluster.kill(name);
+    damage(cluster, name, tables.state);
+    cluster.start(name);
+    const request = JSON.stringify({ step: 'ask', channel: CHANNEL });
+    const { json } = cluster.ask(subjects.admin(name, 'join'), request);
+    expect(json).toMatchObject({ state: 'active', height: null, genesis: null });
+  });
+});

@@ -12,9 +12,10 @@
  * sufficient on its own: a process that closes the environment can destroy the mutex while another
  * process is opening it, after which two processes can own the directory.
  */
-import { rmSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { removeFile } from '@cairn/platform/files';
 import type { Database } from 'lmdb';
 import { StoreError } from './errors.ts';
 import { mayHaveFirstLock, takeFirstLock } from './first-release/lock.ts';
@@ -88,7 +89,7 @@ async function acquireLmdbLock(directory: string): Promise<() => Promise<void>> 
   // A damaged lock would crash LMDB at every start, and it holds nothing that must be kept.
   await checkBeforeOpening({ directory: path, fullCheck: true }).catch((error: unknown) => {
     if (!(error instanceof StoreError)) throw error;
-    rmSync(join(path, DATA_FILE), { force: true });
+    removeFile(join(path, DATA_FILE));
   });
   // The lock's content is irrelevant after a power failure, so writes are not synced.
   const options = { encoding: 'string', noSubdir: false, mapSize: 2 ** 20, noSync: true } as const;

@@ -42,7 +42,8 @@ export function handlerFailures({ log, fatal, clock }: HandlerFailureOptions) {
     }
     const { message, stack } = error instanceof Error ? error : new Error(String(error));
     const text = `A message was dropped because its handler failed, which is a bug: ${message}`;
-    log.error({ code: 'INTERNAL', stack, notLogged }, text);
+    if (damageIn(error) === null) log.error({ code: 'INTERNAL', stack, notLogged }, text);
+    else log.error({ code: 'DATA_DAMAGED', notLogged }, message);
     loggedAtMs = nowMs;
     notLogged = 0;
   };

@@ -1,0 +1,233 @@
+/**
+ * One trial of the bit-flip campaign. A real data file is damaged, and then opened, read and
+ * written with LMDB as an orderer would. The records that remain are given to an orderer in a
+ * simulated cluster, which must return to full strength without ever giving a false answer.
+ */
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { toHex, utf8 } from '@cairn/ledger';
+import { type Disk, type DiskOperation, openDataDirectory, openLmdbDisk } from '@cairn/store';
+import { expect } from 'vitest';
+import { flipBits, readDataFile } from '../../../../test/support/bit-flips.ts';
+import { type ClusterOptions, MemoryCluster, subjects } from './memory-cluster.ts';
+
+export const CHANNEL = 'mychannel';
+export const VICTIM = 'orderer1';
+const ALL_KEYS = { from: Uint8Array.of(0), to: new Uint8Array(16).fill(0xff), limit: 100_000 };
+
+type Content = Map<string, Uint8Array>;
+
+export interface Scenario {
+  readonly options: ClusterOptions;
+  /** The stopped cluster whose data every trial starts from. */
+  readonly cluster: MemoryCluster;
+  /** The hash of every block, and the block of every transaction id. */
+  readonly hashes: readonly string[];
+  readonly receipts: ReadonlyMap<string, number>;
+}
+
+const fatal = (error: Error): never => {
+  throw error;
+};
+const commit = (disk: Disk, operations: readonly DiskOperation[]): Promise<void> =>
+  new Promise((done) => disk.commit(operations, done));
+const textOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1');
+
+/** Writes the records in several transactions, so that the file has outdated pages too. */
+export async function createDataFile(directory: string, content: Content): Promise<Buffer> {
+  const disk = await openLmdbDisk({ directory, fatal });
+  const puts = [...content].map(
+    ([key, value]): DiskOperation => ({ type: 'put', key: Buffer.from(key, 'latin1'), value }),
+  );
+  await commit(disk, puts);
+  for (const put of puts.slice(0, 6)) await commit(disk, [put]);
+  await disk.close();
+  const file = readDataFile(join(directory, 'data.mdb'));
+  rmSync(directory, { recursive: true });
+  return file;
+}
+
+export interface Opened {
+  readonly outcome: 'opened' | 'salvaged' | 'emptied';
+  readonly content: Content;
+}
+
+/** A crash in LMDB ends the test process, which fails the test. */
+export async function openDamaged(
+  directory: string,
+  file: Buffer,
+  bits: readonly number[],
+): Promise<Opened> {
+  mkdirSync(directory, { recursive: true });
+  const path = join(directory, 'data.mdb');
+  writeFileSync(path, file);
+  flipBits(path, bits);
+  let outcome: Opened['outcome'] = 'opened';
+  const disk = await openDataDirectory(
+    { directory, fatal, mapBytes: 2 ** 30 },
+    {
+      wallMs: () => 1,
+      setAside: ({ isSalvaged }) => {
+        outcome = isSalvaged ? 'salvaged' : 'emptied';
+      },
+      numbers: () => ({ known: 1, fresh: 2 }),
+      migrated: () => {},
+    },
+  );
+  const records = disk.range(ALL_KEYS);
+  // These writes touch every page and reuse the free list.
+  await commit(disk, [
+    ...records.map(({ key }): DiskOperation => ({ type: 'remove', key })),
+    { type: 'put', key: utf8('new'), value: new Uint8Array(20_000) },
+  ]);
+  expect(disk.range(ALL_KEYS)).toHaveLength(1);
+  await disk.close();
+  return { outcome, content: new Map(records.map(({ key, value }) => [textOf(key), value])) };
+}
+
+/**
+ * Describes how the records differ from the intact ones. Trials with the same description behave
+ * alike, because a record that fails its checksum is never decoded.
+ */
+export function describeDamage(intact: Content, content: Content): string {
+  const hex = (key: string): string => Buffer.from(key, 'latin1').toString('hex');
+  const changes = [...intact].flatMap(([key, value]) => {
+    const found = content.get(key);
+    if (found === undefined) return [`missing ${hex(key)}`];
+    return Buffer.compare(found, value) === 0 ? [] : [`changed ${hex(key)}`];
+  });
+  // A stray key is described by its table, its length and whether its number is a safe integer.
+  const strays = [...content.keys()]
+    .filter((key) => !intact.has(key))
+    .map((key) => {
+      const isSafe = key.slice(6, 8) < '\x00\x20';
+      const isInChannel = /^100000000[0-3]/.test(hex(key));
+      return `stray ${hex(key.slice(0, isInChannel ? 6 : 1))}/${key.length}/${isSafe}`;
+    });
+  return [...changes, ...strays].join(', ');
+}
+
+/** Restarts the scenario's cluster with this content on the victim's disk. */
+export function startWith(scenario: Scenario, content: Content): MemoryCluster {
+  const cluster = new MemoryCluster(scenario.options);
+  cluster.world.runFor(scenario.cluster.world.nowMs);
+  for (const [path, bytes] of scenario.cluster.archive.files)
+    cluster.archive.files.set(path, bytes);
+  for (const { name, directory, founded, content: intact } of scenario.cluster.nodes) {
+    const node = cluster.node(name);
+    node.content = new Map(name === VICTIM ? content : intact);
+    // New directory numbers must differ from the ones that the scenario has drawn.
+    node.directory = directory + 500;
+    for (const channel of founded) node.founded.add(channel);
+  }
+  cluster.start();
+  return cluster;
+}
+
+export function expectRecovery(scenario: Scenario, content: Content): void {
+  const cluster = startWith(scenario, content);
+  cluster.world.runFor(300);
+  expectNoFalseAnswer(scenario, cluster);
+  const isHealthy = (): boolean => {
+    const channel = cluster.node(VICTIM).orderer!.channel(CHANNEL);
+    if (channel?.state !== 'active' || channel.leaderName === null) return false;
+    if (channel.membership.lacksVote || channel.config.outgoing.length > 0) return false;
+    if (channel.height < scenario.hashes.length) return false;
+    // Running the scrub here spares the simulation the wait for the orderer's own.
+    for (const { damage } of channel.scrub()) channel.damage.note(damage);
+    return channel.damage.count === 0;
+  };
+  const waitUntilHealthy = (): void => {
+    for (let second = 0; second < 60 && !isHealthy(); second++) cluster.world.runFor(1_000);
+    const problems = [...cluster.problemsOf(VICTIM), cluster.channelOf(VICTIM)?.damage.summary];
+    expect(isHealthy(), `The orderer has not recovered: ${problems}`).toBe(true);
+  };
+  waitUntilHealthy();
+  expect(expectNoFalseAnswer(scenario, cluster), 'blocks that were refused').toBe(0);
+  // Only the leader looks up ids.
+  const transfer = JSON.stringify({ channel: CHANNEL, to: VICTIM });
+  const leads = (): boolean => cluster.leader()?.name === VICTIM;
+  for (let attempt = 0; attempt < 10 && !leads(); attempt++) {
+    cluster.ask(subjects.admin(cluster.awaitLeader(), 'transfer'), transfer);
+    cluster.world.runUntil(leads, 1_000);
+  }
+  expect(cluster.awaitLeader()).toBe(VICTIM);
+  for (const [id, block] of scenario.receipts) {
+    const { json } = cluster.ask(subjects.submit(CHANNEL), payloadOf(id), { 'Nats-Msg-Id': id });
+    expect(json).toMatchObject({ status: 200, block, duplicate: true });
+  }
+  expect(cluster.ask(subjects.submit(CHANNEL), 'new').status).toBe(200);
+  expect(cluster.node(VICTIM).orderer!.unopened).toEqual([]);
+}
+
+export const payloadOf = (id: string): string => (id.endsWith('2') ? id.repeat(1_000) : id);
+
+/** Sends the victim every kind of request. Returns the number of blocks that it refused. */
+function expectNoFalseAnswer({ hashes, receipts }: Scenario, cluster: MemoryCluster): number {
+  const admin = (verb: string, body: object) =>
+    cluster.request(subjects.admin(VICTIM, verb), JSON.stringify({ channel: CHANNEL, ...body }));
+  admin('join', { step: 'ask' });
+  admin('recover', { hash: null });
+  admin('leave', {});
+  cluster.request(subjects.infoFrom(CHANNEL, VICTIM), '');
+  const fetch = (request: string) => cluster.request(subjects.fetchFrom(CHANNEL, VICTIM), request);
+  for (const request of ['newest', 'config', 'checkpoint', 'tile/entries/000']) fetch(request);
+  const numbers = [0, ...new Set(receipts.values())];
+  const blocks = numbers.map((number) => fetch(`${number}`));
+  const submissions = [...receipts].map(([id, block]) => {
+    const subject = subjects.submitTo(CHANNEL, VICTIM);
+    return { block, answer: cluster.request(subject, payloadOf(id), { 'Nats-Msg-Id': id }) };
+  });
+  const answers = [...blocks, ...submissions.map(({ answer }) => answer)];
+  cluster.world.runUntil(() => answers.every(({ done }) => done), 30_000);
+  for (const { block, answer } of submissions) {
+    expect(answer.status).not.toBe(409);
+    if (answer.status === 200) expect(answer.json).toMatchObject({ block, duplicate: true });
+  }
+  blocks.forEach(({ status, json }, at) => {
+    expect(json?.error?.code).not.toBe('BLOCK_NOT_FOUND');
+    if (status === 200) expect(json.block.hash).toBe(hashes[numbers[at]!]);
+  });
+  return blocks.filter(({ status }) => status !== 200).length;
+}
+
+/** Runs a cluster until its disks hold records of every kind that `options` can produce. */
+export function createScenario(options: ClusterOptions, blockCount: number): Scenario {
+  const cluster = new MemoryCluster(options);
+  cluster.start();
+  cluster.awaitLeader();
+  const ids = Array.from({ length: blockCount }, (_, at) => `id-${at}`);
+  const answers = ids.map((id, at) => {
+    if (at % 50 === 0) cluster.world.runFor(200);
+    return cluster.request(subjects.submit(CHANNEL), payloadOf(id), { 'Nats-Msg-Id': id });
+  });
+  cluster.world.runFor(3_000);
+  if (options.orderers > 1 && options.pruning === undefined) {
+    // A membership change produces config blocks and a handover.
+    cluster.kill('orderer3');
+    cluster.wipe('orderer3');
+    cluster.start('orderer3');
+    cluster.world.runFor(10_000);
+  }
+  const blocks = cluster.blocksOf(VICTIM);
+  for (const address of options.archives ?? []) {
+    const channelId = toHex(blocks[0]!.hash);
+    const { message } = cluster.ask(subjects.fetch(CHANNEL), 'checkpoint');
+    const bytes = blocks.map((block) => Uint8Array.from(block.bytes));
+    cluster.archive.fill(address, channelId, bytes);
+    cluster.archive.files.set(`${address}/${channelId}/checkpoint`, message!.payload as Uint8Array);
+    const stored = cluster.node(VICTIM).orderer!.store.channel(blocks[0]!.hash);
+    expect(cluster.world.runUntil(() => stored.kept > 0, 300_000)).toBe(true);
+  }
+  const prepared = { name: 'prepared', channelId: new Uint8Array(32).fill(1), genesis: utf8('x') };
+  cluster.node(VICTIM).orderer!.store.prepareChannel(prepared, () => {});
+  for (const { name } of cluster.nodes) cluster.stop(name);
+  cluster.world.runFor(3_000);
+  const receipts = ids.map((id, at): [string, number] => [id, answers[at]!.json.block]);
+  return {
+    options,
+    cluster,
+    hashes: blocks.map(({ hash }) => toHex(hash)),
+    receipts: new Map(receipts.filter((_, at) => at < 3 || at >= blockCount - 2)),
+  };
+}
