@@ -124,7 +124,7 @@ describe('a connection is refused with its cause', () => {
         const other = makeAuthority(cluster.directory, 'other').certify('stranger', 'DNS:stranger');
         return { tls: { caFile: authority.caFile, ...other } };
       },
-      /^NOT_AUTHENTICATED: .*refuses the client certificate \S+stranger\.pem: bad certificate/,
+      /^NOT_AUTHENTICATED: .*refuses the client certificate \S+stranger\.pem: /,
     ],
     [
       'with the key of another certificate',

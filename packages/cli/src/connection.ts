@@ -42,7 +42,8 @@ const optionNames = { servers: '--server', credentials: '--creds or --nkey', use
 export function targetOf(input: ConnectionInput, { terminal }: Session): Target {
   const { dir, server, creds, nkey, context, user, inboxPrefix, prefix } = input;
   const { tlsCaFile: caFile, tlsCertFile: certFile, tlsKeyFile: keyFile } = input;
-  const hasTls = caFile !== undefined || certFile !== undefined || keyFile !== undefined;
+  const handshakeFirst = input.tlsHandshakeFirst;
+  const hasTls = Boolean(caFile ?? certFile ?? keyFile ?? handshakeFirst);
   const options = {
     servers: server,
     credentials: creds ?? nkey,
@@ -50,7 +51,7 @@ export function targetOf(input: ConnectionInput, { terminal }: Session): Target 
     user,
     inboxPrefix,
     directory: dir,
-    tls: hasTls ? { caFile, certFile, keyFile } : undefined,
+    tls: hasTls ? { caFile, certFile, keyFile, handshakeFirst } : undefined,
   };
   const target = findTarget(options, terminal.environment, optionNames);
   // Fail if the given directory has no cluster, because the default server would belong to a

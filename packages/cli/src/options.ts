@@ -123,6 +123,11 @@ export const connectionOptions = {
   tlsKeyFile: text('Private key for the client certificate (PEM file)', {
     variables: targetVariables.keyFile,
   }),
+  tlsHandshakeFirst: option(
+    z.boolean().optional(),
+    'Start with the TLS handshake, for NATS servers that set handshake_first',
+    { variables: ['CAIRN_NATS_TLS_HANDSHAKE_FIRST'] },
+  ),
   prefix: setting(
     z
       .string()

@@ -175,7 +175,8 @@ async function examineServers(
     ? 'Start the cluster with "cairn up".'
     : 'Start the NATS server, or fix the address ("nats.servers" or --server).';
   const { tlsCaFile: caFile, tlsCertFile: certFile, tlsKeyFile: keyFile } = input;
-  const tls = { caFile, certFile, keyFile, ...configs[0]?.nats.tls };
+  const handshakeFirst = input.tlsHandshakeFirst;
+  const tls = { caFile, certFile, keyFile, handshakeFirst, ...configs[0]?.nats.tls };
   const found = await Promise.all(servers.map((server) => examineNatsServer(server, remedy, tls)));
   return [...found.flat(), ...configs.flatMap(examineOwnExpiry)];
 }
@@ -213,5 +214,6 @@ const asOrderer = (input: DoctorInput, { name, nats, keys }: OrdererConfig): Doc
   tlsCaFile: nats.tls?.caFile ?? input.tlsCaFile,
   tlsCertFile: nats.tls?.certFile ?? input.tlsCertFile,
   tlsKeyFile: nats.tls?.keyFile ?? input.tlsKeyFile,
+  tlsHandshakeFirst: nats.tls?.handshakeFirst ?? input.tlsHandshakeFirst,
   user: name,
 });

@@ -111,6 +111,10 @@ const ordererFields = z.strictObject({
           .optional()
           .describe('Path of the client certificate, if the NATS servers require one.'),
         keyFile: path().optional().describe('Path of the private key of the client certificate.'),
+        handshakeFirst: z
+          .boolean()
+          .optional()
+          .describe('Start with the TLS handshake, for NATS servers that set handshake_first.'),
       })
       .optional(),
   }),
@@ -176,7 +180,7 @@ export const ordererFileSchema = ordererFields.refine(
 
 export type OrdererFile = z.output<typeof ordererFileSchema>;
 
-type LeafKind = 'text' | 'path' | 'number' | 'list';
+type LeafKind = 'text' | 'path' | 'number' | 'boolean' | 'list';
 
 /** A setting that an environment variable can override, with its path in the file and its type. */
 export interface Setting {
@@ -195,6 +199,7 @@ export function unwrapSchema(schema: z.ZodType): z.ZodType {
 
 function leafKind(schema: z.ZodType): LeafKind | null {
   if (schema instanceof z.ZodNumber) return 'number';
+  if (schema instanceof z.ZodBoolean) return 'boolean';
   if (schema instanceof z.ZodArray) return schema.element instanceof z.ZodString ? 'list' : null;
   return schema.meta()?.isPath === true ? 'path' : 'text';
 }

@@ -50,6 +50,7 @@ function parseYamlMap(path: string, text: string): PlainObject {
 
 function readVariable(kind: Setting['kind'], text: string): unknown {
   if (kind === 'list') return text.split(',').map((part) => part.trim());
+  if (kind === 'boolean' && /^(true|false)$/.test(text)) return text === 'true';
   return kind === 'number' && /^-?\d+$/.test(text) ? Number(text) : text;
 }
 

@@ -34,6 +34,8 @@ export type DialFailure =
   | { readonly kind: 'notAuthenticated' }
   /** The server rejected this client's certificate, or requires one. */
   | { readonly kind: 'certificateRefused'; readonly detail: string }
+  /** The alert is ambiguous: in TLS 1.2, current servers send it for a missing certificate too. */
+  | { readonly kind: 'handshakeRefused' }
   | { readonly kind: 'notTrusted'; readonly detail: string; readonly isAuthorityUnknown?: boolean };
 
 const connectTimeoutMsDefault = 5000;
@@ -97,6 +99,10 @@ export function connectError(
           : `NATS at ${where} refuses the client certificate ${options.tls.certFile}: ${failure.detail}.${why}`;
       return cairnError('NOT_AUTHENTICATED', { message }, cause);
     }
+    case 'handshakeRefused': {
+      const message = `NATS at ${where} refuses the TLS handshake. Either it requires a client certificate, or it supports none of this client's cipher suites.`;
+      return cairnError('NOT_AUTHENTICATED', { message }, cause);
+    }
     case 'notTrusted': {
       const fault = `The TLS connection to NATS at ${where} cannot be verified: ${failure.detail}.`;
       const advice = failure.isAuthorityUnknown ? ` ${errorRow('NATS_NOT_TRUSTED').whatToDo}` : '';
@@ -124,6 +130,7 @@ export function dialFailureOf(error: SocketError): DialFailure {
   if (REFUSAL_CODES.test(code)) {
     return { kind: 'certificateRefused', detail: reason.replace(/^.*alert /, '') };
   }
+  if (code.endsWith('ALERT_HANDSHAKE_FAILURE')) return { kind: 'handshakeRefused' };
   if (CERTIFICATE_CODES.test(code)) {
     const isAuthorityUnknown = /SELF_SIGNED|^UNABLE_TO_/.test(code);
     return { kind: 'notTrusted', detail: message, isAuthorityUnknown };

@@ -7,15 +7,20 @@
  * - It never closes the socket of an attempt that has timed out.
  * - It removes the socket's error listener before it reads the certificate files, so a reset at
  *   that moment crashes the process.
+ * - In TLS 1.3, a server rejects a client certificate only after the handshake. The library ignores
+ *   that alert, and reports a timeout.
  *
  * The library creates its transports itself, so the workaround has to patch their prototype. It
  * applies only to connections that use `dialingOptions`, not to an application's own connections.
  */
-import { createConnection, isIP } from 'node:net';
+import { isIP } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Server } from 'nats/lib/nats-base-client/core.js';
+import { ProtocolHandler } from 'nats/lib/nats-base-client/protocol.js';
 import { NodeTransport } from 'nats/lib/src/node_transport.js';
-import type { NatsProtocol } from './internals.ts';
+import { type NatsProtocol, protocolOf } from './internals.ts';
+import { connectByName, lookUp } from './name-lookup.ts';
+import { endGracefully } from './tls.ts';
 
 let isPatched = false;
 
@@ -30,6 +35,16 @@ export function dialingOptions(): { readonly resolve: false; readonly cairnOwnsS
       const failure = provideSocket(this, server);
       return Promise.race([failure, connect.call(this, { ...server, tlsName }, options)]);
     };
+    const protocol = protocolOf({ protocol: ProtocolHandler.prototype });
+    const { prepare } = protocol;
+    protocol.prepare = function () {
+      const pong = prepare.call(this);
+      void this.transport.closed().then((error) => {
+        if ('cairnOwnsSocket' in this.options && /_ALERT_/.test(Object(error).code))
+          pong.reject(error);
+      });
+      return pong;
+    };
     isPatched = true;
   }
   return { resolve: false, cairnOwnsSocket: true };
@@ -40,7 +55,7 @@ function provideSocket(
   transport: NodeTransport,
   { hostname, port }: Pick<Server, 'hostname' | 'port'>,
 ): Promise<never> {
-  const socket = createConnection({ host: hostname, port, noDelay: true });
+  const socket = connectByName({ host: hostname, port, noDelay: true });
   transport.socket = socket;
   transport.dial = async () => socket;
   const close = transport.close.bind(transport);
@@ -83,10 +98,12 @@ export async function moveToAnotherServer(protocol: NatsProtocol): Promise<void>
 
 /** Resolves if the server sends its greeting in time. */
 async function probe(server: Server, options: NatsProtocol['options']): Promise<Server> {
+  await lookUp(server.hostname);
   const transport = new NodeTransport();
   const timer = setTimeout(() => transport.close(new Error('timeout')), options.timeout);
   try {
     await transport.connect(server, options);
+    await endGracefully(transport.socket);
     return server;
   } finally {
     clearTimeout(timer);

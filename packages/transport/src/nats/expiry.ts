@@ -2,11 +2,12 @@
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { connect, isIP, type Socket } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import { type DetailedPeerCertificate, connect as startTls, type TLSSocket } from 'node:tls';
 import { wasReplaced } from '@cairn/platform';
 import type { NatsCredentials } from './credentials.ts';
-import { hostOf, type NatsTls } from './tls.ts';
+import { connectByName, lookUp } from './name-lookup.ts';
+import { endGracefully, hostOf, type NatsTls } from './tls.ts';
 
 /** Warnings start this many days before expiry. */
 export const EXPIRY_DAYS_WANTED = 14;
@@ -96,32 +97,45 @@ export interface NatsLook {
 }
 
 /** Fetches a NATS server's greeting and certificate, unverified. Rejects with a system error. */
-export async function lookAtNats(server: string, tls: NatsTls = {}): Promise<NatsLook> {
-  const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
-  const { host, port } = natsPlaceOf(server);
-  // An error can arrive after this function returns, and would crash the process if unhandled.
-  const socket = connect({ host, port, signal }).on('error', () => {});
-  try {
-    const greeting = tls.handshakeFirst === true ? '' : await firstLineOf(socket);
-    const offersTls = /"tls_(required|available)":\s*true/.test(greeting);
-    if (!offersTls && tls.handshakeFirst !== true) return { greeting, certificate: null };
-    return { greeting, certificate: await certificateOn(socket, host, tls).catch(() => null) };
-  } catch (error) {
-    throw signal.aborted ? signal.reason : error;
-  } finally {
-    socket.destroy();
-  }
-}
+export const lookAtNats = (server: string, tls: NatsTls = {}): Promise<NatsLook> =>
+  withSocket(server, async (socket, host) => {
+    if (tls.handshakeFirst === true) {
+      const secure = await secureSocket(socket, host, tls);
+      return { greeting: await firstLineOf(secure), certificate: await certificateOn(secure) };
+    }
+    const greeting = await firstLineOf(socket);
+    if (!/"tls_(required|available)":\s*true/.test(greeting))
+      return { greeting, certificate: null };
+    const certificate = await secureSocket(socket, host, tls).then(certificateOn, () => null);
+    return { greeting, certificate };
+  });
 
 /** Fetches a web server's certificate without verifying it. Returns null if there is none. */
 export async function certificateOfWebServer(address: string): Promise<ServedCertificate | null> {
   const { protocol, hostname, port } = new URL(address);
   if (protocol !== 'https:') return null;
-  const look = lookAtNats(`${hostname}:${port || 443}`, { handshakeFirst: true });
-  return await look.then(
-    ({ certificate }) => certificate,
-    () => null,
-  );
+  return await withSocket(`${hostname}:${port || 443}`, (socket, host) =>
+    secureSocket(socket, host, {}).then(certificateOn),
+  ).catch(() => null);
+}
+
+async function withSocket<T>(
+  server: string,
+  use: (socket: Socket, host: string) => Promise<T>,
+): Promise<T> {
+  const { host, port } = natsPlaceOf(server);
+  // The timeout starts after the lookup, which can take longer.
+  await lookUp(host);
+  const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
+  // An error can arrive after this function returns, and would crash the process if unhandled.
+  const socket = connectByName({ host, port, signal }).on('error', () => {});
+  try {
+    return await use(socket, host);
+  } catch (error) {
+    throw signal.aborted ? signal.reason : error;
+  } finally {
+    socket.destroy();
+  }
 }
 
 export function natsPlaceOf(server: string): { readonly host: string; readonly port: number } {
@@ -138,11 +152,7 @@ async function firstLineOf(socket: Socket): Promise<string> {
   return text.split('\r\n')[0]!;
 }
 
-async function certificateOn(
-  socket: Socket,
-  host: string,
-  tls: NatsTls,
-): Promise<ServedCertificate | null> {
+async function secureSocket(socket: Socket, host: string, tls: NatsTls): Promise<TLSSocket> {
   const files = { ca: tls.caFile, cert: tls.certFile, key: tls.keyFile };
   const secure = startTls({
     socket,
@@ -154,10 +164,11 @@ async function certificateOn(
   });
   secure.on('error', () => {});
   await once(secure, 'secureConnect', { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) });
-  return firstToExpire(secure);
+  return secure;
 }
 
-function firstToExpire(socket: TLSSocket): ServedCertificate | null {
+/** Returns the certificate in the server's chain that expires first, and ends the connection. */
+async function certificateOn(socket: TLSSocket): Promise<ServedCertificate | null> {
   const chain: DetailedPeerCertificate[] = [];
   let next: DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
   // A root certificate is its own issuer.
@@ -165,6 +176,7 @@ function firstToExpire(socket: TLSSocket): ServedCertificate | null {
     chain.push(next);
     next = next.issuerCertificate;
   }
+  await endGracefully(socket);
   const found = chain.map(({ subject, valid_to: end }) => ({
     name: String(subject.CN ?? 'without a name'),
     expiresMs: Date.parse(end),

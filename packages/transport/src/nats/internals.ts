@@ -11,6 +11,7 @@
  *
  * The version is pinned, so that the compiler and the tests catch any change in an upgrade.
  */
+import type { Deferred } from 'nats/lib/nats-base-client/util.js';
 import type { Parser } from 'nats/lib/nats-base-client/parser.js';
 import type { ProtocolHandler } from 'nats/lib/nats-base-client/protocol.js';
 import type { NodeTransport } from 'nats/lib/src/node_transport.js';
@@ -20,6 +21,8 @@ interface Hidden {
   /** The socket is undefined between connections, briefly even while `connected` is true. */
   readonly transport: Omit<NodeTransport, 'socket'> & { readonly socket?: NodeTransport['socket'] };
   flushPending(): void;
+  /** Creates the next transport. The result settles when the server accepts or rejects the login. */
+  prepare(this: NatsProtocol): Deferred<void>;
 }
 
 export type NatsProtocol = Omit<ProtocolHandler, keyof Hidden> & Hidden;

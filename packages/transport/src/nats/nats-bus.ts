@@ -108,8 +108,8 @@ export async function connectNatsBus(options: NatsBusOptions): Promise<Bus> {
 }
 
 /**
- * In TLS 1.3, a server rejects a client certificate only after the handshake, and the library waits
- * until the connection times out. Retrying with TLS 1.2 makes the handshake itself fail, which
+ * In TLS 1.3, a server rejects a client certificate only after the handshake. If a reset overtakes
+ * that alert, the attempt times out. Retrying with TLS 1.2 makes the handshake itself fail, which
  * reveals the cause.
  */
 async function dial(options: ConnectionOptions): Promise<NatsConnection> {

@@ -1,18 +1,18 @@
 import { createSocket } from 'node:dgram';
 import dns from 'node:dns';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createServer as createTlsServer } from 'node:tls';
 import { connect as connectBare } from 'nats';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { makeAuthority } from '../../../../test/support/authority.ts';
 import { startNatsServer } from '../../../../test/support/nats-server.ts';
 import { findFreePorts } from '../../../../test/support/ports.ts';
 import { until } from '../../../../test/support/until.ts';
-import { type Bus, connectNatsBus, type NatsBusOptions } from '../../src/index.ts';
+import { type Bus, connectNatsBus, lookAtNats, type NatsBusOptions } from '../../src/index.ts';
 import { bytesOf, settled } from '../bus/bus-conformance.ts';
 
 async function connect(servers: string[], options: Partial<NatsBusOptions> = {}): Promise<Bus> {
@@ -36,10 +36,10 @@ async function listen(server: ReturnType<typeof createServer>): Promise<number> 
   return (server.address() as AddressInfo).port;
 }
 
-function createCaFile(): string {
+function createAuthority() {
   const directory = mkdtempSync(join(tmpdir(), 'cairn-tls-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  return makeAuthority(directory).caFile;
+  return makeAuthority(directory);
 }
 
 test('a name in /etc/hosts does not depend on DNS', async () => {
@@ -55,6 +55,56 @@ test('a name in /etc/hosts does not depend on DNS', async () => {
   const queried = once(silent, 'message').then(() => 'queried DNS');
   const connected = connect([`nats://localhost:${port}`]).then(() => 'connected');
   expect(await Promise.race([queried, connected])).toBe('connected');
+});
+
+test('a name lookup may take longer than a connection attempt', async () => {
+  const { port } = await startServer();
+  const lookupMs = 2_200;
+  vi.spyOn(dns, 'lookup').mockImplementation((...parameters: unknown[]) => {
+    const done = parameters.at(-1) as (error: null, addresses: dns.LookupAddress[]) => void;
+    setTimeout(done, lookupMs, null, [{ address: '127.0.0.1', family: 4 }]);
+  });
+  onTestFinished(() => void vi.restoreAllMocks());
+  const [bus, look] = await Promise.all([
+    connect([`nats://slow.test:${port}`]),
+    lookAtNats(`nats://also-slow.test:${port}`),
+  ]);
+  expect(bus.connected).toBe(true);
+  expect(look.greeting).toMatch(/^INFO /);
+});
+
+// OpenSSL sends the same alerts as current Go: "certificate required" and "handshake failure".
+test.for(['TLSv1.3', 'TLSv1.2'] as const)(
+  'a missing client certificate is reported if the server supports only %s',
+  async (version) => {
+    const { caFile, certify } = createAuthority();
+    const { certFile, keyFile } = certify('nats', 'IP:127.0.0.1');
+    const server = createTlsServer({
+      ...{ cert: readFileSync(certFile), key: readFileSync(keyFile), ca: readFileSync(caFile) },
+      ...{ requestCert: true, minVersion: version, maxVersion: version },
+    });
+    const port = await listen(
+      createServer((socket) => {
+        socket.write('INFO {"proto":1,"max_payload":1048576,"tls_required":true}\r\n');
+        server.emit('connection', socket);
+      }),
+    );
+    await expect(connect([`127.0.0.1:${port}`], { tls: { caFile } })).rejects.toMatchObject({
+      code: 'NOT_AUTHENTICATED',
+      message: expect.stringContaining('requires a client certificate'),
+    });
+  },
+);
+
+test('a probe completes its TLS handshake, so that the server logs no error', async () => {
+  const { certFile, keyFile } = createAuthority().certify('nats', 'IP:127.0.0.1');
+  const tls = JSON.stringify({ cert_file: certFile, key_file: keyFile, timeout: 30 });
+  const server = await startServer(`debug: true\ntls: ${tls}`);
+  const probes = 5;
+  for (let probe = 0; probe < probes; probe++) await lookAtNats(server.url);
+  const closed = () => server.log().match(/connection closed/gi)?.length;
+  await until('the server has closed the connections', () => closed() === probes);
+  expect(server.log()).not.toContain('[ERR]');
 });
 
 test('the TLS handshake names the host', async () => {
@@ -107,7 +157,7 @@ test('a reset between the greeting and the TLS handshake is a failed attempt, no
       setImmediate(() => setImmediate(() => socket.resetAndDestroy()));
     }),
   );
-  const options = { tls: { caFile: createCaFile() }, connectTimeoutMs: 500 };
+  const options = { tls: { caFile: createAuthority().caFile }, connectTimeoutMs: 500 };
   await expect(connect([`127.0.0.1:${port}`], options)).rejects.toMatchObject({ code: 'NO_NATS' });
   expect(attempts).toBeGreaterThan(0);
 });

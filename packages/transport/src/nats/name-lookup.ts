@@ -1,0 +1,41 @@
+/**
+ * Looks up host names with the system resolver, which needs five seconds for each name server that
+ * is down. That is longer than a connection attempt may take, so a lookup outlives the attempt that
+ * started it, and a later attempt uses its answer.
+ */
+import dns, { type LookupAddress } from 'node:dns';
+import { createConnection, type Socket, type TcpNetConnectOpts } from 'node:net';
+import { promisify } from 'node:util';
+
+/** An answer is reused this many times as long as its lookup took, so fast answers stay fresh. */
+const REUSE_FACTOR = 5;
+
+const lookups = new Map<string, Promise<LookupAddress[]>>();
+
+export function lookUp(host: string): Promise<LookupAddress[]> {
+  const known = lookups.get(host);
+  if (known !== undefined) return known;
+  const startMs = performance.now();
+  const answer = promisify(dns.lookup)(host, { all: true, hints: dns.ADDRCONFIG });
+  const forget = () => lookups.delete(host);
+  lookups.set(host, answer);
+  answer.then(
+    () => setTimeout(forget, REUSE_FACTOR * (performance.now() - startMs)).unref(),
+    forget,
+  );
+  return answer;
+}
+
+/** Opens a TCP connection, trying each address of the host. */
+export function connectByName(options: TcpNetConnectOpts): Socket {
+  return createConnection({
+    ...options,
+    autoSelectFamily: true,
+    lookup: (host, _, done) => {
+      lookUp(host).then(
+        (addresses) => done(null, addresses),
+        (error) => done(error, []),
+      );
+    },
+  });
+}

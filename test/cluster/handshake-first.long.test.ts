@@ -1,0 +1,48 @@
+/** Runs an orderer and the CLI against a server that sends its greeting only after the handshake. */
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { type AddressInfo, connect } from 'node:net';
+import { pipeline } from 'node:stream';
+import { createServer } from 'node:tls';
+import { expect, onTestFinished, test } from 'vitest';
+import { makeAuthority } from '../support/authority.ts';
+import { makeCluster } from '../support/cluster.ts';
+import { cairnHere } from '../support/command.ts';
+
+test('one variable lets the orderer, the CLI and the doctor use handshake_first', async () => {
+  const cluster = await makeCluster({ orderers: 1 });
+  onTestFinished(() => cluster.close());
+  await cluster.startNats();
+  const { caFile, certify } = makeAuthority(cluster.directory);
+  const { certFile, keyFile } = certify('nats', 'IP:127.0.0.1');
+  // nats-server 2.9 has no handshake_first, so a proxy terminates TLS and amends the greeting.
+  const files = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
+  const proxy = createServer(files, (client) => {
+    const server = connect(Number(new URL(cluster.natsUrl).port), '127.0.0.1');
+    pipeline(client, server, () => {});
+    server.once('data', (greeting) => {
+      client.write(String(greeting).replace('{', '{"tls_required":true,'));
+      pipeline(server, client, () => {});
+    });
+  });
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void proxy.close());
+  const url = `tls://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  const environment = {
+    CAIRN_NATS_SERVERS: url,
+    CAIRN_NATS_TLS_CA_FILE: caFile,
+    CAIRN_NATS_TLS_HANDSHAKE_FIRST: 'true',
+  };
+  const cairn = (...words: string[]) =>
+    cairnHere([...words, '--dir', cluster.directory, '--server', url], { environment });
+
+  await cluster.start('orderer1', environment);
+  expect(await cairn('channel', 'create', '-f', cluster.definitions)).toMatchObject({
+    exitCode: 0,
+  });
+  await cluster.waitForLeader();
+  expect(await cairn('submit', '-c', 'mychannel', 'hello', '--user', 'client')).toMatchObject({ stderr: '' });
+  const { stdout, stderr } = await cairn('doctor', '--config', cluster.place('orderer1').config);
+  expect(stdout + stderr).toContain('NATS accepts its login.');
+  expect(stdout + stderr).toMatch(/Version \S+, messages up to/);
+});
