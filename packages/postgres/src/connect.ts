@@ -38,7 +38,7 @@ export async function connect(settings: Settings): Promise<pg.Client> {
   for (const [at, name] of hosts.entries()) {
     const [host, port] = [name || 'localhost', (ports[at] ?? ports[0]) || '5432'];
     try {
-      return await negotiate({ ...settings, host, port });
+      return await logIn({ ...settings, host, port });
     } catch (error) {
       failures.push(connectionError(error, `${host}:${port}`));
       if (!isTransient(failures.at(-1))) throw failures.at(-1);
@@ -46,6 +46,15 @@ export async function connect(settings: Settings): Promise<pg.Client> {
   }
   const message = failures.map((failure) => failure.message).join(' ');
   throw new PostgresError(failures[0]!.code, message, UNAVAILABLE);
+}
+
+function logIn(settings: Settings): Promise<pg.Client> {
+  const { password, literalPassword = password } = settings;
+  return negotiate(settings).catch((error) => {
+    // Poolers and servers report a wrong password with different codes.
+    if (literalPassword === password || !/^(28|08P01)/.test(error.code)) throw error;
+    return negotiate({ ...settings, password: literalPassword });
+  });
 }
 
 /**
@@ -87,6 +96,8 @@ async function open(settings: Settings, usesTls: boolean): Promise<pg.Client> {
       return settings.password ?? passwordFromFile(client, settings.passfile);
     },
   });
+  // Unlike libpq, the `pg` library reads PGREPLICATION, and has no option that overrides it.
+  Object(client).connectionParameters.replication = undefined;
   // An error event without a listener would crash the process. The next query reports the error.
   client.on('error', () => {});
   client.connection.on('authenticationSASL', ({ mechanisms }) => {

@@ -45,14 +45,23 @@ const IRREGULAR_VARIABLES: Settings = {
 };
 
 const URL_PARTS = /^postgres(?:ql)?:\/\/(?:([^:/?]*)(?::([^/?]*))?@)?([^/?]*)\/?([^?]*)\??(.*)$/s;
-const KEYWORD_PAIR = /\s*(\w+)\s*=\s*(?:'((?:\\.|[^'\\])*)'|((?:\\.|[^\s'\\])*))\s*/gy;
+const KEYWORD_PAIR = /\s*(\w+)\s*=\s*(?:'((?:\\.|[^'\\])*)'|(?!')((?:\\.|[^\s\\])*))\s*/gy;
+/** Excludes the characters of other URLs, whose password would be printed as a database name. */
+const DATABASE_NAME = /^[^\s=:/@][^=:/@]*$/;
+/**
+ * Matches user info that contains "?". As in release 0.6, `host:5432?user=a@b` is a query instead.
+ */
+const QUESTION_IN_USER_INFO =
+  /(?<=^postgres(?:ql)?:\/\/)(?!(?:\[[^\]]*\]|[^:?@[]|:\d*(?=[,?]))*\?[^@]*=)[^/@]*@/;
 
 export const badConnectionString = (message: string): PostgresError =>
   new PostgresError('BAD_DATABASE_URL', message, 2);
 
 function pairsIn(text: string): string[][] {
-  const [isUrl, user = '', password = '', hosts = '', dbname = '', query] =
-    URL_PARTS.exec(text) ?? [];
+  if (DATABASE_NAME.test(text)) return [['dbname', text]];
+  const [isUrl, user = '', password = '', hosts = '', dbname = '', query = ''] =
+    URL_PARTS.exec(text.replace(QUESTION_IN_USER_INFO, (info) => info.replaceAll('?', '%3F'))) ??
+    [];
   if (!isUrl) {
     if (text.trim() === '' || text.replace(KEYWORD_PAIR, '') !== '') {
       throw badConnectionString('The database must be a URL like postgres://shop@127.0.0.1/shop.');
@@ -63,7 +72,13 @@ function pairsIn(text: string): string[][] {
   const servers = hosts.split(',').map((each) => /^\[?(.*?)\]?(?::([^:\]]*))?$/s.exec(each)!);
   const [host, port] = [1, 2].map((at) => servers.map((server) => server[at] ?? '').join());
   const parts = Object.entries({ user, password, host: host!, port: port!, dbname });
-  return [...parts.map(([name, value]) => [name, decode(value)]), ...new URLSearchParams(query)];
+  // In a query, libpq keeps "+", but earlier releases read it as a space. A login tries both.
+  const literal = new URLSearchParams(query.replaceAll('+', '%2B')).getAll('password').at(-1);
+  return [
+    ...parts.map(([name, value]) => [name, decode(value)]),
+    ...new URLSearchParams(query),
+    ['literalPassword', literal ?? ''],
+  ];
 }
 
 /** Throws if the string is malformed, or requests a protection that Cairn cannot provide. */
@@ -72,7 +87,8 @@ export function parseConnectionString(text: string, environment: Settings): Sett
   const settings = { ...given };
   for (const name of [...FREE_OPTIONS, ...Object.keys(CHOICES)]) {
     const variable = IRREGULAR_VARIABLES[name] ?? `PG${name.replaceAll('_', '').toUpperCase()}`;
-    if (environment[variable]) settings[name] ??= environment[variable];
+    // `ssl` is not an option of libpq, so PGSSL belongs to some other program.
+    if (name !== 'ssl' && environment[variable]) settings[name] ??= environment[variable];
   }
   for (const [name, value = ''] of Object.entries(settings)) {
     const choices = Object.hasOwn(CHOICES, name) ? CHOICES[name] : undefined;

@@ -34,7 +34,7 @@ describe.skipIf(findPostgres() === null)('a connection string', () => {
         'hostnossl all clear all trust',
       ],
       ...[
-        'host all shop all scram-sha-256',
+        'host all shop,plus,space all scram-sha-256',
         'host all legacy all password',
         'hostssl all certified all cert',
       ],
@@ -43,6 +43,7 @@ describe.skipIf(findPostgres() === null)('a connection string', () => {
     server.sql(`SET password_encryption = 'scram-sha-256';
       CREATE USER secure; CREATE USER clear; CREATE USER certified;
       CREATE USER shop PASSWORD 'a:b'; CREATE USER legacy PASSWORD 'a:b';
+      CREATE USER plus PASSWORD '1?a+b'; CREATE USER space PASSWORD 'a b';
       ALTER SYSTEM SET ssl = on; ALTER SYSTEM SET ssl_ca_file = '${authority.caFile}';
       ALTER SYSTEM SET ssl_cert_file = '${certFile}'; ALTER SYSTEM SET ssl_key_file = '${keyFile}';
       ALTER SYSTEM SET unix_socket_directories = '${directory}'`);
@@ -118,6 +119,9 @@ describe.skipIf(findPostgres() === null)('a connection string', () => {
     ['shop@SERVER', 'PGPASSFILE=DIR/pgpass', 'TLS'],
     ['shop@SERVER?channel_binding=require', 'PGPASSWORD=a:b', 'TLS'],
     ['cairn@?host=DIR&port=PORT&sslmode=require', '', 'plaintext'],
+    ['plus@SERVER/postgres?password=1?a+b', '', 'TLS'],
+    ['plus:1?a+b@SERVER/postgres', '', 'TLS'],
+    ['cairn@SERVER', 'PGSSL=false', 'TLS'],
     ['cairn@PLAIN,SERVER', '', 'plaintext'],
     ['cairn@PLAIN,SERVER?target_session_attrs=read-write', '', 'TLS'],
     ['cairn@?host=DIR/absent,localhost&port=PORT', '', 'TLS'],
@@ -144,6 +148,16 @@ describe.skipIf(findPostgres() === null)('a connection string', () => {
     ['cairn@localhost:99999', '', 'needs a port'],
   ])('%s with "%s" fails like psql', async (target, variable, reason) => {
     expect(await connectBoth(target, variable)).toEqual([expect.stringContaining(reason), 'fails']);
+  });
+
+  test('still reads "+" in a query as a space, unlike psql', async () => {
+    expect(await connectBoth('space@SERVER/postgres?password=a+b')).toEqual(['TLS', 'fails']);
+  });
+
+  test('ignores PGREPLICATION, like psql', async () => {
+    vi.stubEnv('PGREPLICATION', '1');
+    expect(await connectBoth('cairn@SERVER', 'PGREPLICATION=1')).toEqual(['TLS', 'TLS']);
+    vi.stubEnv('PGREPLICATION', undefined);
   });
 
   test('is stricter than psql about certificates', async () => {

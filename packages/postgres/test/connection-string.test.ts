@@ -13,16 +13,27 @@ test.each([
   ['postgres:///shop?host=/run/postgresql&schema=public', { host: '/run/postgresql', port: '7' }],
   ['postgres://%2Ftmp/shop', { host: '/tmp', sslmode: 'prefer' }],
   ["host=db dbname = 'my \\'db' sslmode=allow", { host: 'db', dbname: "my 'db", sslmode: 'allow' }],
+  ['postgres://qm:12?x@db/shop', { user: 'qm', password: '12?x', host: 'db', dbname: 'shop' }],
+  ['postgres://qm:a?b=c@db/shop', { user: 'qm', password: 'a?b=c', host: 'db' }],
+  ['postgres://db:5433?user=a@b', { user: 'a@b', host: 'db', port: '5433' }],
+  ['postgres://[::1]:1,two?user=a@b', { user: 'a@b', host: '::1,two' }],
+  ['postgres://qm:x@db?application_name=a@b', { password: 'x', application_name: 'a@b' }],
+  ['postgres://db?options=-c+a%3D1', { options: '-c a=1' }],
+  ['postgres://db?password=a+b', { password: 'a b', literalPassword: 'a+b' }],
+  ["user=o'neil password=it's", { user: "o'neil", password: "it's" }],
+  ['shop', { dbname: 'shop', port: '7' }],
   ['postgres://db?ssl=true', { sslmode: 'require' }],
   ['postgres://db?sslrootcert=ca.pem', { sslmode: 'require' }],
   ['postgres://db?sslmode=require&uselibpqcompat=true', { sslmode: 'no-verify' }],
 ])('%s is parsed', (text, expected) => {
-  expect(parseConnectionString(text, { PGPORT: '7' })).toMatchObject(expected);
+  expect(parseConnectionString(text, { PGPORT: '7', PGSSL: 'false' })).toMatchObject(expected);
 });
 
 test.each([
   ['mysql://shop:secret@db/shop', {}, 'must be a URL'],
   ['postgres://shop:secret@db?sslmode=verify', {}, 'sslmode=verify. Use one of: disable'],
+  ["password='secret", {}, 'must be a URL'],
+  ['shop:secret@db', {}, 'must be a URL'],
   ['postgres://db?ssl_mode=require', {}, 'ssl_mode. Remove it'],
   ['postgres://db?gssencmode=require', {}, 'gssencmode=require'],
   ['postgres://db?oauth_client_secret=secret', {}, 'oauth_client_secret'],
