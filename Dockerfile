@@ -1,7 +1,9 @@
 # One image runs the orderers and every other `cairn` command.
 #
 #   docker build -t cairn .
-#   docker run --rm cairn --help
+#   docker run --rm --init cairn --help
+#
+# Run orderers with --init. As process 1, an orderer cannot end itself when its disk stalls.
 #
 # A test executes these steps without a container engine (test/deploy/dockerfile.long.test.ts), so
 # the commands must stay inside their working directory.

@@ -16,6 +16,9 @@
 # Here all orderers share one key volume. Across machines, give each orderer only its own keys
 # (docs/operations/deploy.md).
 #
+# Volumes are named after the project, which is "compose" by default. This file sets no name, because
+# that would detach existing volumes. For a new deployment, set COMPOSE_PROJECT_NAME in `.env`.
+#
 # Images are pinned to exact versions, whose end-of-support dates are in
 # deploy/release/supported.json. To pin an image by digest, append the digest that `docker buildx
 # imagetools inspect` prints.
@@ -35,6 +38,8 @@ x-cairn: &cairn
   # services build the same image concurrently.
   image: cairn:local
   pull_policy: never
+  # An orderer with a stalled disk ends itself with SIGKILL, which Linux ignores for process 1.
+  init: true
   tmpfs: [/tmp]
 
 # Overrides the single-machine settings that init writes with those for a container network.
@@ -105,7 +110,8 @@ x-nats: &nats
     - ../nats/nats-password.conf:/etc/nats/nats-password.conf:ro
     - nats-users:/etc/nats/nats:ro
   healthcheck:
-    test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8222/healthz"]
+    # Docker passes its proxy to every container, and BusyBox ignores no_proxy.
+    test: [CMD, wget, -Y, "off", -q, -O, /dev/null, "http://127.0.0.1:8222/healthz"]
     interval: 2s
     timeout: 2s
     retries: 15
@@ -203,6 +209,8 @@ services:
       founding: { condition: service_completed_successfully }
     environment:
       PROMETHEUS_URL: http://prometheus:9090
+      # Docker passes its proxy to every container, and a proxy cannot reach this network.
+      NO_PROXY: prometheus
       # Anonymous users on this machine have read-only access.
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer

@@ -72,7 +72,7 @@ describe.skipIf(missingPrograms.length > 0)(
       const words = ['init', '--dir', join(overlay, 'cluster'), '--orderers', `${count}`];
       const made = await cairnHere([...words, '--channels-dir', join(checkout, 'channels')]);
       expect(made.exitCode).toBe(0);
-      const apply = `kubectl apply --server-side --validate=strict --kustomize ${overlay}`;
+      const apply = `kubectl apply --server-side --validate=strict --kustomize '${overlay}'`;
       const found = `kubectl -n ${namespace} create job found --from cronjob/found-channels`;
       expect(await kubernetes.run(`${apply}\n${apply}\n${found}`)).not.toMatch(/warning/i);
       // The namespace enforces the "restricted" Pod Security Standard when a pod is created.
@@ -144,6 +144,81 @@ describe.skipIf(missingPrograms.length > 0)(
       await evicting;
       // No ready pod is evicted while another pod is unavailable.
       expect(Math.min(...readyCounts)).toBe(Math.min(4, 5 - unready.length));
+    });
+
+    /** The first zone has much larger nodes, which the scheduler would otherwise prefer. */
+    const nodeOf = (zone: string, index: number) => ({
+      ...{ apiVersion: 'v1', kind: 'Node' },
+      metadata: {
+        name: `node-${zone}${index}`,
+        labels: {
+          'kubernetes.io/hostname': `node-${zone}${index}`,
+          ...(zone !== 'x' && { 'topology.kubernetes.io/zone': zone }),
+        },
+      },
+      status: {
+        capacity: {
+          pods: 110,
+          ...(zone === 'a' ? { cpu: 64, memory: '256Gi' } : { cpu: 3, memory: '3Gi' }),
+        },
+      },
+    });
+
+    /**
+     * Schedules fresh copies of the production pods, without their volumes, on one node for each
+     * letter of `zones`. The letter x is a node without a zone. Returns the nodes of each program.
+     */
+    async function schedule(zones: string): Promise<Record<string, string[]>> {
+      const pods = [...(await podsOf('cairn', 'orderer')), ...(await podsOf('cairn', 'nats'))];
+      const copies = pods.map(({ metadata: { name, labels }, spec }) => ({
+        ...{ apiVersion: 'v1', kind: 'Pod', metadata: { name, labels } },
+        spec: {
+          ...{ affinity: spec.affinity, topologySpreadConstraints: spec.topologySpreadConstraints },
+          containers: [{ name: 'main', image: 'none', resources: spec.containers[0].resources }],
+          // The API server taints a new node until its kubelet reports.
+          tolerations: [{ key: 'node.kubernetes.io/not-ready', operator: 'Exists' }],
+          terminationGracePeriodSeconds: 0,
+        },
+      }));
+      const create = (items: readonly object[]) =>
+        `echo '${JSON.stringify({ apiVersion: 'v1', kind: 'List', items })}' | kubectl create -f -`;
+      await kubernetes.run(
+        ['kubectl delete pods,nodes --all', create([...zones].map(nodeOf)), create(copies)].join(
+          '\n',
+        ),
+      );
+      const decided: Manifest[] = await until(
+        'the scheduler has considered every pod',
+        async () => {
+          const { items } = JSON.parse(await kubernetes.run('kubectl get pods -o json'));
+          const placed = items.filter(({ spec }: Manifest) => spec.nodeName !== undefined);
+          const isDone = items.every(({ status }: Manifest) => status.conditions !== undefined);
+          const expected = Math.min(5, zones.length) + Math.min(3, zones.length);
+          return isDone && placed.length >= expected && placed;
+        },
+        60_000,
+      );
+      const nodesOf = (program: string): string[] =>
+        decided
+          .filter(({ metadata }) => metadata.name.startsWith(program))
+          .map(({ spec }) => spec.nodeName);
+      return { orderer: nodesOf('orderer'), nats: nodesOf('nats') };
+    }
+
+    test.each([
+      ['two nodes', 'xx', [2], [2]],
+      ['five nodes without zones', 'xxxxx', [5], [3]],
+      ['three unequal zones', 'aaaaabbcc', [1, 2, 2], [1, 1, 1]],
+    ])('production pods get separate nodes and zones on %s', async (_, zones, orderer, nats) => {
+      const placed = await schedule(zones);
+      for (const [program, perZone] of Object.entries({ orderer, nats })) {
+        const nodes = placed[program]!;
+        expect(new Set(nodes).size).toBe(nodes.length);
+        const counts = [...new Set(zones)].map(
+          (zone) => nodes.filter((node) => node.startsWith(`node-${zone}`)).length,
+        );
+        expect(counts.sort()).toEqual(perZone);
+      }
     });
   },
 );

@@ -103,6 +103,30 @@ describe('the compose file', () => {
     expect(new Set(listed)).toEqual(new Set(ports));
   });
 
+  test('bypasses a proxy for connections inside the deployment', () => {
+    expect(services.nats1?.healthcheck?.test?.join(' ')).toContain('wget -Y off');
+    const { PROMETHEUS_URL = '', NO_PROXY } = services.grafana!.environment!;
+    expect(NO_PROXY).toBe(new URL(PROMETHEUS_URL).hostname);
+  });
+
+  test('does not run an orderer as process 1, which ignores its own SIGKILL', () => {
+    for (const name of ordererNames) expect(services[name]?.init).toBe(true);
+  });
+
+  test('has no project name, which would detach the volumes of existing deployments', () => {
+    expect(readFileSync(composeFile, 'utf8')).not.toMatch(/^name:/m);
+  });
+
+  test('includes every directory that Prometheus watches', () => {
+    const prometheus = join(checkout, 'deploy', 'prometheus');
+    const text = readFileSync(join(prometheus, 'prometheus.yml'), 'utf8');
+    const watched = [...text.matchAll(/files: \["(\w+)\//g)].map(([, name]) => name!);
+    expect(watched.filter((name) => existsSync(join(prometheus, name)))).toEqual([
+      'alertmanagers',
+      'targets',
+    ]);
+  });
+
   test('mounts only what is there', () => {
     const mounted = Object.values(services).flatMap((service) => service.volumes ?? []);
     const paths = mounted.map((mount) => mount.split(':')[0]!).filter((path) => /^\./.test(path));

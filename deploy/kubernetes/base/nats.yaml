@@ -78,18 +78,19 @@ spec:
             preStop:
               exec: { command: [nats-server, "--signal=ldm=/run/nats/nats.pid"] }
           # The monitoring port has no authentication, so it listens only inside the container.
+          # `-Y off` bypasses a proxy that the cluster injects, because BusyBox ignores no_proxy.
           startupProbe:
-            exec: { command: [wget, -q, -O, /dev/null, "http://127.0.0.1:8222/healthz"] }
+            exec: { command: [wget, -Y, "off", -q, -O, /dev/null, "http://127.0.0.1:8222/healthz"] }
             periodSeconds: 2
             timeoutSeconds: 3
             failureThreshold: 60
           readinessProbe:
-            exec: { command: [wget, -q, -O, /dev/null, "http://127.0.0.1:8222/healthz"] }
+            exec: { command: [wget, -Y, "off", -q, -O, /dev/null, "http://127.0.0.1:8222/healthz"] }
             periodSeconds: 5
             timeoutSeconds: 3
             failureThreshold: 3
           livenessProbe:
-            exec: { command: [wget, -q, -O, /dev/null, "http://127.0.0.1:8222/healthz"] }
+            exec: { command: [wget, -Y, "off", -q, -O, /dev/null, "http://127.0.0.1:8222/healthz"] }
             periodSeconds: 15
             timeoutSeconds: 5
             failureThreshold: 4

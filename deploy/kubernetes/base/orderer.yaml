@@ -49,6 +49,8 @@ spec:
       automountServiceAccountToken: false
       # Otherwise, a service named cairn-http would set CAIRN_HTTP_PORT in every pod.
       enableServiceLinks: false
+      # An orderer with a stalled disk ends itself with SIGKILL, which Linux ignores for process 1.
+      shareProcessNamespace: true
       terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true

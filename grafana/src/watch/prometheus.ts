@@ -107,6 +107,8 @@ function reasonIn(log: string): string {
 
 function prepare({ directory, intervalSeconds, orderers }: PrometheusOptions): void {
   mkdirSync(join(directory, 'targets'), { recursive: true });
+  // Prometheus logs an error if a discovery directory is missing.
+  mkdirSync(join(directory, 'alertmanagers'), { recursive: true });
   const configuration = readFileSync(join(deployFolder, 'prometheus.yml'), 'utf8')
     .replace(/^( *(?:scrape|evaluation)_interval:) .*$/gm, `$1 ${intervalSeconds}s`)
     .replace(/^( *scrape_timeout:) .*$/m, `$1 ${intervalSeconds}s`);

@@ -1,6 +1,6 @@
 /**
- * A real Kubernetes control plane on loopback: etcd, kube-apiserver, and the controllers for
- * StatefulSets and disruption budgets. There are no nodes, so tests set the status of pods.
+ * A real Kubernetes control plane on loopback: etcd, kube-apiserver, the scheduler, and the
+ * controllers for StatefulSets and disruption budgets. There are no kubelets, so tests set the status of pods.
  */
 import { execFile } from 'node:child_process';
 import { generateKeyPairSync, randomUUID } from 'node:crypto';
@@ -18,7 +18,7 @@ const programs =
   process.env.KUBERNETES_BIN ?? join(checkout, 'node_modules', '.cache', 'kubernetes', 'bin');
 
 export const missingPrograms = [
-  ...['etcd', 'kube-apiserver', 'kube-controller-manager', 'kubectl'],
+  ...['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'kubectl'],
 ].filter((name) => !existsSync(join(programs, name)));
 
 export interface ControlPlane {
@@ -96,5 +96,6 @@ export async function startControlPlane(directory: string): Promise<ControlPlane
     ...{ kubeconfig, 'secure-port': 0, 'leader-elect': 'false' },
     controllers: 'statefulset,disruption,serviceaccount,job',
   });
+  await start('kube-scheduler', { kubeconfig, 'secure-port': 0, 'leader-elect': 'false' });
   return { run, stop };
 }

@@ -14,6 +14,8 @@ const serviceSchema = z.object({
   environment: z.record(z.string(), z.string()).optional(),
   volumes: z.array(z.string()).optional(),
   ports: z.array(z.string()).optional(),
+  init: z.boolean().optional(),
+  healthcheck: z.object({ test: z.array(z.string()).optional() }).optional(),
   restart: z.string().optional(),
   profiles: z.array(z.string()).optional(),
   depends_on: z.record(z.string(), z.object({ condition: z.string() })).optional(),

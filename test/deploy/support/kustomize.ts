@@ -49,7 +49,7 @@ const kustomizationSchema = z.strictObject({
 type Kustomization = z.output<typeof kustomizationSchema>;
 
 const patchSchema = z.array(
-  z.strictObject({ op: z.literal('replace'), path: z.string(), value: z.unknown() }),
+  z.strictObject({ op: z.enum(['add', 'replace']), path: z.string(), value: z.unknown() }),
 );
 
 /** The manifests of a folder with a `kustomization.yaml`. Throws if it says something that is not known here. */
@@ -164,14 +164,14 @@ function transformed(manifest: Manifest, kustomization: Kustomization): Manifest
   return changed;
 }
 
-/** RFC 6902, only `replace`: what it names must be there. */
+/** RFC 6902, only `replace`, and `add` for the members of an object. */
 function applyPatch(manifest: Manifest, patch: string): void {
-  for (const { path, value } of patchSchema.parse(parse(patch))) {
+  for (const { op, path, value } of patchSchema.parse(parse(patch))) {
     const steps = path.split('/').slice(1);
     const last = steps.pop() ?? '';
     let place: unknown = manifest;
     for (const step of steps) place = (place as Record<string, unknown> | undefined)?.[step];
-    if (typeof place !== 'object' || place === null || !(last in place)) {
+    if (typeof place !== 'object' || place === null || (op === 'replace' && !(last in place))) {
       throw new Error(`${manifest.kind}/${manifest.metadata.name} has no ${path} to replace.`);
     }
     (place as Record<string, unknown>)[last] = value;

@@ -1,6 +1,6 @@
 # Three orderers for a small cluster. First generate the keys and configuration in this directory:
 #
-#   npx @cairn/cli init --dir deploy/kubernetes/overlays/development/cluster --orderers 3
+#   cairn init --dir deploy/kubernetes/overlays/development/cluster --orderers 3
 #   kubectl apply --kustomize deploy/kubernetes/overlays/development
 #   kubectl --namespace cairn-development create job found-channels --from cronjob/found-channels
 #

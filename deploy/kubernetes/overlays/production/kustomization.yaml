@@ -1,7 +1,8 @@
-# Five orderers on separate machines, with monitoring. First generate the keys and configuration.
-# Keep a copy in a safe place, because a member that loses its signing key must be replaced.
+# Five orderers with monitoring, for a cluster with at least five worker nodes. First generate the
+# keys and configuration. Keep a copy in a safe place, because a member that loses its signing key
+# must be replaced.
 #
-#   npx @cairn/cli init --dir deploy/kubernetes/overlays/production/cluster --orderers 5 --channels-dir my-channels
+#   cairn init --dir deploy/kubernetes/overlays/production/cluster --orderers 5 --channels-dir my-channels
 #   kubectl apply --kustomize deploy/kubernetes/overlays/production
 #   kubectl --namespace cairn create job found-channels --from cronjob/found-channels
 #
@@ -53,10 +54,25 @@ images:
   - { name: cairn, newName: registry.example.com/cairn, newTag: VERSION }
 replicas:
   - { name: orderer, count: 5 }
+# Two orderers never share a node, and neither do two NATS servers. Zones are only preferred, because
+# a requirement would leave pods pending on nodes without a zone label. The scheduler adds up the two
+# zone preferences, which together outweigh its preference for emptier nodes.
 patches:
   - target: { kind: StatefulSet, name: orderer }
     patch: |-
-      - { op: replace, path: /spec/template/spec/topologySpreadConstraints/0/whenUnsatisfiable, value: DoNotSchedule }
+      - { op: replace, path: /spec/template/spec/topologySpreadConstraints/0/topologyKey, value: topology.kubernetes.io/zone }
+      - op: add
+        path: /spec/template/spec/affinity
+        value:
+          podAntiAffinity:
+            requiredDuringSchedulingIgnoredDuringExecution:
+              - topologyKey: kubernetes.io/hostname
+                labelSelector: { matchLabels: { app.kubernetes.io/name: orderer } }
+            preferredDuringSchedulingIgnoredDuringExecution:
+              - weight: 100
+                podAffinityTerm:
+                  topologyKey: topology.kubernetes.io/zone
+                  labelSelector: { matchLabels: { app.kubernetes.io/name: orderer } }
       - { op: replace, path: /spec/template/spec/containers/0/resources/requests, value: { cpu: "2", memory: 2Gi } }
       - { op: replace, path: /spec/template/spec/containers/0/resources/limits, value: { memory: 4Gi } }
       # Only one pod can mount the volume, which prevents a second orderer from opening the same
@@ -65,7 +81,19 @@ patches:
       - { op: replace, path: /spec/volumeClaimTemplates/0/spec/resources/requests/storage, value: 100Gi }
   - target: { kind: StatefulSet, name: nats }
     patch: |-
-      - { op: replace, path: /spec/template/spec/topologySpreadConstraints/0/whenUnsatisfiable, value: DoNotSchedule }
+      - { op: replace, path: /spec/template/spec/topologySpreadConstraints/0/topologyKey, value: topology.kubernetes.io/zone }
+      - op: add
+        path: /spec/template/spec/affinity
+        value:
+          podAntiAffinity:
+            requiredDuringSchedulingIgnoredDuringExecution:
+              - topologyKey: kubernetes.io/hostname
+                labelSelector: { matchLabels: { app.kubernetes.io/name: nats } }
+            preferredDuringSchedulingIgnoredDuringExecution:
+              - weight: 100
+                podAffinityTerm:
+                  topologyKey: topology.kubernetes.io/zone
+                  labelSelector: { matchLabels: { app.kubernetes.io/name: nats } }
   - target: { kind: CronJob, name: found-channels }
     patch: |-
       - { op: replace, path: /spec/jobTemplate/spec/template/spec/containers/0/env/0/value, value: "orderer1,orderer2,orderer3,orderer4,orderer5" }
