@@ -55,6 +55,6 @@ test('the list of commands has none that the manual no longer shows', () => {
 
 test('remarks are no part of a command, and a loop is one command', () => {
   const page =
-    '```sh\nnpx @cairn/cli up   # starts it\n# a remark\n```\n```sh\nfor a in b; do\n  c\ndone\n```\n';
+    '```sh\ncairn up   # starts it\n# a remark\n```\n```sh\nfor a in b; do\n  c\ndone\n```\n';
   expect(shellCommandsIn(page)).toEqual(['cairn up', 'for a in b; do\n  c\ndone']);
 });

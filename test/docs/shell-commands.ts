@@ -2,7 +2,7 @@
  * The shell commands of the manual, as a reader copies them.
  *
  * Each line of a block is a command, without the remark behind it; a block with a loop or a line that
- * goes on, and one for several machines, is one command. `npx @cairn/cli` and `cairn` are the same.
+ * goes on, and one for several machines, is one command.
  */
 
 interface Block {
@@ -43,6 +43,6 @@ export function shellCommandsIn(markdown: string): string[] {
     block.language === 'sh' && isScript(block.text) ? [block.text] : linesOf(block),
   );
   return commands
-    .map((command) => command.replace(/\bnpx (@cairn\/cli|cairn)\b/g, 'cairn').trim())
+    .map((command) => command.replace('node_modules/.bin/cairn', 'cairn').trim())
     .filter((command) => command !== '' && !command.startsWith('#'));
 }

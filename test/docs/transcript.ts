@@ -29,7 +29,6 @@ export function transcriptIn(markdown: string): TranscriptStep[] {
 }
 
 const changing: readonly (readonly [RegExp, string])[] = [
-  [/\bnpx (@cairn\/cli|cairn)\b/g, 'cairn'],
   [/\b[0-9a-f]{12,64}\b/g, '<hash>'],
   [/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g, '<time>'],
   [/\b(term +)\d+/g, '$1<term>'],

@@ -29,9 +29,12 @@ beforeAll(async () => {
   project = join(directory.path, 'wallet');
   mkdirSync(project);
   await shell(`node '${join(checkout, 'deploy/release/pack.js')}' --built --to .`);
+  // A reader stays in one terminal, so an exported variable also applies to the later steps.
+  let exported = '';
   for (const [, language, text = ''] of fencesIn('docs/tutorial.md')) {
-    if (language === 'sh') output += await shell(text);
+    if (language === 'sh') output += await shell(exported + text);
     else writeFileSync(join(project, /^\/\/ (\S+)/.exec(text)![1]!), text);
+    if (language === 'sh') exported += text.match(/^export .*\n/gm)?.join('') ?? '';
   }
 }, 280_000);
 afterAll(() => directory?.remove());

@@ -123,9 +123,7 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('beside a clust
     const { exitCode, said } = await here('--replay');
     await cluster.run(['start', 'orderer2']);
     expect(exitCode).toBe(4);
-    expect(said).toMatch(
-      /orderer2 is not running, .*"npx @cairn\/cli start orderer2" starts it\.\n$/,
-    );
+    expect(said).toMatch(/orderer2 is not running, .*"cairn start orderer2" starts it\.\n$/);
   });
 
   async function startWatch(name: string) {
@@ -162,7 +160,7 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('beside a clust
     expect(said).toMatch(/\n✓ \d\d log lines and query results checked in \d+ s\.\n$/);
     expect(exitCode).toBe(0);
     for (const part of ['stop', 'start', 'kill', 'submit -c mychannel']) {
-      expect(said).toContain(`\n▸ npx @cairn/cli ${part} `);
+      expect(said).toContain(`\n▸ cairn ${part} `);
     }
     expect(said).not.toContain('(scrapes and rules');
     watching.signal('SIGINT');
@@ -184,7 +182,7 @@ describe.skipIf(findPrometheus(process.env) === null).sequential('beside a clust
     const command = { command: process.execPath, parameters, outputFile };
     const replaying = await startGuarded(command);
     const output = (): string => readFileSync(outputFile, 'utf8');
-    await until('the leader is stopped', () => output().includes('▸ npx @cairn/cli stop'), 60_000);
+    await until('the leader is stopped', () => output().includes('▸ cairn stop'), 60_000);
     const stopping = await until('the command runs', () => findProcess('stop', cluster.dir));
     // As a terminal does at Ctrl-C: to the replay and to the command that it runs.
     replaying.signal('SIGINT');

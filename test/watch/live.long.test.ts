@@ -202,11 +202,11 @@ describe.skipIf(program === null).sequential('Prometheus beside a cluster', () =
       step: (title) => void steps.push(title.replace(/\borderer\d\b|, term \d+/g, '').trim()),
       saw: (where, what) => void seen.push(where === 'query' ? what : what.replace(/\d+/g, '#')),
     });
-    const submit = "npx @cairn/cli submit -c mychannel 'watched'";
+    const submit = "cairn submit -c mychannel 'watched'";
     expect(steps).toEqual([
       ...['leads mychannel', submit],
-      ...['npx @cairn/cli stop', submit, 'npx @cairn/cli start', submit],
-      ...['npx @cairn/cli kill', submit, 'npx @cairn/cli start', submit],
+      ...['cairn stop', submit, 'cairn start', submit],
+      ...['cairn kill', submit, 'cairn start', submit],
     ]);
     const timesSeen = (part: string): number => seen.filter((what) => what.includes(part)).length;
     // Five at the beginning, four while one is away and it when it is back, five again: twice.

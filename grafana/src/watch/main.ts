@@ -107,7 +107,7 @@ async function stay(
   for (const name of ['overview', 'orderer']) say(`  ${preview.url}/?dashboard=${name}`);
   say(`Try  ${url}/graph?g0.expr=consensus_etcdraft_is_leader%3E0`);
   say(
-    'Then stop the leader in another terminal with "npx @cairn/cli orderer stop NAME", or run the full demonstration: npm run watch -- --replay',
+    'Then stop the leader in another terminal with "cairn orderer stop NAME", or run the full demonstration: npm run watch -- --replay',
   );
   say('Press Ctrl-C to stop.');
   const interrupted = new Promise((done) => signal.addEventListener('abort', done));

@@ -2,16 +2,14 @@
  * Rewrites the commands that messages suggest. Users copy these commands, so each one must start
  * the CLI the same way that the user does.
  *
- * The prefix is never `npx cairn`: if Cairn is not installed, that command runs an unrelated
- * package.
+ * The prefix never uses `npx`. In a directory where Cairn is not installed, npx would download and
+ * run whichever package has that name in the registry.
  */
 import { existsSync, realpathSync } from 'node:fs';
-import { delimiter, dirname, join, relative, sep } from 'node:path';
+import { delimiter, join, relative } from 'node:path';
 import { cairnExecutable } from '@cairn/cluster';
 import { shellWord } from './command.ts';
 import type { Terminal } from './terminal.ts';
-
-const PACKAGE = join('node_modules', '@cairn', 'cli');
 
 const realPath = (path: string): string | null => (existsSync(path) ? realpathSync(path) : null);
 
@@ -27,25 +25,10 @@ function isOnPath({ PATH = '', npm_command }: Terminal['environment']): boolean 
     .some((directory) => realPath(join(directory, 'cairn')) === cairnExecutable);
 }
 
-/**
- * Returns whether npx would run this installation. npx searches the nearest project first, and then
- * the packages that it has downloaded.
- */
-function isFoundByNpx(directory: string): boolean {
-  if (cairnExecutable.includes(`${sep}_npx${sep}`)) return cairnExecutable.includes(PACKAGE);
-  const isProject = ['package.json', 'node_modules'].some((each) =>
-    existsSync(join(directory, each)),
-  );
-  if (!isProject && dirname(directory) !== directory) return isFoundByNpx(dirname(directory));
-  const found = realPath(join(directory, PACKAGE));
-  return found !== null && cairnExecutable.startsWith(found + sep);
-}
-
 /** Returns the text that replaces `cairn` in a command that the user runs in `directory`. */
 export function startOf(environment: Terminal['environment'], directory = process.cwd()): string {
   // Without a PATH, the CLI was not started from a user's shell.
   if (environment.PATH === undefined || isOnPath(environment)) return 'cairn';
-  if (isFoundByNpx(directory)) return 'npx @cairn/cli';
   const near = relative(directory, cairnExecutable);
   return `node ${shellWord(near.startsWith('..') ? cairnExecutable : near)}`;
 }

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { cairnExecutable } from '@cairn/cluster';
 import { expect, test } from 'vitest';
 import { temporaryFolder } from '../../../test/support/folder.ts';
+import { shellWord } from '../src/command.ts';
 import { startOf, typedCommand, withTypedCommands } from '../src/typed-commands.ts';
 
 function folderWith(link: string, target: string): string {
@@ -19,21 +20,19 @@ test('a command begins as it can be started where the message is read', () => {
   const withCommand = folderWith('cairn', cairnExecutable);
   const withAnother = folderWith('cairn', process.execPath);
   expect(startOf({ PATH: `/none:${withCommand}` }, elsewhere)).toBe('cairn');
-  expect(startOf({ PATH: withAnother }, elsewhere)).toBe(`node ${cairnExecutable}`);
+  expect(startOf({ PATH: withAnother }, elsewhere)).toBe(`node ${shellWord(cairnExecutable)}`);
 
   const project = folderWith('node_modules/@cairn/cli', cliPackage);
-  const inside = join(project, 'orders');
-  mkdirSync(inside);
-  expect(startOf({ PATH: '/none' }, inside)).toBe('npx @cairn/cli');
-  const ofOthers = folderWith('node_modules/@cairn/cli', elsewhere);
-  expect(startOf({ PATH: '/none' }, ofOthers)).toBe(`node ${cairnExecutable}`);
+  expect(startOf({ PATH: '/none' }, project)).toBe(`node ${shellWord(cairnExecutable)}`);
 });
 
 test('what npm adds to the PATH is not on that of the reader', () => {
   const elsewhere = realpathSync(temporaryFolder());
   const project = folderWith('node_modules/.bin/cairn', cairnExecutable);
   const PATH = join(project, 'node_modules', '.bin');
-  expect(startOf({ PATH, npm_command: 'exec' }, elsewhere)).toBe(`node ${cairnExecutable}`);
+  expect(startOf({ PATH, npm_command: 'exec' }, elsewhere)).toBe(
+    `node ${shellWord(cairnExecutable)}`,
+  );
   expect(startOf({ PATH }, elsewhere)).toBe('cairn');
 });
 

@@ -86,7 +86,7 @@ async function leaderOf(stage: BlogStage, except = ''): Promise<Leader> {
 /** Stops or kills the leader, waits for its successor, and restarts it as a follower. */
 async function replace(stage: BlogStage, old: Leader, how: 'stop' | 'kill'): Promise<Leader> {
   const ends = endsOf(stage);
-  stage.step(`npx @cairn/cli ${how} ${old.name}`);
+  stage.step(`cairn ${how} ${old.name}`);
   await stage[how](old.name);
   const next = await leaderOf(stage, old.name);
   const since = (name: string): number => ends.get(name) ?? 0;
@@ -114,7 +114,7 @@ interface Return {
 
 async function expectReturn(stage: BlogStage, { old, next, how, missed }: Return): Promise<void> {
   const ends = endsOf(stage);
-  stage.step(`npx @cairn/cli start ${old.name}`);
+  stage.step(`cairn start ${old.name}`);
   await stage.start(old.name);
   const fromByte = ends.get(old.name) ?? 0;
   await expectLog(stage, old.name, fromByte, returnLines(old.id, next.id));
@@ -152,7 +152,7 @@ async function expectBlock(
   away: readonly string[],
 ): Promise<number> {
   const ends = endsOf(stage);
-  stage.step(`npx @cairn/cli submit -c ${stage.channel} 'watched'`);
+  stage.step(`cairn submit -c ${stage.channel} 'watched'`);
   const block = await stage.submit();
   await expectLog(stage, leader.name, ends.get(leader.name) ?? 0, [createdLine(block)]);
   const writing = stage.orderers.filter(({ name }) => !away.includes(name));

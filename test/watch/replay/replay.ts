@@ -76,7 +76,7 @@ async function requireReady({ cluster, channel }: ReplayOptions): Promise<void> 
   }
   const [silent] = await silentOrderers(cluster);
   if (silent === undefined) return;
-  const sentence = `${silent} is not running, but the replay needs all orderers: "npx @cairn/cli start ${silent}" starts it.`;
+  const sentence = `${silent} is not running, but the replay needs all orderers: "cairn start ${silent}" starts it.`;
   throw new WatchError(exitCodes.unavailable, sentence);
 }
 
@@ -100,9 +100,7 @@ function runCairn(directory: string, words: readonly string[]): Promise<string> 
       const isInterrupted = error.signal === 'SIGINT' || error.code === exitCodes.interrupted;
       if (isInterrupted) return reject(interrupted());
       const said = stderr.trim() || error.message;
-      reject(
-        new WatchError(exitCodes.failed, `"npx @cairn/cli ${words.join(' ')}" failed: ${said}`),
-      );
+      reject(new WatchError(exitCodes.failed, `"cairn ${words.join(' ')}" failed: ${said}`));
     });
   });
 }

@@ -92,7 +92,6 @@ function showNext(
     terminal.print(paint('dim', `      ${meaning}`));
   };
   if (existsSync(join(bin, 'cairn'))) {
-    // npx adds two seconds to every command.
     show(`export PATH="$PWD/${bin}:$PATH"`, 'run this once per terminal to use `cairn` directly');
     reader.environment = { PATH: join(process.cwd(), bin) };
   }
