@@ -92,6 +92,21 @@ async function receive(url: string, progress: (step: string) => void): Promise<B
   }
 }
 
+/** Uses curl, because `fetch` ignores proxy variables. Returns null without a proxy, or on failure. */
+function receiveThroughProxy(url: string): Buffer | null {
+  const hasProxy = Object.entries(process.env).some(
+    ([name, value]) => /^(https?|all)_proxy$/i.test(name) && value,
+  );
+  if (!hasProxy) return null;
+  const seconds = `${SILENCE_TIMEOUT_MS / 1000}`;
+  const limits = ['--connect-timeout', seconds, '--speed-time', seconds];
+  const { stdout, status, error } = spawnSync('curl', ['-fL#', ...limits, '--url', url], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+    maxBuffer: ARCHIVE_BYTES_MAX,
+  });
+  return status === 0 && error === undefined ? stdout : null;
+}
+
 const BLOCK_BYTES = 512;
 
 function programIn(tar: Buffer): Buffer | null {
@@ -124,7 +139,7 @@ export async function downloadNatsServer(
 ): Promise<void> {
   progress(`downloading nats-server from ${url} to ${path}`);
   try {
-    const archive = await receive(url, progress);
+    const archive = receiveThroughProxy(url) ?? (await receive(url, progress));
     const found = createHash('sha256').update(archive).digest('hex');
     if (found !== sha256) {
       throw new Error(`the archive's SHA-256 is ${found}, expected ${sha256}`);

@@ -1,11 +1,12 @@
 /** Against a real HTTP server. The archives are made by tar, as those of the project are. */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { archiveFor, downloadNatsServer } from '../../src/lifecycle/nats-download.ts';
@@ -106,4 +107,29 @@ test('a mirror has the pinned checksum, and another platform needs one', () => {
   expect(mirror?.sha256).toMatch(/^4a2088b3/);
   expect(archiveFor({}, 'linux-x64')?.url).toContain('v2.15.3-linux-amd64.tar.gz');
   expect(archiveFor({ url: 'http://mirror/nats.tar.gz' }, 'sunos-x64')).toBeNull();
+});
+
+const hasCurl = spawnSync('curl', ['--version']).status === 0;
+
+test.runIf(hasCurl)('the download uses the proxy in the environment', async () => {
+  const { sha256 } = serve('/proxied', { 'a/nats-server': program });
+  const archive = join(temporaryFolder(), 'archive.tar.gz');
+  writeFileSync(archive, archives.get('/proxied')!);
+  // The proxy is another process, because this one blocks while curl runs.
+  const code = `require('node:http')
+    .createServer((_, response) => response.end(require('node:fs').readFileSync(process.argv[1])))
+    .listen(0, '127.0.0.1', function () { console.log(String(this.address().port)); });
+    process.stdin.on('end', process.exit).resume();`;
+  const proxy = spawn(process.execPath, ['-e', code, archive]);
+  onTestFinished(() => {
+    proxy.kill();
+    vi.unstubAllEnvs();
+  });
+  const [port] = await once(proxy.stdout, 'data');
+  vi.stubEnv('http_proxy', `http://127.0.0.1:${Number(String(port))}`);
+  for (const name of ['no_proxy', 'NO_PROXY']) vi.stubEnv(name, undefined);
+  // Only the proxy has an archive at this address.
+  const { clusterDir, done } = download({ url: `${address}/missing`, sha256 });
+  await done;
+  expect(readFileSync(clusterDir.natsProgram, 'utf8')).toBe(program);
 });
