@@ -1,4 +1,5 @@
 /** A local cluster of its own directory and ports, which ends with the test process. */
+import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
@@ -86,7 +87,12 @@ export function isAlive(pid: number | null): boolean {
   if (pid === null) return false;
   try {
     process.kill(pid, 0);
-    return !/^\d+ \(.*\) Z/s.test(readFileSync(`/proc/${pid}/stat`, 'latin1'));
+    // A zombie accepts signals too. Only Linux has /proc, and a slim container has no `ps`.
+    const state =
+      process.platform === 'linux'
+        ? readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ').at(-1)
+        : String(spawnSync('ps', ['-o', 'stat=', '-p', `${pid}`]).stdout).trim();
+    return /^[^Z]/.test(state ?? '');
   } catch {
     return false;
   }

@@ -1,5 +1,10 @@
-/** A certificate authority of a test, made with the commands of docs/operations/deploy.md. */
-import { spawnSync } from 'node:child_process';
+/**
+ * A certificate authority for tests. The commands also work with LibreSSL, which is the `openssl` of
+ * macOS and has no `req -CA`.
+ */
+import { execFileSync } from 'node:child_process';
+import { generateKeyPairSync, randomBytes } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 export interface CertificateFiles {
@@ -13,44 +18,39 @@ export interface Authority {
   certify(name: string, names: string, days?: number): CertificateFiles;
 }
 
-function request(
+const openssl = (words: readonly string[], input: Buffer | string = ''): Buffer =>
+  execFileSync('openssl', words, { input, stdio: 'pipe' });
+
+/** Creates a key and its certificate, which is self-signed if there is no `issuer`. */
+function issue(
   directory: string,
   name: string,
-  words: readonly string[],
-  days = 3650,
+  extensions: readonly string[],
+  { issuer, days = 3650 }: { issuer?: CertificateFiles; days?: number | undefined } = {},
 ): CertificateFiles {
   const [certFile, keyFile] = [join(directory, `${name}.pem`), join(directory, `${name}.key`)];
-  const { status, stderr } = spawnSync(
-    'openssl',
-    [
-      ...['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes'],
-      ...[
-        '-days',
-        `${days}`,
-        '-subj',
-        `/CN=${name}`,
-        '-keyout',
-        keyFile,
-        '-out',
-        certFile,
-        ...words,
-      ],
-    ],
-    { encoding: 'utf8' },
-  );
-  if (status === 0) return { certFile, keyFile };
-  throw new Error(`openssl made no certificate: ${stderr}`);
+  const extensionFile = join(directory, `${name}.ext`);
+  writeFileSync(extensionFile, ['subjectKeyIdentifier=hash', ...extensions, ''].join('\n'));
+  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  writeFileSync(keyFile, privateKey.export({ type: 'pkcs8', format: 'pem' }), { mode: 0o600 });
+  const request = openssl(['req', '-new', '-key', keyFile, '-subj', `/CN=${name}`]);
+  const signer = issuer
+    ? ['-CA', issuer.certFile, '-CAkey', issuer.keyFile]
+    : ['-signkey', keyFile];
+  const serial = `0x${randomBytes(8).toString('hex')}`;
+  const fields = ['-days', `${days}`, '-set_serial', serial, '-extfile', extensionFile];
+  openssl(['x509', '-req', '-sha256', ...signer, ...fields, '-out', certFile], request);
+  return { certFile, keyFile };
 }
 
 export function makeAuthority(directory: string, name = 'ca'): Authority {
-  const { certFile: caFile, keyFile } = request(directory, name, []);
+  const issuer = issue(directory, name, ['basicConstraints=critical,CA:TRUE']);
   return {
-    caFile,
-    certify: (owner, names, days) => {
-      const signing = ['-CA', caFile, '-CAkey', keyFile];
-      const extensions = [`subjectAltName=${names}`, 'basicConstraints=CA:FALSE'];
-      const words = [...signing, ...extensions.flatMap((each) => ['-addext', each])];
-      return request(directory, owner, words, days);
-    },
+    caFile: issuer.certFile,
+    certify: (owner, names, days) =>
+      issue(directory, owner, [`subjectAltName=${names}`, 'basicConstraints=CA:FALSE'], {
+        issuer,
+        days,
+      }),
   };
 }

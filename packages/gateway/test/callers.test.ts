@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { connect, type Socket } from 'node:net';
+import { connect, createServer, type Socket } from 'node:net';
 import { Hono } from 'hono';
 import { afterEach, describe, expect, test } from 'vitest';
 import { type CallerLimits, callerName } from '../src/callers.ts';
@@ -54,36 +54,45 @@ async function start(callerLimits: Partial<CallerLimits>) {
 const request = (path: string) => `GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`;
 const isClosed = (socket: Socket) => socket.resume().closed;
 
-describe('one address cannot keep another from an HTTP listener', () => {
-  test('with connections that say nothing', async () => {
-    const { open, get } = await start({ connections: 10 });
-    const sockets = Array.from({ length: 20 }, () => open('127.0.0.1'));
-    await until(async () => sockets.filter(isClosed).length === 15);
-    expect(await get('/', '127.0.0.2')).toEqual([200, expect.any(Number)]);
-    for (const socket of sockets) socket.destroy();
-    await until(async () => (await get('/', '127.0.0.1'))[0] === 200);
-  });
-
-  test('with requests that take long', async () => {
-    const { open, get, waiting } = await start({ requests: 10 });
-    for (let at = 0; at < 8; at++) open('127.0.0.1', request('/wait'));
-    await until(async () => waiting() === 5);
-    expect((await get('/', '127.0.0.1'))[0]).toBe(429);
-    expect((await get('/', '127.0.0.2'))[0]).toBe(200);
-    expect(waiting()).toBe(5);
-  });
-
-  test('with answers that it does not read', async () => {
-    const { open, get } = await start({ memoryBytes: 60 * MEBIBYTE });
-    const sockets = Array.from({ length: 8 }, () => open('127.0.0.1', request('/large')).pause());
-    const [status, bytes] = await get('/large', '127.0.0.2');
-    expect(status).toBe(200);
-    expect(bytes).toBeGreaterThan(24 * MEBIBYTE);
-    // What the kernel had taken is still there to be read; some end before the whole answer.
-    const readBytes = await Promise.all(sockets.map((socket) => readUntilQuiet(socket)));
-    expect(readBytes.filter((count) => count < 24 * MEBIBYTE).length).toBeGreaterThan(3);
-  });
+const hasSecondAddress = await new Promise<boolean>((resolve) => {
+  const probe = createServer().on('error', () => resolve(false));
+  probe.listen(0, '127.0.0.2', () => probe.close(() => resolve(true)));
 });
+const skipped = hasSecondAddress ? '' : ' (skipped: macOS needs "ifconfig lo0 alias 127.0.0.2")';
+
+describe.runIf(hasSecondAddress)(
+  `one address cannot keep another from an HTTP listener${skipped}`,
+  () => {
+    test('with connections that say nothing', async () => {
+      const { open, get } = await start({ connections: 10 });
+      const sockets = Array.from({ length: 20 }, () => open('127.0.0.1'));
+      await until(async () => sockets.filter(isClosed).length === 15);
+      expect(await get('/', '127.0.0.2')).toEqual([200, expect.any(Number)]);
+      for (const socket of sockets) socket.destroy();
+      await until(async () => (await get('/', '127.0.0.1'))[0] === 200);
+    });
+
+    test('with requests that take long', async () => {
+      const { open, get, waiting } = await start({ requests: 10 });
+      for (let at = 0; at < 8; at++) open('127.0.0.1', request('/wait'));
+      await until(async () => waiting() === 5);
+      expect((await get('/', '127.0.0.1'))[0]).toBe(429);
+      expect((await get('/', '127.0.0.2'))[0]).toBe(200);
+      expect(waiting()).toBe(5);
+    });
+
+    test('with answers that it does not read', async () => {
+      const { open, get } = await start({ memoryBytes: 60 * MEBIBYTE });
+      const sockets = Array.from({ length: 8 }, () => open('127.0.0.1', request('/large')).pause());
+      const [status, bytes] = await get('/large', '127.0.0.2');
+      expect(status).toBe(200);
+      expect(bytes).toBeGreaterThan(24 * MEBIBYTE);
+      // What the kernel had taken is still there to be read; some end before the whole answer.
+      const readBytes = await Promise.all(sockets.map((socket) => readUntilQuiet(socket)));
+      expect(readBytes.filter((count) => count < 24 * MEBIBYTE).length).toBeGreaterThan(3);
+    });
+  },
+);
 
 async function readUntilQuiet(socket: Socket): Promise<number> {
   let bytes = 0;

@@ -53,7 +53,7 @@ test('a pipe with a name is read once, and its ids are its own', async () => {
     // before we open the pipe, opening it blocks this process for ever.
     const path = join(folder, `pipe${run}`);
     execFileSync('mkfifo', [path], { timeout: 10_000 });
-    spawn('sh', ['-c', `printf 'a\\nb\\n' > ${path}`]);
+    spawn('sh', ['-c', `printf 'a\\nb\\n' > "${path}"`]);
     const input = await open(path);
     expect(input.lineCount).toBeNull();
     expect(await textsOf(input)).toEqual(['1 a', '2 b']);
@@ -182,7 +182,7 @@ describe('a table, of which nobody has said what a transaction is', () => {
     const pipeWith = (text: string) => {
       const path = join(temporaryFolder(), 'pipe');
       execFileSync('mkfifo', [path], { timeout: 10_000 });
-      spawn('sh', ['-c', `cat "${fileWith(text)}" > ${path}`]);
+      spawn('sh', ['-c', `cat "${fileWith(text)}" > "${path}"`]);
       return path;
     };
     expect(await read(pipeWith('"open\nbut no record\n'))).toEqual(['"open', 'but no record']);

@@ -46,7 +46,7 @@ const onlyNumbers = (text: string): string => {
 
 test('a mistake opens the editor again, with the edit and the reason', async () => {
   const { result, shown, kept } = await edit(
-    ['echo "size: ten" > "$1"', 'sed -i s/ten/10/ "$1"'],
+    ['echo "size: ten" > "$1"', 'sed -i.old s/ten/10/ "$1" && rm "$1.old"'],
     onlyNumbers,
   );
   expect(shown).toBe('# Not accepted: size must be a number.\nsize: ten\n');
