@@ -7,15 +7,30 @@
  */
 import '../../packages/cli/bin/node-version.js';
 import { spawnSync } from 'node:child_process';
-import { existsSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, readdirSync, realpathSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { exitOnUsageError, printHelp } from './help.js';
 
 export const checkout = fileURLToPath(new URL('../../', import.meta.url));
 
-/** Returns the path of a development tool, or exits with an error if it is not installed. */
+/** Returns whether Node.js was started with this module, possibly through a symbolic link. */
+export const isMain = (url) =>
+  existsSync(process.argv[1] ?? '') && realpathSync(process.argv[1]) === fileURLToPath(url);
+
+/** Returns the program and arguments that run npm. On Windows, `npm` itself needs a shell. */
+export function npmCommand(...words) {
+  if (process.platform !== 'win32') return ['npm', words];
+  const bundled = join(dirname(process.execPath), 'node_modules', 'npm', 'bin', 'npm-cli.js');
+  const { npm_execpath: script = bundled } = process.env;
+  return [process.execPath, [script, ...words]];
+}
+
+/**
+ * Returns the path of a development tool's script, or exits with an error if it is not installed.
+ * Run the script with Node.js, because the shims in `.bin` need a shell on Windows.
+ */
 export function requireTool(...path) {
   const tool = join(checkout, 'node_modules', ...path);
   if (existsSync(tool)) return tool;
@@ -42,20 +57,20 @@ function requireLinks() {
  * that are unchanged. Exits if the build fails.
  */
 export function build(...packages) {
-  const turbo = requireTool('.bin', 'turbo');
+  const turbo = requireTool('turbo', 'bin', 'turbo');
   requireLinks();
   const filters = packages.map((path) => `--filter=./${path}`);
   const shown = ['--output-logs=errors-only', '--log-order=grouped', '--env-mode=loose'];
-  const parameters = ['run', 'build', ...shown, ...filters];
+  const parameters = [turbo, 'run', 'build', ...shown, ...filters];
   const env = { ...process.env, TURBO_TELEMETRY_DISABLED: '1', npm_config_loglevel: 'silent' };
   const options = { cwd: checkout, env, encoding: 'utf8' };
-  const { status, stdout, stderr } = spawnSync(turbo, parameters, options);
+  const { status, stdout, stderr } = spawnSync(process.execPath, parameters, options);
   if (status === 0) return;
   process.stderr.write(`${stdout}${stderr}`);
   process.exit(status ?? 1);
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
+if (isMain(import.meta.url)) {
   if (process.argv.includes('--help')) printHelp('deploy/local/build.js');
   try {
     build(...parseArgs({ allowPositionals: true }).positionals);

@@ -8,8 +8,8 @@ import { parseArgs } from 'node:util';
 import { build, checkout, requireTool } from './build.js';
 import { exitOnUsageError, printHelp } from './help.js';
 
-function run(tool, ...parameters) {
-  const { status } = spawnSync(tool, parameters, { cwd: checkout, stdio: 'inherit' });
+function run(...parameters) {
+  const { status } = spawnSync(process.execPath, parameters, { cwd: checkout, stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
 }
 
@@ -19,6 +19,6 @@ try {
 } catch (error) {
   exitOnUsageError(error);
 }
-run(requireTool('.bin', 'biome'), 'check', '.');
+run(requireTool('@biomejs', 'biome', 'bin', 'biome'), 'check', '.');
 build();
-run(requireTool('.bin', 'tsc'), '-p', 'test/tsconfig.packages.json');
+run(requireTool('typescript', 'bin', 'tsc'), '-p', 'test/tsconfig.packages.json');

@@ -6,6 +6,7 @@
  * With `--help`, it only prints the script's header comment.
  */
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { build, checkout } from './build.js';
 import { exitOnUsageError, printHelp } from './help.js';
 
@@ -21,4 +22,4 @@ const [entry = '', ...words] = process.argv.slice(2);
 if (words.includes('--help')) printHelp(entry);
 build();
 process.argv = [process.execPath, builtPath(entry), ...words];
-await import(builtPath(entry)).catch(exitOnUsageError);
+await import(pathToFileURL(builtPath(entry)).href).catch(exitOnUsageError);

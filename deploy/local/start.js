@@ -8,6 +8,7 @@
  * The other options are those of `cairn up` in docs/reference/cli.md.
  */
 // This file is plain JavaScript, because it runs before the build.
+import './require-posix.js';
 import { build } from './build.js';
 import { printHelp } from './help.js';
 

@@ -24,10 +24,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join, posix, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { dirname, join, posix, relative, resolve, sep } from 'node:path';
 import { parseArgs } from 'node:util';
-import { build, checkout } from '../local/build.js';
+import { build, checkout, isMain, npmCommand } from '../local/build.js';
 import { exitOnUsageError, printHelp } from '../local/help.js';
 import { packedPages } from './manual.js';
 
@@ -37,7 +36,7 @@ const dependenciesOf = (workspace) => manifestOf(workspace).dependencies ?? {};
 const filesIn = (folder) =>
   readdirSync(join(checkout, folder), { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
-    .map(({ parentPath, name }) => posix.relative(checkout, posix.join(parentPath, name)));
+    .map(({ parentPath, name }) => relative(checkout, join(parentPath, name)).replaceAll(sep, '/'));
 
 /** Returns a package and all Cairn packages that it depends on. */
 export function workspacesOf(workspace, known = new Set()) {
@@ -233,7 +232,7 @@ function repository() {
 function billOfMaterials(workspace, libraries) {
   const words = ['sbom', '--sbom-format=cyclonedx', '--workspace', `packages/${workspace}`];
   const options = { cwd: checkout, encoding: 'utf8', maxBuffer: 64 * 1024 * 1024 };
-  const bill = JSON.parse(execFileSync('npm', words, options));
+  const bill = JSON.parse(execFileSync(...npmCommand(...words), options));
   const workspaces = [...workspacesOf(workspace)];
   const direct = libraries ?? Object.assign({}, ...workspaces.map(dependenciesOf));
   const used = new Set([
@@ -273,7 +272,10 @@ function pack({ workspace, files, written = {}, manifest, libraries }, target) {
     const whole = { ...about, keywords, ...manifest, publishConfig };
     writeFileSync(join(folder, 'package.json'), `${JSON.stringify(whole, null, 2)}\n`);
     const words = ['pack', '--ignore-scripts', '--pack-destination', target];
-    const { status, stderr } = spawnSync('npm', words, { cwd: folder, encoding: 'utf8' });
+    const { status, stderr } = spawnSync(...npmCommand(...words), {
+      cwd: folder,
+      encoding: 'utf8',
+    });
     if (status !== 0) throw new Error(stderr);
     // Derive the file name as npm does, because npm's output differs between versions.
     const path = join(target, `${name.slice(1).replace('/', '-')}-${version}.tgz`);
@@ -293,7 +295,7 @@ export function packAll(directory) {
   return [clientPackage(), commandPackage(), testingPackage()].map((one) => pack(one, target));
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
+if (isMain(import.meta.url)) {
   if (process.argv.includes('--help')) printHelp('deploy/release/pack.js');
   try {
     const options = { to: { type: 'string', default: 'release' }, built: { type: 'boolean' } };

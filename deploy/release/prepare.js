@@ -8,16 +8,18 @@
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { isAbsolute, join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
-import { build, checkout } from '../local/build.js';
+import { build, checkout, npmCommand } from '../local/build.js';
 import { exitOnUsageError, printHelp } from '../local/help.js';
 import { libraryExports, libraryFiles, withRelativeImports, workspacesOf } from './pack.js';
 
 /** Returns true if npm was invoked outside this checkout, according to INIT_CWD. */
 function isInstalledElsewhere() {
   const { INIT_CWD = checkout } = process.env;
-  return relative(checkout, INIT_CWD).startsWith('..');
+  // On Windows, the path to another drive is absolute.
+  const path = relative(checkout, INIT_CWD);
+  return path.startsWith('..') || isAbsolute(path);
 }
 
 /**
@@ -27,7 +29,7 @@ function isInstalledElsewhere() {
 function installDependencies() {
   if (existsSync(join(checkout, 'node_modules'))) return;
   const words = ['ci', '--include=dev', '--ignore-scripts', '--no-audit', '--no-fund'];
-  const { status } = spawnSync('npm', words, { cwd: checkout, stdio: 'inherit' });
+  const { status } = spawnSync(...npmCommand(...words), { cwd: checkout, stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
 }
 

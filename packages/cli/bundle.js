@@ -35,7 +35,7 @@ const keepPlaces = {
 function licencesOf(chunks) {
   const modules = chunks.flatMap(({ moduleIds }) => moduleIds);
   const folders = modules.flatMap(
-    (id) => /^.*\/node_modules\/(?:@[^/]+\/)?[^/]+(?=\/)/.exec(id) ?? [],
+    (id) => /^.*[\\/]node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/.exec(id) ?? [],
   );
   return [...new Set(folders)].sort().map((path) => {
     const { name, version, license } = JSON.parse(readFileSync(join(path, 'package.json')));

@@ -20,7 +20,7 @@ async function bundleScript(entry) {
     platform: 'browser',
     tsconfig: false,
     // The client library imports a NATS client, which the browser does not need.
-    treeshake: { moduleSideEffects: (id) => id.includes('/packages/console/') },
+    treeshake: { moduleSideEffects: (id) => /[\\/]packages[\\/]console[\\/]/.test(id) },
     logLevel: 'silent',
   });
   return (await bundle.generate({ format: 'esm', minify: true })).output[0];

@@ -12,7 +12,7 @@ const bundle = await rolldown({
   input: fileURLToPath(new URL('./dist/index.js', import.meta.url)),
   platform: 'node',
   tsconfig: false,
-  external: (name) => name === '@cairn/client' || !/^(\.|\/|[A-Z]:|@cairn\/)/.test(name),
+  external: (name) => name === '@cairn/client' || !/^(\.|\/|[A-Za-z]:|@cairn\/)/.test(name),
   treeshake: { moduleSideEffects: false },
 });
 const [{ code, imports }] = (await bundle.generate({ format: 'esm' })).output;

@@ -1,6 +1,6 @@
 /** Whoever ends npm ends what it runs: a shell between them would keep the signal for itself. */
-import { execFileSync, spawn } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
@@ -24,9 +24,13 @@ function isRunning(pid: number): boolean {
 test.each(['start', 'watch', 'chaos'])('npm run %s ends with npm', async (name) => {
   const folder = makeGuardedDirectory('cairn-npm-');
   onTestFinished(() => folder.remove());
-  const place = /node (\S+)/.exec(scripts[name])![1]!;
+  const place = /exec node (\S+)/.exec(scripts[name])![1]!;
   mkdirSync(join(folder.path, dirname(place)), { recursive: true });
   writeFileSync(join(folder.path, place), RECORD);
+  cpSync(
+    join(checkout, 'deploy/local/require-posix.js'),
+    join(folder.path, 'deploy/local/require-posix.js'),
+  );
   writeFileSync(join(folder.path, 'package.json'), JSON.stringify({ scripts }));
   const npm = spawn('npm', ['run', name], { cwd: folder.path, stdio: 'ignore' });
   const pidFile = join(folder.path, 'pid');
@@ -43,4 +47,36 @@ test.each(['start', 'watch'])('npm run %s prints its help without a build', (nam
   const script = join(checkout, 'deploy', 'local', `${name}.js`);
   const help = execFileSync(process.execPath, [script, '--help'], { encoding: 'utf8' });
   expect(help).toMatch(new RegExp(`^\`?npm (run )?${name}\\b`));
+});
+
+test('on Windows, each script that needs a POSIX shell first stops with one sentence', () => {
+  const guard = 'deploy/local/require-posix.js';
+  const needShell = Object.values<string>(scripts).filter((script) => /\bexec /.test(script));
+  expect(needShell).toContain(scripts.start);
+  expect(needShell.filter((script) => !script.startsWith(`node ${guard} && `))).toEqual([]);
+  const windows = "data:text/javascript,Object.defineProperty(process,'platform',{value:'win32'})";
+  const options = { cwd: checkout, encoding: 'utf8' } as const;
+  expect(spawnSync(process.execPath, ['--import', windows, guard], options)).toMatchObject({
+    status: 1,
+    stderr: 'This command needs Linux or macOS: on Windows, run it inside WSL.\n',
+  });
+});
+
+test.each(['build', 'pack', 'prepare'])('npm run %s needs no shell syntax', (name) => {
+  expect(scripts[name]).toMatch(/^node [\w/.]+$/);
+});
+
+test('the lock file pins the contents of every package, and aliases none to another project', () => {
+  const lock = JSON.parse(readFileSync(join(checkout, 'package-lock.json'), 'utf8'));
+  const installed = Object.entries<Record<string, string>>(lock.packages).filter(
+    ([path, { link }]) => path.includes('node_modules/') && !link,
+  );
+  const unpinned = installed.filter(([, { integrity, resolved }]) => !integrity || resolved);
+  expect(unpinned.map(([path]) => path)).toEqual([]);
+  expect(installed.filter(([, { name }]) => name?.startsWith('@types/'))).toEqual([]);
+});
+
+test('no page or message suggests npx for Cairn, which is not in the registry', () => {
+  const words = ['grep', '-lE', 'npx +(-[a-z-]+ +)*@?cairn', '--', '.', ':!CHANGELOG.md'];
+  expect(spawnSync('git', words, { cwd: checkout, encoding: 'utf8' }).stdout).toBe('');
 });
