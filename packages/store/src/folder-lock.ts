@@ -123,7 +123,7 @@ function createShortPath(folder: string, name: string): { readonly path: string;
     return { path: `/proc/self/fd/${descriptor}/${name}`, end: () => closeSync(descriptor) };
   }
   // The temporary directory of macOS alone takes 48 bytes.
-  const fits = Buffer.byteLength(join(tmpdir(), 'cairn-XXXXXX/f', name)) <= SOCKET_PATH_BYTES_MAX;
+  const fits = Buffer.byteLength(join(tmpdir(), 'cairn-random/f', name)) <= SOCKET_PATH_BYTES_MAX;
   const place = mkdtempSync(join(fits ? tmpdir() : '/tmp', 'cairn-'));
   symlinkSync(absolute(folder), join(place, 'f'));
   return { path: join(place, 'f', name), end: () => rmSync(place, { recursive: true }) };
