@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { cpSync, mkdtempSync, rmSync, truncateSync } from 'node:fs';
+import { appendFileSync, cpSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { connect as connectHttp2 } from 'node:http2';
 import { request } from 'node:https';
@@ -8,42 +8,17 @@ import { join } from 'node:path';
 import { credentials } from '@grpc/grpc-js';
 import { common, orderer } from '@hyperledger/fabric-protos';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { damages } from '../../../test/support/file-faults.ts';
 import { BlockStore } from '../src/adapter/block-store.ts';
 import { framed, messagesIn } from '../src/adapter/grpc.ts';
 import { Metrics } from '../src/adapter/metrics.ts';
 import { applyUpdate } from '../src/configuration/update.ts';
 import { batchSize, type ConfigGroup, consensusType, values } from '../src/configuration/values.ts';
 import { readEnvelope } from '../src/envelopes.ts';
-import {
-  createSigner,
-  type RunningAdapter,
-  type ServeOptions,
-  serveAdapter,
-} from '../src/index.ts';
-import {
-  configEnvelope,
-  deliverResponse,
-  envelope,
-  headerTypes,
-  seekInfo,
-} from '../src/messages.ts';
+import { createSigner, type RunningAdapter, type ServeOptions, serveAdapter } from '../src/index.ts';
+import { configEnvelope, deliverResponse, envelope, headerTypes, seekInfo } from '../src/messages.ts';
 import { certify, ed25519Key } from './support/certificates.ts';
-import {
-  capability,
-  channelGroup,
-  enroll,
-  genesisBlock,
-  type Member,
-  makeEd25519Organization,
-  makeOrganization,
-  makeTransaction,
-  makeUpdate,
-  pemOf,
-  setsBetween,
-  signedEnvelope,
-  value,
-  withV3,
-} from './support/network.ts';
+import { capability, channelGroup, enroll, genesisBlock, type Member, makeEd25519Organization, makeOrganization, makeTransaction, makeUpdate, pemOf, setsBetween, signedEnvelope, value, withV3 } from './support/network.ts';
 import { OrderedLog } from './support/ordered-log.ts';
 import { edit, withValue } from './support/random-updates.ts';
 
@@ -487,13 +462,50 @@ describe('an adapter', () => {
     expect(lines.join()).toContain('No disk space for the next block');
   });
 
-  test('joins again when its blocks are lost', async () => {
+  const files = ['blocks', 'index', 'base-height', 'cairn-channel'];
+
+  test.each(files)('serves its chain again after damage to the file %s', async (file) => {
+    await broadcast(await startJoined(), makeTransaction(client, 'trial'));
+    await expect.poll(() => running[0]!.adapter.channels.get('trial')?.height).toBe(2);
+    for (const [, damage] of damages) {
+      await running.pop()!.close();
+      appendFileSync(join(directory, 'one', 'trial', file), '');
+      damage(join(directory, 'one', 'trial', file));
+      const again = await start('one', joining('trial.block', genesis));
+      await expect.poll(() => again.adapter.channels.get('trial')?.isServing).toBe(true);
+      expect((await deliver(again, seek(peer, 0n, 1n))).blocks).toHaveLength(2);
+    }
+  });
+
+  test('derives a damaged block again when a peer asks for it', async () => {
     const adapter = await startJoined();
-    await broadcast(adapter, makeTransaction(client, 'trial'));
+    for (const height of [2, 3, 4]) {
+      await broadcast(adapter, makeTransaction(client, 'trial'));
+      await expect.poll(() => adapter.adapter.channels.get('trial')?.height).toBe(height);
+    }
+    const headersOf = async (each: RunningAdapter) =>
+      (await deliver(each, seek(peer, 0n, 3n))).blocks.map(({ header }) => header);
+    const headers = await headersOf(adapter);
     await running.pop()!.close();
+    const path = join(directory, 'one', 'trial', 'index');
+    writeFileSync(path, readFileSync(path).fill(0, 2 * 64, 3 * 64));
+    const again = await start();
+    const channel = again.adapter.channels.get('trial')!;
+    await expect.poll(() => channel.isServing).toBe(true);
+    expect(() => channel.read(2)).toThrow('Deriving it again');
+    await expect.poll(() => [channel.height, channel.isServing]).toEqual([4, true]);
+    expect(await headersOf(again)).toEqual(headers);
+    expect(await broadcast(again, makeTransaction(client, 'trial'))).toEqual([200]);
+  });
+
+  test('keeps copied blocks whose index is lost, and does not start a new chain', async () => {
+    const store = new BlockStore(join(directory, 'one', 'trial'));
+    for (const bytes of [genesis, genesis]) store.append({ bytes, lastConfig: 0, place: null });
+    store.sync();
+    store.close();
     truncateSync(join(directory, 'one', 'trial', 'index'));
-    const again = await start('one', joining('trial.block', genesis));
-    await expect.poll(() => again.adapter.channels.get('trial')?.height).toBe(2);
+    await expect(startJoined()).rejects.toThrow(/Block 0 in .*trial is damaged or missing/);
+    expect(readFileSync(join(directory, 'one/trial/blocks'))).toHaveLength(2 * genesis.length);
   });
 
   test('names the file of a block that it cannot join', async () => {
