@@ -3,13 +3,13 @@ import { dataFolder, type Flags, UsageError, type Values } from '../options.ts';
 
 export const flags = {
   parts: {
-    value: 'ids,start,paired,reads,operations,kills',
+    value: 'ids,start,paired,reads,operations,kills,rebuild,filters',
     meaning: 'parts to run, separated by commas',
   },
   against: { value: '', meaning: 'paired, reads, kills: an older built checkout to compare with' },
   size: { value: 256, meaning: 'payload size in bytes' },
   'warm-up': { value: 200_000, meaning: 'ids, paired: unmeasured transactions before round 1' },
-  ids: { value: 20_000_000, meaning: 'ids: ids that each channel holds at the end' },
+  ids: { value: 20_000_000, meaning: 'ids, rebuild: ids that each channel holds at the end' },
   kinds: {
     value: 'ascending,uuid,customer',
     meaning: 'ids: kinds of ids; "customer=4000000" overrides --ids for one kind',
@@ -26,6 +26,8 @@ export const flags = {
   'in-order': { value: 30_000, meaning: 'reads: blocks that are read in order' },
   gigabytes: { value: '2,20', meaning: 'operations: sizes of the ledger, separated by commas' },
   kills: { value: 100, meaning: 'kills: orderers killed in each of the two runs' },
+  'index-ids': { value: 200_000_000, meaning: 'filters: ids in the index' },
+  'filter-mib': { value: '512,256,64', meaning: 'filters: memory budgets, separated by commas' },
   folder: dataFolder,
 } as const satisfies Flags;
 

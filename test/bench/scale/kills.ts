@@ -35,7 +35,7 @@ export async function measureKills(folder: string, options: ScaleOptions): Promi
 }
 
 /** Remembers the position in each id's first receipt, and checks all later ones against it. */
-class Receipts {
+export class Receipts {
   readonly ids: string[] = [];
   readonly positions = new Map<string, string>();
   repeated = 0;
@@ -127,17 +127,22 @@ async function killRepeatedly(
   say(`  ${duringBackgroundWork} kills during a migration or merge; ${flips} flipped bits.`);
 }
 
-async function flipIndexBit({ directory }: Orderer): Promise<void> {
+/** Damages one of the first `recordsMax` records of one of the tables. */
+export async function flipIndexBit(
+  { directory }: Orderer,
+  tables = INDEX_TABLES,
+  recordsMax = 100_000,
+): Promise<void> {
   const fatal = (error: Error): never => {
     throw error;
   };
   const disk = await openLmdbDisk({ directory, fatal });
   const range = { from: Uint8Array.of(CHANNEL_RECORDS), to: Uint8Array.of(CHANNEL_RECORDS + 1) };
   const [first] = disk.range({ ...range, limit: 1 });
-  const records = [...INDEX_TABLES].flatMap((table) => {
+  const records = [...tables].flatMap((table) => {
     const keyOf = (letter: number) => Uint8Array.of(...first!.key.subarray(0, TABLE_AT), letter);
     const letter = table.charCodeAt(0);
-    const inTable = disk.range({ from: keyOf(letter), to: keyOf(letter + 1), limit: 100_000 });
+    const inTable = disk.range({ from: keyOf(letter), to: keyOf(letter + 1), limit: recordsMax });
     return inTable.length === 0 ? [] : [inTable[randomInt(inTable.length)]!];
   });
   const { key, value } = records[randomInt(records.length)]!;

@@ -7,6 +7,7 @@ import { makeFolder } from '../support/folder.ts';
 import { describeMachine } from '../support/machine.ts';
 import { ScaleCluster } from './cluster.ts';
 import { measureColdStart } from './cold-start.ts';
+import { measureFilters } from './filters.ts';
 import { flags, parseChoice, type ScaleOptions } from './flags.ts';
 import { measureIds } from './ids.ts';
 import { measureKills } from './kills.ts';
@@ -14,8 +15,18 @@ import { format, timeSeconds } from './load.ts';
 import { measureOperations } from './operations.ts';
 import { measurePaired } from './paired.ts';
 import { measureReads } from './reads.ts';
+import { measureRebuild } from './rebuild.ts';
 
-const PARTS = ['ids', 'start', 'paired', 'reads', 'operations', 'kills'] as const;
+const PARTS = [
+  'ids',
+  'start',
+  'paired',
+  'reads',
+  'operations',
+  'kills',
+  'rebuild',
+  'filters',
+] as const;
 type Part = (typeof PARTS)[number];
 
 export const scaleBench: Bench = {
@@ -61,6 +72,9 @@ async function runParts(parts: ReadonlySet<Part>, options: ScaleOptions): Promis
     clear();
     await run('operations', () => measureOperations(data, options));
     await run('kills', () => measureKills(data, options));
+    await run('rebuild', () => measureRebuild(data, options));
+    clear();
+    await run('filters', () => measureFilters(data, options));
   } finally {
     await folder.remove();
   }
