@@ -149,7 +149,11 @@ export class Orderer {
     this.#telemetry = telemetry;
     const { newDirectory = () => drawDirectory(ports.random.bytes(8)) } = options;
     const { newIndexKey = (length) => ports.random.bytes(length) } = options;
-    this.store = Store.open(ports.disk, { directory: newDirectory, randomBytes: newIndexKey });
+    this.store = Store.open(ports.disk, {
+      directory: newDirectory,
+      randomBytes: newIndexKey,
+      isSpaceLow: () => this.#record.diskReserve.isLow,
+    });
     this.identity = {
       ordererName: this.name,
       publicKey: encodeKey(signer.publicKey),

@@ -1,5 +1,7 @@
 /** Which damaged block is asked for next. That a block comes back is seen in whole clusters. */
+import { Store } from '@cairn/store';
 import { expect, test, vi } from 'vitest';
+import { MemoryDisk } from '../../../test/support/memory.ts';
 import type { BlockRepair } from '../src/blocks/repair.ts';
 import type { Channel } from '../src/channel/channel.ts';
 import type { OrdererRecord } from '../src/peers/orderer-record.ts';
@@ -21,7 +23,7 @@ function damagedChannel(name: string, members: readonly string[]): Channel {
 
 const ordererWith = (channels: () => readonly Channel[], diskBytes = 0): OrdererRecord => {
   const turns: Partial<OrdererRecord['turns']> = { guard: (_, work) => work() === undefined };
-  const store = { diskBytes: () => diskBytes } as OrdererRecord['store'];
+  const store = { diskBytes: () => diskBytes, scrubPosition: () => null } as OrdererRecord['store'];
   return {
     ordererName: 'orderer1',
     channels,
@@ -80,7 +82,7 @@ test.each([
   channel.scrub = function* () {
     for (;;) {
       readBytes += bytes;
-      yield { damage: null, bytes };
+      yield { damage: null, bytes, position: { part: 0, number: 0 } };
     }
   };
   const repairs = new Repairs(
@@ -89,4 +91,26 @@ test.each([
   );
   for (let tick = 0; tick < 100; tick += 1) repairs.tick();
   expect(Math.abs(readBytes - expectedBytes)).toBeLessThanOrEqual(bytes);
+});
+
+test('a long scrub resumes in the same channel after a restart', () => {
+  const disk = new MemoryDisk({ schedule: (action) => action() });
+  const starts: string[] = [];
+  const channels = ['short', 'long'].map((name) => {
+    const channel = damagedChannel(name, ['orderer1']);
+    channel.scrub = function* (from) {
+      starts.push(`${name} at ${from?.number ?? 0}`);
+      for (let number = 0; name === 'long'; number += 1) {
+        yield { damage: null, bytes: 1, position: { part: 4, number } };
+      }
+    };
+    return channel;
+  });
+  for (const ticks of [3_500, 1]) {
+    const store = Store.open(disk, { directory: () => 1 });
+    const diskReserve = { isSpent: false } as OrdererRecord['diskReserve'];
+    const repairs = new Repairs({ ...ordererWith(() => channels), store, diskReserve }, vi.fn());
+    for (let tick = 0; tick < ticks; tick += 1) repairs.tick();
+  }
+  expect(starts).toEqual(['short at 0', 'long at 0', 'long at 5996']);
 });

@@ -20,6 +20,7 @@ import type { Index } from '@cairn/raft';
 import { advance } from './advance.ts';
 import type { Disk, DiskOperation } from './disk.ts';
 import { assert, blockElsewhere, damagedRecord, StoreError } from './errors.ts';
+import { FilterBudget } from './id-index/filters.ts';
 import { HASH_KEY_BYTES } from './id-index/hash.ts';
 import { IdIndex, type IndexResources } from './id-index/id-index.ts';
 import { NO_LEGACY_INDEX } from './id-index/manifest.ts';
@@ -37,6 +38,7 @@ import {
   open as openRecord,
   put,
 } from './records.ts';
+import { resumeIn, SCRUB_PARTS, SCRUB_START, type ScrubPosition } from './scrub-position.ts';
 import { CUT_BLOCKS, operationsForRoots, TreeStore } from './stored-tree.ts';
 import type {
   ChannelPlace,
@@ -55,7 +57,8 @@ const REMOVED_TOGETHER = 16;
 
 /** Ports for read-only access to the channel of a stopped orderer. */
 export const NO_WRITES: ChannelPorts = {
-  filterBudget: { freeBytes: 0 },
+  filterBudget: new FilterBudget(0),
+  isSpaceLow: () => false,
   newHashKey: () => new Uint8Array(HASH_KEY_BYTES),
   requireFormat: () => [],
   isCurrent: () => false,
@@ -79,6 +82,8 @@ export interface Prepared {
 }
 
 export interface ScrubStep {
+  /** Pass this to `scrub` to resume at this record. */
+  readonly position: ScrubPosition;
   readonly bytes: number;
   readonly damage: StoreError | null;
 }
@@ -374,19 +379,20 @@ export class StoredChannel implements ChannelPlace {
    * data. The id index may change during the scrub, so only the checksums of its records are
    * verified.
    */
-  *scrub(): Generator<ScrubStep, void> {
+  *scrub(from = SCRUB_START): Generator<ScrubStep, void> {
+    for (const read of this.index.scrub(from)) yield stepOf(...read);
+    const { entries, blocks } = SCRUB_PARTS;
     const { committed } = this;
     const { commit } = this.#durable.hard;
-    for (let index = 1 as Index; index <= commit; index = (index + 1) as Index) {
-      yield stepOf(() => {
-        this.#entryAt(index);
+    for (let number = Math.max(1, resumeIn(entries, from)); number <= commit; number += 1) {
+      yield stepOf({ part: entries, number }, () => {
+        this.#entryAt(number as Index);
         return RECORD_BYTES;
       });
     }
-    for (let number = 0; number <= committed; number += 1) {
-      yield stepOf(() => this.#checkBlock(number));
+    for (let number = resumeIn(blocks, from); number <= committed; number += 1) {
+      yield stepOf({ part: blocks, number }, () => this.#checkBlock(number));
     }
-    for (const read of this.index.scrub()) yield stepOf(read);
   }
 
   /** Returns the number of bytes read. */
@@ -465,11 +471,11 @@ export class StoredChannel implements ChannelPlace {
   }
 }
 
-function stepOf(read: () => number): ScrubStep {
+function stepOf(position: ScrubPosition, read: () => number): ScrubStep {
   try {
-    return { bytes: read(), damage: null };
+    return { position, bytes: read(), damage: null };
   } catch (error) {
-    if (error instanceof StoreError) return { bytes: 0, damage: error };
+    if (error instanceof StoreError) return { position, bytes: 0, damage: error };
     throw error;
   }
 }

@@ -5,23 +5,22 @@
  * The legacy table is sorted, so the ids are copied in sorted order. In chain order, every random id
  * would rewrite a page. A partly copied table has ids beyond its mark, which older releases must not
  * see, so the format is 5 until the last step. The current index is left intact, so an interrupted
- * conversion can be repeated or abandoned.
+ * conversion can be repeated or abandoned. Damage and a lack of space are detected before the first
+ * write.
  */
-import { ByteWriter, compareSlices } from '@cairn/ledger';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { ByteWriter } from '@cairn/ledger';
+import { AppendOnlyFile, PARTIAL_SUFFIX, removeFile } from '@cairn/platform/files';
 import { NO_WRITES, StoredChannel } from './channel-store.ts';
 import { prepareDirectory } from './data-directory.ts';
 import type { Disk, DiskOperation } from './disk.ts';
 import { StoreError } from './errors.ts';
 import { isFirstFormat } from './first-release/format.ts';
 import { type LegacyPage, legacyPageOf } from './id-index/legacy-table.ts';
-import {
-  blockOfRecord,
-  damagedIndex,
-  idOfRecord,
-  putChecked,
-  readChecked,
-  recordEnd,
-} from './id-index/pages.ts';
+import { damagedIndex, idOfRecord, putChecked, readChecked, recordEnd } from './id-index/pages.ts';
+import { memorySpill, type Spill, sampleBounds, sortedRecords } from './id-index/sorted-records.ts';
 import { legacyIndexKey, storeKey, TABLES } from './keys.ts';
 import { openLmdbDisk } from './lmdb-disk.ts';
 import { putState } from './operations.ts';
@@ -29,11 +28,15 @@ import { readChannelState } from './reading.ts';
 import { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS, FORMS, put } from './records.ts';
 import { readPlaces, readStoreRecord } from './store.ts';
 import type { ChannelPlace, LegacyIndex } from './types.ts';
+import { removeUnfinished } from './unfinished.ts';
 
 const STEP_IDS = 20_000;
 /** Index pages that are sorted together: 256 MiB, which hold about four million UUIDs. */
 const SORTED_PAGES = 65_536;
-const INDEX_PAGE_BYTES = 4_096;
+/** Space per byte of new records: one for sorting them, and two for half-full legacy pages. */
+const SPACE_FACTOR = 3;
+/** The default disk reserve, which an orderer needs to accept transactions afterwards. */
+const RESERVE_BYTES = 64 * 1024 * 1024;
 /** Older releases split a page once its records reach this size. */
 const LEGACY_PAGE_BYTES = 3_900;
 
@@ -56,7 +59,11 @@ export async function downgradeData(
   let fail: (error: StoreError) => void = () => {};
   const disk = await openLmdbDisk({ directory, fatal: (error) => fail(error) });
   try {
-    for (const { operations, converted, total } of downgradeSteps(disk)) {
+    for (const { operations, converted, total } of downgradeSteps(
+      disk,
+      SORTED_PAGES,
+      fileSpill(directory),
+    )) {
       await new Promise<void>((resolve, reject) => {
         fail = reject;
         disk.commit(operations, resolve);
@@ -64,13 +71,39 @@ export async function downgradeData(
       onProgress(converted, total);
     }
   } finally {
+    await removeUnfinished(directory);
     await disk.close();
   }
+}
+
+function fileSpill(directory: string): Spill {
+  const pathOf = (group: number): string => join(directory, `sorted-${group}${PARTIAL_SUFFIX}`);
+  const checksums: number[] = [];
+  return {
+    append(group, records) {
+      const file = new AppendOnlyFile(pathOf(group));
+      file.append(records);
+      file.close();
+      if (records.length > 0) checksums[group] = crc32(records, checksums[group]);
+    },
+    take(group) {
+      const path = pathOf(group);
+      const records = readFileSync(path);
+      if (crc32(records) !== (checksums[group] ?? 0)) {
+        const message = `The temporary file ${path} was corrupted. Check the disk, and run the command again.`;
+        throw new StoreError('WRITE_FAILED', message, { path });
+      }
+      checksums[group] = 0;
+      removeFile(path);
+      return records;
+    },
+  };
 }
 
 export function* downgradeSteps(
   disk: Disk,
   sortedPages = SORTED_PAGES,
+  spill = memorySpill(),
 ): Generator<DowngradeStep, void> {
   if (isFirstFormat(disk)) return;
   const store = readStoreRecord(disk);
@@ -79,33 +112,32 @@ export function* downgradeSteps(
   if (unreadable[0] !== undefined) throw unreadable[0];
   const channels = places.map((place) => {
     const state = readChannelState(disk, place);
-    return { state, channel: new StoredChannel(disk, place, state, NO_WRITES) };
+    const channel = new StoredChannel(disk, place, state, NO_WRITES);
+    return { state, channel, ...survey(disk, channel, state.legacyIndex, sortedPages) };
   });
-  let total = 0;
-  for (const { state, channel } of channels) {
-    if (channel.index.needsRebuild) throw damagedIndex(channel, 'incomplete');
-    total += channel.index.manifest.count - state.legacyIndex.count;
-  }
+  const total = channels.reduce((sum, { newIds }) => sum + newIds, 0);
+  checkSpace(
+    disk,
+    channels.reduce((sum, { newBytes }) => sum + newBytes, 0),
+  );
   const putFormat = (formatVersion: number) =>
     put(storeKey(), FORMS.store, { ...store, formatVersion });
   const last: DiskOperation[] = [];
   let converted = 0;
-  for (const { state, channel } of channels) {
-    const { firstPage, nextPage, mark } = channel.index.manifest;
+  for (const { state, channel, bounds } of channels) {
+    const { mark } = channel.index.manifest;
     let { legacyIndex } = state;
     if (mark <= legacyIndex.mark) continue;
-    for (let from = firstPage; from < nextPage; from += sortedPages) {
-      const pages = { from, to: Math.min(nextPage, from + sortedPages) };
-      for (const records of sortedRecords(disk, channel, pages, legacyIndex.mark)) {
-        const { operations, count, greatestId } = insert(disk, channel, legacyIndex, records);
-        converted += count - legacyIndex.count;
-        legacyIndex = { ...legacyIndex, count, greatestId };
-        operations.push(
-          putState(channel.slot, { ...state, legacyIndex }),
-          putFormat(FORMAT_VERSION_RUNS),
-        );
-        yield { operations, converted, total };
-      }
+    const sorted = sortedRecords(pagesOf(disk, channel), legacyIndex.mark, bounds, spill);
+    for (const records of inSteps(sorted)) {
+      const { operations, count, greatestId } = insert(disk, channel, legacyIndex, records);
+      converted += count - legacyIndex.count;
+      legacyIndex = { ...legacyIndex, count, greatestId };
+      operations.push(
+        putState(channel.slot, { ...state, legacyIndex }),
+        putFormat(FORMAT_VERSION_RUNS),
+      );
+      yield { operations, converted, total };
     }
     last.push(putState(channel.slot, { ...state, legacyIndex: { ...legacyIndex, mark } }));
   }
@@ -114,33 +146,44 @@ export function* downgradeSteps(
   yield { operations: last, converted: total, total };
 }
 
-/** Yields the pages' records of the blocks above `after` in groups, in the order of their ids. */
-function* sortedRecords(
-  disk: Disk,
-  channel: ChannelPlace,
-  { from, to }: { readonly from: number; readonly to: number },
-  after: number,
-): Generator<RecordsById, void> {
-  const all = Buffer.allocUnsafe((to - from) * INDEX_PAGE_BYTES);
-  const starts: number[] = [];
-  for (let number = from, end = 0; number < to; number += 1) {
-    const page = readChecked(disk, channel, TABLES.indexPage, number);
-    all.set(page, end);
-    for (let at = 0; at < page.length; at = recordEnd(page, at)) {
-      if (blockOfRecord(page, at) > after) starts.push(end + at);
-    }
-    end += page.length;
+function* pagesOf(disk: Disk, channel: StoredChannel): Generator<Uint8Array, void> {
+  const { firstPage, nextPage } = channel.index.manifest;
+  for (let number = firstPage; number < nextPage; number += 1) {
+    yield readChecked(disk, channel, TABLES.indexPage, number);
   }
-  // The sort is stable, so an id that a faulty leader has repeated keeps its first place.
-  starts.sort((one, other) => compareSlices(all, one + 1, all[one]!, all, other + 1, all[other]!));
-  for (let first = 0; first < starts.length; first += STEP_IDS) {
-    const records: RecordsById = new Map();
-    for (const at of starts.slice(first, first + STEP_IDS)) {
-      const id = idOfRecord(all, at);
-      if (!records.has(id)) records.set(id, all.subarray(at, recordEnd(all, at)));
-    }
+}
+
+/** Reads every record that the conversion needs. Throws `RECORD_DAMAGED` if one is damaged. */
+function survey(disk: Disk, channel: StoredChannel, legacy: LegacyIndex, sortedPages: number) {
+  if (channel.index.needsRebuild) throw damagedIndex(channel, 'incomplete');
+  for (let id = ''; id < (legacy.greatestId ?? ''); )
+    id = legacyPageOf(disk, channel, `${id}\0`).greatest;
+  const { firstPage, nextPage, count, migration, pageBytes } = channel.index.manifest;
+  const groups = Math.ceil((nextPage - firstPage) / sortedPages);
+  const bounds = sampleBounds(pagesOf(disk, channel), count - migration.count, groups);
+  const newIds = count - legacy.count;
+  const recordBytes = pageBytes / Math.max(1, count - migration.count + migration.migrated);
+  return { bounds, newIds, newBytes: newIds * recordBytes };
+}
+
+function checkSpace(disk: Disk, newBytes: number): void {
+  const missingBytes = SPACE_FACTOR * newBytes + RESERVE_BYTES - disk.freeBytes();
+  if (newBytes === 0 || missingBytes <= 0) return;
+  const message = `The disk is too full for the conversion, so nothing was changed. Free ${Math.ceil(missingBytes / 1024 ** 2)} MiB, and run the command again.`;
+  throw new StoreError('WRITE_FAILED', message);
+}
+
+/** Divides sorted records into steps. A repeated id keeps its first record. */
+function* inSteps(sorted: Iterable<Uint8Array>): Generator<RecordsById, void> {
+  let records: RecordsById = new Map();
+  for (const record of sorted) {
+    const id = idOfRecord(record, 0);
+    if (!records.has(id)) records.set(id, record);
+    if (records.size < STEP_IDS) continue;
     yield records;
+    records = new Map();
   }
+  if (records.size > 0) yield records;
 }
 
 /** Rewrites the legacy pages that receive records. Ids above all others go to the last page. */

@@ -8,6 +8,7 @@
  *   0x04                              disk growth statistics
  *   0x05 | name                       the latest starts of another orderer
  *   0x06 | key                        a copy of a record from before the data was migrated
+ *   0x07                              the position of the scrub
  *   0x10 | slot u32 | table u8 | ...  a channel's records, by table
  */
 
@@ -20,6 +21,7 @@ const PREPARED = 0x03;
 const GROWTH = 0x04;
 const PEER = 0x05;
 const FORMER = 0x06;
+const SCRUB = 0x07;
 const RECORDS = 0x10;
 
 /** Each table is identified by one letter, which also determines its order on disk. */
@@ -48,6 +50,8 @@ export type Table = (typeof TABLES)[keyof typeof TABLES];
 export const storeKey = (): Uint8Array => Uint8Array.of(STORE);
 
 export const growthKey = (): Uint8Array => Uint8Array.of(GROWTH);
+
+export const scrubKey = (): Uint8Array => Uint8Array.of(SCRUB);
 
 export const channelKey = (slot: number): Uint8Array =>
   new ByteWriter().u8(CHANNEL).u32(slot).finish();

@@ -15,8 +15,9 @@ import { lockDirectory } from './directory-lock.ts';
 import { StoreError } from './errors.ts';
 import { changeData, openLmdbDisk } from './lmdb-disk.ts';
 import { DATA_FILE } from './lmdb-file.ts';
-import { readStoreRecord, renumberedStore, todaysView } from './store.ts';
+import { readStoreRecord, renumberedStore, Store, todaysView } from './store.ts';
 import { removeUnfinished } from './unfinished.ts';
+import { attempt } from './verify.ts';
 
 export interface RestoreOptions {
   /** The backup directory. It is not modified. */
@@ -29,14 +30,17 @@ export interface RestoreOptions {
   readonly onProgress?: (fraction: number) => void;
 }
 
-/** Rejects with a `StoreError` if the backup is damaged, or if the target is locked or has data. */
+/**
+ * Returns the names of the channels whose id index is damaged and will be rebuilt. Rejects with a
+ * `StoreError` if the data file is damaged, or if the target is locked or has data.
+ */
 export async function restoreData({
   from,
   to,
   number,
   replacedName,
   onProgress = () => {},
-}: RestoreOptions): Promise<void> {
+}: RestoreOptions): Promise<string[]> {
   prepareDirectory(from, true);
   prepareDirectory(to, false);
   const lock = await lockDirectory(to);
@@ -51,8 +55,10 @@ export async function restoreData({
     prepareDirectory(unfinished, false);
     await copyChecked(from, join(unfinished, DATA_FILE), onProgress);
     await renumber(unfinished, number);
+    const damaged = await checkIndexes(unfinished, number);
     if (replacedName !== null && existsSync(target)) movePath(target, join(to, replacedName));
     movePath(join(unfinished, DATA_FILE), target);
+    return damaged;
   } finally {
     await removeTree(unfinished).finally(lock.release);
   }
@@ -83,6 +89,30 @@ async function copyChecked(
   } finally {
     await disk.close();
   }
+}
+
+/** Verifies every id index, and starts the rebuild of a damaged one for the orderer to continue. */
+async function checkIndexes(directory: string, number: number): Promise<string[]> {
+  let failure = null as StoreError | null;
+  const disk = await openLmdbDisk({ directory, fatal: (error) => (failure = error) });
+  const damaged: string[] = [];
+  try {
+    const store = Store.open(disk, { directory: () => number, filterCacheBytes: 0 });
+    for (const { name, channelId } of store.channels()) {
+      // The orderer reports a channel that cannot be opened, and still serves the others.
+      const channel = attempt(() => store.channel(channelId));
+      if (channel instanceof StoreError) continue;
+      const { index } = channel;
+      for (const [, read] of index.scrub()) attempt(read);
+      if (!index.needsRebuild) continue;
+      damaged.push(name);
+      if (index.manifest.rebuild === null) channel.rebuildIndex(null, () => {});
+    }
+  } finally {
+    await disk.close();
+  }
+  if (failure !== null) throw failure;
+  return damaged;
 }
 
 async function renumber(directory: string, number: number): Promise<void> {

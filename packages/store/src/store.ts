@@ -20,7 +20,7 @@ import { removalsIn } from './clearing.ts';
 import type { Disk, DiskOperation } from './disk.ts';
 import { assert, DAMAGE_REMEDY, isDamage, StoreError } from './errors.ts';
 import { isFirstFormat, migratedView, migrationOf } from './first-release/format.ts';
-import { FILTER_CACHE_BYTES } from './id-index/filters.ts';
+import { FILTER_CACHE_BYTES, FilterBudget } from './id-index/filters.ts';
 import { HASH_KEY_BYTES } from './id-index/hash.ts';
 import type { IndexResources } from './id-index/id-index.ts';
 import { NO_LEGACY_INDEX } from './id-index/manifest.ts';
@@ -31,6 +31,7 @@ import {
   preparedKey,
   preparedNameOf,
   preparedRange,
+  scrubKey,
   slotRange,
   storeKey,
 } from './keys.ts';
@@ -45,6 +46,7 @@ import {
   type StoreRecord,
   u32,
 } from './records.ts';
+import { type ScrubPosition, scrubForm } from './scrub-position.ts';
 import type {
   ChannelPlace,
   ChannelState,
@@ -55,9 +57,9 @@ import type {
 } from './types.ts';
 
 /**
- * Release 0.5 loads into memory every block that its own index does not cover. Once those blocks
- * would need more than this limit, the store format is raised, so that 0.5 rejects the data instead
- * of running out of memory.
+ * Release 0.5 loads into memory every block that its own index does not cover, and indexes them in
+ * one transaction. Once that would need more than this limit, the store format is raised, so that
+ * 0.5 rejects the data instead of running out of memory.
  */
 const ROLLBACK_BYTES_MAX = 1024 ** 3;
 
@@ -84,6 +86,8 @@ export interface StoreOptions {
   readonly randomBytes?: (length: number) => Uint8Array;
   /** The memory for the Bloom filters of all channels. */
   readonly filterCacheBytes?: number;
+  /** While this returns true, large merges and migrations of the id indexes are paused. */
+  readonly isSpaceLow?: () => boolean;
 }
 
 export interface ChannelWrite extends ChannelUpdate {
@@ -125,7 +129,8 @@ export class Store {
     this.#draw = () => drawnFrom(found);
     const { randomBytes = (length) => new Uint8Array(length) } = found;
     this.#indexResources = {
-      filterBudget: { freeBytes: found.filterCacheBytes ?? FILTER_CACHE_BYTES },
+      filterBudget: new FilterBudget(found.filterCacheBytes ?? FILTER_CACHE_BYTES),
+      isSpaceLow: found.isSpaceLow ?? (() => false),
       newHashKey: () => randomBytes(HASH_KEY_BYTES),
     };
     this.#record = record;
@@ -400,10 +405,11 @@ export class Store {
    */
   maintainIndexes(report: (channel: ChannelStore, error: unknown) => void): void {
     if (this.#isClosed) return;
+    this.#indexResources.filterBudget.rebalance();
     for (const channel of this.#maintained) {
       this.#maintained.delete(channel);
       try {
-        if (channel.index.manifest.rollbackBytes > ROLLBACK_BYTES_MAX) {
+        if (channel.index.rollbackBytes > ROLLBACK_BYTES_MAX) {
           const operations = this.#requireFormat(FORMAT_VERSION_RUNS);
           if (operations.length > 0) this.#disk.commit(operations, () => {});
         }
@@ -431,6 +437,15 @@ export class Store {
 
   storeGrowth(record: GrowthRecord): void {
     this.#disk.commit([put(growthKey(), FORMS.growth, record)], () => {});
+  }
+
+  /** Returns null if the record is missing or damaged, in which case the scrub starts over. */
+  scrubPosition(): (ScrubPosition & { readonly channel: string }) | null {
+    return open(scrubKey(), this.#disk.get(scrubKey()), scrubForm);
+  }
+
+  storeScrubPosition(channel: string, position: ScrubPosition): void {
+    this.#disk.commit([put(scrubKey(), scrubForm, { id: '', ...position, channel })], () => {});
   }
 
   diskBytes(): number {

@@ -91,7 +91,7 @@ function found(result: StoreFinding | StoreError): StoreFinding {
   return result instanceof StoreError ? { type: 'damage', error: result } : result;
 }
 
-function attempt<Result>(read: () => Result): Result | StoreError {
+export function attempt<Result>(read: () => Result): Result | StoreError {
   try {
     return read();
   } catch (error) {

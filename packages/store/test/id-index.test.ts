@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { IdHash } from '../src/id-index/hash.ts';
 import { manifestKey } from '../src/id-index/manifest.ts';
 import { segmentsIn } from '../src/id-index/runs.ts';
+import type { ScrubPosition } from '../src/index.ts';
 import { TABLES, tableRange } from '../src/keys.ts';
 import { sourceOf } from './support/index-batch.ts';
 import { flipBit, INDEX_TABLES, Ledger, randomId } from './support/index-ledger.ts';
@@ -26,14 +27,7 @@ describe.each(Object.entries(ID_SHAPES))('ids that are %s', (_, idOf) => {
   test('spread evenly over the filters, so that under 1 in 100 new ids reads the disk', () => {
     const ledger = new Ledger(idOf).add(2, 5_000);
     ledger.finishBackgroundWork();
-    let reads = 0;
-    const get = ledger.disk.get.bind(ledger.disk);
-    ledger.disk.get = (key) => {
-      reads += 1;
-      return get(key);
-    };
-    for (const id of ledger.newIds(10_000)) expect(ledger.channel.lookup(`!${id}`)).toBeNull();
-    expect(reads).toBeLessThan(100);
+    expect(ledger.readsPerNewId()).toBeLessThan(0.01);
   });
 });
 
@@ -87,6 +81,17 @@ describe('a large merge', () => {
     const segments = ledger.channel.index.manifest.runs.reduce((n, run) => n + segmentsIn(run), 0);
     expect(ledger.keysOf(TABLES.indexEntries)).toHaveLength(segments);
     expect(ledger.keysOf(TABLES.indexFilter)).toHaveLength(segments);
+  });
+
+  test('pauses while disk space is low, and resumes afterwards', () => {
+    const ledger = new Ledger().add(8, 5_000);
+    ledger.isSpaceLow = true;
+    ledger.add(20, 10).finishBackgroundWork();
+    expect(ledger.channel.index.statistics.backlogIds).toBe(40_000);
+    expect(ledger.channel.index.statistics.runs, 'small runs are still merged').toBeLessThan(16);
+    ledger.isSpaceLow = false;
+    ledger.finishBackgroundWork();
+    expect(ledger.channel.index.statistics.backlogIds).toBe(0);
   });
 
   test('keeps its inputs until a manifest without them is durable', () => {
@@ -159,12 +164,22 @@ describe('damage', () => {
     },
   );
 
+  test('a scrub resumes at any position without skipping a record', () => {
+    const { channel } = new Ledger().add(2, 200).becomeLegacy().add(3, 1_000);
+    const positionsFrom = (from?: ScrubPosition) =>
+      [...channel.scrub(from)].map(({ position }) => position);
+    const all = positionsFrom();
+    expect(new Set(all.map(({ part }) => part)).size).toBe(5);
+    for (const [at, position] of all.entries())
+      expect(positionsFrom(position)).toEqual(all.slice(at));
+  });
+
   test('a scrub reports none when a merge replaces the runs under it', () => {
     const ledger = new Ledger().add(7, 1_000);
     let steps = 0;
     for (const { damage } of ledger.channel.scrub()) {
       expect(damage).toBeNull();
-      if (++steps === 112) ledger.add(4, 1_000);
+      if (++steps === 92) ledger.add(4, 1_000);
     }
     expect(ledger.channel.index.statistics.runs).toBe(4);
   });
@@ -195,6 +210,15 @@ describe('data of release 0.5', () => {
     expect(ledger.format).toBe(3);
   });
 
+  test('is not migrated while disk space is low', () => {
+    const ledger = new Ledger().add(1, 100).becomeLegacy();
+    for (const isSpaceLow of [true, false]) {
+      ledger.isSpaceLow = isSpaceLow;
+      ledger.finishBackgroundWork();
+      expect(ledger.channel.index.statistics.backlogIds).toBe(isSpaceLow ? 100 : 0);
+    }
+  });
+
   test('is upgraded again after 0.5 has indexed part of the newer blocks', () => {
     const ledger = legacy().add(2, 5_000);
     ledger.downgrade();
@@ -217,9 +241,21 @@ describe('data of release 0.5', () => {
     ledger.becomeLegacy().expectIntact(7);
   });
 
-  test('is written about once by a downgrade, even if the ids are random', () => {
+  test.each([
+    ['a damaged page', TABLES.indexPage, /id index/],
+    ['a damaged legacy page', TABLES.legacyIndex, /id index/],
+    ['a full disk', null, /too full .* Free 1 MiB/],
+  ])('is left unchanged by a downgrade that meets %s', (_, table, message) => {
+    const ledger = new Ledger().add(1, 500).becomeLegacy().add(5, 500);
+    if (table === null) ledger.disk.freeBytes = () => 64 * 1024 ** 2;
+    else ledger.disk.damage(ledger.keysOf(table).at(-1)!, flipBit);
+    expect(() => ledger.downgrade(Number.POSITIVE_INFINITY, 5)).toThrow(message);
+    expect(ledger.format).toBe(3);
+  });
+
+  test('is written about once by a downgrade, even if its random ids do not fit in memory', () => {
     const ledger = new Ledger().add(24, 5_000);
-    const writes = ledger.downgrade();
+    const writes = ledger.downgrade(Number.POSITIVE_INFINITY, 100);
     expect(writes).toBeLessThan(1.1 * ledger.keysOf(TABLES.legacyIndex).length);
   });
 

@@ -91,7 +91,7 @@ test('a rebuild is not restarted by a scrub that began before it', () => {
   const scrub = ledger.channel.index.scrub();
   scrub.next();
   finish(ledger);
-  for (const read of scrub) read();
+  for (const [, read] of scrub) read();
   expect(ledger.channel.index.needsRebuild).toBe(false);
 });
 

@@ -124,9 +124,10 @@ export const restoreCommand = defineCommand({
     const { backup: from, orderer, force } = input;
     const to = targetOf(input, clusterDir);
     const replacedName = force ? `replaced-${Date.now()}.mdb` : null;
+    let damagedIndexes: string[];
     try {
       const number = drawDirectory(realRandom.bytes(8));
-      await withProgress(terminal, 'restoring (percent)', 100, (progress) => {
+      damagedIndexes = await withProgress(terminal, 'restoring (percent)', 100, (progress) => {
         const onProgress = (fraction: number): void => progress(Math.floor(100 * fraction));
         return restoreData({ from, to, number, replacedName, onProgress });
       });
@@ -139,7 +140,15 @@ export const restoreCommand = defineCommand({
     const start =
       orderer === undefined ? 'Start the orderer' : `Run "cairn orderer start ${orderer}"`;
     const next = `  ${start}. It fetches newer blocks from the other members and then regains its vote.`;
-    const text = [`${tick} Restored the backup to ${to}.`, withTypedCommands(terminal, next)];
-    return { json: { data: to, from }, text };
+    const notes = damagedIndexes.map(
+      (name) =>
+        `  The id index of ${name} is damaged. The orderer will rebuild it from the blocks.`,
+    );
+    const text = [
+      `${tick} Restored the backup to ${to}.`,
+      ...notes,
+      withTypedCommands(terminal, next),
+    ];
+    return { json: { data: to, from, damagedIndexes }, text };
   },
 });

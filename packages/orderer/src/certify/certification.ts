@@ -28,6 +28,7 @@ import {
 } from '@cairn/ledger';
 import type { MemberId } from '@cairn/raft';
 import type { InfoDelay } from '@cairn/transport';
+import { STEP_MS } from '../background-work.ts';
 import { Reads } from '../blocks/visible.ts';
 import type { Head } from '../frames/index.ts';
 import type { ChannelRecord } from '../record/record.ts';
@@ -59,6 +60,7 @@ export class Certification {
   readonly handovers: Handovers;
   readonly contradictions: Contradictions;
   /** Since when a membership change has been waiting to start, or null if none is waiting. */
+  #isCompleting = false;
   #heldSinceMs: number | null = null;
   readonly #openedAtMs: number;
   /** Readers waiting for a block to be certified. */
@@ -157,14 +159,29 @@ export class Certification {
     if (this.handovers.isDue(nowMs)) this.handovers.tick(nowMs);
   }
 
-  /** Adds missing blocks to the tree (see `ChannelTree.complete`). */
+  /**
+   * Adds missing blocks to the tree (see `ChannelTree.complete`), and continues in the background
+   * until the tree is complete or a block is damaged.
+   */
   complete(isOver: (blocksRead: number) => boolean): void {
     try {
       this.tree.complete(isOver);
+      if (!this.tree.isComplete) this.#completeSoon();
     } catch (error) {
       // A damaged block must be repaired first.
       if (this.#channel.damage.note(error) === null) throw error;
     }
+  }
+
+  #completeSoon(): void {
+    if (this.#isCompleting) return;
+    this.#isCompleting = true;
+    const { host } = this.#channel;
+    host.runInBackground(() => {
+      this.#isCompleting = false;
+      const untilMs = host.monotonicMs() + STEP_MS;
+      this.complete(() => host.monotonicMs() >= untilMs);
+    });
   }
 
   /**

@@ -39,7 +39,7 @@ import {
   type RaftStatus,
   type Term,
 } from '@cairn/raft';
-import type { ScrubStep } from '@cairn/store';
+import type { ScrubPosition, ScrubStep } from '@cairn/store';
 import type { OldBlocks } from '../archive/reading/old-blocks.ts';
 import type { LogView } from '../blocks/chain-log.ts';
 import type { ChannelBlocks } from '../blocks/channel-blocks.ts';
@@ -231,8 +231,8 @@ export class Channel {
   }
 
   /** Reads every committed record once to detect corruption. */
-  scrub(): Generator<ScrubStep, void> {
-    return this.#record.store.scrub();
+  scrub(from?: ScrubPosition): Generator<ScrubStep, void> {
+    return this.#record.store.scrub(from);
   }
 
   noteRepair(number: number, from: string): void {

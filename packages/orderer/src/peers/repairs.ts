@@ -23,6 +23,8 @@ const RECORD_BYTES_MIN = 32;
 const PAUSE_TICKS = 100;
 /** Pause after finding no damage, because checking a thousand channels is not free. */
 const LOOK_AGAIN_TICKS = 10;
+/** A pass over all channels that lasts longer than five minutes stores its position this often. */
+const STORE_POSITION_TICKS = 5 * 60 * 10;
 
 interface Scrub {
   readonly channel: Channel;
@@ -38,7 +40,9 @@ export class Repairs {
   readonly #orderer: OrdererRecord;
   readonly #fetchBlock: FetchBlock;
   #scrub: Scrub | null = null;
-  #scrubbed = 0;
+  /** The position in the list of channels to scrub next, or null before the first scrub. */
+  #nextChannel: number | null = null;
+  #unstoredTicks = 0;
   /** The bytes that the scrub may still read. It is negative after a large block. */
   #budgetBytes = 0;
   #isAsking = false;
@@ -70,6 +74,7 @@ export class Repairs {
     const count = clamp(records, RECORDS_PER_TICK_MIN, RECORDS_PER_TICK_MAX);
     const bytes = clamp(bytesPerTick, BYTES_PER_TICK_MIN, SCRUB_BYTES_PER_TICK_MAX);
     this.#budgetBytes = Math.min(0, this.#budgetBytes) + bytes;
+    this.#unstoredTicks += 1;
     this.#orderer.turns.guard(channel, () => {
       for (let at = 0; at < count && this.#budgetBytes > 0; at += 1) {
         const step = steps.next();
@@ -79,6 +84,10 @@ export class Repairs {
         }
         this.#budgetBytes -= Math.max(RECORD_BYTES_MIN, step.value.bytes);
         if (step.value.damage !== null) channel.damage.note(step.value.damage);
+        if (this.#unstoredTicks < STORE_POSITION_TICKS || this.#orderer.diskReserve.isSpent)
+          continue;
+        this.#unstoredTicks = 0;
+        this.#orderer.store.storeScrubPosition(channel.name, step.value.position);
       }
     });
   }
@@ -87,13 +96,18 @@ export class Repairs {
     return this.#orderer.channels().includes(channel);
   }
 
-  /** Starts scrubbing the next channel, in round-robin order. */
+  /** Starts scrubbing the next channel, in round-robin order. The first resumes the last run. */
   #next(): Scrub | null {
     const channels = this.#orderer.channels();
-    const channel = channels[this.#scrubbed++ % Math.max(1, channels.length)];
-    if (channel === undefined) return null;
+    if (channels.length === 0) return null;
+    const stored = this.#nextChannel === null ? this.#orderer.store.scrubPosition() : null;
+    const resumed = channels.findIndex(({ name }) => name === stored?.channel);
+    const at = resumed < 0 ? (this.#nextChannel ?? 0) % channels.length : resumed;
+    const channel = channels[at]!;
+    this.#nextChannel = at + 1;
+    if (at === 0) this.#unstoredTicks = 0;
     const bytesPerTick = this.#orderer.store.diskBytes() / DAY_TICKS;
-    return { channel, steps: channel.scrub(), bytesPerTick };
+    return { channel, steps: channel.scrub(resumed < 0 ? undefined : stored!), bytesPerTick };
   }
 
   #repairNext(): void {

@@ -1,7 +1,7 @@
 /**
  * Bloom filters as lookups read them. Nearly every lookup is for a new id, and probes one filter
- * block in every run. Filters are kept in memory within a fixed budget. The rest, which are those
- * of the few largest runs, are read through the page cache for each probe.
+ * block in every run. Filters are kept in memory within a fixed budget, smallest run first, because
+ * every run saves the same one read per lookup. The rest are read through the page cache.
  */
 import type { Disk } from '../disk.ts';
 import { StoreError } from '../errors.ts';
@@ -19,16 +19,49 @@ import {
   segmentsIn,
 } from './runs.ts';
 
-/** Enough for the filters of about 100 million ids. */
+/** Filters take two bytes per id, so this is enough for 134 million ids. */
 export const FILTER_CACHE_BYTES = 256 * 1024 * 1024;
 
-/** The memory left for filters. All channels of a store share one budget. */
-export interface FilterBudget {
-  freeBytes: number;
-}
+/** Filters are cached in chunks, so that part of a run can be cached or evicted. */
+const CHUNK_SEGMENTS = 64;
+const CHUNK_BYTES = CHUNK_SEGMENTS * SEGMENT_FILTER_BYTES;
 
-/** One run takes at most this share of the free budget, so that the many small runs always fit. */
-const RUN_SHARE_MAX = 1 / 4;
+/** Divides the memory for filters among the runs of all channels of a store. */
+export class FilterBudget {
+  readonly #bytesMax: number;
+  readonly #filters = new Set<RunFilter>();
+  #wantedBytes = 0;
+  #isUnbalanced = false;
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
+  }
+
+  add(filter: RunFilter): void {
+    this.#filters.add(filter);
+    filter.limitTo(this.#bytesMax - this.#wantedBytes);
+    this.#wantedBytes += filterBytesIn(filter.run);
+    this.#isUnbalanced ||= this.#wantedBytes > this.#bytesMax;
+  }
+
+  remove(filter: RunFilter): void {
+    if (!this.#filters.delete(filter)) return;
+    filter.limitTo(0);
+    this.#isUnbalanced ||= this.#wantedBytes > this.#bytesMax;
+    this.#wantedBytes -= filterBytesIn(filter.run);
+  }
+
+  /** Gives the memory to the smallest runs, if runs have changed while it was scarce. */
+  rebalance(): void {
+    if (!this.#isUnbalanced) return;
+    this.#isUnbalanced = false;
+    let freeBytes = this.#bytesMax;
+    for (const filter of [...this.#filters].sort((one, other) => one.run.count - other.run.count)) {
+      filter.limitTo(freeBytes);
+      freeBytes -= filterBytesIn(filter.run);
+    }
+  }
+}
 
 /** Stands in for a damaged filter: it matches every hash, so the entries decide. */
 const MATCH_ALL = new Uint8Array(SEGMENT_FILTER_BYTES).fill(0xff);
@@ -37,25 +70,33 @@ export class RunFilter {
   readonly run: Run;
   readonly #disk: Disk;
   readonly #channel: ChannelPlace;
-  readonly #budget: FilterBudget;
   readonly #blocks: number;
-  /** The filters of all segments, or null if they are read from disk for each probe. */
-  #cached: Uint8Array | null = null;
+  /** One element for each chunk that may be cached. Memory is allocated on first use. */
+  readonly #chunks: (Uint8Array | undefined)[] = [];
   readonly #isLoaded: Uint8Array;
   #preloaded = 0;
 
-  constructor(disk: Disk, channel: ChannelPlace, run: Run, budget: FilterBudget) {
+  constructor(disk: Disk, channel: ChannelPlace, run: Run) {
     this.run = run;
     this.#disk = disk;
     this.#channel = channel;
-    this.#budget = budget;
     this.#blocks = blocksIn(run);
-    const bytes = filterBytesIn(run);
-    if (bytes <= budget.freeBytes * RUN_SHARE_MAX) {
-      this.#cached = new Uint8Array(bytes);
-      budget.freeBytes -= bytes;
-    }
-    this.#isLoaded = new Uint8Array(this.#cached === null ? 0 : segmentsIn(run));
+    this.#isLoaded = new Uint8Array(segmentsIn(run));
+  }
+
+  /** Sets the memory that this run may use, and evicts the filters that no longer fit. */
+  limitTo(bytesMax: number): void {
+    const bytes = filterBytesIn(this.run);
+    this.#chunks.length =
+      bytes <= bytesMax
+        ? Math.ceil(bytes / CHUNK_BYTES)
+        : Math.max(0, Math.floor(bytesMax / CHUNK_BYTES));
+    this.#isLoaded.fill(0, this.#chunks.length * CHUNK_SEGMENTS);
+    this.#preloaded = Math.min(this.#preloaded, this.#cachedSegments);
+  }
+
+  get #cachedSegments(): number {
+    return Math.min(this.#isLoaded.length, this.#chunks.length * CHUNK_SEGMENTS);
   }
 
   /** Returns the number of the segment that may hold the hash, or null if the run does not. */
@@ -63,37 +104,35 @@ export class RunFilter {
     const block = blockOfHash(high, this.#blocks);
     const segment = segmentOfBlock(block);
     const mayMatch =
-      this.#cached === null
-        ? mayContain(this.#read(segment), segment, block, low)
-        : mayContain(this.#load(this.#cached, segment), 0, block, low);
+      segment < this.#cachedSegments
+        ? mayContain(this.#load(segment), segment - (segment % CHUNK_SEGMENTS), block, low)
+        : mayContain(this.#read(segment), segment, block, low);
     return mayMatch ? this.run.first + segment : null;
   }
 
   /** Loads up to `segmentsMax` filters before a lookup has to wait for them. Returns how many. */
   preload(segmentsMax: number): number {
     const from = this.#preloaded;
-    const to = Math.min(this.#isLoaded.length, from + segmentsMax);
-    for (let segment = from; segment < to; segment += 1) this.#load(this.#cached!, segment);
+    const to = Math.min(this.#cachedSegments, from + segmentsMax);
+    for (let segment = from; segment < to; segment += 1) this.#load(segment);
     this.#preloaded = to;
     return to - from;
   }
 
-  /** Returns the memory to the budget. */
-  release(): void {
-    this.#budget.freeBytes += this.#cached?.length ?? 0;
-    this.#cached = null;
-    this.#preloaded = this.#isLoaded.length;
-  }
-
-  #load(cached: Uint8Array, segment: number): Uint8Array {
-    if (this.#isLoaded[segment] === 1) return cached;
-    const at = segment * SEGMENT_FILTER_BYTES;
-    cached.set(this.#read(segment).subarray(0, cached.length - at), at);
+  /** Returns the chunk that holds the segment's filter. */
+  #load(segment: number): Uint8Array {
+    const number = Math.floor(segment / CHUNK_SEGMENTS);
+    if (this.#isLoaded[segment] === 1) return this.#chunks[number]!;
+    const bytes = Math.min(CHUNK_BYTES, filterBytesIn(this.run) - number * CHUNK_BYTES);
+    const chunk = this.#chunks[number] ?? new Uint8Array(bytes);
+    const at = (segment % CHUNK_SEGMENTS) * SEGMENT_FILTER_BYTES;
+    chunk.set(this.#read(segment).subarray(0, bytes - at), at);
+    this.#chunks[number] = chunk;
     this.#isLoaded[segment] = 1;
-    return cached;
+    return chunk;
   }
 
-  /** A damaged filter only makes lookups slower. The scrub reports it. */
+  /** A damaged filter only makes lookups slower. The scrub rewrites it. */
   #read(segment: number): Uint8Array {
     try {
       return readChecked(this.#disk, this.#channel, TABLES.indexFilter, this.run.first + segment);

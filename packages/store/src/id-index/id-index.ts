@@ -13,29 +13,37 @@
 import type { Disk } from '../disk.ts';
 import type { StoreError } from '../errors.ts';
 import { TABLES } from '../keys.ts';
-import { recordsIn } from '../reading.ts';
+import { resumeIn, SCRUB_PARTS, SCRUB_START, type ScrubRead } from '../scrub-position.ts';
 import type { ChannelPlace, IndexBatch, IndexedTransaction, LegacyIndex } from '../types.ts';
 import type { FilterBudget } from './filters.ts';
-import { parseLegacyPage } from './legacy-table.ts';
+import { legacyPageOf } from './legacy-table.ts';
 import { IndexLookup } from './lookup.ts';
 import {
   blocksToRebuild,
   type IndexedChannel,
   isMigrating,
   type Manifest,
+  NO_LEGACY_INDEX,
   readManifest,
   type Searchable,
   startRebuild,
 } from './manifest.ts';
 import { damagedIndex, type IndexTable, isIndexDamage, readChecked } from './pages.ts';
 import { buildSegments, ENTRY_BYTES, filterBytesIn, type Run, segmentsIn, viewOf } from './runs.ts';
-import { IndexUpdate, idsIn, type Quarantine, STEP_SEGMENTS } from './update.ts';
+import { IndexUpdate, idsIn, isPaused, type Quarantine, STEP_SEGMENTS } from './update.ts';
 
 /** Filters that are loaded in one step. Two of them share a page of the data file. */
 const PRELOAD_SEGMENTS = 256;
 
+/** The memory that release 0.5 needs to index an id, and to rewrite a page of its table. */
+const ROLLBACK_ID_BYTES = 1_024;
+const ROLLBACK_PAGE_BYTES = 16 * 1_024;
+/** A half-full page of the legacy table holds this many of the longest ids. */
+const LEGACY_PAGE_IDS_MIN = 20;
+
 export interface IndexResources {
   readonly filterBudget: FilterBudget;
+  readonly isSpaceLow: () => boolean;
   /** Returns the secret hash key for a channel that has no manifest yet. */
   readonly newHashKey: () => Uint8Array;
 }
@@ -55,12 +63,13 @@ export interface IndexStatistics {
 export class IdIndex {
   readonly #disk: Disk;
   readonly #channel: ChannelPlace;
+  readonly #isSpaceLow: () => boolean;
   readonly #lookup: IndexLookup;
   /** Searches the damaged index during a rebuild. */
   readonly #previous: IndexLookup;
   readonly #pending: Manifest[] = [];
   #quarantine = emptyQuarantine();
-  #greatestLegacyId: string | null;
+  #legacy: LegacyIndex;
   #durable: Manifest;
   #isClosed = false;
 
@@ -68,7 +77,8 @@ export class IdIndex {
   constructor(disk: Disk, channel: IndexedChannel, legacy: LegacyIndex, resources: IndexResources) {
     this.#disk = disk;
     this.#channel = channel;
-    this.#greatestLegacyId = legacy.greatestId;
+    this.#legacy = legacy;
+    this.#isSpaceLow = resources.isSpaceLow;
     this.#durable = readManifest(disk, channel, legacy, resources.newHashKey);
     const { hashKey } = this.#durable;
     this.#lookup = new IndexLookup(disk, channel, hashKey, resources.filterBudget);
@@ -83,6 +93,16 @@ export class IdIndex {
 
   get manifest(): Manifest {
     return this.#durable;
+  }
+
+  /**
+   * An estimate of the memory that release 0.5 would need to index the newer blocks by itself. In
+   * the worst case, each new id falls into a different page of the legacy table.
+   */
+  get rollbackBytes(): number {
+    const newIds = this.#durable.count - this.#legacy.count;
+    const pages = Math.min(newIds, this.#legacy.count / LEGACY_PAGE_IDS_MIN);
+    return this.#durable.rollbackBytes + newIds * ROLLBACK_ID_BYTES + pages * ROLLBACK_PAGE_BYTES;
   }
 
   get statistics(): IndexStatistics {
@@ -119,7 +139,8 @@ export class IdIndex {
   prepare(batch: IndexBatch): IndexUpdate {
     const manifest = this.#pending.at(-1) ?? this.#durable;
     const update = new IndexUpdate(this.#disk, this.#channel, manifest);
-    if (this.#pending.length === 0) update.maintain(idsIn(batch.sources), this.#quarantine);
+    if (this.#pending.length === 0)
+      update.maintain(idsIn(batch.sources), this.#quarantine, this.#isSpaceLow);
     update.addBatch(batch);
     return update;
   }
@@ -133,7 +154,8 @@ export class IdIndex {
     const manifest =
       latest.rebuild === null ? startRebuild(latest, this.#searchable(latest)) : latest;
     const update = new IndexUpdate(this.#disk, this.#channel, manifest);
-    if (manifest === this.#durable) update.maintain(idsIn(batch?.sources ?? []), this.#quarantine);
+    if (manifest === this.#durable)
+      update.maintain(idsIn(batch?.sources ?? []), this.#quarantine, this.#isSpaceLow);
     update.removeReplaced();
     if (batch !== null) update.addRebuilt(batch);
     return update;
@@ -154,7 +176,7 @@ export class IdIndex {
     if (manifest.rebuild !== null) {
       // The known damage and the legacy table stay behind with the previous index.
       if (this.#durable.rebuild === null) this.#quarantine = emptyQuarantine();
-      this.#greatestLegacyId = null;
+      this.#legacy = NO_LEGACY_INDEX;
     }
     this.#durable = manifest;
     this.#lookup.use(this.#searchable(manifest));
@@ -162,12 +184,12 @@ export class IdIndex {
   }
 
   #searchable({ greatestId, runs, migration }: Manifest): Searchable {
-    return { greatestId, runs, migration, greatestLegacyId: this.#greatestLegacyId };
+    return { greatestId, runs, migration, greatestLegacyId: this.#legacy.greatestId };
   }
 
   /**
    * Performs one step of the background work that must not wait for the next batch. Returns false
-   * if there was no such work. A small amount of garbage is left for the next batch, so that a
+   * if none is left. A small amount of garbage is left for the next batch, so that a
    * quiet channel needs no extra disk syncs.
    */
   maintain(): boolean {
@@ -175,17 +197,18 @@ export class IdIndex {
     const isLoading =
       this.#lookup.preload(PRELOAD_SEGMENTS) || this.#previous.preload(PRELOAD_SEGMENTS);
     const { merges, garbage } = this.#durable;
+    const mustMigrate = isMigrating(this.#durable) && !this.#quarantine.isLegacyTableDamaged;
     const hasWork =
-      merges.length > 0 ||
+      merges.some((merge) => !isPaused(merge, this.#isSpaceLow)) ||
       sum(garbage.map(({ from, to }) => to - from)) > 4 * STEP_SEGMENTS ||
-      (isMigrating(this.#durable) && !this.#quarantine.isLegacyTableDamaged);
+      (mustMigrate && !this.#isSpaceLow());
     if (hasWork && this.#pending.length === 0) {
       const update = new IndexUpdate(this.#disk, this.#channel, this.#durable);
-      update.maintain(0, this.#quarantine);
+      update.maintain(0, this.#quarantine, this.#isSpaceLow);
       this.issue(update);
       this.#disk.commit(update.operations, () => this.persisted());
     }
-    return hasWork || isLoading;
+    return hasWork || isLoading || mustMigrate || merges.length > 0;
   }
 
   /** Returns the damage that background work has met since the last call, if any. */
@@ -195,22 +218,31 @@ export class IdIndex {
     return error;
   }
 
-  /**
-   * Yields a function for each record, which verifies the record and returns its size. Records that
-   * a merge or a rebuild replaces in the meantime are skipped.
-   */
-  *scrub(): Generator<() => number, void> {
-    for (const record of recordsIn(this.#disk, this.#channel, TABLES.legacyIndex, 1)) {
-      if (this.#greatestLegacyId === null) break;
-      yield () => this.#verify(() => parseLegacyPage(this.#channel, record).records).length;
+  /** Yields the records from a position on, except those that a merge or a rebuild replaces. */
+  *scrub(from = SCRUB_START): Generator<ScrubRead, void> {
+    const { legacyTable, pages, segments } = SCRUB_PARTS;
+    let { id = '' } = from;
+    while (from.part === legacyTable && id < (this.#legacy.greatestId ?? '')) {
+      const after = id;
+      const readPage = (): number => {
+        // The pages after a damaged one are skipped, because the whole table will be replaced.
+        id = this.#legacy.greatestId!;
+        const page = legacyPageOf(this.#disk, this.#channel, `${after}\0`);
+        id = page.greatest;
+        return page.records.length;
+      };
+      yield [{ part: legacyTable, number: 0, id }, () => this.#verify(readPage)];
     }
-    const { firstPage, nextPage, runs } = this.#durable;
-    for (let page = firstPage; page < nextPage && page >= this.#durable.firstPage; page += 1) {
-      yield () => this.#verify(() => this.#read(TABLES.indexPage, page)).length;
+    const { firstPage, nextPage } = this.#durable;
+    let number = Math.max(firstPage, resumeIn(pages, from));
+    for (; number < nextPage && number >= this.#durable.firstPage; number += 1) {
+      const read = () => this.#read(TABLES.indexPage, number).length;
+      yield [{ part: pages, number }, () => this.#verify(read)];
     }
-    for (const run of runs) {
-      for (let at = 0; at < segmentsIn(run) && this.#durable.runs.includes(run); at += 1) {
-        yield () => this.#scrubSegment(run, at);
+    for (const run of this.#durable.runs.toSorted((one, other) => one.first - other.first)) {
+      let at = Math.max(0, resumeIn(segments, from) - run.first);
+      for (; at < segmentsIn(run) && this.#durable.runs.includes(run); at += 1) {
+        yield [{ part: segments, number: run.first + at }, () => this.#scrubSegment(run, at)];
       }
     }
   }

@@ -21,7 +21,7 @@ export interface LegacyPage {
   readonly records: Uint8Array;
 }
 
-export function parseLegacyPage(channel: ChannelPlace, { key, value }: DiskRecord): LegacyPage {
+function parseLegacyPage(channel: ChannelPlace, { key, value }: DiskRecord): LegacyPage {
   if (!isSound(key, value)) throw damagedIndex(channel, 'checksum');
   return {
     lower: idOfRecord(value, 0),

@@ -12,7 +12,7 @@ import { IdHash } from './hash.ts';
 import { legacyPageOf } from './legacy-table.ts';
 import { isMigrating, LEGACY_PAGE, type Searchable } from './manifest.ts';
 import { findRecord, readChecked } from './pages.ts';
-import { ENTRY_BYTES, highAt, lowAt, pageAt, viewOf } from './runs.ts';
+import { ENTRY_BYTES, highAt, lowAt, pageAt, type Run, viewOf } from './runs.ts';
 
 export class IndexLookup {
   readonly #disk: Disk;
@@ -37,15 +37,19 @@ export class IndexLookup {
     this.#greatestId = utf8(greatestId ?? '');
     const before = new Map(this.#filters.map((filter) => [filter.run.first, filter]));
     const kept = new Set(runs.map(({ first }) => first));
-    for (const [first, filter] of before) if (!kept.has(first)) filter.release();
-    this.#filters = runs.map(
-      (run) => before.get(run.first) ?? new RunFilter(this.#disk, this.#channel, run, this.#budget),
-    );
+    for (const [first, filter] of before) if (!kept.has(first)) this.#budget.remove(filter);
+    this.#filters = runs.map((run) => before.get(run.first) ?? this.#addFilter(run));
+  }
+
+  #addFilter(run: Run): RunFilter {
+    const filter = new RunFilter(this.#disk, this.#channel, run);
+    this.#budget.add(filter);
+    return filter;
   }
 
   /** Returns the memory of the filters to the budget. Lookups then read them from the disk. */
   release(): void {
-    for (const filter of this.#filters) filter.release();
+    for (const filter of this.#filters) this.#budget.remove(filter);
   }
 
   /** Loads up to `segmentsMax` filters. Returns true if more may be left to load. */

@@ -9,10 +9,11 @@
  */
 import { readU64 } from '@cairn/ledger';
 import type { Disk, DiskOperation } from '../disk.ts';
-import { REST_AT, soleKey, TABLES, tableRange } from '../keys.ts';
+import { numberedKey, REST_AT, soleKey, TABLES, tableRange } from '../keys.ts';
 import {
   blockMark,
   bytes,
+  FORMS,
   fields,
   isSound,
   list,
@@ -86,13 +87,17 @@ export interface Manifest {
   readonly merges: readonly Merge[];
   readonly garbage: readonly Garbage[];
   readonly migration: Migration;
-  /** An estimate of the memory that release 0.5 would need to index the newer blocks by itself. */
+  /** An estimate of the memory that release 0.5 would need to load the newer blocks. */
   readonly rollbackBytes: number;
   readonly rebuild: Rebuild | null;
 }
 
 /** The page number in the entry of an id whose record is in the legacy table. */
 export const LEGACY_PAGE = 0;
+
+/** The memory that a decoded block needs, in addition to the block's bytes. */
+export const DECODED_BLOCK_BYTES = 4_096;
+const BACKLOG_BYTES_MAX = 256 * 1024 * 1024;
 
 const run = fields<Run>({ first: u64(), count: u64() });
 
@@ -193,7 +198,8 @@ export function readManifest(
   };
   // Pages and runs are only ever written together with a manifest.
   const isNew = record === undefined && nextPage === null && nextSegment === null;
-  if (isNew && legacy.mark + 1 >= kept) return manifestOver(legacy, start);
+  const isUsable = isNew && legacy.mark + 1 >= kept && isBacklogShort(disk, channel, legacy.mark);
+  if (isUsable) return manifestOver(legacy, start);
   return startRebuild({ ...start, mark: committed }, null);
 }
 
@@ -206,6 +212,16 @@ function reconciled(stored: Manifest, legacy: LegacyIndex): Manifest {
   if (stored.mark > legacy.mark) return stored;
   if (stored.mark === legacy.mark) return { ...stored, rollbackBytes: 0 };
   return { ...manifestOver(legacy, stored), garbage: allRecordsOf(stored) };
+}
+
+/** The blocks above the mark are loaded at startup. No release leaves more than a few batches. */
+function isBacklogShort(disk: Disk, { slot, committed }: IndexedChannel, mark: number): boolean {
+  let bytes = 0;
+  for (let number = mark + 1; number <= committed && bytes <= BACKLOG_BYTES_MAX; number += 1) {
+    const key = numberedKey(slot, TABLES.number, number);
+    bytes += (open(key, disk.get(key), FORMS.number)?.length ?? 0) + DECODED_BLOCK_BYTES;
+  }
+  return bytes <= BACKLOG_BYTES_MAX;
 }
 
 /** Returns the number after the table's last intact record, or null if the table is empty. */

@@ -21,6 +21,7 @@ import { IdHash } from './hash.ts';
 import { legacyPagesAfter } from './legacy-table.ts';
 import {
   blocksToRebuild,
+  DECODED_BLOCK_BYTES,
   type Garbage,
   garbageOf,
   isMigrating,
@@ -56,8 +57,6 @@ const FAN_IN = 8;
 export const STEP_SEGMENTS = 32;
 const STEP_LEGACY_PAGES = 128;
 const STEP_REPLACED_RECORDS = 128;
-/** The memory that release 0.5 needs for a decoded block, in addition to the block's bytes. */
-const DECODED_BLOCK_BYTES = 4_096;
 
 /**
  * Damage that has been found in an index. Until a rebuild starts, work on the damaged records is
@@ -165,7 +164,7 @@ export class IndexUpdate {
    * per tier, so a step that accompanies a batch moves eight entries for each new id. This rate
    * keeps up with any load, and spreads the cost evenly over the batches.
    */
-  maintain(newIds: number, quarantine: Quarantine): void {
+  maintain(newIds: number, quarantine: Quarantine, isSpaceLow: () => boolean): void {
     const segmentsMax = Math.max(STEP_SEGMENTS, Math.ceil((FAN_IN * newIds) / SEGMENT_ENTRIES));
     // Each segment has two records. Removing twice as many records as a step writes lets the
     // removal catch up after a merge.
@@ -174,9 +173,11 @@ export class IndexUpdate {
     let segmentsLeft = segmentsMax;
     // Small merges go first, because they reduce the number of runs soonest.
     for (const merge of this.manifest.merges.toSorted((a, b) => a.output.count - b.output.count)) {
-      if (segmentsLeft > 0) segmentsLeft -= this.#advanceMerge(merge, segmentsLeft, quarantine);
+      if (segmentsLeft === 0 || isPaused(merge, isSpaceLow)) break;
+      segmentsLeft -= this.#advanceMerge(merge, segmentsLeft, quarantine);
     }
-    if (isMigrating(this.manifest) && !quarantine.isLegacyTableDamaged) this.#migrate(quarantine);
+    if (isMigrating(this.manifest) && !quarantine.isLegacyTableDamaged && !isSpaceLow())
+      this.#migrate(quarantine);
   }
 
   #change(changes: Partial<Manifest>): void {
@@ -298,6 +299,10 @@ export class IndexUpdate {
     }
   }
 }
+
+/** A merge needs space for a second copy of its runs. Small merges continue, to bound the runs. */
+export const isPaused = ({ output }: Merge, isSpaceLow: () => boolean): boolean =>
+  segmentsIn(output) > STEP_SEGMENTS && isSpaceLow();
 
 export const idsIn = (sources: readonly IndexSource[]): number =>
   sources.reduce((sum, { ids }) => sum + ids.count, 0);

@@ -28,6 +28,7 @@ export class Ledger {
   readonly reported: unknown[] = [];
   /** The ids of each block, which a rebuild reads. */
   readonly sources = new Map<number, IndexSource>();
+  isSpaceLow = false;
   disk: MemoryDisk;
   store!: Store;
   channel!: ChannelStore;
@@ -49,6 +50,7 @@ export class Ledger {
     this.store = Store.open(this.disk, {
       directory: () => 7,
       randomBytes: (length) => new Uint8Array(length).fill(++this.#opened),
+      isSpaceLow: () => this.isSpaceLow,
       filterCacheBytes: this.#filterCacheBytes,
     });
     const channel = { name: 'ids', channelId: CHANNEL_ID, genesis: Uint8Array.of(0) };
@@ -143,6 +145,19 @@ export class Ledger {
     this.disk.damage(manifestKey(0), () => null);
     this.open();
     return this;
+  }
+
+  /** Returns how many records a lookup of a new id reads, on average. */
+  readsPerNewId(): number {
+    let reads = 0;
+    const { get } = this.disk;
+    this.disk.get = (key) => {
+      reads += 1;
+      return get.call(this.disk, key);
+    };
+    for (const id of this.newIds(5_000)) expect(this.channel.lookup(`!${id}`)).toBeNull();
+    this.disk.get = get;
+    return reads / 5_000;
   }
 
   keysOf(table: number): Uint8Array[] {

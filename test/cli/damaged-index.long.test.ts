@@ -1,0 +1,80 @@
+/** A backup whose id index is damaged is enough to continue a channel that has lost every member. */
+import { readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { openLmdbDisk } from '@cairn/store';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { copyData } from '../support/copy-data.ts';
+import { makeGuardedDirectory } from '../support/guarded-directory.ts';
+import { anyFreePorts, commandsIn } from './support.ts';
+
+const directory = makeGuardedDirectory('cairn-damaged-index-', { hasDetached: true });
+const dir = join(directory.path, '.cairn');
+const data = join(dir, 'data', 'orderer1');
+const { here, done } = commandsIn(dir);
+
+const submit = async (): Promise<unknown> => {
+  const { block, index } = JSON.parse(
+    await done('submit', '-c', 'mychannel', 'x', '--id', 'payment-17', '--json'),
+  );
+  return { block, index };
+};
+
+/** Flips a bit in every record of one table of the id index, and returns how many there are. */
+async function flipBits(backup: string, table: string): Promise<number> {
+  const disk = await openLmdbDisk({
+    directory: backup,
+    fatal: (error) => expect.fail(error.message),
+  });
+  const records = disk
+    .range({ from: Uint8Array.of(0x10), to: Uint8Array.of(0x11), limit: 1_000 })
+    .filter(({ key }) => key[5] === table.charCodeAt(0));
+  for (const { key, value } of records) {
+    disk.commit([{ type: 'put', key, value: value.with(10, value[10]! ^ 1) }], () => {});
+  }
+  await disk.close();
+  return records.length;
+}
+
+beforeAll(() => done('up', '--orderers', '1', ...anyFreePorts, '--detach'), 120_000);
+
+afterAll(async () => {
+  await here('down');
+  await directory.remove();
+});
+
+test.each([
+  ['page', 'p'],
+  ['manifest', 'm'],
+])(
+  'restore reports a damaged %s, and the orderer rebuilds its index',
+  async (_, table) => {
+    const receipt = await submit();
+    const backup = join(directory.path, `backup-${table}`);
+    // The id reaches the index about a second after its receipt.
+    const backUpAndDamage = async (): Promise<number> => {
+      rmSync(backup, { recursive: true, force: true });
+      copyData(JSON.parse(await done('orderer', 'backup', 'orderer1', '--json')).path, backup);
+      return flipBits(backup, table);
+    };
+    await expect.poll(backUpAndDamage, { timeout: 60_000 }).toBeGreaterThan(0);
+    await done('orderer', 'kill', 'orderer1');
+    rmSync(data, { recursive: true });
+    expect(await done('orderer', 'restore', backup, 'orderer1')).toContain(
+      'The id index of mychannel is damaged. The orderer will rebuild it from the blocks.',
+    );
+    await done('orderer', 'start', 'orderer1');
+    await done('recover', '-c', 'mychannel', '--yes');
+    const status = () => done('status', '-c', 'mychannel');
+    await expect.poll(status, { timeout: 60_000 }).not.toContain('damaged');
+    expect(await submit()).toEqual(receipt);
+  },
+  180_000,
+);
+
+test('a rebuilt index is intact, and can be converted for release 0.5', async () => {
+  await done('orderer', 'stop', 'orderer1', '--force');
+  await done('verify', '--data', data);
+  await done('orderer', 'downgrade', data);
+  expect(readdirSync(data).filter((name) => name.endsWith('.part'))).toEqual([]);
+  await done('verify', '--data', data);
+}, 60_000);
