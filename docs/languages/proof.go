@@ -371,7 +371,7 @@ func newProof(text string) (p proof) {
 			own += line + "\n"
 		}
 	}
-	require(bytes.Equal(hashOf(p.extra.data, []byte(own))[:4], check), "the file is damaged")
+	require(bytes.Equal(hashOf(p.extra.data, []byte(own))[:4], check), "the file was altered or damaged. Do not rely on it")
 	return p
 }
 

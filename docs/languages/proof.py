@@ -195,7 +195,7 @@ class Proof:
         self.path, self.checkpoint = [bytes_in(line) for line in path], Checkpoint(checkpoint)
         self.kind, check = self.extra.number(1), self.extra.take(4)
         own = "".join(line + "\n" for line in self.checkpoint.lines if line.startswith("\u2014 cairn/"))
-        require(sha256(self.extra.data, own.encode())[:4] == check, "the file is damaged")
+        require(sha256(self.extra.data, own.encode())[:4] == check, "the file was altered or damaged. Do not rely on it")
 
     def require_block(self, header):
         require(header.number == self.number, "the block has the wrong number")

@@ -292,7 +292,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       };
       await choose(Buffer.from('%PDF-1.7'), `✗ ${name} is not a proof`);
       const text = `${proofs.get('mychannel')}`;
-      await choose(Buffer.from(text.slice(0, 700)), `✗ ${name} is damaged`);
+      await choose(Buffer.from(text.slice(0, 700)), `✗ ${name} was altered or damaged`);
       await choose(Buffer.from(text.replace(/^index \d+/m, 'index 1')), `✗ ${name} is invalid`);
       await choose(proofs.get('audit')!, `${name} belongs to another channel`);
       await page.getByRole('link', { name: 'Verify it there' }).click();

@@ -12,7 +12,7 @@ const PRINTED_CHARACTERS = 800;
 
 const headlines = {
   false: 'is invalid',
-  damaged: 'is damaged',
+  damaged: 'was altered or damaged',
   'no proof': 'is not a proof',
   unchecked: 'cannot be verified',
   elsewhere: 'belongs to another channel',

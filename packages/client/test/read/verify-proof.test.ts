@@ -5,10 +5,13 @@ import {
   encodeBodyTransaction,
   encodeKey,
   formatFork,
+  formatProof,
   formatTwoBlocks,
   orThrow,
+  parseProof,
   parseTxId,
   proveTransaction,
+  type TransactionContent,
   trustGenesis,
   utf8,
 } from '@cairn/ledger';
@@ -35,6 +38,29 @@ test('a damaged block 0 is not taken for a false proof', () => {
     const fetch = () => Promise.reject(new Error('no orderer is asked'));
     expect(() => new LightClient({ ...options, fetch })).toThrow(message);
   }
+});
+
+test('an edited proof is reported as altered, also if its checksum was recomputed', () => {
+  const channel = new ModelChannel();
+  channel.grow(3);
+  const source = { crypto, read: channel.read, checkpoint: channel.checkpoint() };
+  const proof = proveTransaction(source, channel.blocks.at(-1)!, 0, []);
+  const parsed = orThrow(parseProof(crypto, proof));
+  const content = parsed.content as TransactionContent;
+  const transaction = content.transaction!.map((byte, at, { length }) =>
+    at === length - 1 ? byte ^ 1 : byte,
+  );
+  const recomputed = formatProof(crypto, { ...parsed, content: { ...content, transaction } });
+  const [checksum, newChecksum] = [proof, recomputed].map((text) => /extra .{8}/.exec(text)![0]);
+  const { genesis } = channel;
+  for (const edited of [
+    recomputed,
+    recomputed.replace(newChecksum!, checksum!),
+    proof.slice(0, 99),
+  ]) {
+    expect(() => verifyProof(edited, { genesis })).toThrow(/altered or damaged.*Do not rely on it/);
+  }
+  expect(() => verifyProof('a letter', { genesis })).toThrow('not a Cairn proof');
 });
 
 describe('evidence', () => {

@@ -18,7 +18,7 @@ import { type Block, leavesOf } from '../block.ts';
 import { ByteWriter } from '../byte-writer.ts';
 import { concatBytes, equalBytes, readU32, toBase64, utf8, utf8Decode, viewOf } from '../bytes.ts';
 import type { Crypto } from '../crypto.ts';
-import { assert, attempt, LedgerError } from '../errors.ts';
+import { assert, attempt, LedgerError, type LedgerErrorCode } from '../errors.ts';
 import { BLOCK_BYTES_MAX, HASH_BYTES, HEADER_BYTES } from '../limits.ts';
 import { inclusionProof } from '../merkle.ts';
 import { asHash, type BlockNumber, type Hash, numberIn } from '../names.ts';
@@ -75,11 +75,14 @@ export function formatProof(crypto: Crypto, proof: ProofFile): string {
   return `${FIRST_LINE}\nextra ${toBase64(extra)}\nindex ${number}\n${hashes}\n${formatNote(checkpoint)}`;
 }
 
-/** Email clients wrap long lines, and editors remove empty lines. */
-const GET_AGAIN = 'Get the file again, as an attachment';
+/** The cause may be innocent: email clients wrap long lines, and editors remove empty lines. */
+export const alteredProof = (code: LedgerErrorCode, why: string): LedgerError =>
+  new LedgerError(
+    code,
+    `the file was altered or damaged (${why}). Do not rely on it. Ask its sender for the original file, as an attachment`,
+  );
 
-const badFile = (why: string): LedgerError =>
-  new LedgerError('BAD_PROOF', `not a complete Cairn proof: ${why}. ${GET_AGAIN}`);
+const badFile = (why: string): LedgerError => alteredProof('BAD_PROOF', why);
 
 /** Parses a proof file. Tolerates a byte order mark, other line endings and extra whitespace. */
 export const parseProof = (crypto: Crypto, text: string): ParsedProof | LedgerError =>
@@ -90,9 +93,13 @@ function readProof(crypto: Crypto, text: string): ParsedProof {
   const tidy = tidied(text);
   const end = tidy.indexOf('\n\n');
   const [first, extra = '', index = '', ...hashes] = tidy.slice(0, Math.max(end, 0)).split('\n');
-  if (first !== FIRST_LINE) {
-    throw badFile(`it does not begin with the line ${FIRST_LINE}, or has no empty line`);
+  if (!text.includes(FIRST_LINE)) {
+    throw new LedgerError(
+      'BAD_PROOF',
+      `not a Cairn proof: it does not have the line ${FIRST_LINE}. Get the file again, as an attachment`,
+    );
   }
+  if (first !== FIRST_LINE) throw badFile('its first line or its empty line is not in place');
   const number = numberIn(/^index (.*)$/.exec(index)?.[1] ?? '');
   if (!extra.startsWith('extra ') || !Number.isSafeInteger(number)) {
     throw badFile('its second and third line are not `extra` with data and `index` with a number');
@@ -102,10 +109,7 @@ function readProof(crypto: Crypto, text: string): ParsedProof {
     throw badFile('a line between `index` and the checkpoint is not a hash in base64');
   }
   const checkpoint = parseCheckpoint(tidy.slice(end + 2));
-  if (checkpoint instanceof LedgerError) {
-    const { code, message } = checkpoint;
-    throw new LedgerError(code, `it is truncated or was modified: ${message}. ${GET_AGAIN}`);
-  }
+  if (checkpoint instanceof LedgerError) throw alteredProof(checkpoint.code, checkpoint.message);
   const data = base64In(extra.slice('extra '.length)) ?? new Uint8Array(0);
   const content = readExtra(crypto, data, checkpoint);
   return { number: number as BlockNumber, inclusion, checkpoint, content };
@@ -131,7 +135,7 @@ function readExtra(
   const { take, u8 } = partsOf(bytes);
   const [kind, check, data] = [u8(), take(CHECK_BYTES), take()];
   if (equalBytes(check, checkOf(crypto, data, signatures))) return readContent(kind, data);
-  throw badFile('the data after `extra`, or a line with a signature, is damaged or missing');
+  throw badFile('its content and signatures do not match its checksum');
 }
 
 /** Reads consecutive fields. Calling `take` without a length returns the remaining bytes. */

@@ -28,7 +28,12 @@ import {
   type SignedCheckpoint,
 } from './checkpoint.ts';
 import { parseNoteKey, signatureTypes } from './note.ts';
-import { type ParsedProof, parseProof, type TransactionContent } from './proof-file.ts';
+import {
+  alteredProof,
+  type ParsedProof,
+  parseProof,
+  type TransactionContent,
+} from './proof-file.ts';
 import { majorityOf } from './quorum.ts';
 import {
   type Certified,
@@ -41,6 +46,7 @@ import {
 } from './trust.ts';
 
 const invalidProof = errorsOf('FALSE_PROOF');
+const altered = (why: string): LedgerError => alteredProof('FALSE_PROOF', why);
 
 export interface ProofOptions {
   readonly crypto: Crypto;
@@ -162,9 +168,9 @@ function placeOf(
     proof: path,
     root: header.transactionsRoot,
   });
-  if (!isInBlock) throw invalidProof(`the transaction is not in block ${header.number}`);
+  if (!isInBlock) throw altered(`the transaction is not in block ${header.number}`);
   if (header.number !== proof.number) {
-    throw invalidProof(
+    throw altered(
       `it specifies block ${proof.number}, but contains the header of block ${header.number}`,
     );
   }
@@ -172,7 +178,7 @@ function placeOf(
   const belongs = isZero(header.channelId) ? hash : header.channelId;
   if (!equalBytes(belongs, trust.channelId)) throw wrongChannel(proof, belongs, trust);
   if (!isInTree(crypto, proof, hash)) {
-    throw invalidProof(`the checkpoint covers a different block ${header.number}`);
+    throw altered(`the checkpoint covers a different block ${header.number}`);
   }
   const { number: block, timestampMs } = header;
   return { block, index: position, blockHash: toHex(hash), timestampMs };
@@ -190,6 +196,7 @@ function certify(
   const first: Root = { trust: genesis, checkpoint: null };
   const certified = from(state ?? first);
   if (!(certified instanceof LedgerError)) return certified;
+  if (certified.code === 'BAD_COSIGNATURE') throw alteredProof(certified.code, certified.message);
   const isOfState = certified.code === 'TWO_HISTORIES' || certified.code === 'BAD_STATE';
   if (state === undefined || isOfState || from(first) instanceof LedgerError) throw certified;
   // The id comes from an untrusted proof, so include it in the command only if it is shell-safe.
