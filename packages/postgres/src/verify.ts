@@ -46,6 +46,7 @@ const BLOCKS_READ = 1_000;
 const BYTES_READ = 8 * 2 ** 20;
 /** Further faults would add no information and could exhaust memory. */
 const FAULTS_MAX = 1_000;
+const IDS_SHOWN = 20;
 
 /**
  * The range of `bigint`. Rows outside the chain are read too, because a report's SELECT would show
@@ -188,7 +189,10 @@ class Audit {
     const missing = Array.from({ length: count }, (_, index) => index).filter(
       (index) => !there.has(index),
     );
-    for (const index of missing) this.#report(number, `transaction ${index} is missing`);
+    for (const index of missing) {
+      const advice = `Its id is in the output of ${this.#showCommand(number)}`;
+      this.#report(number, `transaction ${index} is missing. ${advice}`);
+    }
     // The primary key does not cover tables that inherit from this one, so a row can appear twice.
     const unexpected = rows.filter(
       ({ index }, at) =>
@@ -197,10 +201,10 @@ class Audit {
     if (header !== null) for (const row of unexpected) this.#reportUnexpected(row);
     if (header !== null && missing.length + unexpected.length > 0) return this.#copy.skip();
     const fault = this.#copy.judge(number, head, rows.map(transactionIn));
-    if (fault !== null) return this.#report(number, `the block was changed: ${fault}`);
+    if (fault !== null) return this.#reportChanged(number, fault, rows);
     this.#transactions += rows.length;
-    for (const { index, time, payload, lacks_data, has_other_data } of rows) {
-      const what = `of transaction ${index} was changed: it does not match the`;
+    for (const { index, id, time, payload, lacks_data, has_other_data } of rows) {
+      const what = `of transaction ${index} (${id}) was changed: it does not match the`;
       if (time !== header?.timestampMs) this.#report(number, `the time ${what} block`);
       // For deeply nested JSON, the result of the old `json_of` depended on the available stack.
       const isUnstable = has_other_data && this.#hasOldFunction && isTooDeep(payload as Buffer);
@@ -222,6 +226,19 @@ class Audit {
     } else if (this.#faults.length === 0 && !this.#copy.isCertified) {
       this.#report(null, 'the voters of the channel have certified different blocks');
     }
+  }
+
+  /** The header has one hash for all transactions, so only the channel can tell which one changed. */
+  #reportChanged(number: number, fault: string, rows: readonly Row[]): void {
+    const ids = rows.slice(0, IDS_SHOWN).map(({ id }) => id);
+    const more = rows.length > IDS_SHOWN ? ` and ${rows.length - IDS_SHOWN} more` : '';
+    const candidates = rows.length === 0 ? '' : ` Its rows have the ids ${ids.join(', ')}${more}.`;
+    const advice = `To find the change, compare with ${this.#showCommand(number)}`;
+    this.#report(number, `the block was changed: ${fault}.${candidates} ${advice}`);
+  }
+
+  #showCommand(number: number): string {
+    return `"cairn fetch ${number} -c ${this.#copy.channel} --json"`;
   }
 
   #reportMissing(first: number, last: number): void {

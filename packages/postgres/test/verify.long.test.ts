@@ -52,12 +52,12 @@ describe.skipIf(findPostgres() === null)('the rows', () => {
     [
       'an id',
       `UPDATE cairn.transactions SET id = 'x' WHERE block = 3 AND index = 0`,
-      /3 the block was changed/,
+      /3 the block was changed.*have the ids x\b.*"cairn fetch 3 /,
     ],
     [
       'a time',
       `UPDATE cairn.transactions SET time = time + interval '1 day' WHERE block = 4 AND index = 0`,
-      /4 the time of transaction 0/,
+      /4 the time of transaction 0 \(\S+\)/,
     ],
     [
       'data',
@@ -73,7 +73,7 @@ describe.skipIf(findPostgres() === null)('the rows', () => {
     [
       'a row that is removed',
       'DELETE FROM cairn.transactions WHERE block = 6 AND index = 0',
-      /6 transaction 0 is missing/,
+      /6 transaction 0 is missing.*"cairn fetch 6 /,
     ],
     [
       'a row that is added',
@@ -96,7 +96,7 @@ describe.skipIf(findPostgres() === null)('the rows', () => {
     [
       'a row that is moved',
       'UPDATE cairn.transactions SET block = 9, index = 99 WHERE block = 8 AND index = 0',
-      /8 transaction 0 is missing; 9 unexpected row/,
+      /8 transaction 0 is missing\..*; 9 unexpected row/,
     ],
     [
       'a row of no block',
