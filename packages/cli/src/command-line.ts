@@ -167,10 +167,13 @@ function tokenize({ options }: Command, args: readonly string[]): Word[] {
 }
 
 /**
- * Options that select what to verify. Repeating one is an error, because the first file would be
- * skipped while appearing to be verified.
+ * Conditions, filters, and options that select what to verify. Repeating one with a different value
+ * is an error, because the first value would be ignored while appearing to apply.
  */
-const SUBJECTS: ReadonlySet<string> = new Set(['proof', 'receipt', 'evidence', 'data']);
+const SINGLE_VALUED: ReadonlySet<string> = new Set([
+  ...['proof', 'receipt', 'evidence', 'data'],
+  ...['key', 'after', 'kind', 'witnesses'],
+]);
 
 /** If an option is repeated, the last value wins, so users can override a wrapper script. */
 function collectValues(command: Command, words: readonly Word[]): Record<string, string | boolean> {
@@ -180,7 +183,7 @@ function collectValues(command: Command, words: readonly Word[]): Record<string,
     if (option === undefined) throw fault(`Unknown argument: ${name}`);
     const { key, flag, positional } = option;
     if (value === undefined) throw fault(`--${flag} needs a value`);
-    if (SUBJECTS.has(flag) && (typed[flag] ?? value) !== value) {
+    if (SINGLE_VALUED.has(flag) && (typed[flag] ?? value) !== value) {
       throw fault(`--${flag} can be given only once`);
     }
     typed[positional ? key : flag] = value;

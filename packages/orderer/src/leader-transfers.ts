@@ -137,7 +137,9 @@ export class LeaderTransfers {
   transfer(name: string, to: string | null): ErrorCode | null {
     const channel = this.#orderer.channels().find((each) => each.name === name);
     if (channel === undefined) return 'NOT_FOUNDED';
-    return this.#ask(channel, (leadership) => leadership.transfer(to));
+    const result = this.#ask(channel, (leadership) => ({ code: leadership.transfer(to) }));
+    // Without a result, the channel has failed on this orderer, and no transfer has started.
+    return result === null ? 'NOT_LEADER' : result.code;
   }
 
   /**

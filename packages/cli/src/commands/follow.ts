@@ -79,7 +79,7 @@ export const followCommand = defineCommand({
     channel: channelOption,
     from: option(
       blockName('next', 'newest', 'oldest').optional(),
-      'Start at this block: next (the default), newest, oldest or a number',
+      'Start at this block: next, newest, oldest or a number; default next',
     ),
     after: option(
       afterSchema.optional(),

@@ -277,6 +277,12 @@ function validateOptions({ action, orderers, dryRun, all, channel, out }: Input)
   if (orderers === undefined && !isTransfer) {
     throw usageError(`${action} requires an orderer name. See "cairn member --help".`);
   }
+  if (isTransfer && (orderers?.length ?? 0) > 1) {
+    throw usageError('transfer-leader takes one orderer name, because a channel has one leader.');
+  }
+  if ((isTransfer || action === 'leave') && out !== undefined) {
+    throw usageError(`${action} does not support --out, because it changes no settings.`);
+  }
   if (isTransfer && dryRun) {
     throw usageError('transfer-leader does not support --dry-run.');
   }

@@ -8,7 +8,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { closeSync, existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { makeDirectory, openFile, removeFile, writeFile } from '@cairn/platform/files';
-import { listFileStems, until } from '@cairn/toolkit';
+import { listFileStems, unavailable, until } from '@cairn/toolkit';
 import { requireOwnDirectory } from './cluster-file.ts';
 import type { ClusterDirectory } from './paths.ts';
 
@@ -186,6 +186,11 @@ export async function stopProcess(
   const isOver = await until(timeoutMs, hasEnded, { everyMs: 20 });
   if (!isOver && !isKilled)
     return await stopProcess(clusterDir, name, { isKilled: true, identity });
+  if (!isOver) {
+    // Keep the record, so that no second process is started on the same data.
+    const message = `${name} (pid ${identity.pid}) is still running after SIGKILL. It may be waiting for a disk that does not respond. Check the disk and retry.`;
+    throw unavailable('STOP_FAILED', message);
+  }
   removeFile(clusterDir.run(name), UNSYNCED);
   return isKilled ? 'killed' : 'stopped';
 }

@@ -1,6 +1,10 @@
-import { expect, test } from 'vitest';
+import type { AdministrationPorts } from '@cairn/client';
+import { realClock } from '@cairn/platform';
+import { subjectsOf } from '@cairn/transport';
+import { expect, onTestFinished, test } from 'vitest';
 import { temporaryFolder } from '../../../../test/support/folder.ts';
-import { describeKeyMismatches } from '../../src/channels/members.ts';
+import { createMemoryBroker } from '../../../../test/support/memory.ts';
+import { describeKeyMismatches, transferLeadership } from '../../src/channels/members.ts';
 import { generateMissingKeys, publicKeyOf } from '../../src/directory/keys.ts';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 
@@ -17,3 +21,26 @@ test('a new member whose signing key differs from the one in the cluster directo
     expect.stringContaining(`orderer2 reports the signing key ${keyOf('orderer1')}`),
   ]);
 });
+
+test('a transfer fails if another voter takes over instead of the requested one', async () => {
+  const transferTo = (to: string | null) => {
+    const leaders = ['orderer1', 'orderer3'];
+    const client = { channel: () => ({ info: async () => ({ leader: leaders.shift() }) }) };
+    return transferLeadership('mychannel', to, { client, patient: acceptingOrderer() } as never);
+  };
+  expect(await transferTo(null)).toBe('orderer3');
+  expect(await transferTo('orderer3')).toBe('orderer3');
+  await expect(transferTo('orderer2')).rejects.toThrow('orderer3 took over mychannel instead of');
+});
+
+/** Returns ports on which orderer1 accepts every transfer. */
+function acceptingOrderer(): AdministrationPorts {
+  const bus = createMemoryBroker().connect({ name: 'orderer1' });
+  onTestFinished(() => bus.close());
+  const subjects = subjectsOf('cairn');
+  bus.subscribe(subjects.admin('orderer1', 'transfer'), ({ reply }) => {
+    bus.publish(reply!, Buffer.from('{"status":200}'));
+    bus.flush();
+  });
+  return { bus, subjects, clock: realClock, timeoutMs: 60_000 };
+}

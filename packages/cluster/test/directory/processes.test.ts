@@ -43,6 +43,21 @@ test('a killed process has ended when the call returns', async () => {
   expect(isRunning(started)).toBe(false);
 });
 
+test('a process that survives SIGKILL is not reported as stopped', async () => {
+  const clusterDir = clusterDirectoryAt(temporaryFolder());
+  const started = launchNode(clusterDir, 'orderer1', STAYS);
+  let nowMs = performance.now();
+  const spies = [
+    vi.spyOn(process, 'kill').mockReturnValue(true),
+    vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 60_000)),
+  ];
+  const error = await stopProcess(clusterDir, 'orderer1').catch((reason: unknown) => reason);
+  for (const spy of spies) spy.mockRestore();
+  expect(error).toMatchObject({ code: 'STOP_FAILED' });
+  expect(runningProcess(clusterDir, 'orderer1')?.pid).toBe(started.pid);
+  expect(await stopProcess(clusterDir, 'orderer1', { isKilled: true })).toBe('killed');
+});
+
 test('a process that only has the id of ours is left alone', async () => {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
   mkdirSync(clusterDir.runDirectory);
