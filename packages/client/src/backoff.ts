@@ -5,7 +5,7 @@
  * `retryAfterMs` is extended by up to a quarter, and never shortened.
  */
 
-import type { Random } from '@cairn/platform';
+import type { Random } from '@cairn/platform/clock';
 
 const BACKOFF_MS_MIN = 50;
 const BACKOFF_MS_MAX = 500;

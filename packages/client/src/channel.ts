@@ -59,6 +59,7 @@ import type {
 import type { ChannelPin } from './pin.ts';
 import type { AskingPorts } from './read/asking.ts';
 import type { LightOptions } from './read/certified-blocks.ts';
+import { countDown } from './read/deadline.ts';
 import type { FoundState } from './read/find-state.ts';
 import type { LightClient } from './read/light-client.ts';
 import { type CommittedTransaction, createLookup } from './read/lookup.ts';
@@ -199,6 +200,8 @@ export class ChannelClient {
       author === null
         ? { ...plain, ...options.authorship }
         : await this.#sign(pin, plain, author, options);
+    // The signal may have been aborted while the transaction was being signed.
+    throwIfAborted(options.signal);
     const receipt = await this.#receiptOf(submitter, transaction, deadlineMs, options);
     if (options.certified !== true) {
       audit.received(receipt);
@@ -441,15 +444,16 @@ export class ChannelClient {
 
   /** Returns the current settings and the members' nodes, read from a verified config block. */
   async configuration(options: ReadOptions = {}): Promise<Configuration> {
-    const info = await this.info(options);
-    const { configNumber, settledBy } = info;
-    const block = await this.#reader.knownBlock(configNumber, options);
+    checkOptions('configuration', options, readChecks);
+    const limits = countDown(this.#ports.clock, options);
+    const { configNumber, settledBy } = await this.info(limits);
+    const block = await this.#reader.knownBlock(configNumber, limits);
     // A lagging or dishonest orderer may report an older configuration than the certified one.
     const certified = this.#reader.certified.height.head?.configNumber ?? 0;
     const isOld = certified > configNumber;
     return configurationIn(
       settledBy,
-      isOld ? await this.#reader.knownBlock(certified, options) : block,
+      isOld ? await this.#reader.knownBlock(certified, limits) : block,
     );
   }
 
@@ -465,8 +469,9 @@ export class ChannelClient {
     if (options.approvals !== undefined || this.#options.administrator === null) {
       return configure(this.#ports, place, settings, options);
     }
+    const limits = countDown(this.#ports.clock, options);
     return this.#approvalsOf(settings, options).then((approvals) =>
-      configure(this.#ports, place, settings, { ...options, approvals }),
+      configure(this.#ports, place, settings, { ...options, ...limits, approvals }),
     );
   }
 
@@ -498,7 +503,7 @@ export class ChannelClient {
     checkOptions('lookup', options, readChecks);
     const { audit, reader } = this.#current;
     audit.report();
-    return createLookup(reader, options)(id);
+    return createLookup(reader, countDown(this.#ports.clock, options))(id);
   }
 
   /**

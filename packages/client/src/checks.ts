@@ -6,6 +6,7 @@
  */
 import { asBytes, isUnixMs, PUBLIC_KEY_BYTES, SIGNATURE_BYTES } from '@cairn/ledger';
 import { type CairnError, cairnError, isCount } from '@cairn/transport';
+import { rejectCondition } from './conditions.ts';
 import { VERSION_MAX } from './limits.ts';
 import { nearestOf } from './nearest.ts';
 import type {
@@ -196,7 +197,8 @@ const strictCalls: ReadonlySet<string> = new Set([
 
 /**
  * Validates options. Unknown options only cause a warning, because applications written for the
- * first release pass them. Likely typos (`typos.ts`) are rejected in strict calls.
+ * first release pass them. Conditions and filters (`conditions.ts`) are always rejected, and
+ * likely typos (`typos.ts`) are rejected in strict calls.
  */
 export function checkOptions<Options extends object>(
   call: string,
@@ -215,7 +217,7 @@ export function checkOptions<Options extends object>(
   // `for...in` skips the getters and methods that a class defines.
   for (const name of namesOfClasses(options)) {
     if (Object.hasOwn(checks, name)) checkOption(call, name as keyof Options, options, checks);
-    else if (isStrict) rejectTypo(call, name, options, checks);
+    else rejectHarmful(call, name, options, checks);
   }
 }
 
@@ -232,7 +234,7 @@ function checkOption<Options extends object>(
 }
 
 function unknownOption(call: string, name: string, options: object, checks: object): void {
-  if (strictCalls.has(call)) rejectTypo(call, name, options, checks);
+  if (call !== 'history') rejectHarmful(call, name, options, checks);
   const message = `${call} has no option ${JSON.stringify(name)}. ${advice(name, checks)}`;
   // `history` throws, because ignoring a filter would return versions that the caller then counts
   // twice. Other calls only warn, because released applications may pass them unknown options.
@@ -240,10 +242,11 @@ function unknownOption(call: string, name: string, options: object, checks: obje
   warnOnce(message);
 }
 
-function rejectTypo(call: string, name: string, options: object, checks: object): void {
-  const missing = Object.keys(checks).filter((each) => Reflect.get(options, each) === undefined);
-  const meant = findIntendedOption(name, missing);
-  if (meant === null) return;
+function rejectHarmful(call: string, name: string, options: object, checks: object): void {
+  const known = Object.keys(checks);
+  const missing = known.filter((each) => Reflect.get(options, each) === undefined);
+  const meant = strictCalls.has(call) ? findIntendedOption(name, missing) : null;
+  if (meant === null) return rejectCondition(call, name, options, known);
   throw malformed(`${call} has no option ${JSON.stringify(name)}. Did you mean ${meant}?`);
 }
 

@@ -5,7 +5,8 @@
  * simulator, and processes that already have a bus.
  */
 import { type Crypto, decodeGenesis, isName, LedgerError, toHex } from '@cairn/ledger';
-import { type Clock, nodeCrypto, type Random, realClock, realRandom } from '@cairn/platform';
+import { nodeCrypto } from '@cairn/platform';
+import { type Clock, type Random, realClock, realRandom } from '@cairn/platform/clock';
 import {
   type Bus,
   cairnError,
@@ -85,6 +86,7 @@ export class Client {
   readonly #ids: TransactionIds;
   readonly #closed = new AbortController();
   readonly #channels = new Map<string, ChannelClient>();
+  #closing: Promise<void> | null = null;
 
   constructor(bus: Bus, ports: ClientPorts) {
     this.#bus = bus;
@@ -136,10 +138,10 @@ export class Client {
    * `CLIENT_CLOSED`. The process cannot exit on its own until the client is closed.
    */
   async close(): Promise<void> {
-    if (this.#closed.signal.aborted) return;
     const message = 'The client was closed. Connect again to continue.';
     this.#closed.abort(cairnError('CLIENT_CLOSED', { message }));
-    await this.#bus.close();
+    this.#closing ??= this.#bus.close();
+    await this.#closing;
   }
 
   #channelOptions(name: string, channelId: string | null, choice: ChannelChoice): ChannelOptions {

@@ -3,7 +3,7 @@
 import './node-version.ts';
 
 export type { Signer, Transaction } from '@cairn/ledger';
-export { type Clock, type Random, realClock, realRandom } from '@cairn/platform';
+export { type Clock, type Random, realClock, realRandom } from '@cairn/platform/clock';
 export {
   CairnError,
   type ErrorCode,
@@ -22,6 +22,7 @@ export {
   connect,
   createClient,
 } from './client.ts';
+export { rejectConditions } from './conditions.ts';
 export { connectTarget, permittedUser } from './connect/connect-target.ts';
 export { foreignOwnerOf, localClusterDirectory } from './connect/local-cluster.ts';
 export {

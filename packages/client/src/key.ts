@@ -20,6 +20,7 @@ import { KEY_PATTERN, TIMEOUT_MS_DEFAULT, VERSION_MAX } from './limits.ts';
 import type { AppendOptions, HistoryOptions, ReadOptions, SubmitOptions } from './options.ts';
 import { jsonOf } from './payload.ts';
 import type { AskingPorts } from './read/asking.ts';
+import { countDown } from './read/deadline.ts';
 import { type CommittedTransaction, createLookup } from './read/lookup.ts';
 import type { ChannelReader } from './read/reader.ts';
 import { findLast } from './search.ts';
@@ -43,6 +44,7 @@ interface KeyLedger {
 }
 
 const READ_AHEAD_MAX = 16;
+const appendWithKeyChecks = { ...appendChecks, key: () => null };
 
 /** Returned by `ChannelClient.key`. Holds no state, so it is cheap to create for each call. */
 export class ChannelKey {
@@ -72,25 +74,30 @@ export class ChannelKey {
    */
   async append(payload: Uint8Array | string, options: AppendOptions): Promise<KeyReceipt> {
     if (Object(options).id !== undefined) throw malformed(ID_GIVEN);
-    checkOptions('append', options ?? {}, appendChecks);
+    // An application's command object may repeat the name of this key, which is harmless.
+    const isOwnKey = Object(options).key === this.name;
+    checkOptions('append', options ?? {}, isOwnKey ? appendWithKeyChecks : appendChecks);
     if (options?.after === undefined) throw malformed(AFTER_MISSING);
-    checkEvent(payload);
+    const eventId = requireEventId(payload);
     const { clock, timeoutMs: defaultMs = TIMEOUT_MS_DEFAULT } = this.#ports;
     const { after, timeoutMs = defaultMs, signal, author, authorship, certified, trace } = options;
-    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    const limits = countDown(clock, { timeoutMs, signal });
     const ledger = this.#openLedger();
-    if (after > 0) await this.#requireVersion(ledger.reader, after, { timeoutMs, signal });
+    if (after > 0) await this.#requireVersion(ledger.reader, after, limits);
     const version = after + 1;
     try {
-      const receipt = await ledger.submit(payload, {
-        ...{ id: this.#idOf(version), signal, author, authorship, certified, trace },
-        timeoutMs: Math.max(1, deadlineMs - clock.monotonicMs()),
-      });
+      const details = { id: this.#idOf(version), author, authorship, certified, trace };
+      const receipt = await ledger.submit(payload, { ...details, ...limits });
       // A copy of the receipt would lose its non-enumerable timestamp.
       return Object.assign(receipt, { version });
     } catch (error) {
       if (!(error instanceof CairnError) || error.code !== 'ID_CONFLICT') throw error;
-      throw this.#conflict(after, `already has version ${version}, with different content`);
+      // The conflict is certain, so it is reported even if the existing version cannot be read.
+      const existing = await createLookup(
+        ledger.reader,
+        limits,
+      )(this.#idOf(version)).catch(() => null);
+      throw this.#versionTaken(after, eventId, existing);
     }
   }
 
@@ -116,16 +123,17 @@ export class ChannelKey {
   async newest(options: ReadOptions = {}): Promise<KeyEntry | null> {
     checkOptions('newest', options, readChecks);
     const { reader } = this.#openLedger();
-    const exists = (version: number) => this.#exists(reader, version, options);
+    const limits = countDown(this.#ports.clock, options);
+    const exists = (version: number) => this.#exists(reader, version, limits);
     let version = await findLast(VERSION_MAX, exists);
     // A plain `submit` can create a stray version after a gap, which is not part of the history.
     while (version > 1 && !(await exists(version - 1))) {
       version = await findLast(version - 2, exists);
     }
     if (version === 0) return null;
-    const found = await createLookup(reader, options)(this.#idOf(version));
+    const found = await createLookup(reader, limits)(this.#idOf(version));
     // The version can disappear only if `cairn recover` has just discarded its block.
-    return found === null ? this.newest(options) : { ...found, version };
+    return found === null ? this.newest(limits) : { ...found, version };
   }
 
   async *#readHistory(
@@ -166,13 +174,33 @@ export class ChannelKey {
     return `${this.name}@${version}`;
   }
 
-  #conflict(after: number, reason: string): CairnError {
+  /** A caller that mistakes its own earlier attempt for a lost race would append the event twice. */
+  #versionTaken(after: number, eventId: string, existing: CommittedTransaction | null): CairnError {
+    const taken = `already has version ${after + 1}`;
+    const event = `eventId ${JSON.stringify(eventId.slice(0, 100))}`;
+    if (existing !== null && eventIdIn(existing.payload) === eventId) {
+      const advice = `Do not append this event again. Compare the payloads and authors: a retry must repeat the same bytes, and a different event needs its own eventId.`;
+      return this.#conflict(
+        after,
+        `${taken} with the same ${event}, but different content`,
+        advice,
+      );
+    }
+    const reason = `${taken}, with different content`;
+    if (existing !== null) return this.#conflict(after, reason);
+    const advice = `That version could not be read. Read the history, and append again only if it does not contain the ${event}.`;
+    return this.#conflict(after, reason, advice);
+  }
+
+  #conflict(after: number, reason: string, advice = READ_AND_RETRY): CairnError {
     const id = this.#idOf(after + 1);
-    const message = `Cannot append after version ${after}: the key ${this.name} ${reason}. Read its history, and append after the newest version if the event still applies.`;
+    const message = `Cannot append after version ${after}: the key ${this.name} ${reason}. ${advice}`;
     return cairnError('VERSION_CONFLICT', { channel: this.#channel, id, message });
   }
 }
 
+const READ_AND_RETRY =
+  'Read its history, and append after the newest version if the event still applies.';
 const AFTER_MISSING =
   'append requires the option after: the newest version that you have read, or 0 for a new key.';
 const ID_GIVEN =
@@ -192,15 +220,18 @@ function checkKeyName(channel: string, name: string): void {
   throw cairnError('RESERVED_ID', { channel, message });
 }
 
+const eventIdIn = (payload: Uint8Array): unknown =>
+  Reflect.get(Object(jsonOf({ payload })), 'eventId');
+
 /**
  * Without an event id, two writers that both withdraw 5 would send identical bytes, and both would
  * get a receipt for a single withdrawal.
  */
-function checkEvent(payload: Uint8Array | string): void {
+function requireEventId(payload: Uint8Array | string): string {
   checkSubmission({ payload });
   const bytes = asBytes(payload) ?? utf8(String(payload));
-  const eventId: unknown = Reflect.get(Object(jsonOf({ payload: bytes })), 'eventId');
-  if (typeof eventId === 'string' && eventId !== '') return;
+  const eventId = eventIdIn(bytes);
+  if (typeof eventId === 'string' && eventId !== '') return eventId;
   if (bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf) {
     throw malformed(
       'The payload of an append starts with a byte order mark, which JSON does not allow. Save it as UTF-8 without a BOM.',

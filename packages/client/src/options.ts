@@ -175,7 +175,7 @@ export interface FollowOptions {
 }
 
 export interface ReadOptions {
-  /** The timeout for the entire request, including retries. Defaults to 10,000. */
+  /** The timeout for the entire call, including retries. Defaults to 10,000 for each request. */
   readonly timeoutMs?: number | undefined;
   /** Stops waiting and rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;

@@ -1,6 +1,6 @@
 /** Helpers for waits that end when the application aborts its signal or closes the client. */
 import { setMaxListeners } from 'node:events';
-import type { Cancellable } from '@cairn/platform';
+import type { Cancellable } from '@cairn/platform/clock';
 
 /** Also recognizes signals from another realm or library, such as jsdom, unlike `instanceof`. */
 export function isSignal(value: unknown): value is AbortSignal {
@@ -8,9 +8,12 @@ export function isSignal(value: unknown): value is AbortSignal {
   return typeof aborted === 'boolean' && typeof addEventListener === 'function';
 }
 
+export const reasonOf = (signal: AbortSignal): unknown =>
+  signal.reason ?? new DOMException('Aborted', 'AbortError');
+
 /** Replaces `signal.throwIfAborted()`, which signals from other libraries may not implement. */
 export function throwIfAborted(signal: AbortSignal | undefined): void {
-  if (signal?.aborted) throw signal.reason ?? new DOMException('Aborted', 'AbortError');
+  if (signal?.aborted) throw reasonOf(signal);
 }
 
 /** Disables Node's warning at 11 listeners, because every submission and stream adds a listener. */

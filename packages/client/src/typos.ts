@@ -19,7 +19,7 @@ const UNIT = /(?:ms|millis|milliseconds|s|secs?|seconds)$/;
 const ID =
   /^(?:(?:transaction|tx|txn|message|msg|submission|idempotency|idem|deduplication|dedup)(?:id|key)|i+d+s?|[gu]u?id|identifier)$/;
 
-const lettersOf = (name: string): string => name.toLowerCase().replace(/[^a-z\d]/g, '');
+export const lettersOf = (name: string): string => name.toLowerCase().replace(/[^a-z\d]/g, '');
 
 function isNear(letters: string, known: string): boolean {
   const editsMax = known.length > 8 ? 2 : 1;

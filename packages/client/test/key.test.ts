@@ -51,6 +51,25 @@ describe('append', () => {
     expect(await ledger.channel.lookup('account-7@3')).toBeNull();
   });
 
+  test('reports a conflict with the same eventId as such', async () => {
+    await account.append('{"eventId":"topup-9","cents":500}', { after: 0 });
+    await expect(account.append('{"cents":500,"eventId":"topup-9"}', { after: 0 })).rejects.toThrow(
+      /same eventId "topup-9".*Do not append this event again/,
+    );
+    await expect(account.append(event('other'), { after: 0 })).rejects.toThrow(
+      'append after the newest version',
+    );
+  });
+
+  test('does not call a conflict a lost race if the existing version cannot be read', async () => {
+    await account.append(event('a'), { after: 0 });
+    vi.spyOn(ChannelReader.prototype, 'knownBlock').mockRejectedValue(new Error('unreadable'));
+    await expect(account.append(event('b'), { after: 0 })).rejects.toMatchObject({
+      code: 'VERSION_CONFLICT',
+      message: expect.stringContaining('only if it does not contain the eventId "b"'),
+    });
+  });
+
   test.each(['one client', 'several clients'])('has one winner in a race of %s', async (who) => {
     const client = () => (who === 'one client' ? ledger.client : ledger.connect());
     const appends = ['a', 'b', 'c', 'd'].map((id) =>

@@ -2,11 +2,11 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createClient } from '@cairn/client';
 import { encodeKey, encodeSeed, settingsOf } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { expect, onTestFinished, test } from 'vitest';
 import { MemoryCluster } from './support/memory-cluster.ts';
+import { settle, simulatedClient } from './support/simulated-client.ts';
 
 const seeds = [1, 2, 3].map((seed) => new Uint8Array(32).fill(seed));
 const [first, second, stranger] = seeds.map((seed) => nodeCrypto.createSigner(seed));
@@ -17,24 +17,11 @@ async function freezeAs(administrator: string | typeof first) {
   const cluster = new MemoryCluster({ seed: 11, orderers: 3, policies });
   cluster.start();
   cluster.awaitLeader();
-  const { world, clientBus } = cluster;
-  const ports = { clock: world.clockOf(() => true), random: world.random, crypto: nodeCrypto };
-  const channel = createClient(clientBus, { ...ports, administrator }).channel('mychannel');
-  const settled = async <Result>(promise: Promise<Result>): Promise<Result> => {
-    let isOpen = true;
-    const end = () => {
-      isOpen = false;
-    };
-    promise.then(end, end);
-    while (isOpen) {
-      world.runFor(10);
-      await new Promise(setImmediate);
-    }
-    return await promise;
-  };
-  const { config, settledBy } = await settled(channel.configuration());
+  const client = simulatedClient(cluster, cluster.clientBus, { administrator });
+  const channel = client.channel('mychannel');
+  const { config, settledBy } = await settle(cluster, channel.configuration());
   const settings = { ...settingsOf(config), frozen: true };
-  return await settled(channel.configure(settings, { settledBy }));
+  return await settle(cluster, channel.configure(settings, { settledBy }));
 }
 
 test('a change is signed with the key of the administrator, from a file or at hand', async () => {

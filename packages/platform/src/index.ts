@@ -1,6 +1,9 @@
 /**
  * Adapters for the Node.js runtime: clock, randomness, cryptography, text and key files,
  * network errors.
+ *
+ * Published declarations must refer to `@cairn/platform/clock` instead of this file, whose types
+ * require Node.js and would not compile in a browser project.
  */
 export * from './clock.ts';
 export * from './freed-memory.ts';

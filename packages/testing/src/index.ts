@@ -4,7 +4,7 @@
  *
  * The declarations of this file are published, so they may refer only to `@cairn/client`.
  */
-import { type ChannelClient, type Client, createClient } from '@cairn/client';
+import { type ChannelClient, type Client, createClient, rejectConditions } from '@cairn/client';
 import { nodeCrypto, realClock, realRandom } from '@cairn/platform';
 import { createMemoryBroker } from './memory/broker.ts';
 import { startMemoryOrderer } from './memory-orderer.ts';
@@ -72,7 +72,10 @@ export async function startTestLedger(options: TestLedgerOptions = {}): Promise<
     channel: client.channel(channels[0], { genesis }),
     genesis,
     connect,
-    injectUnknownOutcome: (fault) => faults.add(fault?.committed),
+    injectUnknownOutcome(fault) {
+      rejectConditions('injectUnknownOutcome', fault, ['committed']);
+      faults.add(fault?.committed);
+    },
     async close() {
       isClosed = true;
       await Promise.all(clients.map((each) => each.close()));

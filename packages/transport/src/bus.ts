@@ -6,7 +6,7 @@
  * simulator controls the order of all events. Delivery is at most once, and ordered per publisher
  * and subject. Nothing is buffered while disconnected.
  */
-import type { Cancellable } from '@cairn/platform';
+import type { Cancellable } from '@cairn/platform/clock';
 import type { Payload } from './pieces.ts';
 
 export type HeaderRecord = Readonly<Record<string, string>>;

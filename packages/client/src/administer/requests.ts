@@ -1,6 +1,6 @@
 /** Administrative requests to a specific orderer, on `cairn.admin.<orderer>.<verb>`. */
 import { utf8 } from '@cairn/ledger';
-import type { Clock } from '@cairn/platform';
+import type { Clock } from '@cairn/platform/clock';
 import {
   type Bus,
   type BusMessage,

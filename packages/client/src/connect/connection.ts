@@ -3,7 +3,7 @@
  * guarantees that they have not been ordered.
  */
 
-import type { Cancellable } from '@cairn/platform';
+import type { Cancellable } from '@cairn/platform/clock';
 import type { Bus } from '@cairn/transport';
 
 export class Connection {

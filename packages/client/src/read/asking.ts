@@ -5,7 +5,7 @@
  * the orderers are still starting. A reply that does not match the request is retried immediately,
  * possibly on another orderer, and the third such reply fails the request.
  */
-import type { Clock, Random } from '@cairn/platform';
+import type { Cancellable, Clock, Random } from '@cairn/platform/clock';
 import {
   type Bus,
   type BusMessage,
@@ -28,7 +28,7 @@ import {
 } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import { eitherSignal, untilDoneOrAborted } from '../signals.ts';
-import { explainAbsence } from './presence.ts';
+import { explainAbsence, noAnswer as noOrdererAnswers } from './presence.ts';
 
 export interface Question<T> {
   readonly pin: ChannelPin;
@@ -91,11 +91,11 @@ export async function ask<T>(
 async function requestWithRetries<T>(ports: AskingPorts, question: Question<T>): Promise<T> {
   const { clock, random, timeoutMs = TIMEOUT_MS_DEFAULT } = ports;
   const deadlineMs = clock.monotonicMs() + (question.timeoutMs ?? timeoutMs);
+  const remainingMs = () => Math.max(1, deadlineMs - clock.monotonicMs());
   let unexpectedReplies = 0;
   for (let attempt = 1; ; attempt++) {
-    const remainingMs = deadlineMs - clock.monotonicMs();
     const longestMs = attemptTimeoutMs(question, attempt);
-    const result = await attemptOnce(ports, question, Math.max(1, remainingMs), longestMs);
+    const result = await attemptOnce(ports, question, remainingMs, longestMs);
     question.signal.throwIfAborted();
     if (result.kind === 'answer') return result.value;
     if (result.kind === 'unexpected' && ++unexpectedReplies < STRANGE_REPLIES_MAX) continue;
@@ -125,17 +125,17 @@ function attemptTimeoutMs(question: Question<unknown>, attempt: number): number 
 async function attemptOnce<T>(
   ports: AskingPorts,
   question: Question<T>,
-  remainingMs: number,
+  remainingMs: () => number,
   longestMs: number,
 ): Promise<Attempt<T>> {
-  await waitForConnection(ports, remainingMs, question.signal);
+  await waitForConnection(ports, remainingMs(), question.signal);
   if (!ports.connection.connected) return refused(notConnected(ports.connection));
-  const outcome = await requestOnce(ports.bus, question, Math.min(longestMs, remainingMs));
+  const outcome = await requestOnce(ports.bus, question, Math.min(longestMs, remainingMs()));
   switch (outcome.kind) {
     case 'reply':
       return classifyReply(question, outcome.message);
     case 'noResponders':
-      return refused(await explainNoResponders(ports, question));
+      return refused(await explainNoResponders(ports, question, remainingMs()));
     case 'timeout':
       return refused(noAnswer(question.subject));
     case 'disconnected':
@@ -150,11 +150,12 @@ async function attemptOnce<T>(
 async function explainNoResponders(
   ports: AskingPorts,
   question: Question<unknown>,
+  timeoutMs: number,
 ): Promise<Refusal> {
   const { unserved, signal, pin } = question;
   if (unserved.error.code !== 'CHANNEL_NOT_FOUND') return unserved;
-  let why = unserved;
-  await untilDoneOrAborted(signal, (done) =>
+  let why = noOrdererAnswers(pin.channel);
+  await waitAtMost(ports.clock, timeoutMs, signal, (done) =>
     explainAbsence(ports, pin.channel, (answer) => {
       why = answer;
       done();
@@ -181,17 +182,28 @@ async function requestOnce(
   return outcome;
 }
 
-function waitForConnection(
+export function waitForConnection(
   { clock, connection }: AskingPorts,
-  timeoutMs: number,
+  timeoutMs: number | null,
   signal: AbortSignal,
 ): Promise<void> {
+  return waitAtMost(clock, timeoutMs, signal, (done) => connection.whenConnected(done));
+}
+
+/** Resolves when `begin` calls `done`, or cancels it at the signal or the optional timeout. */
+function waitAtMost(
+  clock: Clock,
+  timeoutMs: number | null,
+  signal: AbortSignal,
+  begin: (done: () => void) => Cancellable,
+): Promise<void> {
+  if (timeoutMs === null) return untilDoneOrAborted(signal, begin);
   return untilDoneOrAborted(signal, (done) => {
     const timer = clock.after(timeoutMs, () => {
       waiting.cancel();
       done();
     });
-    const waiting = connection.whenConnected(() => {
+    const waiting = begin(() => {
       timer.cancel();
       done();
     });

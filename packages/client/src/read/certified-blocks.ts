@@ -19,12 +19,13 @@ import {
   toHex,
   utf8Decode,
 } from '@cairn/ledger';
-import type { Clock } from '@cairn/platform';
+import type { Clock } from '@cairn/platform/clock';
 import { type CairnError, cairnError } from '@cairn/transport';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { ProveOptions, ReadOptions } from '../options.ts';
 import type { Question } from './asking.ts';
 import { CertifiedHeight } from './certified-height.ts';
+import { waitWithin } from './deadline.ts';
 import { type FoundState, findState, type StateSource } from './find-state.ts';
 import { hasCode, isHarmless, unverified } from './fork-error.ts';
 import { type FromSeveralOptions, fromSeveral } from './from-several.ts';
@@ -261,7 +262,8 @@ export class CertifiedBlocks {
     // Recipients of the proof start from the genesis block or the given state, and have not
     // followed any later recovery.
     const light = this.#recoveries === 0 ? this.light() : this.openLight({});
-    return this.#prove(await light, place, transaction, options);
+    const proof = light.then((opened) => this.#prove(opened, place, transaction, options));
+    return waitWithin(this.#options.clock, options, proof);
   }
 
   /**

@@ -13,7 +13,7 @@
  * After `PIN_NEEDED` the next refresh waits 30 seconds, because the orderers have no checkpoint
  * that this reader can verify.
  */
-import type { Clock } from '@cairn/platform';
+import type { Clock } from '@cairn/platform/clock';
 import { hasCode, isAlarm, isHarmless } from './fork-error.ts';
 
 const REFRESH_INTERVAL_MS = 1_000;

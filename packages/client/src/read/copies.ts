@@ -79,8 +79,8 @@ export async function certifyCopy(
     }
     const beginning = await light.tree.beginning(size, checkpoint);
     if (beginning === null) throw invalidCopy('an orderer returned invalid hashes');
-    const handovers = await fetchHandovers(light, handoversFrom);
-    const next = (handovers.at(-1)?.number ?? light.certifiedTrust.number) + 1;
+    const handovers = await fetchHandovers(light.tree, handoversFrom, found.trust.number);
+    const next = (handovers.at(-1)?.number ?? found.trust.number) + 1;
     const text = formatUpdate(size, beginning.proof, checkpoint);
     return { text, handovers, handoversFrom: Math.max(next, handoversFrom) };
   } catch (error) {
@@ -88,10 +88,10 @@ export async function certifyCopy(
   }
 }
 
-/** Fetches the handovers from block `first` up to the voters that signed the latest checkpoint. */
-async function fetchHandovers({ tree, certifiedTrust }: LightClient, first: number) {
+/** Fetches the handovers from block `first` up to the voters of config block `last`. */
+async function fetchHandovers(tree: TreeSource, first: number, last: number) {
   const handovers: Handover[] = [];
-  for (let from = first; from <= certifiedTrust.number; ) {
+  for (let from = first; from <= last; ) {
     const bytes = await tree.handover(from);
     if (bytes === null) break;
     const text = utf8Decode(bytes) ?? '';

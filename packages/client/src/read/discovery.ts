@@ -1,6 +1,6 @@
 /** Finds the running orderers and their channels through NATS service discovery (ADR-32). */
 import { isName } from '@cairn/ledger';
-import type { Clock } from '@cairn/platform';
+import type { Clock } from '@cairn/platform/clock';
 import { type Bus, jsonIn } from '@cairn/transport';
 
 export interface DiscoveryPorts {

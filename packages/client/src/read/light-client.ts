@@ -46,6 +46,7 @@ import {
   verifyConsistency,
 } from '@cairn/ledger';
 import { type CairnError, cairnError, type ErrorCode } from '@cairn/transport/errors';
+import { rejectConditions } from '../conditions.ts';
 import { hasCode, unverified } from './fork-error.ts';
 import { type FromSeveralOptions, fromSeveral } from './from-several.ts';
 import { blockIn, type LightFetch, readConfigHistory, TreeSource } from './tree-source.ts';
@@ -94,6 +95,7 @@ export interface CertifiedBlock {
 }
 
 const MAX_AGE_MS = 300_000;
+const OPTION_NAMES = ['genesis', 'state', 'checkpoint', 'fetch', 'signatures', 'crypto', 'now'];
 
 const CHECKPOINT_RETRIES: FromSeveralOptions = {
   answersMax: 5,
@@ -116,9 +118,12 @@ export class LightClient {
   #certified: (Certified & { readonly note: string; readonly before: Trust }) | null = null;
   /** A checkpoint supplied by the application, whose configuration has not been fetched yet. */
   #supplied: SignedCheckpoint | null;
+  /** Resolves when all updates that have been requested so far have ended. */
+  #updates: Promise<unknown> = Promise.resolve();
 
   /** Throws `VERIFICATION_FAILED` if the genesis block, state or checkpoint is invalid. */
   constructor(options: LightClientOptions) {
+    rejectConditions('LightClient', options, OPTION_NAMES);
     const { genesis, state = null, checkpoint = null, crypto = nobleCrypto } = options;
     this.#crypto = crypto;
     this.#tree = new TreeSource(crypto, options.fetch);
@@ -190,13 +195,20 @@ export class LightClient {
     return this.#tree;
   }
 
-  /** Fetches and verifies the newest checkpoint. */
-  async update({ maxAgeMs = MAX_AGE_MS }: UpdateOptions = {}): Promise<CertifiedHead> {
+  /**
+   * Fetches and verifies the newest checkpoint. Overlapping calls run one after another, because
+   * each checkpoint must be compared with the result of the previous call.
+   */
+  async update(options: UpdateOptions = {}): Promise<CertifiedHead> {
+    rejectConditions('update', options, ['maxAgeMs']);
+    const { maxAgeMs = MAX_AGE_MS } = options;
     const ask = () =>
       this.#attempt(maxAgeMs).catch((error) => {
         throw this.#unverified(error);
       });
-    return await fromSeveral(ask, CHECKPOINT_RETRIES);
+    const update = this.#updates.then(() => fromSeveral(ask, CHECKPOINT_RETRIES));
+    this.#updates = update.catch(() => {});
+    return await update;
   }
 
   async #attempt(maxAgeMs: number): Promise<CertifiedHead> {

@@ -6,7 +6,7 @@ import { jsonOfTransaction, type Transaction } from '@cairn/ledger';
 import { cairnError } from '@cairn/transport';
 import type { ReadOptions } from '../options.ts';
 import type { ChannelReader } from './reader.ts';
-import type { VerifiedBlock } from './verified-block.ts';
+import { asBuffer, type VerifiedBlock } from './verified-block.ts';
 
 /** A transaction with its position and time, read from a verified block. */
 export interface CommittedTransaction extends Transaction {
@@ -56,7 +56,8 @@ export function createLookup(reader: ChannelReader, options: ReadOptions): Looku
 
 /** Copies a transaction's bytes, because a view would keep its whole block in memory. */
 function detach({ id, payload, author, signature }: Transaction): Transaction {
-  const copy = { id, payload: new Uint8Array(payload) };
+  const copyOf = (bytes: Uint8Array) => asBuffer(new Uint8Array(bytes));
+  const copy = { id, payload: copyOf(payload) };
   if (author === undefined || signature === undefined) return copy;
-  return { ...copy, author: new Uint8Array(author), signature: new Uint8Array(signature) };
+  return { ...copy, author: copyOf(author), signature: copyOf(signature) };
 }

@@ -7,7 +7,7 @@
  * a restarted NATS server before the orderers do. A channel is also not reported as missing while
  * no orderer is running at all, because applications may start before the orderers.
  */
-import type { Cancellable } from '@cairn/platform';
+import type { Cancellable } from '@cairn/platform/clock';
 import { type Refusal, refusal, type Subjects, serviceName } from '@cairn/transport';
 import { ATTEMPT_TIMEOUT_MS } from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';

@@ -29,7 +29,14 @@ import {
   type Subjects,
   type TransactionReply,
 } from '@cairn/transport';
-import { blockChecks, checkOptions, kindOf, proveChecks, readChecks } from '../checks.ts';
+import {
+  blockChecks,
+  checkOptions,
+  kindOf,
+  malformed,
+  proveChecks,
+  readChecks,
+} from '../checks.ts';
 import {
   READ_ATTEMPT_TIMEOUT_MS,
   READ_PROMPT_MS,
@@ -43,6 +50,7 @@ import { type AskingPorts, ask, type Question } from './asking.ts';
 import { splitBatch } from './block-batch.ts';
 import type { CertifiedBlocks, TreeReadOptions } from './certified-blocks.ts';
 import { ChannelVerifier, type Verification } from './channel-verifier.ts';
+import { countDown, waitWithin } from './deadline.ts';
 import { notServed } from './presence.ts';
 import {
   badReply,
@@ -54,7 +62,7 @@ import {
 } from './replies.ts';
 import { type Check, type StreamContent, streamBlocks } from './stream.ts';
 import { nullIfMissing } from './tree-source.ts';
-import { createVerifiedBlock, type VerifiedBlock } from './verified-block.ts';
+import { asBuffer, createVerifiedBlock, type VerifiedBlock } from './verified-block.ts';
 
 /**
  * A partitioned orderer knows no leader even if one exists. After this many leaderless replies, the
@@ -118,6 +126,9 @@ export class ChannelReader {
   async block(name: BlockName, options: BlockOptions, orderer?: string): Promise<VerifiedBlock> {
     checkBlockName(name);
     checkOptions('block', options, blockChecks);
+    if (options.certified === true && !this.#options.verify) {
+      throw malformed('The option certified cannot be used on a channel with verify: false.');
+    }
     return this.#fetchVerified(this.#source('fetch', orderer), name, options);
   }
 
@@ -131,7 +142,7 @@ export class ChannelReader {
       try {
         for (const bytes of splitBatch(message, blocksMax)) {
           signatures.checkRoot(signatures.read(bytes, from + intact.length));
-          intact.push(bytes);
+          intact.push(asBuffer(bytes));
         }
       } catch (error) {
         if (intact.length === 0) throw error;
@@ -212,10 +223,11 @@ export class ChannelReader {
   async prove(id: string, options: ProveOptions): Promise<string> {
     checkOptions('prove', options, proveChecks);
     const { channel } = this.#options;
-    const { timeoutMs, signal } = options;
-    const { state, block, index } = await this.transaction(id, { timeoutMs, signal });
+    const limits = countDown(this.#ports.clock, options);
+    const { state, block, index } = await this.transaction(id, limits);
     if (block !== undefined && index !== undefined) {
-      return this.certified.prove({ id, block, index }, undefined, options).catch((error) => {
+      const remaining = { ...limits, state: options.state };
+      return this.certified.prove({ id, block, index }, undefined, remaining).catch((error) => {
         const { code } = error as CairnError;
         if (code !== 'NOT_CERTIFIED' && code !== 'NO_ANSWER') throw error;
         const message = `${id} is in block ${block} of ${channel}, but no majority of the voters has signed the block in time. Check \`cairn status\` and retry.`;
@@ -246,7 +258,7 @@ export class ChannelReader {
     const attemptTimeoutMs = READ_ATTEMPT_TIMEOUT_MS + 2 * waitMs;
     const read = ({ payload }: BusMessage) => {
       if (request.startsWith('update')) noteUpdate(payload, this.#options.pin);
-      return payload;
+      return asBuffer(payload);
     };
     const question = {
       payload: utf8(request),
@@ -278,9 +290,12 @@ export class ChannelReader {
     try {
       const subject = subjects.deliver(channel);
       const infoFrom = (orderer: string) => subjects.infoFrom(channel, orderer);
-      const places = await this.#resolve(range);
+      const { clock } = this.#ports;
+      const limits = { signal, timeoutMs: range.stallTimeoutMs ?? undefined };
+      const places = await waitWithin(clock, limits, this.#resolve(range));
+      const checkInTime: Check<T> = (bytes, at) => waitWithin(clock, limits, check(bytes, at));
       const options = { ...range, ...places, subject, infoFrom, content, pin, signal };
-      for await (const block of streamBlocks(this.#ports, options, check)) {
+      for await (const block of streamBlocks(this.#ports, options, checkInTime)) {
         if (range.kind === undefined || block.kind === range.kind) yield block;
       }
     } catch (error) {
@@ -320,12 +335,15 @@ export class ChannelReader {
     const { leader, state, height, kept = 0 } = await this.info(options);
     let newest = height;
     if (leader !== null && state !== 'leader') {
-      const ofLeader = await this.info({ signal, timeoutMs: READ_PROMPT_MS }, leader).catch(() =>
+      const timeoutMs = Math.min(READ_PROMPT_MS, options.timeoutMs ?? READ_PROMPT_MS);
+      const ofLeader = await this.info({ signal, timeoutMs }, leader).catch(() =>
         throwIfAborted(signal),
       );
       newest = Math.max(height, ofLeader?.height ?? 0);
     }
-    if (leader !== null && newest < pin.height) await this.certified.followRecovery();
+    if (leader !== null && newest < pin.height) {
+      await waitWithin(this.#ports.clock, options, this.certified.followRecovery());
+    }
     return { kept, height: pin.height };
   }
 
@@ -348,9 +366,11 @@ export class ChannelReader {
    * because other orderers may lag. Resolves if there is no leader.
    */
   async requireBlock(number: number, options: ReadOptions): Promise<void> {
-    const found = await this.info(options);
+    checkOptions('requireBlock', options, readChecks);
+    const limits = countDown(this.#ports.clock, options);
+    const found = await this.info(limits);
     if (number < found.height || found.leader === null) return;
-    const { height } = found.state === 'leader' ? found : await this.info(options, found.leader);
+    const { height } = found.state === 'leader' ? found : await this.info(limits, found.leader);
     if (number < height) return;
     const { channel, channelId } = found;
     const message =
@@ -429,7 +449,8 @@ export class ChannelReader {
   ): Promise<VerifiedBlock> {
     const fetching = this.#fetch(source, name, options, exists);
     const number = typeof name === 'number' ? name : null;
-    return this.#toVerifiedBlock(...(await this.#verifier.verify(fetching, number, options)));
+    const verifying = this.#verifier.verify(fetching, number, options);
+    return this.#toVerifiedBlock(...(await waitWithin(this.#ports.clock, options, verifying)));
   }
 
   #toVerifiedBlock(

@@ -6,7 +6,7 @@
  * duplicates.
  */
 import { isName, utf8 } from '@cairn/ledger';
-import type { Cancellable } from '@cairn/platform';
+import type { Cancellable } from '@cairn/platform/clock';
 import {
   type BusMessage,
   CairnError,
@@ -27,7 +27,7 @@ import { STRANGE_REPLIES_MAX } from '../limits.ts';
 import type { ConnectionListener } from '../options.ts';
 import { type ChannelPin, isMismatch, pinHeaders } from '../pin.ts';
 import { untilDoneOrAborted } from '../signals.ts';
-import { type AskingPorts, notConnected } from './asking.ts';
+import { type AskingPorts, notConnected, waitForConnection } from './asking.ts';
 import { BATCH_BLOCKS_MAX, splitBatch } from './block-batch.ts';
 
 export interface StreamOptions {
@@ -69,7 +69,7 @@ export async function* streamBlocks<T>(
   check: Check<T>,
 ): AsyncGenerator<T, void, undefined> {
   const { clock, connection } = ports;
-  const { from, to, signal, onConnectionChange } = options;
+  const { from, to, stallTimeoutMs, signal, onConnectionChange } = options;
   const progress: Progress = {
     next: from,
     atMs: clock.monotonicMs(),
@@ -78,8 +78,11 @@ export async function* streamBlocks<T>(
     mismatches: 0,
   };
   while (to === null || progress.next <= to) {
-    await untilDoneOrAborted(signal, (done) => connection.whenConnected(done));
+    await waitForConnection(ports, stallTimeoutMs, signal);
     signal.throwIfAborted();
+    if (stallTimeoutMs !== null && !connection.connected) {
+      throw new CairnError(notConnected(connection));
+    }
     const why = yield* readStream(ports, options, progress, check);
     if (why === null) continue;
     progress.mismatches = why.error.code === 'CHANNEL_MISMATCH' ? progress.mismatches + 1 : 0;

@@ -31,10 +31,17 @@ export interface VerifiedBlock extends HeaderJson {
   readonly certified: boolean;
   /** The canonical bytes: a 142-byte header, a 64-byte signature, and the body. Do not modify. */
   readonly bytes: Uint8Array;
-  /** Decoded on first use. Payloads, authors and signatures are views into `bytes`. */
+  /** Decoded on first use. Payloads, authors and signatures are `Buffer` views into `bytes`. */
   readonly transactions: readonly Transaction[];
   toJSON(): BlockJson;
 }
+
+/**
+ * Returns a `Buffer` view. The NATS client delivers either class, depending on how a message was
+ * split into packets, and applications rely on `payload.toString()`.
+ */
+export const asBuffer = ({ buffer, byteOffset, length }: Uint8Array): Uint8Array =>
+  Buffer.from(buffer, byteOffset, length);
 
 /** `checkSignature`, if given, must succeed before any field exposes the proposer's signature. */
 export function createVerifiedBlock(
@@ -43,7 +50,7 @@ export function createVerifiedBlock(
   certified: boolean,
   checkSignature?: () => void,
 ): VerifiedBlock {
-  const { body } = block;
+  const bytes = asBuffer(block.bytes);
   const header = jsonOfHeader(block, naming);
   let decoded: readonly Transaction[] | null = null;
   let pendingCheck = checkSignature;
@@ -55,9 +62,9 @@ export function createVerifiedBlock(
   const verified: VerifiedBlock = {
     ...header,
     certified,
-    bytes: block.bytes,
+    bytes,
     get transactions() {
-      decoded ??= Array.from({ length: body.count }, (_, index) => transactionAt(body, index));
+      decoded ??= decodeTransactions(block);
       return decoded;
     },
     toJSON: () => jsonOfBlock(afterCheck(block), naming),
@@ -65,6 +72,11 @@ export function createVerifiedBlock(
   if (checkSignature === undefined) return verified;
   return Object.defineProperties(verified, {
     signature: { get: () => afterCheck(header.signature) },
-    bytes: { get: () => afterCheck(block.bytes) },
+    bytes: { get: () => afterCheck(bytes) },
   });
+}
+
+function decodeTransactions(block: Block): Transaction[] {
+  const body = { ...block.body, bytes: asBuffer(block.body.bytes) };
+  return Array.from({ length: body.count }, (_, index) => transactionAt(body, index));
 }

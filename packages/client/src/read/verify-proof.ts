@@ -32,6 +32,7 @@ import {
   type VerifiedProof,
 } from '@cairn/ledger';
 import { cairnError } from '@cairn/transport/errors';
+import { rejectConditions } from '../conditions.ts';
 import { unverified } from './fork-error.ts';
 
 /** A witness, identified by its verifier key (`name+id+base64`). */
@@ -67,6 +68,8 @@ export interface VerifyProofOptions {
   readonly crypto?: Crypto;
 }
 
+const PROOF_OPTIONS = ['genesis', 'state', 'signatures', 'witnesses', 'transaction', 'crypto'];
+
 /**
  * Verifies offline that a transaction is in a channel. `proof` is the content of a `.tlog-proof`
  * file. Throws `VERIFICATION_FAILED` with a message that identifies the failed check.
@@ -84,6 +87,7 @@ export function verifyProof(proof: string, options: VerifyProofOptions): Verifie
     crypto = nobleCrypto,
   } = Object(options);
   requireInput(typeof proof === 'string', 'proof must be the text of a .tlog-proof file');
+  rejectConditions('verifyProof', options, PROOF_OPTIONS);
   const first = trustIn(crypto, genesis);
   const isCount = signatures === undefined || Number.isSafeInteger(signatures);
   requireInput(

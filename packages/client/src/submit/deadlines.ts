@@ -5,7 +5,7 @@
  * Invariant: While any submission is open, the timer is set to fire no later than the earliest
  * deadline.
  */
-import type { Cancellable, Clock } from '@cairn/platform';
+import type { Cancellable, Clock } from '@cairn/platform/clock';
 import type { Pending } from './pending.ts';
 
 export class DeadlineWatch {

@@ -29,7 +29,7 @@
  *   settled   | the frame leaves the window              |            | #release
  */
 
-import type { Cancellable } from '@cairn/platform';
+import type { Cancellable } from '@cairn/platform/clock';
 import {
   type BusMessage,
   headerNames,

@@ -13,7 +13,7 @@
  * that was paused may return stale information.
  */
 
-import type { Cancellable, Clock } from '@cairn/platform';
+import type { Cancellable, Clock } from '@cairn/platform/clock';
 import {
   type Bus,
   type BusMessage,

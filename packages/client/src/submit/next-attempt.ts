@@ -15,7 +15,7 @@
  * A leader is addressed by name because the previous leader may only be paused, and may still be in
  * the queue group.
  */
-import type { Random } from '@cairn/platform';
+import type { Random } from '@cairn/platform/clock';
 import { backoffMs } from '../backoff.ts';
 import { ATTEMPT_TIMEOUT_MS } from '../limits.ts';
 

@@ -12,7 +12,7 @@
  * sooner.
  */
 
-import type { Clock } from '@cairn/platform';
+import type { Clock } from '@cairn/platform/clock';
 import { BATCH_BYTES_MAX, BATCH_TRANSACTIONS_MAX } from '@cairn/transport';
 import { isReceipt, type Outcome } from './pending.ts';
 

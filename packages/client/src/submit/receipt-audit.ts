@@ -10,7 +10,7 @@
  * stays idle.
  */
 
-import type { Clock } from '@cairn/platform';
+import type { Clock } from '@cairn/platform/clock';
 import { CairnError, cairnError, type Receipt } from '@cairn/transport';
 import type { CertifiedBlocks } from '../read/certified-blocks.ts';
 import { isReceipt, type Outcome } from './pending.ts';

@@ -8,7 +8,7 @@
  * outcome is returned without waiting, and each transaction costs only the one promise that `for
  * await` requires, with no timer and no copy.
  */
-import type { Clock, Random } from '@cairn/platform';
+import type { Clock, Random } from '@cairn/platform/clock';
 import { backoffMs } from '../backoff.ts';
 import { kindOf, malformed } from '../checks.ts';
 import { isReceipt, type Outcome, type Pending } from './pending.ts';

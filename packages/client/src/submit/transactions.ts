@@ -16,9 +16,10 @@ import {
   txIdUuidV7,
   utf8,
 } from '@cairn/ledger';
-import type { Clock, Random } from '@cairn/platform';
+import type { Clock, Random } from '@cairn/platform/clock';
 import { cairnError, type Refusal, refusal } from '@cairn/transport';
 import { kindOf, malformed, warnOnce } from '../checks.ts';
+import { rejectCondition } from '../conditions.ts';
 import { findIntendedOption } from '../typos.ts';
 
 export interface Submission {
@@ -63,6 +64,7 @@ export function checkSubmission(submission: Submission): void {
     throw malformed(`A submission must be an object { payload, id? }, not ${kindOf(submission)}.`);
   }
   const { id, payload } = submission;
+  rejectConditionalItem(submission);
   if (id === undefined) rejectMisspelledId(submission);
   if (id !== undefined && typeof id !== 'string') {
     throw cairnError('BAD_ID', { message: `An id must be a string, not ${kindOf(id)}.` });
@@ -74,6 +76,20 @@ export function checkSubmission(submission: Submission): void {
   throw malformed(
     `A payload must be a string or a Uint8Array, not ${kindOf(payload)}. Use JSON.stringify to submit an object.`,
   );
+}
+
+/** Fields that are known not to be conditions. A bulk load repeats them in every item. */
+const harmlessFields = new Set(['id', 'payload']);
+const HARMLESS_FIELDS_MAX = 100;
+
+function rejectConditionalItem(submission: Submission): void {
+  for (const name in submission) {
+    if (harmlessFields.has(name)) continue;
+    rejectCondition('A submission', name, submission, ['id', 'payload']);
+    // Only a name that was accepted with a real value is harmless with every value.
+    const hasValue = Boolean(Reflect.get(submission, name));
+    if (hasValue && harmlessFields.size < HARMLESS_FIELDS_MAX) harmlessFields.add(name);
+  }
 }
 
 /** Detects a misspelled `id` field. With a generated id, every retry would create a duplicate. */

@@ -39,7 +39,7 @@ describe('a batched stream', () => {
     const { end, blocks } = await read({ fate }, 18);
     expect(end).toBe('complete');
     expect(blocks.map(({ bytes }) => bytes)).toEqual(
-      channel.blocks.slice(0, 19).map((b) => b.bytes),
+      channel.blocks.slice(0, 19).map((b) => Buffer.from(b.bytes)),
     );
     expect(blocks.map(({ certified }) => certified)).toEqual(blocks.map((_, at) => at < 15));
   });

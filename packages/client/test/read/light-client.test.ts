@@ -202,6 +202,19 @@ describe('two histories', () => {
     );
   });
 
+  test('are detected by overlapping updates', async () => {
+    const [left, right] = split(5, 9);
+    let updates = 0;
+    const serve: Serve = (request) => {
+      if (request.startsWith('update')) updates++;
+      return honest(updates === 1 ? left : right)(request);
+    };
+    const client = lightClient(left, serve);
+    const [first, second] = await Promise.all([client.update(), failureOf(client)]);
+    expect(second.code).toBe('FORKED');
+    expect(client.checkpoint?.size).toBe(first.height);
+  });
+
   test('are none if an orderer is only behind', async () => {
     const [channel] = split(9, 0);
     const client = lightClient(channel);

@@ -64,7 +64,7 @@ describe('after a recovery that administrators approved, an application', () => 
     for (const number of [1, 5, 6, 7]) {
       const block = await settled(world, channel.block(number));
       expect(numberAndCertified(block)).toEqual([number, true]);
-      expect((block as VerifiedBlock).bytes).toEqual(after.blocks[number]!.bytes);
+      expect((block as VerifiedBlock).bytes).toEqual(Buffer.from(after.blocks[number]!.bytes));
     }
     // An orderer that still has the old data.
     script.served = before;

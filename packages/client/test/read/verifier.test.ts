@@ -47,7 +47,7 @@ describe('a fetched block', () => {
     const block = await settled(world, world.client.channel(CHANNEL).block(1));
     if (block instanceof CairnError) throw block;
     expect(block.hash).toBe(toHex(channel.blocks[1]!.hash));
-    expect(block.bytes).toEqual(channel.blocks[1]!.bytes);
+    expect(block.bytes).toEqual(Buffer.from(channel.blocks[1]!.bytes));
     expect(block.transactions.map(({ id }) => id)).toEqual(['tx-1-0', 'tx-1-1']);
     expect(JSON.parse(JSON.stringify(block)).transactions[0].payload).toBe('b25l');
   });

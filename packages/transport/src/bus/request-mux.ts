@@ -9,7 +9,7 @@
  *   to its own request there.
  */
 
-import type { Cancellable } from '@cairn/platform';
+import type { Cancellable } from '@cairn/platform/clock';
 import type {
   Bus,
   BusMessage,
