@@ -281,10 +281,19 @@ const idIndex: Section = {
       title: 'Id index backlog',
       description:
         'Ids that background merges, or the migration after an upgrade, have yet to process. It rises when a large merge starts, and then returns to 0.',
-      width: 12,
+      width: 6,
       unit: 'short',
       decimals: 0,
       queries: [[perOrderer(ofChannel('cairn_index_merge_backlog_ids')), each]],
+    }),
+    graph({
+      title: 'Id index rebuild',
+      description:
+        'Blocks that the rebuild of a damaged id index has yet to read. If it stops falling, `cairn status` shows what the rebuild is waiting for.',
+      width: 6,
+      unit: 'short',
+      decimals: 0,
+      queries: [[perOrderer(ofChannel('cairn_index_rebuild_backlog_blocks')), each]],
     }),
   ],
 };

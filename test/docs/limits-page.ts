@@ -218,7 +218,7 @@ const sections: readonly Section[] = [
         limits: [
           [
             'SCRUB_BYTES_PER_TICK_MAX',
-            'Bytes that the scrub reads per 100 ms. If that rate is too low for the data file, one pass takes longer than a day.',
+            'Bytes that the scrub reads per 100 ms. If that rate is too low for the data file, one pass takes longer than a day. A pass resumes after a restart.',
           ],
         ],
       },

@@ -349,7 +349,7 @@ spec:
             severity: warning
           annotations:
             summary: Pruning of {{ $labels.channel }} is blocked on {{ $labels.instance }}
-            description: "An archive has blocked pruning for {{ $value | humanizeDuration }}{{ with $labels.cause }}: {{ . }}{{ end }}. Run cairn status to identify the archive."
+            description: "Pruning has been blocked for {{ $value | humanizeDuration }}{{ with $labels.cause }}: {{ . }}{{ end }}. Run cairn status for details."
             runbook_url: docs/operations/alerts.md#cairnoldblocksstay
     - name: cairn-postgres
       rules:

@@ -1198,7 +1198,7 @@ tests:
             exp_annotations:
               summary: "Pruning of mychannel is blocked on orderer1"
               runbook_url: docs/operations/alerts.md#cairnoldblocksstay
-              description: "An archive has blocked pruning for 6h 5m 0s: its certificate is not trusted. Run cairn status to identify the archive."
+              description: "Pruning has been blocked for 6h 5m 0s: its certificate is not trusted. Run cairn status for details."
   - name: "tables without a command, then with rows that wait, and others that miss blocks"
     interval: 15s
     input_series:

@@ -35,7 +35,7 @@ export function rethrow(error: unknown): never {
 
 /**
  * Adds random UUIDs to the orderers' only channel, whose log must end in the same indexed data block
- * on all of them. Returns the position of one id from each block.
+ * on all of them. Returns the position of one id from each block. Its payload is the id.
  */
 export async function fillOffline(
   orderers: readonly Orderer[],
@@ -59,7 +59,7 @@ export async function fillOffline(
     const own = Array.from({ length: BLOCK_IDS }, () => parseTxId(randomUUID()));
     positions.set(own[number % BLOCK_IDS]!, `${number}/${number % BLOCK_IDS}`);
     const header = { ...latest.header, number, previousHash: latest.hash };
-    const parts = own.map((id) => encodeBodyTransaction({ id, payload }));
+    const parts = own.map((id) => encodeBodyTransaction({ id, payload: positions.has(id) ? Buffer.from(id) : payload }));
     latest = buildBlock({ crypto, signer, header, parts });
     return latest;
   };
