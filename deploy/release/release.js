@@ -17,7 +17,6 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build, checkout } from '../local/build.js';
 import { exitOnUsageError, printHelp } from '../local/help.js';
-import { keepLibrary } from './keep-library.js';
 import { unsupported } from './supported.js';
 
 function stop(sentence) {
@@ -48,25 +47,23 @@ function setVersion(version) {
 }
 
 /**
- * Adds this release to test/releases: its library, its data, and a copy of the previous release's
- * test programs.
+ * Adds this release to test/releases: its data, and a copy of the previous release's test programs.
+ * The tests build its library from the commit that adds the data, so that must be the release commit.
  */
-async function keepRelease(version) {
+function keepRelease(version) {
   build();
   const releases = join(checkout, 'test', 'releases');
   const versions = readdirSync(releases).filter((name) => /^\d+\.\d+\.\d+$/.test(name));
   versions.sort((one, other) => one.localeCompare(other, 'en', { numeric: true }));
   const before = join(releases, versions.at(-1), 'programs');
   const programs = join(releases, version, 'programs');
-  // LICENSES.txt dates from releases whose saved library included its dependencies.
-  cpSync(before, programs, { recursive: true, filter: (path) => !path.endsWith('LICENSES.txt') });
-  await keepLibrary(checkout, programs);
+  cpSync(before, programs, { recursive: true });
   const data = join(releases, version, 'data');
   run('node', join(releases, 'write-data.js'), '--from', checkout, '--to', data);
   run('git', 'add', join(releases, version));
 }
 
-async function release(version) {
+function release(version) {
   if (!/^\d+\.\d+\.\d+$/.test(version)) stop('Give the new version: npm run release -- 0.2.0');
   if (run('git', 'status', '--porcelain') !== '') stop('Commit your changes first.');
   const heading = '## Unreleased\n';
@@ -78,7 +75,7 @@ async function release(version) {
   if (old.length > 0) stop(old.join('\n'));
   change('CHANGELOG.md', (text) => text.replace(heading, `${heading}\n## ${version}, ${today}\n`));
   setVersion(version);
-  await keepRelease(version);
+  keepRelease(version);
   run('git', 'commit', '--all', '--message', `chore: release ${version}`);
   // `git push --follow-tags` pushes only annotated tags.
   run('git', 'tag', '--annotate', `--message=v${version}`, `v${version}`);
@@ -88,7 +85,7 @@ async function release(version) {
 if (process.argv.includes('--help')) printHelp('deploy/release/release.js');
 try {
   const { positionals } = parseArgs({ allowPositionals: true });
-  await release(positionals[0] ?? '');
+  release(positionals[0] ?? '');
 } catch (error) {
   exitOnUsageError(error);
 }

@@ -16,6 +16,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
+import { releasedCode } from './released-code.ts';
 
 const releases = readdirSync(import.meta.dirname, { withFileTypes: true })
   .filter((entry) => entry.isDirectory())
@@ -43,8 +44,9 @@ afterAll(async () => {
   await guarded?.remove();
 });
 
-/** A project that has installed the library: today's, or the one that is kept in the folder. */
-function makeProject(name: string, folder: string, isToday: boolean): string {
+/** Creates a project that has installed the given released library, or else the current one. */
+function makeProject(name: string, folder: string, releasedLibrary?: string): string {
+  const isToday = releasedLibrary === undefined;
   const project = join(guarded.path, `${name}-${isToday ? 'today' : 'then'}`);
   const modules = join(project, 'node_modules');
   const library = join(modules, '@cairn', 'client');
@@ -53,7 +55,7 @@ function makeProject(name: string, folder: string, isToday: boolean): string {
   else {
     const manifest = { type: 'module', exports: './library.js' };
     writeFileSync(join(library, 'package.json'), JSON.stringify(manifest));
-    symlinkSync(join(folder, 'library.js'), join(library, 'library.js'));
+    symlinkSync(releasedLibrary, join(library, 'library.js'));
   }
   symlinkSync(join(checkout, 'node_modules', 'nats'), join(modules, 'nats'));
   symlinkSync(cluster.directory, join(project, '.cairn'));
@@ -77,11 +79,12 @@ describe.each(releases)('programs written against $name', ({ name, folder }) => 
   test("run with today's library", async () => {
     const needsPrefix = (file: string) => file === 'nats.mjs' && hasOldUsers(folder);
     const files = programsOf(folder).filter((file) => !needsPrefix(file));
-    await run(makeProject(name, folder, true), ...files);
+    await run(makeProject(name, folder), ...files);
   });
 
-  test.skipIf(hasOldUsers(folder))('run with the library of their release', async () => {
-    await run(makeProject(name, folder, false), 'library.mjs');
+  test.skipIf(hasOldUsers(folder))('run with the library of their release', async ({ skip }) => {
+    const library = await releasedCode(name, 'library', skip);
+    await run(makeProject(name, folder, library), 'library.mjs');
   });
 });
 
@@ -109,8 +112,9 @@ function withKeysOf(today: string, then: string): string {
   return then.replace(blockOfUser, (_, name) => `{ # ${name}\n nkey: ${keys.get(name)}`);
 }
 
-test('all of them run with the NATS users of the first release', async () => {
+test('all of them run with the NATS users of the first release', async ({ skip }) => {
   const [oldest] = releases.filter(({ folder }) => hasOldUsers(folder));
+  const library = await releasedCode(oldest!.name, 'library', skip);
   const users = readFileSync(join(oldest!.folder, 'users.conf'), 'utf8');
   const file = join(cluster.directory, 'nats', 'nats-server.conf');
   writeFileSync(file, withKeysOf(readFileSync(file, 'utf8'), users));
@@ -121,6 +125,6 @@ test('all of them run with the NATS users of the first release', async () => {
   await cluster.waitForLeader('mychannel');
   const project = join(guarded.path, `${oldest!.name}-today`);
   await run(project, ...programsOf(oldest!.folder));
-  await run(makeProject(oldest!.name, oldest!.folder, false), 'library.mjs');
+  await run(makeProject(oldest!.name, oldest!.folder, library), 'library.mjs');
   for (const { name } of releases) await run(join(guarded.path, `${name}-today`), 'library.mjs');
 });

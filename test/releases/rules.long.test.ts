@@ -7,7 +7,6 @@
  * the field every release judges as before, and a release that does not know the field refuses to see it set.
  */
 import { readdirSync } from 'node:fs';
-import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import {
   type Block,
@@ -19,7 +18,8 @@ import {
   transactionAt,
   verifyNext,
 } from '@cairn/ledger';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, type TestContext, test } from 'vitest';
+import { releasedCode } from './released-code.ts';
 import { compare, type Difference, type Judge } from './same-rules.ts';
 
 const folder = import.meta.dirname;
@@ -30,8 +30,8 @@ const newest = releases
   .toSorted((one, other) => one.localeCompare(other, 'en', { numeric: true }))
   .at(-1)!;
 
-async function judgeOf(release: string): Promise<Judge> {
-  const file = join(folder, release, 'programs', 'rules.js');
+async function judgeOf(release: string, skip: TestContext['skip']): Promise<Judge> {
+  const file = await releasedCode(release, 'rules', skip);
   return (await import(pathToFileURL(file).href)).verifyNext;
 }
 
@@ -41,8 +41,8 @@ const messagesOf = (found: readonly Difference[]): string[] =>
   found.slice(0, 5).map(({ message }) => message);
 
 describe.each(releases)('blocks that release %s accepts', (release) => {
-  test('are valid for ever', async () => {
-    const { differences, valid } = compare(await judgeOf(release), verifyNext, 40);
+  test('are valid for ever', async ({ skip }) => {
+    const { differences, valid } = compare(await judgeOf(release, skip), verifyNext, 40);
     const stricter = differences.filter(({ kind }) => kind === 'stricter');
     expect(messagesOf(stricter), remedy).toEqual([]);
     expect(valid).toBeGreaterThan(400);
@@ -52,8 +52,10 @@ describe.each(releases)('blocks that release %s accepts', (release) => {
 /** Body bytes that the header does not count are malformed already. */
 const ofOtherCallers = ['BODY_BYTES'];
 
-test(`release ${newest} accepts what this one accepts, because both order together`, async () => {
-  const { differences } = compare(await judgeOf(newest), verifyNext, 60);
+test(`release ${newest} accepts what this one accepts, because both order together`, async ({
+  skip,
+}) => {
+  const { differences } = compare(await judgeOf(newest, skip), verifyNext, 60);
   expect(messagesOf(differences), remedy).toEqual([]);
 });
 

@@ -11,9 +11,6 @@ import { checkout } from '../docs/checkout.ts';
 /** Made by tools, or data that others wrote. */
 const skipped = new Set(['node_modules', 'dist', '.git', '.turbo', '.cairn', 'coverage', 'data']);
 
-/** What a release has left: bundles, whose trees are larger than those of all packages. */
-const isBundle = (path: string): boolean => /^test\/releases\/[^/]+\/programs\/\w+\.js$/.test(path);
-
 function walk(folder: string): string[] {
   return readdirSync(join(checkout, folder), { withFileTypes: true }).flatMap((entry) => {
     const path = folder === '' ? entry.name : `${folder}/${entry.name}`;
@@ -50,7 +47,7 @@ function sourceOf(path: string): SourceFile {
 }
 
 export const sources: readonly SourceFile[] = allFiles
-  .filter((path) => /\.(tsx?|js)$/.test(path) && !path.endsWith('.d.ts') && !isBundle(path))
+  .filter((path) => /\.(tsx?|js)$/.test(path) && !path.endsWith('.d.ts'))
   .map(sourceOf);
 
 const isNode = (value: unknown): value is SyntaxNode =>

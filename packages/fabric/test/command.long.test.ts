@@ -3,9 +3,11 @@ import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { ChannelCredentials } from '@grpc/grpc-js';
 import { common, orderer } from '@hyperledger/fabric-protos';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { releasedCode } from '../../../test/releases/released-code.ts';
 import { startCluster, type TestCluster } from '../../../test/support/cluster.ts';
 import { cairn, cairnProgram } from '../../../test/support/command.ts';
 import { type GuardedProcess, startGuarded } from '../../../test/support/guarded-process.ts';
@@ -196,7 +198,10 @@ test('a channel without a Fabric chain is not upgraded', async () => {
   expect(config.policies.fabricAdapters).toBeUndefined();
 });
 
-test('V3_0 can be enabled after an upgrade, at which the client of release 0.5 stops', async () => {
+test('V3_0 can be enabled after an upgrade, at which the client of release 0.5 stops', async ({
+  skip,
+}) => {
+  const library = pathToFileURL(await releasedCode('0.5.0', 'library', skip));
   const root = channelGroup({ orderers: [orderers], applications: [organization] });
   const sets = setsBetween(root, withV3(root));
   const admins = [orderers.members.admin, organization.members.admin];
@@ -215,7 +220,6 @@ test('V3_0 can be enabled after an upgrade, at which the client of release 0.5 s
   expect(await pay()).toMatchObject(accepted);
 
   // An adapter of 0.5 derives only from the blocks that this library yields.
-  const library = new URL('../../../test/releases/0.5.0/programs/library.js', import.meta.url);
   const { connect }: typeof import('@cairn/client') = await import(library.href);
   const old = await connect({
     servers: cluster.natsUrl,
